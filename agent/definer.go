@@ -8,6 +8,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
 )
 
 // definer puts definitions into effect: bucket, group, then for each queue its stream and the capsules that read it. It
@@ -49,9 +50,20 @@ func (d *definer) lookAtStreams() {
 	pending, _ := d.a.client.Streams.Pending()
 	for _, def := range d.a.group.Definitions() {
 		d.a.lookAtSources(ctx, def)
+		d.audit(ctx, def)
 		if slices.Contains(pending, def.Name) {
 			_ = d.a.client.Streams.Ensure(ctx, def) // the warning stays
 		}
+	}
+}
+
+// audit has a queue's leader check that nobody has set its streams to drop accepted data.
+func (d *definer) audit(ctx context.Context, def config.Queue) {
+	if !d.a.seats[def.Name].Position().Leads {
+		return
+	}
+	for _, problem := range d.a.client.Streams.Audit(ctx, def) {
+		d.a.log.Error("a stream of a queue can lose data", "queue", def.Name, "problem", problem)
 	}
 }
 

@@ -26,6 +26,9 @@ func publishError(queue string, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.As(err, &full) && errors.As(err, new(*delays.FullError)):
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+			"the stream of delayed messages of queue %s cannot keep this one (%s): publish it again later, or raise that stream's limit", queue, full.Reason)}
 	case errors.As(err, &full):
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fullMessage(queue, full.Reason)}
 	case errors.Is(err, wire.ErrTooLarge):

@@ -152,6 +152,7 @@ func (e *entrance) askForRoom(first *newcomer, n int) *leader.Answer {
 	switch first.full.Reason {
 	case wire.FullBytes:
 		r.Messages, r.Bytes = 0, int(first.size())
+		r.Evict = r.Evict && first.queue.Limits.MaxBytes > 0 // under a limit of unknown size the message may never fit
 	case wire.FullKey:
 		r.SameLine = true
 	}
@@ -180,7 +181,8 @@ func (e *entrance) storeAll(batch []*newcomer) (left []*newcomer) {
 // store stores a message. refused is true if it would get in if there was room; otherwise its publisher has been answered.
 func (e *entrance) store(n *newcomer, then func(refused bool)) {
 	e.c.wire.Store(n.msg, n.queue.DedupWindow, func(ack wire.PubAck, err error) {
-		refused := errors.As(err, &n.full) && e.c.Room != nil && (n.full.Reason != wire.FullBytes || n.size() <= n.queue.Limits.MaxBytes)
+		limit := n.queue.Limits.MaxBytes // the stream can have one although the definition has none
+		refused := errors.As(err, &n.full) && e.c.Room != nil && (n.full.Reason != wire.FullBytes || limit <= 0 || n.size() <= limit)
 		if !refused {
 			n.done(ack, err)
 		}

@@ -47,7 +47,7 @@ type Receipt struct {
 }
 
 // Publish stores one message and returns when JetStream has confirmed it: in the queue, or, with a time to come, among its
-// delayed ones, which no limit refuses. A write that is not answered is repeated under the same id, so that it is stored
+// delayed ones. A write that is not answered is repeated under the same id, so that it is stored
 // once, and a stream that was just made is waited for. Errors wrap [names.ErrInvalidKey], [wire.ErrTooLarge], [wire.ErrQueueFull],
 // [wire.ErrStoreFull], [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]; after all but the last nothing was stored.
 func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Receipt, error) {

@@ -29,7 +29,8 @@ func (b *Bucket) Ensure(ctx context.Context, replicas int) error {
 		return fmt.Errorf("%w: %s: %w", ErrUnusable, b.name, wire.Making(err))
 	}
 	cfg := stream.CachedInfo().Config
-	if !cfg.AllowMsgTTL || cfg.SubjectDeleteMarkerTTL == 0 { // made by other means
+	if !cfg.AllowMsgTTL || cfg.SubjectDeleteMarkerTTL == 0 || cfg.MaxAge > 0 || cfg.Discard != jetstream.DiscardNew { // made or changed by other means
+		cfg.MaxAge, cfg.Discard = 0, jetstream.DiscardNew // or pauses and definitions would be dropped
 		cfg.AllowMsgTTL, cfg.SubjectDeleteMarkerTTL = true, markAge
 		if _, err := b.w.UpdateStream(ctx, cfg); err != nil {
 			return fmt.Errorf("%w: %s does not let messages expire: %w", ErrUnusable, b.name, wire.Making(err))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -46,6 +47,8 @@ type Delays struct {
 	Enter func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
 	// Warn logs what can happen often.
 	Warn func(text string, args ...any)
+
+	gates sync.Map // queue -> *gate
 }
 
 // Store stores a message for a queue among the delayed ones, until its time has come, and calls done once with its handle. That of a
@@ -61,7 +64,7 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at time.Time, done func(hand
 	// By hand: nats.go cuts off what is below a second, and the message would be early.
 	m.Header["Nats-Schedule"] = []string{"@at " + at.UTC().Format(time.RFC3339Nano)}
 	delete(m.Header, headers.TTL) // the schedule itself must not go before its time
-	d.Wire.Store(m, q.DedupWindow, func(ack wire.PubAck, err error) {
+	d.admit(q.Name, write{msg: m, at: at, window: q.DedupWindow, done: func(ack wire.PubAck, err error) {
 		switch {
 		case errors.Is(err, wire.ErrNobody):
 			done("", 0, false, fmt.Errorf("%w (%s)", ErrNoStream, d.Names.DelayStream(q.Name)))
@@ -80,7 +83,7 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at time.Time, done func(hand
 				done("", levelOf(q, one), true, nil)
 			}()
 		}
-	})
+	}})
 }
 
 // levelOf returns the level that a delayed message would be served at now.

@@ -18,11 +18,13 @@
 // # Guarantees
 //
 //   - A delayed message enters its queue once, and not before its time, also when agents or the server die in between.
+//   - A message that does not fit under the limits of the delay stream is refused, and displaces no other.
 //   - One that was cancelled does not enter it.
 //   - In a full queue it waits, and holds up nobody for whom there is room.
 //
 // # Non-guarantees
 //
 //   - A mover that stands still for longer than the dedup window, just between reading a message and writing its copy, can store a second one.
+//   - When an operator sets a limit below what the stream holds, JetStream drops the excess at once.
 //   - An id suppresses duplicates among messages for later, and among those that were published at once, not across the two.
 package delays

@@ -11,6 +11,7 @@ import (
 // set applies the settings that all streams of a queue have in common.
 func set(c *jetstream.StreamConfig, q config.Queue, description string, subjects string) {
 	c.Description, c.Subjects = description, []string{subjects}
+	c.MaxAge = 0 // it would drop what is not finished
 	c.Replicas = max(q.Storage.Replicas, 1)
 	c.Storage, c.Compression = jetstream.FileStorage, jetstream.NoCompression
 	switch {
@@ -49,13 +50,14 @@ func (s *Streams) journal(q config.Queue) plan {
 		set(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
 		c.Compression = jetstream.NoCompression
 		c.Discard = jetstream.DiscardNew
-		c.Duplicates = time.Second // records are told apart by their place
-		c.DenyDelete = true        // without its last record the journal would let anybody write
+		c.MaxMsgsPerSubject, c.DiscardNewPerSubject = -1, false // all records share one subject
+		c.Duplicates = time.Second                              // records are told apart by their place
+		c.DenyDelete = true                                     // without its last record the journal would let anybody write
 	}}
 }
 
-// delayed is the stream of a queue's delayed messages. It has no limit: those of the queue apply when a message falls due, and JetStream
-// takes no schedules in a stream that refuses what is beyond its limits.
+// delayed is the stream of a queue's delayed messages. The queue's limits apply when a message falls due. JetStream takes no
+// schedules in a stream that refuses what is beyond its limits, so package delays enforces those of this stream.
 func (s *Streams) delayed(q config.Queue) plan {
 	return plan{s.names.DelayStream(q.Name), func(c *jetstream.StreamConfig) {
 		set(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")

@@ -1,0 +1,174 @@
+package delays
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+const (
+	// contention is how long a fenced write competes with other writers before its publisher is told to try again.
+	contention = 5 * time.Second
+	// contentionPause bounds the random pause after a lost race.
+	contentionPause = 10 * time.Millisecond
+)
+
+// write is a delayed message that waits for admission.
+type write struct {
+	msg    *nats.Msg
+	at     time.Time
+	window time.Duration // of duplicate suppression
+	done   func(wire.PubAck, error)
+}
+
+// gate admits messages to one delay stream, in order. JetStream cannot do that: a stream with schedules must use discard: old, and so
+// meets a limit by dropping accepted messages.
+//
+// Each round reads the stream's limits and use, once for all writes that wait. Far from the limits they go out together. Otherwise
+// each is fenced by the stream's last sequence, so that two agents never take the same room.
+type gate struct {
+	*Delays
+	stream string
+	room   capacity // owned by run
+
+	mu      sync.Mutex
+	waiting []write
+	running bool
+}
+
+// admit stores a message in a queue's delay stream if it fits. It does not block.
+func (d *Delays) admit(queue string, w write) {
+	found, ok := d.gates.Load(queue)
+	if !ok {
+		found, _ = d.gates.LoadOrStore(queue, &gate{Delays: d, stream: d.Names.DelayStream(queue)})
+	}
+	g := found.(*gate)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.waiting = append(g.waiting, w)
+	if !g.running {
+		g.running = true
+		go g.run()
+	}
+}
+
+// run admits writes until none waits.
+func (g *gate) run() {
+	for {
+		g.mu.Lock()
+		writes := g.waiting
+		g.waiting, g.running = nil, len(writes) > 0
+		g.mu.Unlock()
+		if len(writes) == 0 {
+			return
+		}
+		for len(writes) > 0 {
+			writes = g.round(writes)
+		}
+	}
+}
+
+// round answers at least one write, and returns those that need a new look at the stream.
+func (g *gate) round(writes []write) []write {
+	if err := g.measure(); err != nil {
+		for _, w := range writes {
+			w.done(wire.PubAck{}, err)
+		}
+		return nil
+	}
+	if n := g.storeTogether(writes); n > 0 {
+		return writes[n:]
+	}
+	for i, w := range writes {
+		ack, err := g.storeFenced(w)
+		w.done(ack, err)
+		if err != nil && !errors.Is(err, wire.ErrQueueFull) {
+			return writes[i+1:]
+		}
+	}
+	return nil
+}
+
+// measure reads the stream's limits and use.
+func (g *gate) measure() error {
+	var info jetstream.StreamInfo
+	err := g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, struct{}{}, &info)
+	if errors.Is(err, context.DeadlineExceeded) { // a server of the cluster may have died with the request
+		err = g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, struct{}{}, &info)
+	}
+	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, nats.ErrNoResponders) {
+		return wire.ErrNobody
+	}
+	if err != nil {
+		return err
+	}
+	g.room = capacity{
+		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
+		messages: quota{limit: info.Config.MaxMsgs, used: int64(info.State.Msgs)},
+		maxAge:   info.Config.MaxAge,
+		largest:  min(info.Config.MaxBytes/largestShare, g.Wire.NC.MaxPayload()+recordOverhead),
+		lastSeq:  info.State.LastSeq,
+	}
+	return nil
+}
+
+// storeTogether stores the leading writes that need no fence, and returns their number.
+func (g *gate) storeTogether(writes []write) (n int) {
+	var stored sync.WaitGroup
+	var bytes int64
+	for _, w := range writes {
+		size := storedSize(w.msg)
+		bytes += size
+		if !g.room.bytes.ample(bytes) || !g.room.messages.ample(int64(n+1)) || g.room.refusal(size, time.Until(w.at)) != nil {
+			break
+		}
+		n++
+		stored.Add(1)
+		g.Wire.Store(w.msg, w.window, func(ack wire.PubAck, err error) {
+			w.done(ack, err)
+			stored.Done()
+		})
+	}
+	if g.room.limited() {
+		stored.Wait() // the next measurement must include them
+	}
+	return n
+}
+
+// storeFenced stores a message if it fits, on condition that nothing else was stored since the room was measured.
+func (g *gate) storeFenced(w write) (wire.PubAck, error) {
+	size := storedSize(w.msg)
+	for began := time.Now(); time.Since(began) < contention; {
+		if err := g.room.refusal(size, time.Until(w.at)); err != nil {
+			return wire.PubAck{}, err
+		}
+		fenced := &nats.Msg{Subject: w.msg.Subject, Header: maps.Clone(w.msg.Header), Data: w.msg.Data}
+		fenced.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(g.room.lastSeq, 10))
+		// The tiny window allows one try: a repeated write could conflict with itself, and be taken for refused.
+		ack, err := wire.Await(context.Background(), func(done func(wire.PubAck, error)) { g.Wire.Store(fenced, time.Nanosecond, done) })
+		if err == nil && !ack.Duplicate {
+			g.room.bytes.used += size
+			g.room.messages.used++
+			g.room.lastSeq = ack.Sequence
+		}
+		if !errors.Is(err, wire.ErrConflict) {
+			return ack, err
+		}
+		time.Sleep(rand.N(contentionPause))
+		if err := g.measure(); err != nil {
+			return wire.PubAck{}, err
+		}
+	}
+	g.Warn("too many publishers compete for the room in a stream of delayed messages: raise its limits", "stream", g.stream)
+	return wire.PubAck{}, fmt.Errorf("%w: too many publishers compete for the room in %s", wire.ErrUnavailable, g.stream)
+}

@@ -1,0 +1,69 @@
+package streams
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+// Audit looks for settings that make JetStream drop what a queue's streams have accepted, and takes them back. Limits
+// that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair.
+func (s *Streams) Audit(ctx context.Context, q config.Queue) (problems []string) {
+	for _, p := range s.plans(q) {
+		stream, err := s.wire.Stream(ctx, p.name)
+		if err != nil {
+			continue // the users of a stream report that it cannot be reached
+		}
+		safe, lossy := p.lossless(stream.CachedInfo().Config)
+		if lossy == "" {
+			continue
+		}
+		problem := fmt.Sprintf("stream %s has %s, which makes JetStream drop accepted data", p.name, lossy)
+		if s.Fixed {
+			problems = append(problems, problem+": run setup")
+		} else if _, err := s.wire.UpdateStream(ctx, safe); err != nil {
+			problems = append(problems, fmt.Sprintf("%s, and cannot be changed: %v", problem, err))
+		} else {
+			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
+		}
+	}
+	return problems
+}
+
+// plans lists the streams that a queue needs.
+func (s *Streams) plans(q config.Queue) []plan {
+	list := []plan{s.journal(q), s.queue(q), s.delayed(q)}
+	if q.DeadLetters.Enabled {
+		list = append(list, s.deadLetters(q))
+	}
+	return list
+}
+
+// lossless returns a configuration without the settings that drop data against the plan, and names them.
+func (p plan) lossless(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
+	want, _ := p.different(c)
+	var lossy []string
+	if c.MaxAge > 0 && want.MaxAge == 0 {
+		c.MaxAge = 0
+		lossy = append(lossy, "max_age")
+	}
+	if want.Discard != jetstream.DiscardNew {
+		return c, strings.Join(lossy, " and ")
+	}
+	if c.Discard != jetstream.DiscardNew {
+		c.Discard = jetstream.DiscardNew
+		lossy = append(lossy, "discard: old")
+	}
+	if c.MaxMsgsPerSubject > 0 && !c.DiscardNewPerSubject && (want.MaxMsgsPerSubject <= 0 || want.DiscardNewPerSubject) {
+		c.DiscardNewPerSubject = want.DiscardNewPerSubject
+		if !want.DiscardNewPerSubject {
+			c.MaxMsgsPerSubject = -1
+		}
+		lossy = append(lossy, "max_msgs_per_subject")
+	}
+	return c, strings.Join(lossy, " and ")
+}
