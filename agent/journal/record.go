@@ -33,6 +33,8 @@ type Record struct {
 	Seen Mark
 	Ops  []Op
 	Part *Part
+	// Stream is the stream that the journal describes. It is nil where Lead is set, and in the records of older agents.
+	Stream *Stream
 }
 
 // Part is a piece of a state.
@@ -74,6 +76,7 @@ func (r *Record) Encode(b []byte) []byte {
 		b = append(b, `,"at":`...)
 		b = append(appendTime(b, r.Seen.At), '}')
 	}
+	b = appendStream(b, r.Stream)
 	if len(r.Ops) > 0 {
 		b = append(appendOps(append(b, `,"ops":[`...), r.Ops), ']')
 	}
@@ -294,6 +297,7 @@ func Decode(data []byte) (*Record, error) {
 			First uint64 `json:"first"`
 			Data  string `json:"data"`
 		} `json:"state"`
+		Stream *Stream `json:"stream"`
 	}
 	if err := json.Unmarshal(data, &j); err != nil {
 		return nil, fmt.Errorf("journal: a record cannot be read: %w", err)
@@ -301,7 +305,7 @@ func Decode(data []byte) (*Record, error) {
 	if j.V > Version {
 		return nil, fmt.Errorf("%w: its version is %d, this one reads up to %d; upgrade this agent", ErrVersion, j.V, Version)
 	}
-	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen}
+	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Stream: j.Stream}
 	if j.Lead != nil {
 		r.Lead, r.Agent = true, *j.Lead
 	}

@@ -15,6 +15,9 @@ func Replay(entries []Entry) (*State, error) {
 	}
 	for i := range entries {
 		e := &entries[i]
+		if !e.Lead {
+			state.Stream = e.Stream
+		}
 		if e.Seq <= after {
 			continue
 		}

@@ -86,6 +86,8 @@ type State struct {
 	Stale    map[uint64]bool   // unfinished messages that are not to be handed out again: a newer one of their id is there
 	// Cleaning is the last removal that was decided. It may not have been carried out when its leader stopped.
 	Cleaning Op
+	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
+	Stream *Stream
 
 	by      map[uint64]finisher // who finished a message
 	byOrder []uint64            // its sequences, the oldest first, from byHead on
@@ -227,6 +229,7 @@ func Covers(filter, line string) bool {
 // cut forgets everything from seq on: the stream lost it, and has other messages there now.
 func (s *State) cut(seq uint64) {
 	s.Finished.Cut(seq)
+	s.Seen.Seq = min(s.Seen.Seq, seq-1)
 	s.Cleaning.Seq = min(s.Cleaning.Seq, seq)
 	s.Cleaning.Seqs = slices.DeleteFunc(slices.Clone(s.Cleaning.Seqs), func(q uint64) bool { return q >= seq })
 	s.Remains.remove(math.MaxUint64, func(q uint64, _ string) bool { return q >= seq })

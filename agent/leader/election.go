@@ -62,6 +62,9 @@ func (m *Member) campaign(asked time.Time) {
 		}
 		l := &leader{m: m, w: m.w, term: max(m.w.Now().UnixMicro(), term+1, m.term+1)}
 		l.last, l.from = last, from
+		if !m.breaks(ruleCut) {
+			l.w = &pinned{World: m.w, l: l}
+		}
 		if m.breaks(ruleStarting) {
 			l.begin()
 			return
@@ -107,12 +110,12 @@ func (l *leader) begin() {
 		}
 		l.recover(l.from, nil, func(state *journal.State) {
 			l.since = l.m.o.Snapshot / 2 // a state before long, so that the next recovery is short
-			l.inspect(state)
+			l.open(state, l.ends)
 		})
 	})
 }
 
-// recover reads the journal from a record on up to the last known one, and returns the state after it.
+// recover reads the journal from a record on up to the last known one, and returns the state after it, checked against the stream.
 func (l *leader) recover(from uint64, have []journal.Entry, then func(*journal.State)) {
 	l.w.Records(from, l.last, func(records []Raw, err error) {
 		if l.stopped {
@@ -144,57 +147,11 @@ func (l *leader) recover(from uint64, have []journal.Entry, then func(*journal.S
 			l.stop(broken.Error())
 			return
 		}
-		then(state)
-	})
-}
-
-// inspect finds out whether the server has lost the end of the stream since the journal was written, and gives numbers again.
-func (l *leader) inspect(state *journal.State) {
-	again := l.unless(func() { l.inspect(state) })
-	retry := func(err error) {
-		if errors.Is(err, ErrNoStream) {
-			l.stop("the queue's stream does not exist")
+		if l.m.breaks(ruleCut) {
+			then(state)
 			return
 		}
-		if errors.Is(err, ErrForbidden) {
-			l.giveUp(err.Error())
-			return
-		}
-		l.w.After(l.m.pause(), again)
-	}
-	if l.m.breaks(ruleCut) {
-		l.open(state, Ends{})
-		return
-	}
-	l.w.Look(func(ends Ends, err error) { // first: what is stored from now on is later than what was seen
-		if l.stopped {
-			return
-		}
-		if err != nil {
-			retry(err)
-			return
-		}
-		l.w.Since(state.Seen.At, func(first journal.Mark, err error) {
-			if l.stopped {
-				return
-			}
-			if err != nil {
-				retry(err)
-				return
-			}
-			lost := ends.Last + 1
-			if first.Seq > 0 {
-				lost = min(lost, first.Seq)
-			}
-			if state.Seen.Seq > 0 && lost <= state.Seen.Seq {
-				l.m.log.Error("the NATS server has lost the end of the queue's stream; what is there now is taken for new", "from", lost)
-				op := journal.Op{Kind: journal.Cut, Seq: lost}
-				state.Apply(&op)
-				state.Seen.Seq = lost - 1
-				l.cut = &op
-			}
-			l.open(state, ends)
-		})
+		(&inspection{l: l, state: state, then: then}).begin()
 	})
 }
 

@@ -88,6 +88,9 @@ type Raw struct {
 type Ends struct {
 	First, Last     uint64
 	Messages, Bytes uint64
+	// Origin and Created identify the stream; see journal.Stream.
+	Origin  uint64
+	Created int64
 }
 
 // Listing lists the messages of a stream.

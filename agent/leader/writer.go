@@ -142,6 +142,7 @@ func (l *leader) write() {
 	l.busy = l.pending[:n:n]
 	l.pending = append([]entry(nil), l.pending[n:]...)
 	r := l.record()
+	r.Stream = l.q.State().Stream
 	r.Ops = make([]journal.Op, 0, ops)
 	for _, e := range l.busy {
 		r.Ops = append(r.Ops, e.ops...)

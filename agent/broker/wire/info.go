@@ -17,7 +17,8 @@ type StreamInfo struct {
 	Limit  int       `json:"limit"`
 	Now    time.Time `json:"ts"` // by the server's clock, which also dates messages
 	Config struct {
-		Replicas int `json:"num_replicas"`
+		Replicas int    `json:"num_replicas"`
+		FirstSeq uint64 `json:"first_seq"`
 	} `json:"config"`
 	State struct {
 		Messages uint64            `json:"messages"`
@@ -26,6 +27,7 @@ type StreamInfo struct {
 		LastSeq  uint64            `json:"last_seq"`
 		Subjects map[string]uint64 `json:"subjects"`
 	} `json:"state"`
+	Created time.Time `json:"created"`
 }
 
 // Subjects describes a stream and counts the messages of each of its subjects under a filter, page by page.

@@ -241,7 +241,7 @@ func (w *World) info(subjects string, done func(*wire.StreamInfo, error)) {
 
 func endsOf(i *wire.StreamInfo) leader.Ends {
 	s := &i.State
-	return leader.Ends{First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes}
+	return leader.Ends{First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes, Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro()}
 }
 
 // Since implements leader.World.

@@ -1,0 +1,155 @@
+package journal
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Stream identifies the stream that a journal describes. A sequence means nothing without it: an operator can put a backup, or a
+// different stream, under the same name.
+//
+// Every record of a serving leader carries it. Agents that do not know the field ignore it, and their records clear it, because they
+// may have moved on to another stream.
+type Stream struct {
+	// Origin is the stream's first_seq setting, which survives backup and restore. Fairlead sets it to the time of creation in
+	// microseconds. It is 0 for a stream that somebody else created.
+	Origin uint64 `json:"origin,omitempty"`
+	// Created is the server's creation time of this copy in Unix microseconds. A restore may change it.
+	Created int64 `json:"created,omitempty"`
+	// Vanished covers the messages that left the stream unfinished, for example in an operator's purge. They count as finished
+	// only while they stay away.
+	Vanished Span `json:"vanished,omitzero"`
+	// Fork is where the stream last lost its end. A message from Fork.Seq on that was stored by Fork.At belongs to the lost
+	// history, and the journal describes another message under its sequence.
+	Fork Mark `json:"fork,omitzero"`
+}
+
+// Span is the sequences from From up to, but not including, To.
+type Span struct {
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+}
+
+// Evidence describes the stream that a new leader finds. A zero Mark means that there is no such message.
+type Evidence struct {
+	Origin      uint64
+	Created     int64
+	First, Last uint64
+	Later       Mark // the first message stored after State.Seen.At
+	AtSeen      Mark // the first message from State.Seen.Seq on; see [State.Probes]
+	AtFork      Mark // the first message from Stream.Fork.Seq on
+}
+
+// Mismatch says how a stream differs from its journal.
+type Mismatch string
+
+// The mismatches, as sentences for the log.
+const (
+	OtherStream Mismatch = "the queue's stream is not the one that its journal describes"
+	LostEnd     Mismatch = "the NATS server has lost the end of the queue's stream"
+	Revived     Mismatch = "messages that had left the queue's stream unfinished are back"
+)
+
+// Probes returns the sequences to read for Evidence.AtSeen and Evidence.AtFork. 0 means that the read is not needed.
+func (s *State) Probes(e *Evidence) (seen, fork uint64) {
+	if s.Stream == nil || s.Stream.Origin != e.Origin {
+		return 0, 0
+	}
+	if e.Origin == 0 && s.Stream.Created != e.Created {
+		seen = s.Seen.Seq
+	}
+	return seen, s.Stream.Fork.Seq
+}
+
+// Bind makes the state describe the stream that was found. It forgets every message that it cannot vouch for, so that a doubt repeats
+// work and never loses any. It returns the Cut that it applied, which the next record must carry, or nil when everything matches.
+func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
+	from, why := s.mismatch(e)
+	bound := Stream{Origin: e.Origin, Created: e.Created}
+	if s.Stream != nil && why != OtherStream {
+		bound.Vanished, bound.Fork = s.Stream.Vanished, s.Stream.Fork
+	}
+	s.Stream = &bound
+	if why == "" {
+		return nil, ""
+	}
+	bound.Vanished.To = min(bound.Vanished.To, from)
+	if bound.Vanished.To <= bound.Vanished.From {
+		bound.Vanished = Span{}
+	}
+	if from <= bound.Fork.Seq {
+		bound.Fork = Mark{}
+	}
+	if why == LostEnd {
+		bound.Fork = Mark{Seq: from, At: s.Seen.At}
+		if restored := time.UnixMicro(e.Created).UTC(); e.Later.Seq == 0 && restored.After(s.Seen.At) {
+			bound.Fork.At = restored
+		}
+	}
+	cut := &Op{Kind: Cut, Seq: from}
+	s.Apply(cut)
+	return cut, why
+}
+
+// mismatch returns the first sequence that the state is wrong about.
+func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
+	from = e.Last + 1
+	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
+		from = min(from, e.Later.Seq)
+	}
+	if from <= s.Seen.Seq || from < s.Finished.Floor() {
+		why = LostEnd
+	}
+	known := s.Stream
+	switch {
+	case known == nil && why == "":
+		return 0, ""
+	case known == nil: // without an identity, a lost end and an older stream look the same
+		return 1, OtherStream
+	case known.Origin != e.Origin:
+		return 1, OtherStream
+	case e.Origin == 0 && known.Created != e.Created && (e.AtSeen.Seq != s.Seen.Seq || !e.AtSeen.At.Equal(s.Seen.At)):
+		return 1, OtherStream
+	}
+	if back := max(e.First, known.Vanished.From); back < known.Vanished.To && back < from {
+		from, why = back, Revived
+	}
+	if e.AtFork.Seq > 0 && !e.AtFork.At.After(known.Fork.At) {
+		from, why = min(from, known.Fork.Seq), Revived
+	}
+	return from, why
+}
+
+// NoteFirst notes that the stream now begins at a sequence. Call it before anything below that is taken for finished.
+func (s *State) NoteFirst(first uint64) {
+	if s.Stream == nil {
+		return
+	}
+	from := s.Finished.nextMissing(max(s.Stream.Origin, s.Stream.Vanished.To, 1), first)
+	if from >= first {
+		return
+	}
+	changed := *s.Stream // records under way share the old value
+	if changed.Vanished.To == 0 {
+		changed.Vanished.From = from
+	}
+	changed.Vanished.To = first
+	s.Stream = &changed
+}
+
+// nextMissing returns the first sequence from seq on that is not in the set. It stops looking at limit.
+func (s *Set) nextMissing(seq, limit uint64) uint64 {
+	seq = max(seq, s.floor)
+	for seq < limit && s.Has(seq) {
+		seq++
+	}
+	return seq
+}
+
+func appendStream(b []byte, s *Stream) []byte {
+	if s == nil {
+		return b
+	}
+	text, _ := json.Marshal(s) // cannot fail: numbers and a time
+	return append(append(b, `,"stream":`...), text...)
+}

@@ -1,0 +1,57 @@
+package journal
+
+import (
+	"testing"
+	"time"
+)
+
+func TestBind(t *testing.T) {
+	at := func(seq uint64, second int64) Mark { return Mark{seq, time.Unix(second, 0)} }
+	for name, x := range map[string]struct {
+		known *Stream
+		found Evidence
+		cut   uint64
+	}{
+		"unchanged":                {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 200}, 0},
+		"restored whole":           {&Stream{Origin: 100}, Evidence{Origin: 100, Created: 7, First: 100, Last: 200}, 0},
+		"older backup":             {&Stream{Origin: 100}, Evidence{Origin: 100, First: 100, Last: 120}, 121},
+		"older stream":             {&Stream{Origin: 100}, Evidence{Origin: 10, First: 10, Last: 300}, 1},
+		"no identity, unchanged":   {nil, Evidence{Origin: 100, First: 150, Last: 200}, 0},
+		"no identity, older":       {nil, Evidence{Origin: 10, First: 10, Last: 20}, 1},
+		"no origin, same message":  {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 50)}, 0},
+		"no origin, other message": {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 5)}, 1},
+		"purge undone":             {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 100, Last: 200}, 110},
+		"purge stands":             {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 140, Last: 200}, 0},
+		"lost history is back":     {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 10)}, 120},
+		"new history goes on":      {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 30)}, 0},
+	} {
+		s := NewState()
+		s.Stream, s.Seen = x.known, at(200, 50)
+		s.Finished.Raise(150)
+		got := uint64(0)
+		if cut, _ := s.Bind(&x.found); cut != nil {
+			got = cut.Seq
+		}
+		if got != x.cut || got > 0 && s.Finished.Has(got) {
+			t.Errorf("%s: cut at %d, want %d", name, got, x.cut)
+		}
+		if cut, why := s.Bind(&x.found); cut != nil {
+			t.Errorf("%s: the next leader cuts again: %s", name, why)
+		}
+	}
+}
+
+// A leader that does not write the identity may have followed another stream.
+func TestOlderWritersClearTheIdentity(t *testing.T) {
+	bound, err := Decode((&Record{Stream: &Stream{Origin: 7}}).Encode(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries := []Entry{{1, bound}, {2, &Record{Lead: true}}}
+	if s, _ := Replay(entries); s.Stream == nil || s.Stream.Origin != 7 {
+		t.Errorf("after an election: %+v", s.Stream)
+	}
+	if s, _ := Replay(append(entries, Entry{3, &Record{}})); s.Stream != nil {
+		t.Errorf("after an older leader's record: %+v", s.Stream)
+	}
+}
