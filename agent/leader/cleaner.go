@@ -30,8 +30,10 @@ func (l *leader) tidy() {
 	}
 	l.w.After(l.m.o.Beat/2, l.tidy)
 	l.q.NoteBegins(l.m.o.Litter)
+	l.q.Audit()
 	l.sweepStream(false)
 	l.commit(nil)
+	l.pump()
 }
 
 // sweepStream chooses finished messages, writes their removal into the journal, and then removes them. all is for a stream at its limit.

@@ -99,6 +99,9 @@ func (q *Queue) cleanLitter(kept func(uint64, journal.Remain) bool, all bool, li
 		return op, false
 	}
 	begins, oldest := q.begins(), q.oldest()
+	for _, c := range q.classes { // a range is purged only as far as the stream's leader agrees with the reads
+		oldest[c.filter] = c.ledger.Clear(oldest[c.filter])
+	}
 	swaths, byLine, scattered := map[string]*swath{}, map[string]*swath{}, 0
 	for seq, m := range q.state.Remains.All() {
 		w := byLine[m.Line]
@@ -158,10 +161,13 @@ func (q *Queue) NoteBegins(some int) {
 // begins is where the unfinished messages of each class begin, at the earliest, by filter. Those that were handed out do not count. It is
 // never behind the newest message that the journal names: should the server lose what is there, nobody would find out, and other messages
 // come in its place.
-func (q *Queue) begins() map[string]uint64 {
+func (q *Queue) begins() map[string]uint64 { return q.readUpTo(min(q.known, q.state.Seen.Seq) + 1) }
+
+// readUpTo is where the waiting messages of each class begin according to the reads, at most limit.
+func (q *Queue) readUpTo(limit uint64) map[string]uint64 {
 	begins := make(map[string]uint64, len(q.classes))
 	for _, c := range q.classes {
-		begins[c.filter] = min(q.known, q.state.Seen.Seq) + 1
+		begins[c.filter] = limit
 	}
 	for _, l := range q.lines { // the least of all
 		begin := begins[l.class.filter]

@@ -30,8 +30,8 @@ func (s *stream) clean(all bool, litter Litter) (ops []journal.Op) {
 	return ops
 }
 
-// backlog is a stream of messages without ids, in the levels in turn.
-func backlog(t tb, n int) *stream {
+// interleaved is a stream of messages without ids, in the levels in turn.
+func interleaved(t tb, n int) *stream {
 	s := newStream(t, fair(3))
 	for i := range n {
 		s.publish([]string{"p0.a", "p1.a", "p2.a"}[i%3])
@@ -49,7 +49,7 @@ func (s *stream) finish(n int) {
 
 // What is finished stays among unfinished messages while a backlog is worked off, and then goes with one request.
 func TestABacklogIsCleanedOnce(t *testing.T) {
-	s := backlog(t, 300)
+	s := interleaved(t, 300)
 	s.finish(200)
 	if ops := s.clean(false, some); len(s.messages) < 290 {
 		t.Errorf("%d messages are left after %+v, and a third still waits", len(s.messages), ops)
@@ -87,7 +87,7 @@ func TestABusyLevelIsCleaned(t *testing.T) {
 
 // There is a most of everything.
 func TestLitterIsBounded(t *testing.T) {
-	s := backlog(t, 300)
+	s := interleaved(t, 300)
 	s.finish(100)
 	s.clean(false, Litter{Some: 10, Most: 90})
 	if n := s.q.state.Remains.Len(); n > 90 || n < 80 {
@@ -102,7 +102,7 @@ func TestLitterIsBounded(t *testing.T) {
 // The next leader does not read the finished messages of a backlog again.
 func TestTheNextLeaderBeginsWhereTheLastOneWas(t *testing.T) {
 	read := func(note bool) int {
-		s := backlog(t, 3000)
+		s := interleaved(t, 3000)
 		s.finish(900)
 		if note {
 			s.q.NoteBegins(10)
@@ -125,6 +125,7 @@ func TestWhatComesInThePlaceOfLostMessagesIsRead(t *testing.T) {
 	for range 50 {
 		s.store("p1.a")
 	}
+	s.q.Forget()
 	s.list()
 	s.finish(100)
 	s.q.NoteBegins(10)
@@ -141,7 +142,7 @@ func TestWhatComesInThePlaceOfLostMessagesIsRead(t *testing.T) {
 
 // With another definition nothing is removed, or said to be read, before the waiting messages are listed again.
 func TestNothingIsCleanedBeforeTheListing(t *testing.T) {
-	s := backlog(t, 300)
+	s := interleaved(t, 300)
 	s.finish(60)
 	s.next(1) // so that the level is known
 	s.q.Define(s.q.def)

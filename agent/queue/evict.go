@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -27,38 +28,87 @@ const (
 )
 
 // Evictable chooses the messages that make room for a newcomer: the oldest waiting messages of the lowest level, and none that rank
-// above it. Nothing is changed.
+// above it. A returned message waits like any other, also during its backoff. Nothing is decided.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	q.Due(now)
 	own := AddressOf(&q.def, n.Line)
 	var victims []*Message
 	bytes, above := 0, false
 	for level := q.def.Levels - 1; level >= 0; level-- {
-		next := map[*line]int{}
+		next, returned := map[*line]int{}, q.returnedAt(level, n)
 		for len(victims) < n.Messages || bytes < n.Bytes {
 			l, m := q.oldestAfter(level, next, n)
-			if l == nil {
+			if l == nil && len(returned) == 0 {
 				break
 			}
 			if level < own.Level {
 				above = true
 				break
 			}
-			if m == nil {
+			switch {
+			case len(returned) > 0 && (l == nil || m != nil && returned[0] < m.Seq || m == nil && returned[0] <= l.seen()):
+				m, returned = q.returnedVictim(returned[0], n), returned[1:]
+			case m == nil:
 				q.want(l)
+			default:
+				next[l]++
+			}
+			if m == nil {
 				return nil, Unread
 			}
-			next[l]++
 			victims, bytes = append(victims, m), bytes+m.Size
 		}
 	}
 	switch {
 	case len(victims) >= n.Messages && bytes >= n.Bytes:
+		for _, m := range victims {
+			q.letGo(m.Seq)
+		}
 		return victims, Victims
 	case above:
 		return nil, Ranked
 	}
 	return nil, AllInHand
+}
+
+// returnedAt lists the returned messages of a level that could make room for a newcomer, the oldest first.
+func (q *Queue) returnedAt(level int, n Newcomer) (seqs []uint64) {
+	for seq, b := range q.state.Back { // sorted below
+		if b.Final == "" && q.lineOf(b.Line).share.level == level && (!n.SameLine || b.Line == n.Line) {
+			seqs = append(seqs, seq)
+		}
+	}
+	slices.Sort(seqs)
+	return seqs
+}
+
+// returnedVictim describes a returned message. It returns nil when its size matters and has to be read first.
+func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
+	line := q.state.Back[seq].Line
+	if m := q.fetched[seq]; m != nil && m != unread {
+		return m
+	}
+	if n.Bytes == 0 {
+		return &Message{Seq: seq, Line: line}
+	}
+	q.lineOf(line).class.sizing = seq
+	return nil
+}
+
+// giveUpReturned gives up a returned message, which keeps its attempts and its last error.
+func (q *Queue) giveUpReturned(seq uint64, why string) {
+	b := q.state.Back[seq]
+	s := q.lineOf(b.Line).share
+	if i, ready := slices.BinarySearch(s.returned, seq); ready {
+		s.returned = slices.Delete(s.returned, i, i+1)
+	} else {
+		s.later--
+	}
+	q.letGo(seq)
+	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Final: why, Plain: b.Plain})
+	b.Final = why
+	q.back(seq, &b)
+	q.refresh(s)
 }
 
 // oldestAfter returns the line with the oldest waiting message of a level, behind those that were chosen already, and the message if it
@@ -91,6 +141,9 @@ func (q *Queue) oldestAfter(level int, next map[*line]int, n Newcomer) (first *l
 
 // DeadLetter gives up a message that waits, for instance because it is evicted and dead letters are kept of those.
 func (q *Queue) DeadLetter(m *Message, why string) {
+	if b, back := q.state.Back[m.Seq]; back && b.Final == "" {
+		q.giveUpReturned(m.Seq, why)
+	}
 	if !q.Waits(m.Seq) {
 		return
 	}

@@ -130,8 +130,7 @@ func (o *oracle) evict(t *rapid.T, line string, n int) {
 	for level := o.def.Levels - 1; level >= 0; level-- {
 		for _, m := range o.messages {
 			_, out := o.out[m.Seq]
-			_, back := o.q.state.Back[m.Seq]
-			if out || back || o.done[m.Seq] || AddressOf(&o.def, m.Line).Level != level {
+			if out || o.done[m.Seq] || AddressOf(&o.def, m.Line).Level != level {
 				continue
 			}
 			if waiting++; level >= own.Level && len(want) < n {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -38,6 +39,11 @@ type class struct {
 	reading  bool
 	waste    int  // messages of the last reads, as long as they are mostly of tenants that have enough in memory
 	wasteful bool // there was too much of it to read on
+
+	ledger    backlog.Ledger
+	disputed  uint64 // a read may have skipped messages below it; 0: none
+	searching bool   // for those
+	sizing    uint64 // a returned message that an eviction needs the size of; 0: none
 }
 
 // Read says what to read from the stream: messages that a filter covers, in order, from a sequence on; or, without a filter, the
@@ -46,6 +52,7 @@ type Read struct {
 	Filter string // subjects behind the queue's prefix
 	From   uint64
 	Max    int
+	Sure   bool // only the stream's leader may answer; Max is 1
 
 	upTo  uint64
 	class *class
@@ -86,6 +93,7 @@ func (q *Queue) Begin(now time.Time, first, last uint64) {
 	}
 	for _, c := range q.classes {
 		c.pos = max(c.pos, q.state.Finished.Floor(), q.state.Begins[c.filter])
+		c.ledger.Open(c.waiting, q.known)
 	}
 	q.listed = true
 	for _, l := range q.allLines() {
@@ -139,6 +147,9 @@ func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	}
 	q.known = seq
 	l.count(1)
+	if q.Waits(seq) { // a read can be faster than the notice
+		l.class.ledger.Announce(seq)
+	}
 	l.last, l.class.last = seq, seq
 	if !l.share.awake {
 		q.refresh(l.share)
@@ -151,6 +162,16 @@ func (q *Queue) Known() uint64 { return q.known }
 // Reads returns the reads that the queue needs now. Answer each with [Queue.Got].
 func (q *Queue) Reads() (reads []Read) {
 	reads = q.readAgain()
+	for _, c := range q.classes {
+		if r, ok := q.search(c); ok {
+			reads = append(reads, r)
+		}
+		if c.sizing > 0 && q.fetched[c.sizing] == nil {
+			q.fetch(c.sizing, unread)
+			reads = append(reads, Read{From: c.sizing, Max: 1})
+		}
+		c.sizing = 0
+	}
 	room := windowMessages
 	for level := range q.def.Levels {
 		for _, c := range q.classes {
@@ -324,6 +345,8 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 		q.learn(m.Line, m.Seq, m.Plan)
 	}
 	switch {
+	case r.Sure:
+		q.gotSearch(r, messages, complete)
 	case r.class != nil:
 		q.gotClass(r, messages, complete)
 	case r.line != nil:
@@ -428,6 +451,7 @@ func (q *Queue) keep(l *line, m *Message) {
 // pop takes the first message of a line out of the window.
 func (q *Queue) pop(l *line) {
 	m := l.read[l.head]
+	l.class.ledger.Left(m.Seq)
 	l.read[l.head] = nil
 	l.head++
 	if l.head == len(l.read) {

@@ -33,6 +33,7 @@ type cursor struct {
 	filter   string
 	next     uint64 // the message where it goes on
 	reading  uint64 // the number of the read that it is used for; 0 is none
+	received uint64 // how many messages its consumer has delivered
 	inbox    string
 	sub      *nats.Subscription // nil until there is a consumer
 	consumer string
@@ -139,7 +140,13 @@ func (w *World) brought(c *cursor, m *nats.Msg) {
 	}
 	w.mu.Lock()
 	id := c.reading
+	c.received++
+	lost := meta.Sequence.Consumer != c.received
 	w.mu.Unlock()
+	if lost { // on the way: what follows the gap is of no use
+		w.cursorOver(id)
+		return
+	}
 	got := w.message(&wire.Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Time: meta.Timestamp, Header: m.Header, Data: m.Data})
 	if x := w.add(id, got); x != nil && len(x.messages) == x.Max {
 		w.readOver(id, false, nil)
@@ -165,7 +172,7 @@ func (w *World) cursorOver(id uint64) {
 	w.drop(x.cursor)
 	x.cursor = nil
 	x.timer.Stop()
-	x.timer = time.AfterFunc(readWait, func() { w.readOver(id, false, wire.ErrOutcomeUnknown) })
+	delete(w.open, id)
 	w.mu.Unlock()
-	w.readBySequence(id, x.Read)
+	w.begin(x)
 }

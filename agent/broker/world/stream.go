@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,124 +18,6 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/fairshare"
 )
-
-// reading is a read of messages that is under way. Its fields are guarded by the world's lock.
-type reading struct {
-	queue.Read
-	cursor   *cursor // that the messages come from; nil: they are read by their sequence
-	messages []*queue.Message
-	next     uint64
-	done     func([]*queue.Message, bool, error)
-	timer    *time.Timer
-}
-
-const (
-	// readBytes bounds what one read brings.
-	readBytes = 4 << 20
-	// readWait is how long a read may take without a message.
-	readWait = 5 * time.Second
-)
-
-// Read implements leader.World. It asks any replica. A replica can lag, so only the stream's leader can say that there are no more
-// messages.
-func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
-	w.mu.Lock()
-	w.number++
-	id := w.number
-	x := &reading{Read: r, next: r.From, done: done}
-	w.open[id] = x
-	if c := w.cursorFor(r); c != nil {
-		x.cursor = c
-		x.timer = time.AfterFunc(cursorWait, func() { w.cursorOver(id) })
-		w.mu.Unlock()
-		go w.follow(c, id, r)
-		return
-	}
-	x.timer = time.AfterFunc(readWait, func() { w.readOver(id, false, wire.ErrOutcomeUnknown) })
-	w.mu.Unlock()
-	w.readBySequence(id, r)
-}
-
-func (w *World) readBySequence(id uint64, r queue.Read) {
-	body := fmt.Sprintf(`{"seq":%d}`, r.From)
-	if r.Filter != "" {
-		filter, _ := json.Marshal(w.Names.SubjectPrefix(w.name) + r.Filter) // cannot fail: a string
-		body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s,"batch":%d,"max_bytes":%d}`, r.From, filter, r.Max, readBytes)
-		if r.Max == 1 { // a batch costs several times as much
-			body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s}`, r.From, filter)
-		}
-	}
-	if err := w.Wire.NC.PublishRequest("$JS.API.DIRECT.GET."+w.Names.Stream(w.name), w.inbox+"r"+strconv.FormatUint(id, 36), []byte(body)); err != nil {
-		w.readOver(id, false, err)
-	}
-}
-
-// readAnswered takes a message that was asked for, or the end of them.
-func (w *World) readAnswered(text string, m *nats.Msg) {
-	id, err := strconv.ParseUint(text[1:], 36, 64)
-	if err != nil {
-		return
-	}
-	switch status := m.Header.Get("Status"); {
-	case status == "204" || status == "404":
-		w.readOver(id, true, nil)
-		return
-	case status != "":
-		w.readOver(id, false, fmt.Errorf("%w: %s %s", wire.ErrUnavailable, status, m.Header.Get("Description")))
-		return
-	}
-	at := markOf(m.Header)
-	got := w.message(&wire.Stored{Subject: lastOf(m.Header["Nats-Subject"]), Seq: at.Seq, Time: at.At, Header: m.Header, Data: m.Data})
-	if x := w.add(id, got); x != nil && (x.Filter == "" || x.Max == 1) {
-		w.readOver(id, x.Filter == "", nil)
-	}
-}
-
-// add notes a message that a read has brought. It returns nil when nobody waits for it any more.
-func (w *World) add(id uint64, m *queue.Message) *reading {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	x := w.open[id]
-	if x != nil {
-		x.messages = append(x.messages, m)
-		x.next = m.Seq + 1
-	}
-	return x
-}
-
-// readOver ends a read. ended is true when the replica had no more.
-func (w *World) readOver(id uint64, ended bool, err error) {
-	w.mu.Lock()
-	x := w.open[id]
-	delete(w.open, id)
-	w.mu.Unlock()
-	if x == nil {
-		return
-	}
-	x.timer.Stop()
-	size := 0
-	for _, m := range x.messages {
-		size += m.Size
-	}
-	complete := ended && len(x.messages) < x.Max && size < readBytes/2
-	if x.cursor != nil || len(x.messages) == x.Max {
-		w.goOn(x)
-	}
-	if !complete || w.replicas.Load() == 1 {
-		w.loop.Post(func() { x.done(x.messages, complete, err) })
-		return
-	}
-	look := wire.Look{Seq: x.next, Filter: ""}
-	if x.Filter != "" {
-		look.Filter = w.Names.SubjectPrefix(w.name) + x.Filter
-	}
-	w.get(w.Names.Stream(w.name), look, func(s *wire.Stored, err error) {
-		if s != nil {
-			x.messages = append(x.messages, w.message(s))
-		}
-		x.done(x.messages, s == nil && err == nil, err)
-	})
-}
 
 // message converts a stored message into one of the queue, with the stored one as its content.
 func (w *World) message(s *wire.Stored) *queue.Message {

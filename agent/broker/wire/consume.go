@@ -1,0 +1,93 @@
+package wire
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// consumerLife is how long the server keeps a consumer that this agent fails to delete.
+const consumerLife = 10 * time.Second
+
+// Consume reads up to most messages, or about so many bytes, through a short-lived consumer. No mirror can answer for a consumer, and
+// its messages travel exactly as they were stored. In a cluster it may run on a lagging replica, so an empty result does not prove
+// that there is no message.
+func (w *Wire) Consume(ctx context.Context, stream string, l Look, most, bytes int) ([]*Stored, error) {
+	name := rand.Text()
+	var made struct {
+		Pending int `json:"num_pending"`
+	}
+	request := map[string]any{"stream_name": stream, "config": l.consumer(name)}
+	if err := w.API(ctx, AnswerWait, "CONSUMER.CREATE."+stream+"."+name, request, &made); err != nil {
+		return nil, fmt.Errorf("broker: reading from %s: %w", stream, err)
+	}
+	inbox := w.NC.NewInbox()
+	defer func() { _ = w.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+name, inbox, nil) }() // else it expires
+	if made.Pending == 0 {
+		return nil, nil
+	}
+	sub, err := w.NC.SubscribeSync(inbox)
+	if err != nil {
+		return nil, Translate(err)
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	most = min(most, made.Pending)
+	const envelope = 8 << 10 // the server counts subjects too, and the largest message must fit
+	body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, most, max(int64(bytes), w.NC.MaxPayload()+envelope))
+	if err := w.NC.PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+stream+"."+name, inbox, body); err != nil {
+		return nil, Translate(err)
+	}
+	list, err := collect(ctx, sub, most)
+	if len(list) > 0 && l.exact() && list[0].Seq != l.Seq {
+		return nil, nil
+	}
+	return list, err
+}
+
+// collect receives the answer to one pull. It stops before a gap, which is a message lost on the way.
+func collect(ctx context.Context, sub *nats.Subscription, most int) (list []*Stored, err error) {
+	for len(list) < most && err == nil {
+		var m *nats.Msg
+		if m, err = sub.NextMsgWithContext(ctx); err != nil {
+			break
+		}
+		meta, notMessage := m.Metadata()
+		switch {
+		case notMessage != nil: // the status that ends the pull
+			return list, nil
+		case meta.Sequence.Consumer != uint64(len(list))+1:
+			err = errors.New("a message was lost on the way")
+		default:
+			list = append(list, &Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Time: meta.Timestamp, Header: m.Header, Data: m.Data})
+		}
+	}
+	if len(list) > 0 {
+		return list, nil
+	}
+	return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+}
+
+// exact reports whether only the message at Seq will do.
+func (l Look) exact() bool { return l.Filter == "" && l.Last == "" && l.Time == nil }
+
+// consumer describes a consumer whose first message is the wanted one.
+func (l Look) consumer(name string) jetstream.ConsumerConfig {
+	c := jetstream.ConsumerConfig{
+		Name: name, Description: "Fairlead reads messages", FilterSubject: l.Filter,
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: consumerLife,
+	}
+	switch {
+	case l.Last != "":
+		c.DeliverPolicy, c.FilterSubject = jetstream.DeliverLastPolicy, l.Last
+	case l.Time != nil:
+		c.DeliverPolicy, c.OptStartTime = jetstream.DeliverByStartTimePolicy, l.Time
+	default:
+		c.DeliverPolicy, c.OptStartSeq = jetstream.DeliverByStartSequencePolicy, max(l.Seq, 1)
+	}
+	return c
+}

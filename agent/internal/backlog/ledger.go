@@ -1,0 +1,81 @@
+package backlog
+
+import (
+	"math/bits"
+	"slices"
+)
+
+const (
+	wordBits = 64
+	// leastCompacted is the number of words below which a ledger is not worth compacting.
+	leastCompacted = 1024
+)
+
+// Ledger records which messages of one class the stream's leader says it holds. It is independent of reading ahead, so it can
+// tell when a read has skipped a message. The zero value is empty.
+//
+// It has three sources, none of which a mirror or a lagging replica can answer for: the count in the listing, the notice of each
+// message stored since, and searches at the stream's leader.
+type Ledger struct {
+	listed   int    // messages up to listedTo that still wait; their sequences are unknown
+	listedTo uint64 // the end of the stream in the listing
+	searched uint64 // every waiting message below it has been found
+	words    []word // announced sequences, ascending
+	compact  int    // the length of words at which settled ones are dropped
+}
+
+// word has a bit for each of 64 sequences from base on.
+type word struct{ base, bits uint64 }
+
+// Open starts from a listing in which so many messages up to a sequence wait.
+func (g *Ledger) Open(waiting int, upTo uint64) { *g = Ledger{listed: waiting, listedTo: upTo} }
+
+// Announce records a message that was stored after the listing and after all others.
+func (g *Ledger) Announce(seq uint64) {
+	base := seq - seq%wordBits
+	if n := len(g.words); n == 0 || g.words[n-1].base != base {
+		g.words = append(g.words, word{base: base})
+	}
+	g.words[len(g.words)-1].bits |= 1 << (seq % wordBits)
+}
+
+// Left records that a message stopped waiting. Call it once for each.
+func (g *Ledger) Left(seq uint64) {
+	if seq <= g.listedTo {
+		g.listed--
+		return
+	}
+	i, found := slices.BinarySearchFunc(g.words, seq-seq%wordBits, func(w word, base uint64) int { return int(int64(w.base - base)) })
+	if found {
+		g.words[i].bits &^= 1 << (seq % wordBits)
+	}
+	if len(g.words) > max(g.compact, leastCompacted) { // a message that stays at the front must not pin the words behind it
+		g.words = slices.DeleteFunc(g.words, func(w word) bool { return w.bits == 0 })
+		g.compact = 2 * len(g.words)
+	}
+}
+
+// Searched records that the stream's leader has shown every waiting message below a sequence.
+func (g *Ledger) Searched(below uint64) { g.searched = max(g.searched, below) }
+
+// Clear returns the sequence, at most limit, below which the ledger accounts for every message.
+func (g *Ledger) Clear(limit uint64) uint64 {
+	if g.listed != 0 && g.searched <= g.listedTo {
+		return min(g.searched, limit)
+	}
+	for len(g.words) > 0 {
+		w := &g.words[0]
+		if g.searched > w.base {
+			w.bits &^= 1<<(g.searched-w.base) - 1 // a shift by 64 or more clears all
+		}
+		if w.bits != 0 {
+			return min(w.base+uint64(bits.TrailingZeros64(w.bits)), limit)
+		}
+		g.words = g.words[1:]
+	}
+	return limit
+}
+
+// Disputes reports whether the ledger contradicts a reader that believes that nothing waits below a sequence. A count cannot
+// contradict it before it has passed the whole listing.
+func (g *Ledger) Disputes(below uint64) bool { return below > g.listedTo && g.Clear(below) < below }
