@@ -17,6 +17,14 @@ type Delivery struct {
 	EnqueuedAt time.Time `json:"enqueued_at"`
 	Deadline   time.Time `json:"deadline"`
 	Fence      uint64    `json:"fence"`
+	// Cost is what the publisher declared that the job will use; 1 if it declared nothing.
+	Cost int64 `json:"cost"`
+	// MaxAttempts is the attempt after whose failure the job is given up; 0 is never.
+	MaxAttempts int `json:"max_attempts"`
+	// Snoozes counts how often the job was returned without using an attempt.
+	Snoozes int `json:"snoozes"`
+	// TimeoutAt is when this attempt is revoked, however often it is extended; zero without a time limit.
+	TimeoutAt time.Time `json:"timeout_at,omitzero"`
 	Content
 }
 
@@ -40,21 +48,42 @@ func (c *Content) Payload() []byte {
 // Result is how an app ends or extends a delivery.
 type Result string
 
-// The four settlements.
+// The settlements.
 const (
 	Ack    Result = "ack"    // done: remove the message
 	Nack   Result = "nack"   // try again, after Delay or else the queue's backoff
 	Reject Result = "reject" // to the dead letters now
 	Extend Result = "extend" // still on it: move the deadline
+	Snooze Result = "snooze" // try again after Delay, without using an attempt
+)
+
+// The scopes of a snooze.
+const (
+	ScopeJob = "job" // the default: only this job waits
+	ScopeKey = "key" // no job of its tenant starts in this queue until the delay is over
+)
+
+// Bounds and defaults of what apps say about a job.
+const (
+	DefaultCost = 1
+	MaxCost     = 1_000_000_000
+	MaxProgress = 1024 // bytes of JSON
 )
 
 // Settlement is one entry of a settle body.
 type Settlement struct {
 	Token  string `json:"token"`
 	Result Result `json:"result"`
-	Delay  string `json:"delay,omitempty"`  // nack: a duration such as "5s"; absent = the queue's backoff
-	Reason string `json:"reason,omitempty"` // nack, reject
+	Delay  string `json:"delay,omitempty"`  // nack: a duration such as "5s"; absent = the queue's backoff. snooze: required
+	Reason string `json:"reason,omitempty"` // nack, reject, snooze
 	Lease  string `json:"lease,omitempty"`  // extend: a duration; absent = the delivery's lease
+	Scope  string `json:"scope,omitempty"`  // snooze: ScopeJob or ScopeKey
+	// Cost corrects the job's declared cost, from 0 to MaxCost. It goes with every result but extend.
+	Cost *int64 `json:"cost,omitempty"`
+	// Output is the job's result. It goes with ack, and is kept if the queue has a history.
+	Output JSON `json:"output,omitempty"`
+	// Progress says how far the job is, in at most MaxProgress bytes. It goes with extend.
+	Progress JSON `json:"progress,omitempty"`
 }
 
 // Status is the outcome of a settlement.
@@ -92,8 +121,17 @@ type Event struct {
 	Session string `json:"session,omitempty"` // the first line only
 	Event   string `json:"event,omitempty"`   // draining | revoked | ping
 	Token   string `json:"token,omitempty"`
-	Reason  string `json:"reason,omitempty"` // lease_lost | expired
+	Reason  string `json:"reason,omitempty"` // one of the Revoked constants
 }
+
+// The reasons of a revoked event. After RevokedCancelled and RevokedTimeout the job keeps its slot until its app settles it, its
+// session ends or its current lease runs out, so an app settles such a job as soon as its handler has stopped.
+const (
+	RevokedLeaseLost = "lease_lost" // the queue has another single active consumer
+	RevokedExpired   = "expired"    // the lease ran out, or the agent stopped: the job goes to another worker
+	RevokedCancelled = "cancelled"
+	RevokedTimeout   = "timeout" // the attempt reached its time limit
+)
 
 // BatchMessage is one line of a batch publish.
 type BatchMessage struct {
@@ -108,6 +146,8 @@ type BatchMessage struct {
 	Delay       string            `json:"delay,omitempty"`
 	At          string            `json:"at,omitempty"`
 	TTL         string            `json:"ttl,omitempty"`
+	Cost        json.RawMessage   `json:"cost,omitempty"` // a whole number, or the number as a string
+	Timeout     string            `json:"timeout,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
 }

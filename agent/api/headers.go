@@ -12,6 +12,8 @@ const (
 	HeaderAt       = "Fairlead-At"
 	HeaderTTL      = "Fairlead-TTL"
 	HeaderCompress = "Fairlead-Compress"
+	HeaderCost     = "Fairlead-Cost"
+	HeaderTimeout  = "Fairlead-Timeout"
 	HeaderPrefix   = "Fairlead-Header-" // + an application header's name
 
 	HeaderToken   = "Fairlead-Token"
@@ -20,6 +22,13 @@ const (
 	HeaderAttempt = "Fairlead-Attempt"
 	HeaderFence   = "Fairlead-Fence"
 	HeaderState   = "Fairlead-State" // active | draining, on every answer
+
+	HeaderMaxAttempts = "Fairlead-Max-Attempts"
+	HeaderSnoozes     = "Fairlead-Snoozes"
+	// HeaderConcurrency is on every answer to a pull: the capsule's concurrency, which all its workers at this agent share.
+	HeaderConcurrency = "Fairlead-Concurrency"
+	// HeaderLimited is on the answer to a pull, with the value "concurrency", while workers have free handlers and the capsule has no free slot.
+	HeaderLimited = "Fairlead-Limited"
 )
 
 // Content types.

@@ -14,6 +14,7 @@ type AgentStatus struct {
 	Capsules      []CapsuleStatus `json:"capsules"`
 	Peers         []Peer          `json:"peers"`
 	Warnings      []string        `json:"warnings,omitempty"` // for instance: another definition is in force
+	Problems      []Problem       `json:"problems,omitempty"` // why queues cannot serve; each is also among the warnings
 }
 
 // BrokerStatus is the agent's connection to NATS.
@@ -38,6 +39,8 @@ type CapsuleStatus struct {
 	Delivered   uint64         `json:"delivered"`
 	Takes       uint64         `json:"takes"`       // that leaders were asked for
 	EmptyTakes  uint64         `json:"empty_takes"` // that brought nothing
+	// Limited is true while workers have free handlers that Concurrency keeps idle.
+	Limited bool `json:"limited,omitempty"`
 }
 
 // CapsuleQueue is one queue of a capsule, in list order.
@@ -90,6 +93,18 @@ type QueueSummary struct {
 	Paused   bool   `json:"paused,omitempty"` // nothing is taken from it, by any agent
 	// HeldBack is what waits because of a limit on what runs. In a list it is the main reason only.
 	HeldBack []HeldBack `json:"held_back"`
+	// Problems say why the queue cannot serve.
+	Problems []Problem `json:"problems,omitempty"`
+	// Unknown is true in a list if the queue's leader did not answer: then the numbers mean nothing, and Problems says why.
+	Unknown bool `json:"unknown,omitempty"`
+}
+
+// Problem is a condition that keeps a queue from serving.
+type Problem struct {
+	Queue   string    `json:"queue"`
+	Reason  string    `json:"reason"`  // a short name, such as no_leader
+	Message string    `json:"message"` // the cause, and what to do about it
+	Since   time.Time `json:"since"`
 }
 
 // QueueStatus is GET /v1/queues/{queue}.
@@ -126,18 +141,23 @@ type LevelStat struct {
 
 // The limits that hold back messages.
 const (
-	HeldByInFlight = "in_flight"
-	HeldByRate     = "rate"
+	HeldByInFlight  = "in_flight"
+	HeldByRate      = "rate"
+	HeldByCostRate  = "cost_rate"
+	HeldByHeadroom  = "headroom"
+	HeldBySnooze    = "snoozed"
+	HeldByIsolation = "isolation" // jobs that may crash their worker wait until they can run apart from other tenants' jobs
 )
 
 // HeldBack says that messages wait because of a limit, with its numbers.
 type HeldBack struct {
-	Key     *string `json:"key,omitempty"` // the tenant whose limit it is; nil: that of the queue
-	Waiting int     `json:"waiting"`
-	Because string  `json:"because"` // in_flight | rate
-	Limit   int     `json:"limit"`
-	Per     string  `json:"per,omitempty"` // of a rate: second | minute | hour
-	Says    string  `json:"says"`          // all of it in a sentence, with the key as it is
+	Key     *string   `json:"key,omitempty"` // the tenant whose limit it is; nil: that of the queue
+	Waiting int       `json:"waiting"`
+	Because string    `json:"because"` // one of the HeldBy constants
+	Limit   int       `json:"limit"`
+	Per     string    `json:"per,omitempty"`  // of a rate: second | minute | hour | day
+	Says    string    `json:"says"`           // all of it in a sentence, with the key as it is
+	Until   time.Time `json:"until,omitzero"` // of a snooze
 }
 
 // KeyStat is one tenant of a queue.

@@ -1,0 +1,108 @@
+package problems
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// AllQueues stands for a queue's name when a problem concerns every queue of the agent.
+const AllQueues = ""
+
+// Reasons that the agent reports by itself. A reason is a metric's label, so other reporters also use constants in snake_case.
+const (
+	NoLeader = "no_leader"
+	NoBroker = "nats_unreachable"
+	NotSetUp = "not_set_up"
+)
+
+// remindEvery is the least time between two log lines about one problem.
+const remindEvery = time.Minute
+
+// Board holds the current problems. It is safe for several goroutines and does not block. A nil Board ignores reports.
+type Board struct {
+	log hclog.Logger
+
+	mu   sync.Mutex
+	open map[key]*problem
+}
+
+type key struct{ queue, reason string }
+
+type problem struct {
+	message       string
+	since, logged time.Time
+}
+
+// New returns an empty board.
+func New(log hclog.Logger) *Board {
+	return &Board{log: log, open: map[key]*problem{}}
+}
+
+// Report sets the problem of a queue that has this reason. The message names the cause and the remedy; "" clears the problem.
+func (b *Board) Report(queue, reason, message string) {
+	if b == nil {
+		return
+	}
+	lasted, news := b.set(key{queue, reason}, message, time.Now())
+	if !news {
+		return
+	}
+	log := b.log.With("queue", cmp.Or(queue, "*"), "reason", reason, "lasted", lasted.Round(time.Second).String())
+	if message == "" {
+		log.Info("a problem of the queue is over")
+		return
+	}
+	log.Warn("the queue cannot serve", "problem", message)
+}
+
+// Clear ends a problem, if there is one.
+func (b *Board) Clear(queue, reason string) { b.Report(queue, reason, "") }
+
+// set records a report, and returns whether it deserves a log line.
+func (b *Board) set(k key, message string, now time.Time) (lasted time.Duration, news bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := b.open[k]
+	switch {
+	case p == nil && message == "":
+		return 0, false
+	case p == nil:
+		b.open[k] = &problem{message: message, since: now, logged: now}
+		return 0, true
+	case message == "":
+		delete(b.open, k)
+		return now.Sub(p.since), true
+	}
+	p.message = message
+	if now.Sub(p.logged) < remindEvery {
+		return 0, false
+	}
+	p.logged = now
+	return now.Sub(p.since), true
+}
+
+// Of returns the problems of a queue, including those of all queues, with each reason once. The oldest comes first: it is the
+// likeliest cause of the others.
+func (b *Board) Of(queue string) []api.Problem {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var list []api.Problem
+	for k, p := range b.open { // sorted below
+		if k.queue == queue || k.queue == AllQueues && b.open[key{queue, k.reason}] == nil {
+			list = append(list, api.Problem{Queue: queue, Reason: k.reason, Message: p.message, Since: p.since.UTC()})
+		}
+	}
+	slices.SortFunc(list, func(x, y api.Problem) int {
+		return cmp.Or(x.Since.Compare(y.Since), cmp.Compare(x.Reason, y.Reason))
+	})
+	return list
+}
