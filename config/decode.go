@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 )
 
 // value is one node as a setting sees it: aliases followed, variables expanded.
@@ -105,6 +105,8 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	isScalar := v.Kind == yaml.ScalarNode
 	switch {
+	case f.key == "history" && isScalar:
+		d.shortHistory(v, at, f, into)
 	case into.Kind() == reflect.Pointer:
 		into.Set(reflect.New(into.Type().Elem()))
 		d.set(v, at, f, into.Elem())
@@ -146,6 +148,18 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		if x != nil {
 			into.Set(reflect.ValueOf(x).Convert(into.Type()))
 		}
+	}
+}
+
+// shortHistory reads `history: 24h`. true means the defaults; false and 0s mean none.
+func (d *decoder) shortHistory(v value, at string, f field, into reflect.Value) {
+	if strings.EqualFold(v.Value, "false") || v.Value == "0s" {
+		return
+	}
+	d.set(value{Node: yaml.Node{Kind: yaml.MappingNode}}, at, f, into)
+	if !strings.EqualFold(v.Value, "true") {
+		age := f.at("max_age")
+		d.set(v, at, age, into.Elem().FieldByIndex(age.Index))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 )
 
 // document turns the text of a file into the root of its tree of nodes, or

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 )
 
 // A field is a setting: a field of a struct with a key. Its comment is what the

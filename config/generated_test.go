@@ -143,6 +143,8 @@ func inWords(f field, t reflect.Type) (kind, bounds string) {
 	switch {
 	case f.key == "fair_share":
 		return "true, false or a mapping", ""
+	case f.key == "history":
+		return "time or mapping", ""
 	case f.kind == nil:
 		return "mapping", ""
 	}
@@ -236,6 +238,8 @@ func (f field) schema(t reflect.Type) object {
 	switch f.key {
 	case "url":
 		return object{"anyOf": []object{{"type": "string"}, o}}
+	case "history":
+		return object{"anyOf": []object{{"type": "boolean"}, f.at("max_age").schema(f.at("max_age").Type), o}}
 	case "fair_share":
 		return object{"anyOf": []object{{"type": "boolean"}, o}}
 	}

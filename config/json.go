@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 )
 
 // ErrDefinition is wrapped by Queue.UnmarshalJSON when the JSON is not a
@@ -31,6 +31,8 @@ func (f field) stored(v reflect.Value) any {
 	case time.Duration:
 		return formatTime(x)
 	case Rate:
+		return x.String()
+	case CostRate:
 		return x.String()
 	case Weight:
 		return json.Number(x.String())

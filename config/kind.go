@@ -16,7 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 
 	"github.com/fairlead/fairlead/fairshare"
 )
@@ -38,7 +38,7 @@ var (
 	timeForm   = regexp.MustCompile(`^-?(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h))+$`)
 	daysForm   = regexp.MustCompile(`^[0-9]{1,5}d$`)
 	sizeForm   = regexp.MustCompile(`^(-?[0-9]+)([KMG]iB)?$`)
-	rateForm   = regexp.MustCompile(`^$|^([0-9]{1,9})/([smh])$`)
+	rateForm   = regexp.MustCompile(`^$|^([0-9]{1,18})/([smhd])$`)
 	nameForm   = regexp.MustCompile(`^[A-Za-z0-9_-]{1,48}$`)
 )
 
@@ -60,7 +60,8 @@ var kinds = map[string]*kind{
 	"size":             {wants: "a size in bytes, or with one of the units KiB, MiB, GiB such as 64MiB", form: sizeForm, read: readSize},
 	"time.Duration":    {wants: aTime, form: timeForm, read: readTime},
 	"sync":             {wants: aTime, form: regexp.MustCompile("^always$|" + timeForm.String()), read: readTime},
-	"config.Rate":      {wants: "a rate such as 100/s, 600/m or 1000/h", form: rateForm, rule: "be from 1 to 1000000 in a second, a minute or an hour", read: readRate},
+	"config.Rate":      {wants: "a rate such as 100/s, 600/m or 1000/h", form: rateForm, rule: "be from 1 to 1000000 in a second, a minute, an hour or a day", read: readRate},
+	"config.CostRate":  {wants: "a rate such as 1000/s, 60000/m or 5000000/d", form: rateForm, rule: "be from 1 to 1000000000000 in a second, a minute, an hour or a day", read: readCostRate},
 	"fs.FileMode":      {wants: `permission bits in octal such as "0660"`, form: regexp.MustCompile(`^0[0-7]{3}$`), rule: `let the owner read and write, such as "0660"`, read: readMode},
 
 	"agent":      {wants: "an agent's id", form: regexp.MustCompile(`^[A-Za-z0-9_-]{0,128}$`), rule: "write up to 128 of A-Z a-z 0-9 _ -"},
@@ -196,17 +197,32 @@ func readTime(s string) (any, error) {
 	return time.ParseDuration(s) // fails if it is too long: the form is right
 }
 
+const (
+	maxStarts = 1_000_000
+	maxCost   = 1_000_000_000_000
+)
+
 func readRate(s string) (any, error) {
+	n, per, err := splitRate(s, maxStarts)
+	return Rate{int(n), per}, err
+}
+
+func readCostRate(s string) (any, error) {
+	n, per, err := splitRate(s, maxCost)
+	return CostRate{n, per}, err
+}
+
+func splitRate(s string, most int64) (int64, time.Duration, error) {
 	if s == "" { // as if the key were not there
-		return Rate{}, nil
+		return 0, 0, nil
 	}
-	starts, unit, _ := strings.Cut(s, "/")
-	n, _ := strconv.Atoi(starts) // up to nine digits
-	if n < 1 || n > 1_000_000 {
-		return nil, strconv.ErrRange
+	count, unit, _ := strings.Cut(s, "/")
+	n, _ := strconv.ParseInt(count, 10, 64) // up to 18 digits
+	if n < 1 || n > most {
+		return 0, 0, strconv.ErrRange
 	}
-	per, err := time.ParseDuration("1" + unit)
-	return Rate{n, per}, err
+	per, err := time.ParseDuration(strings.Replace("1"+unit, "1d", "24h", 1))
+	return n, per, err
 }
 
 // readMode wants the leading zero, quoted or not: 660 could be meant either way.

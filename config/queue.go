@@ -18,6 +18,10 @@ import (
 // Queue is the definition of one queue. Its JSON form has the keys of the
 // YAML file and every value, so that it can be stored and read back without
 // loss, also by an agent with other defaults.
+//
+// A field with a default tag is always stored, and so is part of the hash that
+// agents compare. A new setting therefore has no such tag and is off at its zero
+// value: an unchanged file must mean the same definition to older agents.
 type Queue struct {
 	// The queue's name, which is part of its subjects.
 	Name string `yaml:"name" as:"name" required:"'name: orders'"`
@@ -47,6 +51,12 @@ type Queue struct {
 	DeadLetters DeadLetters `yaml:"dead_letters"`
 	// If an agent is silent for this long, its messages go to others. This does not limit handlers.
 	AckWait time.Duration `yaml:"ack_wait" default:"30s" range:"100ms 1h"`
+	// Time limit for one attempt, however often its lease is extended. Fairlead-Timeout overrides it for one message. Absent: no limit.
+	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
+	// Keeps ended jobs with their attempts and output, but not their payload. A time is short for {max_age: TIME}. Absent: off.
+	History *History `yaml:"history"`
+	// Lets apps cancel single jobs on their own socket. Default: false.
+	AppCancel bool `yaml:"app_cancel"`
 	// Drops messages that nobody took within this time. 0s: never.
 	TTL time.Duration `yaml:"ttl" default:"0s" range:"0s 87600h"`
 	// How long the queue recognises duplicates by their id.
@@ -69,10 +79,32 @@ type Queue struct {
 type FairShare struct {
 	// Whether tenants share the queue.
 	Enabled bool `yaml:"enabled" default:"true"`
+	// What tenants share: turns counts deliveries, time counts worker time, cost counts what jobs declare in Fairlead-Cost. Default: turns.
+	By string `yaml:"by" oneof:"turns time cost"` // one of the ShareBy constants
 	// Weights by tenant key. A tenant of weight 3 gets three turns for each turn of one with weight 1. Absent: what the message says, else 1.
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
 	// Takes the key from the message if the publisher gives none.
 	KeyFrom *KeyFrom `yaml:"key_from"`
+}
+
+// What the tenants of a queue share: see FairShare.By.
+const (
+	ShareByTurns = "" // also when the file says turns
+	ShareByTime  = "time"
+	ShareByCost  = "cost"
+)
+
+// Mode names what is shared as the file does: turns, time or cost.
+func (f FairShare) Mode() string { return cmp.Or(f.By, "turns") }
+
+// History bounds what a queue remembers of jobs that have ended.
+type History struct {
+	// How long an ended job is kept.
+	MaxAge time.Duration `yaml:"max_age" default:"24h" range:"1s 87600h"`
+	// The most ended jobs that are kept. The oldest go first.
+	MaxJobs int64 `yaml:"max_jobs" default:"100000" range:"1 1000000000"`
+	// The largest output that is kept. A job with a larger one is still acknowledged. 0: outputs are not kept.
+	MaxOutput int64 `yaml:"max_output" as:"size" default:"64KiB" range:"0 64MiB"`
 }
 
 // Weight is a tenant's share in thousandths.
@@ -97,24 +129,31 @@ type Limits struct {
 	MaxMessagesPerKey int64 `yaml:"max_messages_per_key" default:"0" range:"0 9007199254740992"`
 	// The largest payload, as published. 0: as large as the server takes.
 	MaxPayload int64 `yaml:"max_payload" as:"size" default:"0" range:"0 64MiB"`
-	// What a full queue does. reject: refuses new messages. ring: drops the oldest waiting message of the lowest level.
-	Overflow string `yaml:"overflow" oneof:"reject ring" default:"reject"`
+	// What a full queue does. reject: refuses new messages. ring: drops the oldest waiting message of the lowest level. none: the queue has no limit.
+	Overflow string `yaml:"overflow" oneof:"reject ring none" default:"reject"`
 	// The most messages in flight, over all agents. Absent: no limit.
 	InFlight int `yaml:"in_flight" range:"0 1000000"`
-	// The most messages that start in a second, minute or hour, over all agents. Retries count. Absent: any number.
+	// How many of the in_flight slots are reserved for the highest level. Needs in_flight and at least two levels. Absent: none.
+	Headroom int `yaml:"headroom" range:"0 1000000"`
+	// The most messages that start in any second, minute, hour or day, over all agents. Retries count. Absent: any number.
 	Rate Rate `yaml:"rate"`
+	// Turns rate into a token bucket: this many messages may start at once after a pause. Absent: rate is a strict ceiling.
+	Burst int `yaml:"burst" range:"1 1000000"`
+	// The cost that jobs may use in a second, minute, hour or day, over all agents. Absent: no limit.
+	CostRate CostRate `yaml:"cost_rate"`
 }
 
 // What a full queue does: see Limits.Overflow.
 const (
 	OverflowReject = "reject"
 	OverflowRing   = "ring"
+	OverflowNone   = "none" // only in files: Parse checks that there is no limit and gives OverflowReject
 )
 
 // Rate is how many messages may start within a time. The zero value is any number.
 type Rate struct {
 	Starts int           // 1 or more
-	Per    time.Duration // a second, a minute or an hour
+	Per    time.Duration // a second, a minute, an hour or a day
 }
 
 // String writes the rate as files do: 100/s; "" is any number.
@@ -125,10 +164,27 @@ func (r Rate) String() string {
 	return strconv.Itoa(r.Starts) + "/" + r.Unit()[:1]
 }
 
-// Unit names the time: second, minute or hour.
-func (r Rate) Unit() string {
-	return map[time.Duration]string{time.Second: "second", time.Minute: "minute", time.Hour: "hour"}[r.Per]
+// Unit names the time: second, minute, hour or day.
+func (r Rate) Unit() string { return periodNames[r.Per] }
+
+var periodNames = map[time.Duration]string{time.Second: "second", time.Minute: "minute", time.Hour: "hour", 24 * time.Hour: "day"}
+
+// CostRate is how much cost jobs may use within a time. The zero value is no limit.
+type CostRate struct {
+	Cost int64         // 1 to 10¹²
+	Per  time.Duration // a second, a minute, an hour or a day
 }
+
+// String writes the rate as files do: 60000/m; "" is no limit.
+func (r CostRate) String() string {
+	if r.Cost == 0 {
+		return ""
+	}
+	return strconv.FormatInt(r.Cost, 10) + "/" + r.Unit()[:1]
+}
+
+// Unit names the time: second, minute, hour or day.
+func (r CostRate) Unit() string { return periodNames[r.Per] }
 
 // Plan holds the weight and the limits of a tenant.
 type Plan struct {
@@ -136,10 +192,12 @@ type Plan struct {
 	Weight Weight `yaml:"weight" range:"0.001 1000"`
 	// The most messages of each tenant in flight, over all agents and levels. Absent: as concurrency_per_key says.
 	InFlight int `yaml:"in_flight" range:"0 1000000"`
-	// The most messages of each tenant that start in a second, minute or hour, over all agents and levels. Absent: any number.
+	// The most messages of each tenant that start in a second, minute, hour or day, over all agents and levels. Absent: any number.
 	Rate Rate `yaml:"rate"`
 	// How many of them start at once after a pause. Default: as many as in a second, at least 1.
 	Burst int `yaml:"burst" range:"1 1000000"`
+	// The cost that each tenant's jobs may use in a second, minute, hour or day, over all agents and levels. Absent: no limit.
+	CostRate CostRate `yaml:"cost_rate"`
 }
 
 // DefaultPlan is the name of the plan of tenants that have no other.

@@ -31,7 +31,8 @@ var habits = []struct{ words, in, setting, note string }{
 	{"globalconcurrency maxinflight maxackpending", "", "queues[].limits.in_flight", ""},
 	{"ratelimit maxrate throttle", "", "queues[].limits.rate", ""},
 
-	{"timeout visibilitytimeout acktimeout ackdeadline lockduration handlertimeout jobtimeout processingtimeout", "", "capsules[].lease", ", the time that an app has for each delivery"},
+	{"handlertimeout jobtimeout processingtimeout timelimit", "", "queues[].timeout", ", the time limit for one attempt"},
+	{"timeout visibilitytimeout acktimeout ackdeadline lockduration", "", "capsules[].lease", ", the time that an app has for each delivery"},
 	{"ackwait leasettl", "capsules[]", "capsules[].lease", ", the time that an app has for each delivery"},
 	{"ttl retention retentionperiod", "queues[].dead_letters", "queues[].dead_letters.max_age", ""},
 	{"maxage messagettl expiration expiry expires retention retentionperiod", "", "queues[].ttl", ""},
@@ -60,7 +61,7 @@ func suggestKey(f field, key string) string {
 		at := min(strings.Count(path, "."), 1)
 		if here && !strings.ContainsAny(path, "[*") {
 			inside = append(inside, path)
-		} else if at = 2; !strings.Contains(s.key, "_") && s.path != "queues[]."+s.key && s.path != "capsules[]."+s.key {
+		} else if at = 2; s.key == "timeout" || !strings.Contains(s.key, "_") && s.path != "queues[]."+s.key && s.path != "capsules[]."+s.key {
 			continue // elsewhere, a single word does not say what it is
 		}
 		if squeeze(s.key) == word && at <= rank {

@@ -83,6 +83,10 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	l, limits := q.Limits, at+".limits"
 	d.check(l.Overflow == OverflowRing && l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey == 0 && d.sound(limits+".max_messages", limits+".max_bytes", limits+".max_messages_per_key"),
 		limits+".overflow", "is ring, and there is no limit to keep: write max_messages, max_bytes or max_messages_per_key")
+	if l.Overflow == OverflowNone {
+		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "is none, and there are limits: write reject or ring, or remove the limits")
+		q.Limits.Overflow = OverflowReject // the same without limits, and every version can read it
+	}
 	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "is %s, and a message that big would not fit into max_bytes (%s)", formatSize(l.MaxPayload), formatSize(l.MaxBytes))
 	// What a ring drops is taken as a worker would take it, which is not possible where workers take one at a time.
 	for i, set := range []bool{q.SingleActiveConsumer, q.OrderedKeys, q.ConcurrencyPerKey > 0} {
@@ -91,9 +95,27 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	}
 	d.warn(l.Overflow == OverflowRing && l.MaxMessagesPerKey > 0 && !q.FairShare.Enabled, limits+".max_messages_per_key",
 		"is kept by refusing, although overflow is ring: only with fair_share can one tenant's oldest message be taken")
+	d.checkIsolation(at, q)
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
 	d.checkSchedules(at, q)
+}
+
+// checkIsolation checks that the share mode, headroom and burst have what they depend on.
+func (d *decoder) checkIsolation(at string, q *Queue) {
+	if q.FairShare.By == "turns" {
+		q.FairShare.By = ShareByTurns
+	}
+	d.warn(q.FairShare.By != ShareByTurns && !q.FairShare.Enabled, at+".fair_share.by", "has no effect while fair_share is off")
+	l, limits := q.Limits, at+".limits"
+	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.sound(limits+".rate"), limits+".burst", "is how many may start at once, and there is no rate: write one, such as 100/m")
+	if l.Headroom == 0 || !d.sound(limits+".in_flight", at+".priority_levels") {
+		return
+	}
+	headroom := limits + ".headroom"
+	d.check(l.InFlight == 0, headroom, "reserves slots of limits.in_flight, which is not set: set it, or remove headroom")
+	d.check(q.Levels < 2, headroom, "reserves slots for the highest level, and the queue has only one: write at least two priority_levels")
+	d.check(l.Headroom >= l.InFlight, headroom, "is %d, and must be below in_flight (%d), or the lower levels would never run", l.Headroom, l.InFlight)
 }
 
 // checkPlans compares a queue's plans with what refers to them.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 
 	"github.com/fairlead/fairlead/agent/api/apitest"
 )
