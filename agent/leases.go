@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/leases"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/leases"
 )
 
 const (

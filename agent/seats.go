@@ -10,10 +10,10 @@ import (
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
-	"github.com/fairlead/fairlead/agent/leases"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/leases"
 )
 
 // seat is this agent's part in a queue.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/capsule"
-	"github.com/fairlead/fairlead/agent/leases"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/leases"
 )
 
 // capsuleQueues describes the state of each queue of a capsule, in their order.

@@ -42,7 +42,7 @@ var matrix = []row{
 	{"clock", "the clock of an agent, of the server, jumps by a minute and by hours", "S1-S6 S10 L1 L5 L6", []string{"clock jump"}, "",
 		[]string{"TestAgentsClocksJump", "TestTheServersClockJumps"}, ""},
 	{"clock-drift", "clocks that jump, and run at different speeds (simulated)", "S1 S3 S4", nil, "",
-		[]string{"TestStorm", "TestSpite", "TestTakeoverTimes"}, "./agent/leases"},
+		[]string{"TestStorm", "TestSpite", "TestTakeoverTimes"}, "./leases"},
 	{"cluster", "3 nodes: each killed in turn, and every leader", "S1 S3-S6 S10 L1 L6", []string{"kill -9"}, "nats-server",
 		[]string{"TestEachServerOfAClusterIsKilled", "TestAServerOfAClusterIsKilled"}, ""},
 	{"cluster-dead", "3 nodes: one stays dead; the holder stops", "L1 S1 S3-S6 S10", []string{"kill -9", "terminated"}, "nats-server",
