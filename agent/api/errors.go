@@ -15,6 +15,7 @@ const (
 	CodeUnknownSession   Code = "unknown_session"
 	CodeUnknownToken     Code = "unknown"
 	CodeUnknownHandle    Code = "unknown_handle" // of a delayed message
+	CodeUnknownJob       Code = "unknown_job"
 	CodePriority         Code = "priority_out_of_range"
 	CodeInvalidKey       Code = "invalid_key"
 	CodeInvalidWeight    Code = "invalid_weight"
@@ -34,7 +35,7 @@ const (
 
 // statuses are the HTTP statuses of the codes; any other code has 500.
 var statuses = map[Code]int{
-	CodeUnknownQueue: 404, CodeUnknownCapsule: 404, CodeUnknownToken: 404, CodeUnknownHandle: 404, CodeNotFound: 404,
+	CodeUnknownQueue: 404, CodeUnknownCapsule: 404, CodeUnknownToken: 404, CodeUnknownHandle: 404, CodeUnknownJob: 404, CodeNotFound: 404,
 	CodeUnknownSession: 409, CodeNeedsFairShare: 409,
 	CodePriority: 400, CodeInvalidKey: 400, CodeInvalidWeight: 400, CodeInvalidHeader: 400, CodeBadRequest: 400,
 	CodePayloadTooLarge: 413, CodeQueueFull: 429, CodeBroker: 503, CodeOverloaded: 503, CodeOutcomeUnknown: 504,
