@@ -15,6 +15,10 @@ type Holding struct {
 	Cancelled bool   `json:"cancelled,omitempty"` // in an answer: the message was cancelled
 	// Elsewhere is true in an answer if the app has gone to another agent, and has extended or acked the delivery there.
 	Elsewhere bool `json:"elsewhere,omitempty"`
+	TimedOut  bool `json:"timed_out,omitempty"` // in an answer: the attempt ran past its time limit
+	// Keep is true in an answer if the delivery keeps its slot until it is settled, or a beat no longer names it. A beat sets it to say
+	// that the app has been told.
+	Keep bool `json:"keep,omitempty"`
 }
 
 // Beat is the heartbeat that each agent sends to the leader once a second.

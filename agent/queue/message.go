@@ -19,9 +19,19 @@ type Message struct {
 	Expires time.Time        // not to be handed out from then on; the zero time is never
 	ID      string           // of its publisher's; "": none
 	Size    int              // of what is kept in memory
+	Cost    *int64           // declared by its publisher; nil: 1
+	Timeout time.Duration    // of one attempt; 0: the queue's
 	// Replaces is set for a message that is to replace others of its id.
 	Replaces *Replacement
 	Content  any // for whoever hands it out
+}
+
+// DeclaredCost returns the message's cost, or the default of 1.
+func (m *Message) DeclaredCost() int64 {
+	if m.Cost == nil {
+		return 1
+	}
+	return *m.Cost
 }
 
 // Address is where a message belongs.

@@ -14,11 +14,13 @@ type Result string
 
 // The ways in which a delivery ends.
 const (
-	Ack    Result = "ack"    // the message is done
-	Nack   Result = "nack"   // it is to be tried again
-	Reject Result = "reject" // it is to be given up
-	Lost   Result = "lost"   // its app had it and went away, or took too long
-	Unused Result = "unused" // no app had it: no attempt
+	Ack      Result = "ack"     // the message is done
+	Nack     Result = "nack"    // it is to be tried again
+	Reject   Result = "reject"  // it is to be given up
+	Lost     Result = "lost"    // its app had it and went away, or took too long
+	Unused   Result = "unused"  // no app had it: no attempt
+	Snooze   Result = "snooze"  // it is to wait for Delay: no attempt
+	TimedOut Result = "timeout" // it ran past its time limit, and its handler has stopped or was abandoned
 )
 
 // Backoff is the delay of a [Nack] that leaves it to the queue's definition.
@@ -28,9 +30,12 @@ const Backoff time.Duration = -1
 type Settlement struct {
 	Seq uint64
 	journal.Delivery
-	Result Result
-	Delay  time.Duration // of a Nack; or Backoff
-	Reason string
+	Result   Result
+	Delay    time.Duration // of a Nack; or Backoff
+	Reason   string
+	WholeKey bool   // of a Snooze: no job of the tenant starts for Delay
+	Cost     *int64 // what the attempt really used; nil: as declared
+	Crashed  bool   // of Lost: its session ended or froze, so any job of that session may be the cause
 	// Fence is the tenure in which the message was taken; 0 when the agent only knows its token. The token is good as long as no other
 	// tenure has begun: that takes all messages back.
 	Fence uint64

@@ -465,7 +465,7 @@ func TestHolders(t *testing.T) {
 	got := s.next(2) // take 1
 	s.take = 4
 	late := s.next(1)
-	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 5, Held: []Holding{{Seq: got[0].Seq, Take: 1}, {Seq: 99, Take: 1}}}); fmt.Sprint(r) != "[{99 1 false false}]" {
+	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 5, Held: []Holding{{Seq: got[0].Seq, Take: 1}, {Seq: 99, Take: 1}}}); fmt.Sprint(r) != "[{99 1 false false false false}]" {
 		t.Errorf("revoked %v", r)
 	}
 	again := s.next(1)
@@ -487,7 +487,7 @@ func TestHolders(t *testing.T) {
 	if r := s.q.Beat(s.now, &Beat{Boot: "c", Open: 2, Held: []Holding{{Seq: got[0].Seq, Take: 1}}}); len(r) > 0 {
 		t.Errorf("the agent that has adopted it is told %+v", r)
 	}
-	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: got[0].Seq, Take: 1}}}); fmt.Sprint(r) != "[{1 1 false true}]" {
+	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: got[0].Seq, Take: 1}}}); fmt.Sprint(r) != "[{1 1 false true false false}]" {
 		t.Errorf("the agent that spoke for it is told %+v", r)
 	}
 	if st := s.q.Settle(s.now, &Settlement{Seq: got[0].Seq, Delivery: token, Result: Nack, By: "b"}); st != Expired {
@@ -508,7 +508,7 @@ func TestHolders(t *testing.T) {
 	if st := s.q.Settle(s.now, &Settlement{Seq: got[0].Seq, Delivery: token, Result: Ack}); st != AlreadySettled {
 		t.Errorf("its app settles twice: %s", st)
 	}
-	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: got[0].Seq, Take: 1}}}); fmt.Sprint(r) != "[{1 1 false true}]" {
+	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: got[0].Seq, Take: 1}}}); fmt.Sprint(r) != "[{1 1 false true false false}]" {
 		t.Errorf("the agent that gave it to its app is told %+v", r)
 	}
 	if st := s.q.Settle(s.now, &Settlement{Seq: again[0].Seq, Delivery: token, Result: Ack}); st != Expired {
@@ -624,7 +624,7 @@ func TestCancel(t *testing.T) {
 		t.Error("it is cancelled twice")
 	}
 	s.restart()
-	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: 1, Take: 1}}}); fmt.Sprint(r) != "[{1 1 true false}]" {
+	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: 1, Take: 1}}}); fmt.Sprint(r) != "[{1 1 true false false false}]" {
 		t.Errorf("its agent is told %v", r)
 	}
 	for _, r := range []Result{Ack, Nack, Ack} {

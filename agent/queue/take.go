@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -10,9 +11,13 @@ import (
 // Taken is a message that was handed out.
 type Taken struct {
 	*Message
-	Level   int
-	Key     string
-	Attempt int
+	Level       int
+	Key         string
+	Attempt     int
+	MaxAttempts int // 0: no limit
+	Snoozes     int
+	TimeLimit   time.Duration     // of this attempt; 0: none
+	Isolation   journal.Isolation // an isolated job is the only one of its take
 }
 
 // Take hands out up to n messages. It gives fewer when there are no more, or when the next one is still being read: then
@@ -35,7 +40,7 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 		if !q.keyed {
 			key = AddressOf(&q.def, m.Line).Key
 		}
-		taken = append(taken, Taken{m, s.level, key, attempt})
+		taken = append(taken, Taken{Message: m, Level: s.level, Key: key, Attempt: attempt, MaxAttempts: q.def.Retry.MaxAttempts, TimeLimit: cmp.Or(m.Timeout, q.def.Timeout)})
 		q.decide(journal.Op{Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to, Attempt: attempt, Fence: fence, Plain: m.ID == ""})
 		q.carry(s, 1)
 		q.started(s.tenant)
