@@ -21,6 +21,8 @@ func (a *Agent) listen() (err error) {
 	}
 	o := socket.Options{Agent: engine{a}, Book: a.book, Draining: a.drainBegan, Face: socket.App, Logger: a.log.Named("socket")}
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
+	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
+	o.MaxStored = func() int64 { return a.client.MaxPayload() } // there is a client by the time the socket serves
 	a.app = socket.New(app, o)
 	admin, err := socket.Listen(l.AdminSocket, 0o600)
 	if err != nil {

@@ -129,6 +129,10 @@ type Listen struct {
 	AllowUIDs []uint32 `yaml:"allow_uids" items:"0 1000 numbers" range:"0 4294967294"`
 	// Groups whose members may connect to socket.
 	AllowGIDs []uint32 `yaml:"allow_gids" items:"0 1000 numbers" range:"0 4294967294"`
+	// Users who may publish, among those who may connect. If publish_gids is empty too, all of them may.
+	PublishUIDs []uint32 `yaml:"publish_uids" items:"0 1000 numbers" range:"0 4294967294"`
+	// Primary groups whose members may publish.
+	PublishGIDs []uint32 `yaml:"publish_gids" items:"0 1000 numbers" range:"0 4294967294"`
 }
 
 // Coordination is how agents find and trust each other. All agents of a
@@ -182,4 +186,8 @@ type Capsule struct {
 	ConsumerPriority int `yaml:"consumer_priority" default:"0" range:"-1000000 1000000"`
 	// Sets single_active_consumer on all queues of the capsule.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
+	// Users who may pull from the capsule and peek at its queues, among those who may connect. If allow_gids is empty too, all of them may.
+	AllowUIDs []uint32 `yaml:"allow_uids" items:"0 1000 numbers" range:"0 4294967294"`
+	// Primary groups whose members may pull from the capsule and peek at its queues.
+	AllowGIDs []uint32 `yaml:"allow_gids" items:"0 1000 numbers" range:"0 4294967294"`
 }

@@ -58,7 +58,7 @@ func TestRowsOfTheReference(t *testing.T) {
 // changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
 func changesLive(path string) bool {
 	switch path {
-	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease":
+	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
 	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
 		return false

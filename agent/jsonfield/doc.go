@@ -4,7 +4,7 @@
 // # Guarantees
 //
 //   - In a JSON text it finds what a full decoder would, the first one when a name is there twice. A text that is no JSON has no field.
-//   - Its work is proportional to the text, however deeply that is nested.
+//   - Its work is proportional to the text, and its stack is bounded: it refuses a text that is nested deeper than [MaxDepth].
 //
 // # Non-guarantee
 //

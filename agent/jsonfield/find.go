@@ -12,8 +12,11 @@ var ErrTooLong = errors.New("jsonfield: the value is too long")
 
 // Find returns the string, number or boolean at a path, as text: a string without its quotes and escapes, a number as it is
 // written. It is "" when there is no such field, or when that is null, an object, an array or the empty string, and when
-// the text is no JSON object. The error is ErrTooLong for a value of more than most bytes.
+// the text is no JSON object. The error is ErrTooLong for a value of more than most bytes, and ErrTooDeep.
 func Find(text []byte, path string, most int) (string, error) {
+	if Deeper(text, MaxDepth) { // first, because validation recurses
+		return "", ErrTooDeep
+	}
 	if !gjson.ValidBytes(text) {
 		return "", nil
 	}

@@ -19,6 +19,8 @@ import (
 const (
 	// lineOverhead is how many bytes a line may have beyond its payload: metadata, and a payload whose bytes are escaped.
 	lineOverhead = 128 << 10
+	// escapeExtra is how much longer a \u escape is than the two bytes that a line may use for each byte of payload.
+	escapeExtra = 4
 	// batchLines and batchBytes are how much of a batch is under way. One line is always let through.
 	batchLines = 256
 	batchBytes = 8 << 20
@@ -38,6 +40,9 @@ type batch struct {
 //	read (this goroutine) --line--> answer
 //	                \--> the agent, in the order of the lines; it sets the line's outcome
 func (x *exchange) batch() (any, error) {
+	if err := x.mayPublish(); err != nil {
+		return nil, err
+	}
 	if err := x.rc.EnableFullDuplex(); err != nil {
 		return nil, err
 	}
@@ -73,6 +78,7 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 		l := &line{done: make(chan struct{})}
 		end := l.read(in, int(2*b.payloadLimit())+lineOverhead, b.bodies)
 		if end != nil && !errors.Is(end, io.EOF) {
+			b.bodies.Release(l.held)
 			return b.broken(end)
 		}
 		if len(l.text) > 0 || l.err != nil {
@@ -83,6 +89,8 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 			}
 			b.lines <- l
 			b.publish(l)
+		} else {
+			b.bodies.Release(l.held) // nothing but white space
 		}
 		if end != nil {
 			b.bodyDone()
@@ -159,24 +167,29 @@ type line struct {
 
 // read reads the line, without surrounding white space. The error is the input's, io.EOF with the last line. When something is wrong with
 // the line itself that is in l.err, and the next one can be read.
+//
+// The line's size is checked while it arrives, before it is assembled or parsed.
 func (l *line) read(in *bufio.Reader, most int, bodies *semaphore.Weighted) error {
+	var pieces [][]byte
+	size, escapes := 0, 0
 	for {
 		piece, err := in.ReadSlice('\n')
 		goesOn := errors.Is(err, bufio.ErrBufferFull) // what fits into the buffer is not counted
+		size += len(piece)
+		escapes += bytes.Count(piece, []byte(`\u`))
 		switch {
 		case l.err != nil: // its rest
-		case len(l.text)+len(piece) > most:
+		case size > most+escapeExtra*min(escapes, most/2):
 			l.err = refuse(api.CodePayloadTooLarge, "the line has more than %d bytes: publish smaller messages, or this one by itself", most)
-		case goesOn && !bodies.TryAcquire(int64(len(piece))):
+		case !goesOn:
+			l.text = bytes.TrimSpace(bytes.Join(append(pieces, piece), nil))
+		case !bodies.TryAcquire(int64(len(piece))):
 			l.err = overloaded("too many large requests at the same time: publish this message again")
 		default:
-			l.text = append(l.text, piece...)
-			if goesOn {
-				l.held += int64(len(piece))
-			}
+			pieces = append(pieces, bytes.Clone(piece))
+			l.held += int64(len(piece))
 		}
 		if !goesOn {
-			l.text = bytes.TrimSpace(l.text)
 			return err
 		}
 	}

@@ -24,6 +24,8 @@ type exchange struct {
 	held  int64 // bytes of the body that count as being in memory
 	begun bool  // the answer's head was written
 	heard bool  // no more of the body will come
+
+	compress bool // the publisher asks for compression
 }
 
 // errPassedOn is what is known of the peer of a request that did not come over the socket.

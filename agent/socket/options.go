@@ -25,8 +25,12 @@ type Options struct {
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
 	// Allow is who is answered.
-	Allow  AllowList
-	Logger hclog.Logger
+	Allow AllowList
+	// Publishers are those of them who may publish.
+	Publishers AllowList
+	// MaxStored returns the size of the largest message that NATS takes, or 0 while that is unknown. It may be nil.
+	MaxStored func() int64
+	Logger    hclog.Logger
 
 	limits *limits // nil: standard
 }

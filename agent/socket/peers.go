@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 // AllowList says which peers may connect, by the user and primary group ids that the kernel tells of a connection's
@@ -19,6 +20,11 @@ type peer struct {
 
 // check returns why a peer may not connect, or nil. A peer whose credentials could not be read is on no list.
 func (l *AllowList) check(p peer) *api.Error {
+	return l.refusal(p, "listen.allow_uids or listen.allow_gids")
+}
+
+// refusal returns why a peer is not allowed by the list of this setting, or nil.
+func (l *AllowList) refusal(p peer, setting string) *api.Error {
 	switch {
 	case len(l.UIDs) == 0 && len(l.GIDs) == 0:
 		return nil
@@ -27,5 +33,34 @@ func (l *AllowList) check(p peer) *api.Error {
 	case slices.Contains(l.UIDs, p.uid), slices.Contains(l.GIDs, p.gid):
 		return nil
 	}
-	return &api.Error{Code: api.CodeForbidden, Message: fmt.Sprintf("user %d with group %d is not allowed: add it to listen.allow_uids or listen.allow_gids", p.uid, p.gid)}
+	return &api.Error{Code: api.CodeForbidden, Message: fmt.Sprintf("user %d with group %d is not allowed: add it to %s", p.uid, p.gid, setting)}
+}
+
+// may refuses a request whose peer is not on a list. Lists do not apply to operators.
+func (x *exchange) may(l AllowList, setting string) error {
+	if refusal := l.refusal(x.conn().peer, setting); refusal != nil && x.Face == App {
+		return refusal
+	}
+	return nil
+}
+
+func (x *exchange) mayPublish() error {
+	return x.may(x.Publishers, "listen.publish_uids or listen.publish_gids")
+}
+
+func (x *exchange) mayPull(c *config.Capsule) error {
+	return x.may(AllowList{c.AllowUIDs, c.AllowGIDs}, "allow_uids or allow_gids of capsule "+c.Name)
+}
+
+// mayPeek refuses to show the queue's payloads to a peer that could not pull them from any capsule.
+func (x *exchange) mayPeek() (refusal error) {
+	for _, c := range x.Agent.Capsules() {
+		if !slices.Contains(c.Queues, x.queue.Name) {
+			continue
+		}
+		if refusal = x.mayPull(&c); refusal == nil {
+			break
+		}
+	}
+	return refusal
 }

@@ -7,24 +7,40 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// payloadLimit returns the most bytes that a payload of the queue may have.
+// payloadLimit returns the most bytes that a payload of the queue may have. The NATS server's limit applies to the stored payload, so
+// it can be checked in advance unless the payload is to be compressed.
 func (x *exchange) payloadLimit() int64 {
+	limit := x.limits.bodyBytes
 	if most := x.queue.Limits.MaxPayload; most > 0 {
-		return min(most, x.limits.bodyBytes)
+		limit = min(limit, most)
 	}
-	return x.limits.bodyBytes
+	if x.MaxStored == nil || x.queue.Compress != nil || x.compress {
+		return limit
+	}
+	if most := x.MaxStored(); most > 0 {
+		limit = min(limit, most)
+	}
+	return limit
 }
 
 func payloadTooLarge(q *config.Queue, limit int64) *api.Error {
-	return refuse(api.CodePayloadTooLarge, "a message of queue %s may have %d bytes: store the data elsewhere and publish where it is", q.Name, limit)
+	setting := "limits.max_payload"
+	if limit != q.Limits.MaxPayload {
+		setting = "max_payload of the NATS server (of an embedded one: limits.max_payload of the queue)"
+	}
+	return refuse(api.CodePayloadTooLarge, "a message of queue %s may have %d bytes: store the data elsewhere and publish where it is, or raise %s", q.Name, limit, setting)
 }
 
 // publish stores one message.
 func (x *exchange) publish() (any, error) {
+	if err := x.mayPublish(); err != nil {
+		return nil, err
+	}
 	d := newDraft(x.queue)
 	if err := d.readHeaders(x.r.Header); err != nil {
 		return nil, err
 	}
+	x.compress = d.Compress
 	limit := x.payloadLimit()
 	data, err := x.body(limit, func() *api.Error { return payloadTooLarge(x.queue, limit) })
 	if err != nil {

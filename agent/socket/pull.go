@@ -46,6 +46,9 @@ func (x *exchange) readTake() (*take, error) {
 		}
 		return nil, refuse(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", x.names[0], hint)
 	}
+	if err := x.mayPull(&all[i]); err != nil {
+		return nil, err
+	}
 	t := &take{settled: func() []api.SettleResult { return nil }}
 	t.request.Max = x.query.integer("max", 1, maxPull, 1)
 	t.request.Wait = x.query.duration("wait", 0, maxWait, 0)

@@ -20,6 +20,9 @@ func (x *exchange) show() (any, error) {
 
 // peek answers with waiting messages.
 func (x *exchange) peek() (any, error) {
+	if err := x.mayPeek(); err != nil {
+		return nil, err
+	}
 	most := x.query.integer("max", 1, maxPeek, 10)
 	if x.query.wrong != nil {
 		return nil, x.query.wrong

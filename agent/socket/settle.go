@@ -4,9 +4,14 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/delivery"
 )
+
+// maxSettlements bounds the entries of one list.
+const maxSettlements = 100_000
 
 // settlements reads the list in the body, and checks it. An empty body is an empty list.
 func (x *exchange) settlements() ([]delivery.Settlement, error) {
@@ -19,6 +24,9 @@ func (x *exchange) settlements() ([]delivery.Settlement, error) {
 	}
 	list, ok := readAcks(string(text))
 	if !ok {
+		if gjson.GetBytes(text, "#").Int() > maxSettlements { // decoded, {} takes fifty times its size
+			return nil, refuse(api.CodePayloadTooLarge, "a list may have %d settlements: send several", maxSettlements)
+		}
 		if err := decode(text, &list); err != nil {
 			return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s`, err.Error())
 		}

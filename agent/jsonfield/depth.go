@@ -1,0 +1,39 @@
+package jsonfield
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// MaxDepth is how deeply arrays and objects may be nested. It is also the limit of encoding/json.
+const MaxDepth = 10_000
+
+// ErrTooDeep says that a text exceeds MaxDepth. It was not searched.
+var ErrTooDeep = fmt.Errorf("jsonfield: the JSON is nested deeper than %d levels", MaxDepth)
+
+// Deeper reports whether a text begins with an array or object that is nested more than limit levels deep. It does not validate the
+// text, and needs constant memory.
+func Deeper(text []byte, limit int) bool {
+	if len(text) <= limit {
+		return false
+	}
+	text = bytes.TrimSpace(text)
+	depth, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case quoted && c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '[' || c == '{':
+			depth++
+		case c == ']' || c == '}':
+			depth--
+		}
+		if depth <= 0 || depth > limit {
+			break
+		}
+	}
+	return depth > limit
+}
