@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	yaml "go.yaml.in/yaml/v3"
+	"gopkg.in/yaml.v3"
 
 	"github.com/fairlead/fairlead/config"
 )
@@ -92,11 +92,13 @@ func changes() map[string]any {
 		"nats.prefix": "b", "nats.creds": onlyThis("b"), "nats.nkey": onlyThis("b"), "nats.user": "b", "nats.password_file": "b",
 		"nats.token_file": onlyThis("b"), "nats.tls.ca": "b", "nats.tls.cert": "b", "nats.tls.key": "b",
 		"listen.socket": "/b", "listen.mode": "0600", "listen.admin_socket": "/b", "listen.probes_http": ":1", "listen.dashboard_http": "",
-		"listen.allow_uids": []any{7}, "listen.allow_gids": []any{7},
+		"listen.allow_uids": []any{7}, "listen.allow_gids": []any{7}, "listen.publish_uids": []any{7}, "listen.publish_gids": []any{7},
+		"capsules[].allow_uids": []any{7}, "capsules[].allow_gids": []any{7},
 		"coordination.bucket": "b", "coordination.heartbeat_interval": "1s", "coordination.stale_after": "7s", "coordination.lease_ttl": "7s", "coordination.lead": false,
 		"log.level": "warn", "log.format": "text", "metrics.top_keys": 7, "readiness.broker": false,
 		"queues": []any{queueWith("name", "a"), queueWith("name", "c")}, "queues[].name": "c", "queues[].revision": 7, "queues[].priority_levels": 7, "queues[].default_priority": 0,
 		"queues[].starvation_guard": 7, "queues[].fair_share": true, "queues[].single_active_consumer": true, "queues[].ack_wait": "20s",
+		"queues[].timeout": "7s", "queues[].history": "7s", "queues[].app_cancel": true,
 		"queues[].ttl": "7s", "queues[].dedup_window": "7s", "queues[].concurrency_per_key": 7, "queues[].ordered_keys": true,
 		"queues[].plans": map[string]any{"free": map[string]any{"weight": 7}}, "queues[].tenants": map[string]any{"a": "free"},
 		"queues[].sources": []any{map[string]any{"stream": "S", "subject": "s"}}, "queues[].schedules": []any{map[string]any{"name": "s", "every": "7s"}},
