@@ -56,6 +56,9 @@ func New(path string) *Client {
 	return c
 }
 
+// Socket returns the path of the agent's socket.
+func (c *Client) Socket() string { return c.socket }
+
 // Close drops the idle connections. Calls under way go on, and the client can still be used.
 func (c *Client) Close() {
 	c.streams.CloseIdleConnections()

@@ -11,7 +11,11 @@
 //	})
 //
 // A message whose handler returns nil is done. One whose handler fails is tried again after the queue's backoff; [Reject] sends it to
-// the dead letters instead, and [RetryAfter] says when to try again. Messages come at least once: a handler can see one twice.
+// the dead letters instead, and [RetryAfter] says when to try again. [Snooze] and [SnoozeKey] wait without using an attempt. Messages
+// come at least once: a handler can see one twice.
+//
+// A handler reports on its job with [Message.SetProgress], [Message.SetOutput] and [Message.SetCost]. Others read that with [Job] and
+// [Wait].
 //
 // # Publish
 //
@@ -36,6 +40,8 @@
 //   - Nothing waits for a slow handler: each result is told within milliseconds, with the next pull or by itself.
 //   - Leases are extended while handlers run. After a restart the agent hears at once what still runs.
 //   - A handler is told by the end of its context when its message is not this worker's any more.
+//   - A cancelled or timed-out job is settled only when its handler has returned. Until then, or until its lease runs out, the next job
+//     of its ordered key does not start.
 //   - A worker that dies gives its messages back at once: they belong to a session, which ends with its connection.
 //   - A Client may be used by any number of goroutines. What it reads from the agent is bounded, see [MaxAnswer].
 //   - But for Work, nothing is retried behind the caller's back, so a publish is stored at most once per call. (A request goes to
@@ -43,6 +49,6 @@
 //
 // # Non-guarantees
 //
-//   - Work does not end a handler that never returns, also not when its own context ends.
+//   - Work cannot end a handler that never returns. It waits for it, unless the job has a time limit: see [ErrAbandoned].
 //   - Calls of a Client have no time limit but that of the context.
 package client

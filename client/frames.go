@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -41,6 +42,31 @@ func decodeFrames(body []byte, out *PullResult) error {
 		}
 		d.DataBase64 = payload
 		out.Deliveries = append(out.Deliveries, d)
+	}
+	return nil
+}
+
+// decodeLines reads an NDJSON answer into out.
+func decodeLines(body []byte, out *PullResult) error {
+	for text := range bytes.Lines(body) {
+		if len(bytes.TrimSpace(text)) == 0 {
+			continue
+		}
+		var line struct {
+			api.Delivery
+			Failed []api.SettleResult `json:"settle_failed"`
+		}
+		if err := json.Unmarshal(text, &line); err != nil {
+			return err
+		}
+		switch {
+		case line.Token != "":
+			out.Deliveries = append(out.Deliveries, line.Delivery)
+		case line.Failed != nil:
+			out.SettleFailed = line.Failed
+		default:
+			return errNoToken
+		}
 	}
 	return nil
 }
@@ -86,6 +112,14 @@ func delivery(meta []byte) api.Delivery {
 			d.Deadline = value.Time()
 		case "fence":
 			d.Fence = value.Uint()
+		case "cost":
+			d.Cost = value.Int()
+		case "max_attempts":
+			d.MaxAttempts = int(value.Num)
+		case "snoozes":
+			d.Snoozes = int(value.Num)
+		case "timeout_at":
+			d.TimeoutAt = value.Time()
 		case "content_type":
 			d.ContentType = value.Str
 		case "headers":

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -23,12 +23,13 @@ func (w *worker) keepSession(ctx context.Context) {
 		w.post(func() {
 			w.answered(nil)
 			w.session = s
+			w.sessions++
 			// This may be another agent than the one that delivered what still runs.
 			w.extend(ctx, time.Now(), 0)
 		})
 		w.readSession(s)
 		s.Close()
-		w.post(func() { w.session = nil })
+		w.post(w.sessionEnded)
 	}
 }
 
@@ -54,29 +55,48 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// extend extends the leases that began at least age ago.
+// extend extends the leases that began at least age ago, and those of jobs with new progress.
 func (w *worker) extend(ctx context.Context, now time.Time, age time.Duration) {
 	w.extendAt = now.Add(w.period)
 	var all []api.Settlement
 	for token, j := range w.held {
-		if now.Sub(j.extended) >= age {
-			s := api.Settlement{Token: token, Result: api.Extend}
-			if w.lease > 0 {
-				s.Lease = w.lease.String()
+		if j.running && j.revoked != "" || !j.progressed && now.Sub(j.extended) < age {
+			continue
+		}
+		s := api.Settlement{Token: token, Result: api.Extend}
+		if w.lease > 0 {
+			s.Lease = w.lease.String()
+		}
+		if !j.noProgress {
+			s.Progress = j.report.takeProgress() // also when unchanged: a new leader does not have it
+		}
+		j.progressed = false
+		all = append(all, s)
+	}
+	for list := range slices.Chunk(all, maxTold) {
+		// Not longer than the time to the next extension: that should come before the lease is over.
+		ctx, cancel := context.WithTimeout(ctx, w.period)
+		w.request(func() func() {
+			defer cancel()
+			answers, err := w.client.Settle(ctx, list)
+			return func() {
+				if isRefusal(err) {
+					w.dropProgress(list, err)
+				}
+				w.extended(now, answers, err)
 			}
-			all = append(all, s)
+		})
+	}
+}
+
+// dropProgress has the jobs of a refused list extended without progress from now on.
+func (w *worker) dropProgress(list []api.Settlement, err error) {
+	w.noteRefusal(err)
+	for _, s := range list {
+		if j := w.held[s.Token]; j != nil {
+			j.noProgress = true
 		}
 	}
-	if len(all) == 0 {
-		return
-	}
-	// Not longer than the time to the next extension: that should come before the lease is over.
-	ctx, cancel := context.WithTimeout(ctx, w.period)
-	w.request(func() func() {
-		defer cancel()
-		answers, err := w.client.Settle(ctx, all)
-		return func() { w.extended(now, answers, err) }
-	})
 }
 
 // extended notes the answers to the extensions of then.
@@ -103,11 +123,14 @@ func (w *worker) extended(then time.Time, answers []api.SettleResult, err error)
 	}
 }
 
-// revoke cancels the handler of a message that this worker has lost.
-func (w *worker) revoke(token, reason string) {
-	if j := w.held[token]; j != nil && j.running && !j.revoked {
-		j.revoked = true
-		w.log.Warn("client: a message was revoked", "queue", j.Queue, "seq", j.Seq, "reason", reason)
-		j.cancel(fmt.Errorf("%w: %s", ErrRevoked, reason))
+// progressed schedules an extension that carries a job's progress. Changes within progressInterval share one request.
+func (w *worker) progressed(token string) {
+	j := w.held[token]
+	if j == nil || j.noProgress {
+		return
+	}
+	j.progressed = true
+	if at := time.Now().Add(progressInterval); at.Before(w.extendAt) {
+		w.extendAt = at
 	}
 }

@@ -2,11 +2,15 @@ package client
 
 import (
 	"bytes"
+	"math"
 	"strconv"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
+
+// ZeroCost is the Cost with which to publish a job that uses nothing. A Cost of 0 means the default.
+const ZeroCost int64 = math.MinInt64
 
 // Message is what Publish sends and a Handler gets.
 type Message struct {
@@ -16,6 +20,7 @@ type Message struct {
 	ID          string            // for duplicate suppression within the queue's dedup window, per key
 	ContentType string            //
 	Headers     map[string]string // of the application; a Handler gets the names in lower case
+	Cost        int64             // what the job will use, such as tokens: at most 10⁹. Publish takes 0 for the default, 1; see ZeroCost
 
 	// These are for Publish. Their zero values mean: not given, the queue decides.
 
@@ -26,6 +31,7 @@ type Message struct {
 	At       time.Time     // or not before then
 	TTL      time.Duration // drop it if it was not delivered within this long
 	Compress string        // "gzip": compress this one, whatever the queue says
+	Timeout  time.Duration // the time limit of each attempt
 
 	// These are for a Handler. Publish ignores them.
 
@@ -35,6 +41,12 @@ type Message struct {
 	EnqueuedAt time.Time // when it was stored
 	Fence      uint64    // of a queue with a single active consumer: only grows, so that storage can refuse who comes too late
 	Token      string    // names this delivery
+
+	MaxAttempts int       // the job is given up when this attempt fails; 0 is never
+	Snoozes     int       // how often it was snoozed
+	TimeoutAt   time.Time // when this attempt is revoked; zero without a time limit
+
+	report *report // what the handler has set; nil until then in a message that no worker made
 }
 
 // delivered makes a Message of d. It copies the payload, so that a slow message does not keep the others of its answer in memory.
@@ -42,5 +54,6 @@ func delivered(d *api.Delivery) *Message {
 	return &Message{
 		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, ContentType: d.ContentType, Headers: d.Headers,
 		Queue: d.Queue, Seq: d.Seq, Attempt: d.Attempt, EnqueuedAt: d.EnqueuedAt, Fence: d.Fence, Token: d.Token,
+		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -43,6 +44,14 @@ func (m *Message) header() (http.Header, error) {
 	}
 	if m.TTL != 0 {
 		set(api.HeaderTTL, m.TTL.String())
+	}
+	if m.Timeout != 0 {
+		set(api.HeaderTimeout, m.Timeout.String())
+	}
+	if m.Cost == ZeroCost {
+		set(api.HeaderCost, "0")
+	} else if m.Cost != 0 {
+		set(api.HeaderCost, strconv.FormatInt(m.Cost, 10))
 	}
 	// Without one, the transport's own guess would be stored as if the publisher had said it.
 	h["Content-Type"] = nil

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -13,10 +14,27 @@ import (
 func Reject(err error) error { return &verdict{err: err, result: api.Reject} }
 
 // RetryAfter returns an error that has the message tried again after d, instead of the queue's backoff. d below 0 is 0, and
-// more than a year is a year. The attempt counts. It may be wrapped, and err may be nil.
+// more than a year is a year. It uses an attempt, so the job is a dead letter after max_attempts: to wait out a rate
+// limit, use Snooze. It may be wrapped, and err may be nil.
 func RetryAfter(d time.Duration, err error) error {
+	return &verdict{err: err, result: api.Nack, delay: boundedDelay(d)}
+}
+
+// Snooze returns an error that has the job delivered again after d without using an attempt. d is bounded as in RetryAfter, and
+// the job's TTL still applies. It may be wrapped, and err may be nil. An agent too old to know snoozes gets a RetryAfter.
+func Snooze(d time.Duration, err error) error {
+	return &verdict{err: err, result: api.Snooze, delay: boundedDelay(d)}
+}
+
+// SnoozeKey is Snooze for the job's whole tenant: none of its jobs starts in this queue for d, on any agent. Return it when a
+// provider answers 429 for that tenant.
+func SnoozeKey(d time.Duration, err error) error {
+	return &verdict{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeKey}
+}
+
+func boundedDelay(d time.Duration) string {
 	const year = 365 * 24 * time.Hour // what the agent takes
-	return &verdict{err: err, result: api.Nack, delay: min(max(d, 0), year).String()}
+	return min(max(d, 0), year).String()
 }
 
 // verdict is an error of a handler that says more than that it failed.
@@ -24,6 +42,7 @@ type verdict struct {
 	err    error
 	result api.Result
 	delay  string
+	scope  string
 }
 
 func (v *verdict) Unwrap() error { return v.err }
@@ -42,18 +61,24 @@ func (v *verdict) Error() string {
 const maxReason = 1 << 10
 
 // settlementOf returns the settlement of a message whose handler returned err.
-func settlementOf(token string, err error) api.Settlement {
-	s := api.Settlement{Token: token, Result: api.Ack}
+func settlementOf(token string, err error) (s api.Settlement) {
+	s = api.Settlement{Token: token, Result: api.Ack}
 	if err == nil {
 		return s
 	}
+	// The methods of an error are the handler's code too. Those of a nil pointer usually panic.
+	defer func() {
+		if recover() != nil {
+			s = api.Settlement{Token: token, Result: api.Nack, Reason: fmt.Sprintf("an error of type %T whose methods panic", err)}
+		}
+	}()
 	s.Result, s.Reason = api.Nack, err.Error()
 	if len(s.Reason) > maxReason {
 		s.Reason = s.Reason[:maxReason]
 	}
 	s.Reason = strings.ToValidUTF8(s.Reason, "\uFFFD")
 	if v := (*verdict)(nil); errors.As(err, &v) {
-		s.Result, s.Delay = v.result, v.delay
+		s.Result, s.Delay, s.Scope = v.result, v.delay, v.scope
 	}
 	return s
 }

@@ -10,15 +10,22 @@ import (
 
 var (
 	// ErrRevoked is the cause of a handler's context that ended because its message is not this worker's any more: its lease
-	// ended, the agent lost that of the queue, or the message was cancelled. Somebody else may work on it by now.
+	// ended, the agent lost that of the queue, it reached its time limit, or it was cancelled. Somebody else may work on it by now.
 	ErrRevoked = errors.New("client: the message was revoked")
+
+	// ErrTimeout is the cause of a handler's context that ended at the attempt's time limit. It matches ErrRevoked too.
+	ErrTimeout = fmt.Errorf("%w: timeout", ErrRevoked)
+
+	// ErrAbandoned is returned by Work when half of its handlers have ignored their time limits; see AbandonAfter. The error names
+	// their jobs. Those handlers still run: exit, so that a supervisor restarts the process.
+	ErrAbandoned = errors.New("client: abandoned handlers fill half of the worker's slots")
 
 	// ErrUntold is returned by Work when the agent could not be told what became of the last messages: these are delivered again.
 	ErrUntold = errors.New("client: the agent did not hear what became of messages")
 )
 
 // Handler works on one message. It returns nil when the message is done, and an error to have it tried again after the queue's
-// backoff; see Reject and RetryAfter. A panic is a failure of that message. ctx has the values of Work's context, but does not
+// backoff; see Reject, RetryAfter and Snooze. A panic is a failure of that message. ctx has the values of Work's context, but does not
 // end with it: it ends when the message was revoked, and ErrRevoked is its cause.
 type Handler func(ctx context.Context, m *Message) error
 
@@ -28,6 +35,10 @@ type Option func(*worker)
 // Lease has the agent give each message back after d without a word from this worker. The worker extends leases by itself, so
 // d says how soon others get the work of one that hangs; one that dies gives its work back at once. Defaults to the capsule's.
 func Lease(d time.Duration) Option { return func(w *worker) { w.lease = d } }
+
+// AbandonAfter sets how long a handler may run past its job's time limit before the worker abandons it. An abandoned handler keeps
+// its slot until it returns, but Work does not wait for it. Defaults to 5 seconds.
+func AbandonAfter(d time.Duration) Option { return func(w *worker) { w.abandonAfter = d } }
 
 // Logger says where to log failed messages and an agent that is away. Defaults to slog.Default().
 func Logger(l *slog.Logger) Option { return func(w *worker) { w.log = l } }
@@ -43,7 +54,7 @@ func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 // FAIRLEAD_SOCKET, or at DefaultSocket; for another use Client.Work.
 //
 // It comes back by itself when the agent is away, also at the start. It ends early with an error that no waiting mends: an
-// unknown capsule, a socket that this user may not open.
+// unknown capsule, a socket that this user may not open, or ErrAbandoned.
 func Work(ctx context.Context, capsule string, concurrency int, handler Handler, options ...Option) error {
 	c, err := fromEnvironment()
 	if err != nil {

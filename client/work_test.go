@@ -205,8 +205,8 @@ func TestARevokedHandlerIsTold(t *testing.T) {
 	if err := <-causes; !errors.Is(err, client.ErrRevoked) || !strings.Contains(err.Error(), "cancelled") {
 		t.Errorf("the cause is %v", err)
 	}
-	if err := w.end(); err != nil || len(a.Settled()) > 0 {
-		t.Errorf("%v; told %+v of a message that is somebody else's", err, a.Settled())
+	if err := w.end(); err != nil || len(settled(a, api.Nack)) != 1 {
+		t.Errorf("%v; told %+v, want the nack that frees the cancelled job's slot", err, a.Settled())
 	}
 }
 

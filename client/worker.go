@@ -16,12 +16,14 @@ import (
 )
 
 const (
-	pullWait = 30 * time.Second
-	// maxPull is how many messages a pull is for at most. Another one begins while it waits when there are as many more free handlers:
-	// smaller pulls would cost more than the messages.
-	maxPull, maxPulls = 64, 4
-	// maxTold is how many results a request has: with reasons of maxReason bytes, all of them escaped, it is not too long.
-	maxTold = 512
+	pullWait           = 30 * time.Second
+	extensionsPerLease = 3
+	// A pull asks for a share of the handlers, so that several are under way and the round trip to a distant leader is hidden. Below
+	// minPull a pull would cost more than its messages. maxPull messages of 1 MiB still fit into MaxAnswer.
+	minPull    = 64
+	maxPull    = 224
+	pullShares = 4
+	maxPulls   = 16
 	// linger is how long a request waits for handlers that are about to finish, so that many quick messages cost one request.
 	linger = time.Millisecond
 
@@ -38,12 +40,18 @@ type job struct {
 	*api.Delivery
 	ctx      context.Context // of its handler
 	cancel   context.CancelCauseFunc
-	running  bool // its handler has not returned
-	revoked  bool
-	extended time.Time // when its lease began last
-	err      error     // of its handler
-	result   api.Settlement
-	pause    time.Duration // before the result is told again
+	running  bool        // its handler has not returned
+	revoked  string      // why; "" while the job is this worker's
+	void     bool        // an ack must not count: the handler was told to stop, and the agent may not know that
+	extended time.Time   // when its lease began last
+	limit    *time.Timer // watches its time limit; nil without one
+	report   report
+	result   api.Settlement // written by the handler's goroutine before it sends the job to returned
+	pause    time.Duration  // before the result is told again
+	alone    bool           // the agent refused a list with this result, so it travels by itself
+
+	progressed bool // its progress has changed since it was last sent
+	noProgress bool // the agent refuses progress
 }
 
 // worker is one call of Work. One goroutine, that of run, owns its fields; others send it functions to call.
@@ -51,16 +59,17 @@ type job struct {
 //	session ──► pull ──► handler, handler, … ──► result: with the next pull, or at once while a pull waits
 //	                        └── every third of the lease: extend
 type worker struct {
-	client      *Client
-	capsule     string
-	concurrency int
-	handler     Handler
-	lease       time.Duration // as asked for; 0 is the capsule's
-	left        int           // messages that it may still take
-	untilEmpty  bool
-	log         *slog.Logger
-	working     context.Context // of handlers
-	taking      context.Context // ends when no more is to be taken
+	client       *Client
+	capsule      string
+	concurrency  int
+	handler      Handler
+	lease        time.Duration // as asked for; 0 is the capsule's
+	left         int           // messages that it may still take
+	untilEmpty   bool
+	abandonAfter time.Duration
+	log          *slog.Logger
+	working      context.Context // of handlers
+	taking       context.Context // ends when no more is to be taken
 
 	inbox    chan func()   // written by requests and the session; read by run
 	returned chan *job     // whose handlers have returned
@@ -81,6 +90,10 @@ type worker struct {
 	extendAt  time.Time
 	period    time.Duration // between extensions
 	away      bool          // the agent does not answer
+	sessions  int           // opened so far
+	limited   bool          // the capsule's concurrency was logged
+	degraded  bool          // a refusal of newer settlement fields was logged
+	abandoned map[*job]bool // still counted in running
 	stopping  bool
 	err       error
 }
@@ -88,8 +101,9 @@ type worker struct {
 func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, handler Handler) *worker {
 	return &worker{
 		client: c, capsule: capsule, concurrency: concurrency, handler: handler, left: math.MaxInt, log: slog.Default(),
-		working: context.WithoutCancel(ctx),
-		inbox:   make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), over: make(chan struct{}), held: map[string]*job{}, most: maxPull,
+		working: context.WithoutCancel(ctx), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{},
+		most:  min(max((concurrency-1)/pullShares+1, minPull), maxPull),
+		inbox: make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), over: make(chan struct{}), held: map[string]*job{},
 	}
 }
 
@@ -127,8 +141,8 @@ func (w *worker) run(ctx context.Context) error {
 		if w.err != nil || w.left == 0 {
 			stop()
 		}
-		if w.stopping && w.running == 0 {
-			if len(w.held) == 0 && w.waits == 0 {
+		if w.stopping && w.running == len(w.abandoned) {
+			if len(w.held) == len(w.abandoned) && w.waits == 0 {
 				return w.err
 			}
 			if giveUp == nil {
@@ -148,7 +162,7 @@ func (w *worker) run(ctx context.Context) error {
 			stopped, w.stopping = nil, true
 			defer time.AfterFunc(hangUpLimit, abandonPull).Stop()
 		case <-giveUp:
-			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)))
+			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)-len(w.abandoned)))
 		}
 	}
 }
@@ -169,7 +183,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	}
 	for !w.stopping && w.session != nil && due(w.pullAt) {
 		free := min(w.concurrency-w.running, w.left) - w.asked
-		another := free >= maxPull && w.waits < maxPulls && !w.untilEmpty
+		another := free >= max(w.most, minPull) && w.waits < maxPulls && !w.untilEmpty
 		if free == 0 || !another && (w.waits > 0 || !due(quick)) {
 			break
 		}
@@ -191,7 +205,7 @@ func (w *worker) pull(ctx context.Context, n int) {
 	w.waits++
 	w.asked += n
 	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Settle: results(told)}
-	idle := w.untilEmpty && len(w.held) == 0 // what is in hand may come back, and there is no other pull
+	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // what is in hand may come back, and there is no other pull
 	switch {
 	case idle: // without a wait, the agent answers only when it knows what waits
 	case w.untilEmpty:
@@ -207,6 +221,7 @@ func (w *worker) pull(ctx context.Context, n int) {
 			if err == nil {
 				w.answered(nil)
 				w.told(told, got.SettleFailed)
+				w.noteLimit(got)
 				w.start(got.Deliveries)
 				switch {
 				case !idle || len(got.Deliveries) > 0:
@@ -217,7 +232,9 @@ func (w *worker) pull(ctx context.Context, n int) {
 				}
 				return
 			}
-			w.tellAgain(told)
+			if w.resend(told, err) {
+				return
+			}
 			if e := (*api.Error)(nil); errors.As(err, &e) && e.Code == api.CodeUnknownSession {
 				session.Close() // another one will be opened
 				return
@@ -233,6 +250,16 @@ func (w *worker) pull(ctx context.Context, n int) {
 	})
 }
 
+// noteLimit warns, once, that the capsule keeps handlers of this worker idle.
+func (w *worker) noteLimit(got *PullResult) {
+	if w.limited || got.Concurrency == 0 || !got.Limited && got.Concurrency >= w.concurrency {
+		return
+	}
+	w.limited = true
+	w.log.Warn("client: the capsule limits how many jobs all its workers run at once; raise capsules[].concurrency in the agent's file",
+		"capsule", w.capsule, "capsule_concurrency", got.Concurrency, "worker_concurrency", w.concurrency)
+}
+
 // start has the handlers of deliveries run.
 func (w *worker) start(ds []api.Delivery) {
 	w.pause = 0
@@ -242,7 +269,7 @@ func (w *worker) start(ds []api.Delivery) {
 	}
 	now := time.Now()
 	w.began = now
-	w.period = max(ds[0].Deadline.Sub(now)/3, time.Millisecond)
+	w.period = max(ds[0].Deadline.Sub(now)/extensionsPerLease, time.Millisecond)
 	if at := now.Add(w.period); len(w.held) == 0 || at.Before(w.extendAt) {
 		w.extendAt = at
 	}
@@ -250,6 +277,8 @@ func (w *worker) start(ds []api.Delivery) {
 	for i := range ds {
 		ctx, cancel := context.WithCancelCause(w.working)
 		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, extended: now}
+		j.report.worker = w
+		w.watchLimit(j)
 		w.held[j.Token] = j
 		w.running++
 		b.waiting <- j
@@ -281,107 +310,23 @@ var errExited = errors.New("the handler ended its goroutine")
 
 // handle runs the handler of j.
 func (w *worker) handle(j *job) {
-	j.err = errExited
+	err := errExited
 	defer func() {
 		if p := recover(); p != nil {
-			j.err = fmt.Errorf("panic: %v", p)
+			err = fmt.Errorf("panic: %v", p)
 			w.log.Error("client: a handler panicked", "queue", j.Queue, "seq", j.Seq, "panic", p, "stack", string(debug.Stack()))
 		}
-		w.returned <- j
+		j.result = settlementOf(j.Token, err)
+		j.report.addTo(&j.result)
+		select {
+		case w.returned <- j:
+		case <-w.over: // it was abandoned
+		}
 	}()
 	m := delivered(j.Delivery)
 	j.DataBase64 = nil // it would keep the whole answer in memory
-	j.err = w.handler(j.ctx, m)
-}
-
-// finished notes the result of a handler.
-func (w *worker) finished(j *job) {
-	err := j.err
-	j.cancel(nil)
-	j.running = false
-	w.running--
-	j.result = settlementOf(j.Token, err)
-	if err != nil {
-		// The failure of a revoked message may well be that it was revoked. An ack can still count.
-		if j.revoked {
-			delete(w.held, j.Token)
-			return
-		}
-		w.log.Warn("client: a message failed", "queue", j.Queue, "seq", j.Seq, "attempt", j.Attempt, "result", j.result.Result, "error", err)
-	}
-	w.tellSoon(j)
-}
-
-// tellSoon adds j to the open results.
-func (w *worker) tellSoon(j *job) {
-	if len(w.open) == 0 {
-		w.openSince = time.Now()
-	}
-	w.open = append(w.open, j)
-}
-
-// tellAgain is for results that are not known to be heard.
-func (w *worker) tellAgain(jobs []*job) {
-	for _, j := range jobs {
-		if w.taking.Err() != nil && j.pause == 0 { // the worker itself has ended the pull that told it
-			j.pause = pauseFirst
-			w.tellSoon(j)
-			continue
-		}
-		j.pause = longer(j.pause)
-		time.AfterFunc(jitter(j.pause), func() { w.post(func() { w.tellSoon(j) }) })
-	}
-}
-
-// takeOpen takes results for one request.
-func (w *worker) takeOpen() []*job {
-	n := min(len(w.open), maxTold)
-	open := w.open[:n:n]
-	w.open = w.open[n:]
-	return open
-}
-
-func results(jobs []*job) []api.Settlement {
-	all := make([]api.Settlement, len(jobs))
-	for i, j := range jobs {
-		all[i] = j.result
-	}
-	return all
-}
-
-// tell sends the open results.
-func (w *worker) tell(ctx context.Context) {
-	told := w.takeOpen()
-	w.request(func() func() {
-		answers, err := w.client.Settle(ctx, results(told))
-		return func() {
-			w.answered(err)
-			if err != nil {
-				w.tellAgain(told)
-				return
-			}
-			w.told(told, answers)
-		}
-	})
-}
-
-// told notes the answers to settlements. Those without an answer are ok.
-func (w *worker) told(jobs []*job, answers []api.SettleResult) {
-	status := make(map[string]api.Status, len(answers))
-	for _, a := range answers {
-		status[a.Token] = a.Status
-	}
-	for _, j := range jobs {
-		switch s := status[j.Token]; s {
-		case api.StatusUnavailable:
-			w.tellAgain([]*job{j})
-			continue
-		case "", api.StatusOK, api.StatusAlreadySettled, api.StatusCancelled:
-		default:
-			w.log.Warn("client: a result came too late, the message may be delivered again", "queue", j.Queue, "seq", j.Seq, "result", j.result.Result, "status", s)
-		}
-		delete(w.held, j.Token)
-	}
+	m.report = &j.report
+	err = w.handler(j.ctx, m)
 }
 
 // answered notes whether the agent answers, and logs each change once. An error that no waiting mends ends the worker.

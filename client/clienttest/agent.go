@@ -22,6 +22,7 @@ type Message struct {
 	taken    bool
 	finished bool
 	session  string
+	history
 }
 
 // names counts tokens and sessions. No two agents give out the same one.
@@ -32,6 +33,9 @@ type Agent struct {
 	Socket string // the path, as FAIRLEAD_SOCKET has it
 	Queue  string // the name of its one queue and capsule; may be changed before the first call
 	Levels []string
+
+	// Timeout, if set before the first pull, is the time limit of attempts whose message has none.
+	Timeout time.Duration
 
 	// Slow, if set before the first pull, is how long the agent needs to find a message. A pull that waits for less gets nothing.
 	Slow time.Duration
@@ -204,7 +208,7 @@ func (a *Agent) tellLocked() {
 
 // Put stores a message, as Publish does.
 func (a *Agent) Put(level int, key, data string) {
-	a.store(&Message{Delivery: api.Delivery{Priority: level, Key: key, Content: api.Content{DataBase64: []byte(data), Headers: map[string]string{}}}})
+	a.store(&Message{Delivery: api.Delivery{Priority: level, Key: key, Cost: api.DefaultCost, Content: api.Content{DataBase64: []byte(data), Headers: map[string]string{}}}})
 }
 
 // store returns the sequence, and whether it was a duplicate.
@@ -240,6 +244,7 @@ func (a *Agent) take(limit int, lease time.Duration, session string) (out []api.
 		best.Token = "t" + strconv.FormatInt(names.Add(1), 10)
 		best.Deadline = time.Now().Add(lease)
 		a.byToken[best.Token] = best
+		a.beginLocked(best)
 		a.served[best.lane()] += 1 / best.Weight
 		out = append(out, best.Delivery)
 	}
@@ -301,14 +306,10 @@ func (a *Agent) settleLocked(s api.Settlement) api.Status {
 		return api.StatusUnavailable
 	case m == nil:
 		return api.StatusUnknown
+	case m.outcome == api.JobCancelled:
+		return api.StatusCancelled
 	case m.finished || m.Token != s.Token || !m.taken:
 		return api.StatusAlreadySettled
 	}
-	switch s.Result {
-	case api.Ack, api.Reject:
-		m.finished = true
-	case api.Nack:
-		m.taken = false
-	}
-	return api.StatusOK
+	return m.apply(s)
 }

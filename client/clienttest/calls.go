@@ -44,6 +44,10 @@ func (a *Agent) calls() map[string]call {
 		"GET queues/*/keys/*/weight":    a.weight,
 		"PUT queues/*/keys/*/weight":    a.weight,
 		"DELETE queues/*/keys/*/weight": a.weight,
+		"GET queues/*/jobs":             a.jobs,
+		"GET queues/*/jobs/*":           a.job,
+		"POST queues/*/jobs/*":          a.cancelJobs,
+		"POST queues/*/cancel":          a.cancelJobs,
 		"POST drain":                    a.drain,
 		"POST dashboard": func(http.ResponseWriter, *http.Request, []string) (any, *api.Error) {
 			return api.DashboardLink{URL: "http://127.0.0.1:9465/enter/secret"}, nil
@@ -103,7 +107,7 @@ func (a *Agent) level(s string) (int, *api.Error) {
 		return (len(a.Levels) - 1) / 2, nil
 	}
 	for i, name := range a.Levels {
-		if s == name || s == strconv.Itoa(i) {
+		if strings.EqualFold(s, name) || s == strconv.Itoa(i) {
 			return i, nil
 		}
 	}
@@ -125,6 +129,9 @@ func (a *Agent) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 		Priority: level, Key: key, ID: r.Header.Get(api.HeaderID),
 		Content: api.Content{ContentType: r.Header.Get("Content-Type"), DataBase64: data, Headers: map[string]string{}},
 	}}
+	if bad := m.declare(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
+		return nil, bad
+	}
 	for name, values := range r.Header {
 		if rest, ok := strings.CutPrefix(name, api.HeaderPrefix); ok {
 			m.Headers[strings.ToLower(rest)] = values[0]
@@ -173,9 +180,13 @@ func (a *Agent) batchLine(line []byte) api.BatchResult {
 		text = string(in.Data)
 	}
 	weight, _ := strconv.ParseFloat(string(in.Weight), 64)
-	seq, duplicate := a.store(&Message{Weight: weight, Delivery: api.Delivery{
+	m := &Message{Weight: weight, Delivery: api.Delivery{
 		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{DataBase64: []byte(text), Headers: map[string]string{}},
-	}})
+	}}
+	if bad := m.declare(strings.Trim(string(in.Cost), `"`), in.Timeout); bad != nil {
+		return api.BatchResult{Error: bad}
+	}
+	seq, duplicate := a.store(m)
 	return api.BatchResult{Seq: seq, Duplicate: duplicate}
 }
 
@@ -226,6 +237,10 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, _ []string) (any, *
 		w.WriteHeader(http.StatusNoContent)
 		return nil, nil
 	}
+	if r.Header.Get("Accept") == api.TypeNDJSON {
+		writeLines(w, failed, messages)
+		return nil, nil
+	}
 	w.Header().Set("Content-Type", api.TypeFrames)
 	if len(failed) > 0 {
 		writeFrame(w, api.SettleFailed{SettleFailed: failed}, nil)
@@ -236,6 +251,18 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, _ []string) (any, *
 		writeFrame(w, d, payload)
 	}
 	return nil, nil
+}
+
+func writeLines(w http.ResponseWriter, failed []api.SettleResult, messages []api.Delivery) {
+	w.Header().Set("Content-Type", api.TypeNDJSON)
+	out := json.NewEncoder(w)
+	if len(failed) > 0 {
+		_ = out.Encode(api.SettleFailed{SettleFailed: failed})
+	}
+	for _, d := range messages {
+		d.Data, d.DataBase64 = api.Text(d.DataBase64)
+		_ = out.Encode(d)
+	}
 }
 
 func writeFrame(w io.Writer, meta any, payload []byte) {

@@ -16,9 +16,10 @@
 //
 //   - Bodies, headers and status codes are those of the real socket API.
 //   - Levels are strict, and inside a level the key with the smallest served/weight goes next; ties go to the smaller key.
+//   - Jobs can be looked up, waited for and cancelled, as in a queue with history and app_cancel. Time limits run in real time.
 //
 // # Non-guarantees
 //
 //   - Leases do not expire, attempts have no end, nothing outlives the Agent.
-//   - A message that failed is available again at once, also when the worker asked for a delay. A rejected one is gone.
+//   - A message that failed or was snoozed is available again at once, also when the worker asked for a delay. A rejected one is gone.
 package clienttest

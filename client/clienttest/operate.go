@@ -85,7 +85,7 @@ func (a *Agent) purge(_ http.ResponseWriter, r *http.Request, names []string) (a
 			if out.More = most > 0 && out.Removed == most; out.More {
 				break
 			}
-			m.finished = true
+			a.withdrawLocked(m, api.JobPurged)
 			out.Removed++
 		}
 	})

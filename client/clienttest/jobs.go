@@ -1,0 +1,227 @@
+package clienttest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+const defaultPage = 100
+
+// history is what has happened to a message.
+type history struct {
+	timeout  time.Duration
+	outcome  api.JobState // once it is finished
+	revoked  string       // why its running attempt is over; it keeps its slot until it is settled
+	attempts []api.JobAttempt
+	progress api.JSON
+	output   api.JSON
+}
+
+// declare reads the cost and the time limit of a publish; "" is not given.
+func (m *Message) declare(cost, timeout string) *api.Error {
+	var err error
+	m.Cost, err = strconv.ParseInt(cmp.Or(cost, "1"), 10, 64)
+	if err != nil || m.Cost < 0 || m.Cost > api.MaxCost {
+		return badRequest(fmt.Errorf("cost %q: use a whole number from 0 to %d", cost, api.MaxCost))
+	}
+	m.timeout, err = time.ParseDuration(cmp.Or(timeout, "0s"))
+	if err != nil || m.timeout < 0 {
+		return badRequest(fmt.Errorf("timeout %q: use a duration such as 30s", timeout))
+	}
+	return nil
+}
+
+// beginLocked records the start of an attempt, and arms its time limit.
+func (a *Agent) beginLocked(m *Message) {
+	m.revoked = ""
+	m.progress = ""
+	m.attempts = append(m.attempts, api.JobAttempt{Attempt: m.Attempt, StartedAt: time.Now(), Agent: "test-1"})
+	limit := cmp.Or(m.timeout, a.Timeout)
+	if limit == 0 {
+		return
+	}
+	m.TimeoutAt = time.Now().Add(limit)
+	token := m.Token
+	time.AfterFunc(limit, func() {
+		a.update(func() {
+			if m.Token == token && m.taken && !m.finished {
+				a.revokeLocked(m, api.RevokedTimeout)
+			}
+		})
+	})
+}
+
+func (a *Agent) revokeLocked(m *Message, reason string) {
+	m.revoked = reason
+	select {
+	case a.sessions[m.session] <- api.Event{Event: "revoked", Token: m.Token, Reason: reason}:
+	default: // its next extension tells it
+	}
+}
+
+// apply carries out a settlement of the running attempt.
+func (m *Message) apply(s api.Settlement) api.Status {
+	status := api.StatusOK
+	if m.revoked == api.RevokedTimeout {
+		status = api.StatusExpired
+	}
+	if s.Result == api.Extend {
+		m.progress = cmp.Or(s.Progress, m.progress)
+		return status
+	}
+	if status == api.StatusExpired {
+		s = api.Settlement{Result: api.Nack, Reason: api.RevokedTimeout}
+	}
+	m.progress = ""
+	last := &m.attempts[len(m.attempts)-1]
+	last.EndedAt = time.Now()
+	last.Error = s.Reason
+	switch s.Result {
+	case api.Ack:
+		m.output = s.Output
+		m.end(api.JobDone)
+	case api.Reject:
+		m.end(api.JobDead)
+	case api.Snooze:
+		m.Attempt--
+		m.Snoozes++
+		m.attempts = m.attempts[:len(m.attempts)-1]
+		m.taken = false
+	default:
+		m.taken = false
+	}
+	return status
+}
+
+func (m *Message) end(outcome api.JobState) {
+	m.finished = true
+	m.outcome = outcome
+}
+
+// withdrawLocked ends a message that was cancelled or purged, which frees its id.
+func (a *Agent) withdrawLocked(m *Message, outcome api.JobState) {
+	m.end(outcome)
+	delete(a.ids, m.Key+"\x00"+m.ID)
+}
+
+// snapshot returns all jobs: those of the queue by sequence, then the delayed ones.
+func (a *Agent) snapshot() []api.Job {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all := []api.Job{}
+	ahead := map[string]int{}
+	for _, m := range a.messages {
+		j := api.Job{
+			Queue: a.Queue, Seq: m.Seq, ID: m.ID, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
+			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
+			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output),
+		}
+		switch {
+		case m.finished:
+			j.State = m.outcome
+		case m.taken:
+			j.State = api.JobRunning
+		default:
+			j.State = api.JobWaiting
+			j.Ahead = new(ahead[m.lane()])
+			ahead[m.lane()]++
+		}
+		all = append(all, j)
+	}
+	for _, d := range a.delayed {
+		all = append(all, api.Job{Queue: a.Queue, Delayed: d.Handle, ID: d.ID, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At})
+	}
+	return all
+}
+
+// find returns the jobs that match, once they have ended or the request's wait is over.
+func (a *Agent) find(r *http.Request, match func(api.Job) bool) (found []api.Job) {
+	wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
+	ctx, cancel := context.WithTimeout(r.Context(), wait)
+	defer cancel()
+	a.until(ctx, func() bool {
+		found = slices.DeleteFunc(a.snapshot(), func(j api.Job) bool { return !match(j) })
+		return !slices.ContainsFunc(found, func(j api.Job) bool { return !j.State.Ended() })
+	})
+	return found
+}
+
+func (a *Agent) job(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	found := a.find(r, func(j api.Job) bool { return strconv.FormatUint(j.Seq, 10) == names[1] })
+	if len(found) == 0 {
+		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "there is no job " + names[1]}
+	}
+	return found[0], nil
+}
+
+func (a *Agent) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+	query := r.URL.Query()
+	if state := api.JobState(query.Get("state")); state != "" && !state.Valid() {
+		return nil, badRequest(fmt.Errorf("state %q: use one of %v", state, api.JobStates()))
+	}
+	from, err := strconv.Atoi(cmp.Or(query.Get("after"), "0"))
+	if err != nil || from < 0 {
+		return nil, badRequest(errors.New("after is not a cursor: pass the next of the page before"))
+	}
+	found := a.find(r, func(j api.Job) bool {
+		return allows(query, "id", j.ID) && allows(query, "key", j.Key) && allows(query, "state", string(j.State))
+	})
+	if query.Has("id") {
+		slices.Reverse(found)
+	}
+	size, _ := strconv.Atoi(query.Get("max"))
+	size = cmp.Or(max(size, 0), defaultPage)
+	out := api.JobList{Jobs: found[min(from, len(found)):]}
+	if len(out.Jobs) > size {
+		out.Jobs = out.Jobs[:size]
+		out.Next = strconv.Itoa(from + size)
+	}
+	return out, nil
+}
+
+func allows(query url.Values, name, value string) bool {
+	return !query.Has(name) || query.Get(name) == value
+}
+
+// cancelJobs answers the cancellations of apps and of operators.
+func (a *Agent) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+	var in api.CancelRequest
+	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+		return nil, badRequest(err)
+	}
+	if in.Seq == 0 && in.ID == "" && in.Key == nil {
+		return nil, badRequest(errors.New("name a seq, an id or a key"))
+	}
+	meant := func(seq uint64, id, key string) bool {
+		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || in.ID == id) && (in.Key == nil || *in.Key == key)
+	}
+	var out api.Cancelled
+	a.update(func() {
+		delayed := len(a.delayed)
+		a.delayed = slices.DeleteFunc(a.delayed, func(d api.Delayed) bool { return meant(0, d.ID, d.Key) })
+		out.Waiting = delayed - len(a.delayed)
+		for _, m := range a.messages {
+			if m.finished || !meant(m.Seq, m.ID, m.Key) {
+				continue
+			}
+			a.withdrawLocked(m, api.JobCancelled)
+			if m.taken {
+				a.revokeLocked(m, api.RevokedCancelled)
+				out.Running++
+			} else {
+				out.Waiting++
+			}
+		}
+	})
+	return out, nil
+}

@@ -1,0 +1,151 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// jobWait is how long one request of Wait stays open.
+const jobWait = 5 * time.Minute
+
+// JobRef names one job, by Seq or by ID.
+type JobRef struct {
+	Seq uint64  // as Publish returned it; a delayed job has none yet
+	ID  string  // of several jobs with this ID, the newest is meant
+	Key *string // with ID: the tenant, as in new("acme"). IDs are per tenant, and nil looks in all of them
+}
+
+func (r JobRef) check() error {
+	if (r.Seq == 0) == (r.ID == "") || r.Seq != 0 && r.Key != nil {
+		return errors.New("client: name a job either by Seq, or by ID and Key")
+	}
+	return nil
+}
+
+// Job returns a job's state, attempts, progress and output. An *Error with unknown_job means that there is no such job, or that it
+// has ended and is not in the queue's history.
+func (c *Client) Job(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
+	return c.lookUp(ctx, queue, ref, 0)
+}
+
+// Wait blocks until a job has ended, in whatever state, or ctx ends. It does not poll, and once it has found the job it waits through
+// an outage of the agent or of NATS. Give the queue a history: without one, a job that ended before the call is unknown_job.
+func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
+	job, err := c.Job(ctx, queue, ref)
+	if err != nil {
+		return nil, err
+	}
+	if ref.ID != "" {
+		ref.Key = &job.Key
+	}
+	for failing := false; !job.State.Ended(); {
+		next, err := c.lookUp(ctx, queue, ref, jobWait)
+		switch {
+		case err == nil:
+			job = next
+		case !IsRetryable(err):
+			return nil, err
+		case !failing:
+			slog.Warn("client: the agent does not answer, still waiting for the job", "queue", queue, "seq", job.Seq, "error", err)
+		}
+		failing = err != nil
+		if !job.State.Ended() {
+			sleep(ctx, jitter(pauseMost))
+		}
+	}
+	return job, nil
+}
+
+func (c *Client) lookUp(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
+	if err := ref.check(); err != nil {
+		return nil, err
+	}
+	if ref.Seq != 0 {
+		return get[api.Job](ctx, c, queuePath(queue)+"/jobs/"+strconv.FormatUint(ref.Seq, 10)+"?"+jobQuery(api.JobQuery{Wait: wait}))
+	}
+	list, err := c.Jobs(ctx, queue, api.JobQuery{ID: ref.ID, Key: ref.Key, Wait: wait})
+	if err != nil {
+		return nil, err
+	}
+	if len(list.Jobs) == 0 {
+		hint := cmp.Or(list.Note, "check the id and the key")
+		return nil, &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job with id %q: %s", queue, ref.ID, hint)}
+	}
+	return &list.Jobs[0], nil
+}
+
+// Jobs returns one page of a queue's jobs. For the next page, pass the answer's Next as q.After.
+func (c *Client) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
+	return get[api.JobList](ctx, c, queuePath(queue)+"/jobs?"+jobQuery(q))
+}
+
+func jobQuery(q api.JobQuery) string {
+	query := url.Values{}
+	for name, value := range map[string]string{"id": q.ID, "state": string(q.State), "max": given(q.Max), "after": q.After} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	if q.Key != nil {
+		query.Set("key", *q.Key)
+	}
+	if q.Wait > 0 {
+		query.Set("wait", q.Wait.String())
+	}
+	return query.Encode()
+}
+
+// CancelJob cancels one job through the app socket, which the queue must allow with app_cancel: true. A waiting job is removed, and
+// the context of a running one ends. Operators use Cancel.
+func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
+	if err := ref.check(); err != nil {
+		return nil, err
+	}
+	body := api.CancelRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
+	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/cancel", json: body})
+}
+
+// Job is Client.Job with the agent that Publish uses.
+func Job(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
+	c, err := fromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	return c.Job(ctx, queue, ref)
+}
+
+// Wait is Client.Wait with the agent that Publish uses.
+func Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
+	c, err := fromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	return c.Wait(ctx, queue, ref)
+}
+
+// Jobs is Client.Jobs with the agent that Publish uses.
+func Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
+	c, err := fromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	return c.Jobs(ctx, queue, q)
+}
+
+// CancelJob is Client.CancelJob with the agent that Publish uses.
+func CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
+	c, err := fromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	return c.CancelJob(ctx, queue, ref)
+}

@@ -1,0 +1,106 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/client/clienttest"
+)
+
+func TestAJobTellsItsStory(t *testing.T) {
+	a := clienttest.New(t)
+	c, ctx := connect(t, a)
+	if _, err := c.Publish(ctx, "default", client.Message{Key: "a&b", ID: "17", Cost: 1200}); err != nil {
+		t.Fatal(err)
+	}
+	gate := make(chan struct{})
+	work(t, c, 1, func(_ context.Context, m *client.Message) error {
+		if m.Snoozes == 0 {
+			return client.SnoozeKey(time.Minute, nil)
+		}
+		err := errors.Join(m.SetProgress(50), m.SetOutput(m.Cost), m.SetCost(7))
+		<-gate
+		return err
+	})
+	a.Await(t, "progress", func() bool { return len(settled(a, api.Extend)) > 0 })
+	if job, err := c.Job(ctx, "default", client.JobRef{Seq: 1}); err != nil || job.State != api.JobRunning || string(job.Progress) != "50" {
+		t.Errorf("while it runs: %+v, %v", job, err)
+	}
+	close(gate)
+	job, err := c.Wait(ctx, "default", client.JobRef{ID: "17", Key: new("a&b")})
+	if err != nil || job.State != api.JobDone || job.Attempt != 1 || string(job.Output) != "1200" {
+		t.Fatalf("at its end: %+v, %v", job, err)
+	}
+	if settled(a, api.Snooze)[0].Scope != api.ScopeKey || *settled(a, api.Ack)[0].Cost != 7 {
+		t.Errorf("settled %+v", a.Settled())
+	}
+	var answered *client.Error
+	if _, err := c.Job(ctx, "default", client.JobRef{ID: "17", Key: new("other")}); !errors.As(err, &answered) || answered.Code != api.CodeUnknownJob {
+		t.Errorf("another tenant's id: %v", err)
+	}
+}
+
+func TestCancelFreesTheID(t *testing.T) {
+	c, ctx := connect(t, clienttest.New(t))
+	for range 2 {
+		published, err := c.Publish(ctx, "default", client.Message{ID: "17"})
+		if err != nil || published.Duplicate {
+			t.Fatalf("%+v, %v", published, err)
+		}
+		if got, err := c.CancelJob(ctx, "default", client.JobRef{Seq: published.Seq}); err != nil || got.Waiting != 1 {
+			t.Fatalf("%+v, %v", got, err)
+		}
+	}
+	page, err := c.Jobs(ctx, "default", api.JobQuery{State: api.JobCancelled, Max: 1})
+	if err != nil || len(page.Jobs) != 1 || page.Next == "" {
+		t.Errorf("%+v, %v", page, err)
+	}
+}
+
+func TestAbandonedHandlersEndTheWorker(t *testing.T) {
+	a := clienttest.New(t)
+	a.Timeout = 10 * time.Millisecond
+	c, ctx := connect(t, a)
+	a.Put(0, "acme", "x")
+	a.Put(0, "globex", "x")
+	causes := make(chan error, 2)
+	err := c.Work(ctx, "default", 4, func(ctx context.Context, _ *client.Message) error {
+		<-ctx.Done()
+		causes <- context.Cause(ctx)
+		<-t.Context().Done()
+		return nil
+	}, client.AbandonAfter(10*time.Millisecond), silent)
+	if !errors.Is(err, client.ErrAbandoned) || !strings.Contains(err.Error(), `job 1 of default (key "acme"), job 2`) {
+		t.Errorf("Work returned %v", err)
+	}
+	if cause := <-causes; !errors.Is(cause, client.ErrTimeout) || len(a.Settled()) > 0 {
+		t.Errorf("cause %v; settled %+v while the handlers run", cause, a.Settled())
+	}
+}
+
+func TestReportsAreChecked(t *testing.T) {
+	var m client.Message
+	for i, err := range []error{m.SetProgress(strings.Repeat("x", api.MaxProgress)), m.SetOutput(func() {}), m.SetCost(-1)} {
+		if err == nil {
+			t.Errorf("value %d was accepted", i)
+		}
+	}
+	if err := m.SetOutput("ok"); err != nil || m.Report() != (client.Report{Output: `"ok"`}) {
+		t.Errorf("%+v, %v", m.Report(), err)
+	}
+}
+
+func TestAPullInNDJSON(t *testing.T) {
+	a := clienttest.New(t)
+	c, ctx := connect(t, a)
+	a.Put(0, "k", "\xff")
+	got, err := c.Pull(ctx, client.PullRequest{Capsule: "default", Format: client.NDJSON, Settle: []api.Settlement{{Token: "x", Result: api.Ack}}})
+	if err != nil || len(got.SettleFailed) != 1 || len(got.Deliveries) != 1 || string(got.Deliveries[0].Payload()) != "\xff" {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
