@@ -25,7 +25,19 @@ else it is tried again later, and the code and the last line of stderr are kept 
 of its message is extended. Metadata is in the environment:
 
   FAIRLEAD_TOKEN FAIRLEAD_QUEUE FAIRLEAD_PRIORITY FAIRLEAD_KEY FAIRLEAD_SEQ FAIRLEAD_ATTEMPT FAIRLEAD_ID FAIRLEAD_FENCE
-  FAIRLEAD_CONTENT_TYPE FAIRLEAD_ENQUEUED_AT, and FAIRLEAD_HEADER_<NAME> for each header, upper case, - as _
+  FAIRLEAD_MAX_ATTEMPTS FAIRLEAD_SNOOZES FAIRLEAD_COST FAIRLEAD_CONTENT_TYPE FAIRLEAD_ENQUEUED_AT,
+  and FAIRLEAD_HEADER_<NAME> for each header, upper case, - as _
+
+COMMAND reports on its job by writing lines to file descriptor 3, as in: echo "snooze 30s" >&3
+
+  progress JSON    how far the job is
+  output JSON      its result, kept if the queue has a history
+  cost 4100        what it really used
+  snooze 30s       run it again later without using an attempt, whatever the exit code
+  snooze 30s key   the same, and start no job of its tenant until then
+  reject REASON    send it to the dead letters, whatever the exit code
+
+When a job is cancelled or reaches its time limit, COMMAND's process group gets SIGTERM, and SIGKILL 10 seconds later.
 
 SIGTERM or SIGINT ends it once the commands that run have ended; a second one kills them. However it ends, what it still holds
 is given back at once. If the agent goes away, it is asked again until it is back.`,
@@ -48,6 +60,7 @@ is given back at once. If the agent goes away, it is asked again until it is bac
 			return usagef("name one CAPSULE before --")
 		}
 		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Logger(slog.New(slog.NewTextHandler(a.errs, nil)))}
+		options = append(options, client.AbandonAfter(worker.AbandonAfter))
 		if *untilEmpty {
 			options = append(options, client.UntilEmpty())
 		}

@@ -23,6 +23,9 @@ const (
 	termGrace = 10 * time.Second
 	// pipeGrace is how long the output of a command is read after it exited: something it left running may hold it open.
 	pipeGrace = 2 * time.Second
+
+	// AbandonAfter is the time past its limit after which a command has survived SIGKILL, as one in uninterruptible I/O does.
+	AbandonAfter = 2 * termGrace
 )
 
 // errVariable is the reason of a nack for a message whose metadata no environment can carry. To cut or replace it could turn one
@@ -31,7 +34,7 @@ var errVariable = errors.New("its metadata has a NUL byte, which no environment 
 
 // execute runs the command for m. The error says why it did not exit with 0. The command gets SIGTERM when ctx ends, and
 // SIGKILL when r.killed does.
-func (r *Runner) execute(ctx context.Context, m *client.Message) error {
+func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File) error {
 	variables := environ(m)
 	if strings.ContainsRune(strings.Join(variables, ""), 0) {
 		return errVariable
@@ -40,7 +43,7 @@ func (r *Runner) execute(ctx context.Context, m *client.Message) error {
 	command := &exec.Cmd{
 		Path: r.path, Args: r.command, Env: append(around(), variables...),
 		Stdin: bytes.NewReader(m.Data), Stdout: r.stdout, Stderr: errs,
-		SysProcAttr: ProcAttr(), WaitDelay: pipeGrace,
+		SysProcAttr: ProcAttr(), WaitDelay: pipeGrace, ExtraFiles: []*os.File{report},
 	}
 	// The kernel ties "parent died" to the thread that started the child, so this thread has to live as long as the child.
 	runtime.LockOSThread()
@@ -49,20 +52,17 @@ func (r *Runner) execute(ctx context.Context, m *client.Message) error {
 		return fmt.Errorf("it could not be started: %w", err)
 	}
 	// Signals go to the whole group: a shell's children are meant as well.
-	signal := func(s syscall.Signal) { _ = syscall.Kill(-command.Process.Pid, s) }
-	exited := make(chan struct{})
+	processes := group(command.Process.Pid)
+	ended := make(chan struct{})
 	stopTerm := context.AfterFunc(ctx, func() {
-		signal(syscall.SIGTERM)
-		select {
-		case <-time.After(termGrace):
-			signal(syscall.SIGKILL)
-		case <-exited:
-		}
+		defer close(ended)
+		processes.end(r.grace)
 	})
-	stopKill := context.AfterFunc(r.killed, func() { signal(syscall.SIGKILL) })
+	stopKill := context.AfterFunc(r.killed, func() { processes.signal(syscall.SIGKILL) })
 	err := command.Wait()
-	close(exited)
-	stopTerm()
+	if !stopTerm() {
+		<-ended
+	}
 	stopKill()
 	last := errs.finish()
 	switch {
@@ -88,6 +88,9 @@ func environ(m *client.Message) []string {
 		"FAIRLEAD_KEY=" + m.Key,
 		"FAIRLEAD_SEQ=" + strconv.FormatUint(m.Seq, 10),
 		"FAIRLEAD_ATTEMPT=" + strconv.Itoa(m.Attempt),
+		"FAIRLEAD_MAX_ATTEMPTS=" + strconv.Itoa(m.MaxAttempts),
+		"FAIRLEAD_SNOOZES=" + strconv.Itoa(m.Snoozes),
+		"FAIRLEAD_COST=" + strconv.FormatInt(m.Cost, 10),
 		"FAIRLEAD_ID=" + m.ID,
 		"FAIRLEAD_FENCE=" + strconv.FormatUint(m.Fence, 10),
 		"FAIRLEAD_CONTENT_TYPE=" + m.ContentType,

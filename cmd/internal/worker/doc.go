@@ -1,10 +1,12 @@
 // Package worker runs a command for each message of a worker of package client: the payload is on its stdin, and the metadata in
 // FAIRLEAD_* variables. Exit code 0 is an ack, anything else a nack with the code and the last line of stderr as the reason.
+// Lines on file descriptor 3 report progress, output and cost, or snooze or reject the job.
 //
 // # Guarantees
 //
 //   - A message is acknowledged only after its command exited with 0.
-//   - A command whose message was revoked gets SIGTERM, and its exit code counts for nothing.
+//   - When a message is revoked, its command's process group gets SIGTERM, and SIGKILL ten seconds later. The exit code counts for
+//     nothing, and the job is settled only when the whole group is gone.
 //   - On Linux the commands of a worker that is killed get SIGTERM: their messages are somebody else's then.
 //
 // # Non-guarantees

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/exec"
 	"sync"
+	"time"
 
 	"github.com/fairlead/fairlead/client"
 )
@@ -20,6 +21,7 @@ type Runner struct {
 	command        []string
 	stdout, stderr io.Writer
 	killed         context.Context
+	grace          time.Duration // between SIGTERM and SIGKILL
 
 	mu      sync.Mutex
 	summary Summary
@@ -27,19 +29,24 @@ type Runner struct {
 
 // Summary counts the messages of a run by how their commands ended.
 type Summary struct {
-	Acked  int // exited with 0
-	Nacked int // failed
-	Lost   int // were told to end, because their messages were revoked
-	Killed int // were killed, and their messages given back
+	Acked   int // exited with 0
+	Nacked  int // failed
+	Lost    int // were told to end, because their messages were revoked
+	Killed  int // were killed, and their messages given back
+	Snoozed int // asked to run again later
 }
 
 // String is the one line that ends a run.
 func (s Summary) String() string {
-	all, noun := s.Acked+s.Nacked+s.Lost+s.Killed, "messages"
+	all, noun := s.Acked+s.Nacked+s.Lost+s.Killed+s.Snoozed, "messages"
 	if all == 1 {
 		noun = "message"
 	}
-	return fmt.Sprintf("%d %s: %d acked, %d nacked, %d lost, %d killed", all, noun, s.Acked, s.Nacked, s.Lost, s.Killed)
+	line := fmt.Sprintf("%d %s: %d acked, %d nacked, %d lost, %d killed", all, noun, s.Acked, s.Nacked, s.Lost, s.Killed)
+	if s.Snoozed > 0 {
+		line += fmt.Sprintf(", %d snoozed", s.Snoozed)
+	}
+	return line
 }
 
 // New returns a runner of command, a name and its arguments. All runs write to stdout and stderr, which have to take writes of
@@ -49,12 +56,16 @@ func New(killed context.Context, command []string, stdout, stderr io.Writer) (*R
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommand, err)
 	}
-	return &Runner{path: path, command: command, stdout: stdout, stderr: stderr, killed: killed}, nil
+	return &Runner{path: path, command: command, stdout: stdout, stderr: stderr, killed: killed, grace: termGrace}, nil
 }
 
 // Handle runs the command for m.
 func (r *Runner) Handle(ctx context.Context, m *client.Message) error {
-	err := r.execute(ctx, m)
+	report, err := openReport(m)
+	if err != nil {
+		return fmt.Errorf("it could not be started: %w", err)
+	}
+	err = report.close(r.execute(ctx, m, report.pipe))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -63,6 +74,8 @@ func (r *Runner) Handle(ctx context.Context, m *client.Message) error {
 		return context.Cause(ctx)
 	case err == nil:
 		r.summary.Acked++
+	case report.snoozed:
+		r.summary.Snoozed++
 	case r.killed.Err() != nil:
 		r.summary.Killed++
 		return client.RetryAfter(0, errors.New("its worker was stopped"))

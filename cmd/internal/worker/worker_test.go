@@ -124,14 +124,17 @@ func TestMetadataIsInTheEnvironment(t *testing.T) {
 	want := `
 FAIRLEAD_ATTEMPT=1
 FAIRLEAD_CONTENT_TYPE=text/plain
+FAIRLEAD_COST=1
 FAIRLEAD_ENQUEUED_AT=now
 FAIRLEAD_FENCE=0
 FAIRLEAD_HEADER_X_RE_GION=e u
 FAIRLEAD_ID=i 1
 FAIRLEAD_KEY=te nant=ü
+FAIRLEAD_MAX_ATTEMPTS=0
 FAIRLEAD_PRIORITY=2
 FAIRLEAD_QUEUE=default
 FAIRLEAD_SEQ=1
+FAIRLEAD_SNOOZES=0
 FAIRLEAD_TOKEN=token
 `
 	if strings.TrimLeft(got, "\n") != strings.TrimLeft(want, "\n") {

@@ -1,0 +1,52 @@
+package worker
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const groupPoll = 50 * time.Millisecond
+
+// group is a command's process group, named by the command's pid.
+type group int
+
+func (g group) signal(s syscall.Signal) { _ = syscall.Kill(-int(g), s) }
+
+// end sends SIGTERM and returns when every process is gone. It kills those that are left after grace, even if the command itself has
+// exited: they would overlap the job's successor.
+func (g group) end(grace time.Duration) {
+	g.signal(syscall.SIGTERM)
+	for late := time.Now().Add(grace); g.runs() && time.Now().Before(late); {
+		time.Sleep(groupPoll)
+	}
+	g.signal(syscall.SIGKILL)
+}
+
+// runs reports whether a process of the group is alive. Zombies do not count: in a container without an init, nobody reaps orphans.
+func (g group) runs() bool {
+	if syscall.Kill(-int(g), 0) != nil {
+		return false
+	}
+	if g.has("/proc/" + strconv.Itoa(int(g)) + "/stat") {
+		return true
+	}
+	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, stat := range stats {
+		if g.has(stat) {
+			return true
+		}
+	}
+	return len(stats) == 0 // without /proc, the signal's answer stands
+}
+
+// has reports whether a stat file describes a live member. After the name in parentheses come state, parent and group.
+func (g group) has(stat string) bool {
+	text, _ := os.ReadFile(stat)
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	return len(fields) > 2 && fields[0] != "Z" && fields[2] == strconv.Itoa(int(g))
+}
