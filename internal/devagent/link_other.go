@@ -1,0 +1,11 @@
+//go:build !(linux || darwin || freebsd || netbsd || openbsd || dragonfly)
+
+package devagent
+
+import "errors"
+
+// Find finds nothing: the agent does not run on this system.
+func Find() (socket string, ok bool) { return "", false }
+
+// Announce is not supported on this system.
+func Announce(string) (withdraw func(), err error) { return nil, errors.ErrUnsupported }

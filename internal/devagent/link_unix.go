@@ -1,0 +1,84 @@
+//go:build linux || darwin || freebsd || netbsd || openbsd || dragonfly
+
+package devagent
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+)
+
+const linkName = "agent.sock"
+
+func folder() string {
+	return filepath.Join(os.TempDir(), "fairlead-dev-"+strconv.Itoa(os.Geteuid()))
+}
+
+// owned returns the mode of a file, if it exists and belongs to this user. It follows no link.
+func owned(path string) (fs.FileMode, bool) {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return 0, false
+	}
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return info.Mode(), ok && int(stat.Uid) == os.Geteuid()
+}
+
+func private(dir string) bool {
+	mode, ok := owned(dir)
+	return ok && mode.IsDir() && mode.Perm()&0o077 == 0
+}
+
+// Find returns the socket of this user's dev agent. The path changes with each start of the agent.
+func Find() (socket string, ok bool) {
+	dir := folder()
+	if !private(dir) {
+		return "", false
+	}
+	socket, err := os.Readlink(filepath.Join(dir, linkName))
+	if err != nil {
+		return "", false
+	}
+	if _, ok := owned(socket); !ok {
+		return "", false
+	}
+	return socket, true
+}
+
+// Announce makes Find return socket, an absolute path, until withdraw is called.
+func Announce(socket string) (withdraw func(), err error) {
+	dir := folder()
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	if !private(dir) {
+		return nil, fmt.Errorf("%s is not a folder of yours with mode 0700", dir)
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	// The lock ends with the process, so any link that its holder finds is stale.
+	link := filepath.Join(dir, linkName)
+	err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		err = errors.New("another dev agent is running")
+	}
+	if err == nil {
+		_ = os.Remove(link)
+		err = os.Symlink(socket, link)
+	}
+	if err != nil {
+		_ = lock.Close()
+		return nil, err
+	}
+	return func() {
+		_ = os.Remove(link)
+		_ = os.Remove(dir)
+		_ = lock.Close()
+	}, nil
+}

@@ -1,0 +1,26 @@
+package parse
+
+import "errors"
+
+var (
+	// ErrSyntax matches errors about text that does not resemble the kind of value
+	// at all. They only give examples, so callers may replace them with their own.
+	ErrSyntax = errors.New("not a value of this kind")
+	// ErrRange says that a value is well-formed, but too large or too small.
+	ErrRange = errors.New("it is out of range")
+)
+
+// syntaxError lists what would be right.
+type syntaxError string
+
+func (e syntaxError) Error() string        { return "write " + string(e) }
+func (e syntaxError) Is(target error) bool { return target == ErrSyntax }
+
+// Cause returns what an error says beyond "malformed" or "out of range", with a
+// semicolon, for callers that go on to state the form and range themselves.
+func Cause(err error) string {
+	if err == nil || errors.Is(err, ErrSyntax) || errors.Is(err, ErrRange) {
+		return ""
+	}
+	return err.Error() + "; "
+}

@@ -1,0 +1,145 @@
+package parse
+
+import (
+	"errors"
+	"math"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+// maxText bounds the input of the slow paths, and with it the cost of exact arithmetic.
+const maxText = 128
+
+// unsigned matches a decimal number: 12, 1_000, .5, 1e+06.
+const unsigned = `(?:[0-9]+(?:_[0-9]+)*(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?`
+
+var (
+	decimalForm = regexp.MustCompile(`^[-+]?` + unsigned + `$`)
+	commaForm   = regexp.MustCompile(`^[-+]?[0-9.]+,[0-9]`)
+	groupedForm = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}(?:(?:,[0-9]{3}){2,}|(?:[ '’][0-9]{3})+)$`)
+	pointedForm = regexp.MustCompile(`^[-+]?[1-9][0-9]{0,2}(\.[0-9]{3})+$`)
+	separators  = strings.NewReplacer("_", "", ",", "", " ", "", "'", "", "’", "")
+
+	errComma = errors.New("a comma can mean decimals or thousands: write 1.5 or 1500")
+	errPoint = errors.New("the point can mean decimals or thousands: write the number without it")
+)
+
+// tidy trims s and makes every run of white space, also the no-break kind, one
+// space. Text that is too long to be a value becomes empty, which no parser accepts.
+func tidy(s string) string {
+	if len(s) > maxText {
+		return ""
+	}
+	return strings.Join(strings.Fields(s), " ")
+}
+
+// decimal reads a number exactly. Text that is none gets the error otherwise.
+func decimal(s string, otherwise error) (*big.Rat, error) {
+	if decimalForm.MatchString(s) || groupedForm.MatchString(s) {
+		if n, ok := new(big.Rat).SetString(separators.Replace(s)); ok {
+			return n, nil
+		}
+	}
+	if commaForm.MatchString(s) {
+		return nil, errComma
+	}
+	return nil, otherwise
+}
+
+// quantity reads a number of things, which may end in k or M.
+func quantity(s string, otherwise error) (*big.Rat, error) {
+	if pointedForm.MatchString(s) {
+		return nil, errPoint
+	}
+	factor := int64(1)
+	switch {
+	case strings.HasSuffix(s, "k"), strings.HasSuffix(s, "K"):
+		factor, s = 1e3, s[:len(s)-1]
+	case strings.HasSuffix(s, "M"):
+		factor, s = 1e6, s[:len(s)-1]
+	}
+	n, err := decimal(s, otherwise)
+	if err != nil {
+		return nil, err
+	}
+	return times(n, factor), nil
+}
+
+func times(n *big.Rat, factor int64) *big.Rat {
+	return new(big.Rat).Mul(n, big.NewRat(factor, 1))
+}
+
+// truncate drops the fraction of n. It refuses to turn something into nothing,
+// because zero often means "no limit".
+func truncate(n *big.Rat) (int64, error) {
+	whole := new(big.Int).Quo(n.Num(), n.Denom())
+	if !whole.IsInt64() || whole.Sign() != n.Sign() {
+		return 0, ErrRange
+	}
+	return whole.Int64(), nil
+}
+
+// Int reads a whole number: 1000, 1_000, 1e3, 1000.0, 1k.
+func Int(s string) (int64, error) {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		return n, nil
+	}
+	const malformed = syntaxError("a whole number")
+	n, err := quantity(tidy(s), malformed)
+	if err != nil {
+		return 0, err
+	}
+	if !n.IsInt() {
+		return 0, malformed
+	}
+	return truncate(n)
+}
+
+// Float reads a finite number: 0.15, .15, 1.5e-1, 15%.
+func Float(s string) (float64, error) {
+	digits, percent := strings.CutSuffix(tidy(s), "%")
+	n, err := decimal(strings.TrimSpace(digits), syntaxError("a number such as 3 or 0.5"))
+	if err != nil {
+		return 0, err
+	}
+	if percent {
+		n.Quo(n, big.NewRat(100, 1))
+	}
+	f, _ := n.Float64()
+	if math.IsInf(f, 0) {
+		return 0, ErrRange
+	}
+	return f, nil
+}
+
+// Weight reads a weight from 0.001 to 1000, and drops decimals after the third.
+func Weight(s string) (fairshare.Weight, error) {
+	if w, ok := fairshare.ParseWeight(s); ok {
+		return w, nil
+	}
+	n, err := decimal(tidy(s), syntaxError("a weight such as 3 or 0.5"))
+	if err != nil {
+		return 0, err
+	}
+	n = times(n, int64(fairshare.One))
+	if n.Sign() <= 0 || n.Cmp(big.NewRat(int64(fairshare.MaxWeight), 1)) > 0 {
+		return 0, ErrRange
+	}
+	thousandths, err := truncate(n)
+	return fairshare.Weight(thousandths), err
+}
+
+// Bool reads true, yes, on or 1, and false, no, off or 0, in any case.
+func Bool(s string) (bool, error) {
+	switch strings.ToLower(strings.TrimSpace(s)) {
+	case "true", "yes", "on", "1":
+		return true, nil
+	case "false", "no", "off", "0":
+		return false, nil
+	}
+	return false, syntaxError("true or false")
+}

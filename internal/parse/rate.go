@@ -1,0 +1,77 @@
+package parse
+
+import (
+	"errors"
+	"math/big"
+	"regexp"
+	"time"
+)
+
+const errRate = syntaxError("a rate such as 100/s, 600/m, 1000/h or 5000/d")
+
+var (
+	rateForm    = regexp.MustCompile(`^(?i)(.+?) ?(?:r|req|requests?|msgs?|messages?|jobs?|tokens?)?(?: ?/ ?| per )(.+)$`)
+	acronymForm = regexp.MustCompile(`^(?i)(.+?) ?[rqt]p(?:(s)|m)$`) // rps, qps, RPM, TPM
+
+	periods = []time.Duration{time.Second, time.Minute, time.Hour, Day}
+)
+
+// Frequency is a count in each period.
+type Frequency struct {
+	Count int64
+	Per   time.Duration // a second, a minute, an hour or a day
+	// Converted says that the text had another period, as 0.5/s and 100/5m do.
+	// The average is the same, but the size of bursts is not.
+	Converted bool
+}
+
+// Rate reads a rate: 100/s, 100/min, "100 per minute", 900k/m, 100rps, 100/5m.
+func Rate(s string) (Frequency, error) {
+	count, period := splitRate(tidy(s))
+	n, err := quantity(count, errRate)
+	if err != nil {
+		return Frequency{}, err
+	}
+	per, err := timeUnit(period)
+	if errors.Is(err, ErrSyntax) {
+		per, err = Duration(period)
+	}
+	switch {
+	case errors.Is(err, ErrSyntax):
+		return Frequency{}, errRate
+	case err != nil:
+		return Frequency{}, err
+	case per <= 0:
+		return Frequency{}, ErrRange
+	}
+	return inStandardPeriod(n, per)
+}
+
+func splitRate(s string) (count, period string) {
+	if m := rateForm.FindStringSubmatch(s); m != nil {
+		return m[1], m[2]
+	}
+	switch m := acronymForm.FindStringSubmatch(s); {
+	case m == nil:
+		return "", ""
+	case m[2] != "":
+		return m[1], "s"
+	default:
+		return m[1], "m"
+	}
+}
+
+// inStandardPeriod finds a period in which the count is whole: the longest one
+// up to per, which allows no larger bursts than were asked for, or else the next longer.
+func inStandardPeriod(n *big.Rat, per time.Duration) (Frequency, error) {
+	for i, period := range periods {
+		if i+1 < len(periods) && periods[i+1] <= per {
+			continue
+		}
+		if scaled := new(big.Rat).Mul(n, big.NewRat(int64(period), int64(per))); scaled.IsInt() {
+			count, err := truncate(scaled)
+			return Frequency{Count: count, Per: period, Converted: period != per}, err
+		}
+	}
+	return Frequency{}, errors.New("it is not a whole number per second, minute, hour or day: round it to one that is")
+}
