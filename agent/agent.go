@@ -16,11 +16,11 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/counters"
-	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/controls"
 	"github.com/fairlead/fairlead/agent/dashboard"
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/problems"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/metrics"
 	"github.com/fairlead/fairlead/agent/overview"
@@ -54,13 +54,12 @@ type Agent struct {
 	book     *delivery.Book
 	group    *group.Group
 	controls *controls.Store
-	capsules map[string]*capsule.Capsule // by name; does not change after Start
-	readers  map[string][]config.Capsule // by queue, in the order of the file: as at the start, but their names, queues and priorities stay
+	problems *problems.Board
 	app      *socket.Server
 	admin    *socket.Server
 	defs     *definer
 	leases   *candidates
-	seats    map[string]*seat // by queue of the file
+	roster   atomic.Pointer[roster] // never nil; replaced by grow
 
 	probes          *tcp.Server // nil without an address for it
 	addressWarnings []string    // of default addresses that other processes have; set by Start
@@ -98,10 +97,11 @@ func New(cfg *config.Config, o Options) *Agent {
 		o.Logger = hclog.NewNullLogger()
 	}
 	a := &Agent{
-		o: o, log: o.Logger, capsules: map[string]*capsule.Capsule{}, readers: map[string][]config.Capsule{}, backOff: map[capsuleQueue]string{},
+		o: o, log: o.Logger, problems: problems.New(o.Logger), backOff: map[capsuleQueue]string{},
 		serving: make(chan struct{}), drainBegan: make(chan struct{}), drained: make(chan struct{}),
 	}
 	a.cfg.Store(cfg)
+	a.roster.Store(&roster{})
 	a.warn.Store(new(string))
 	a.background, a.end = context.WithCancel(context.Background())
 	a.fatal, a.die = context.WithCancelCause(context.Background())
@@ -164,11 +164,11 @@ func (a *Agent) start(ctx context.Context) error {
 	if err := a.joinQueues(); err != nil {
 		return err
 	}
-	a.makeCapsules()
 	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
 	a.group.Notify(a.groupChanged)
 	a.loops.Go(a.defs.run)
 	a.moveDue()
+	a.loops.Go(a.watchProblems)
 	select {
 	case <-a.defs.ready:
 	case <-a.fatal.Done():
@@ -241,7 +241,7 @@ func (a *Agent) Drain(ctx context.Context) error {
 // beginDrain stops taking.
 func (a *Agent) beginDrain() {
 	close(a.drainBegan)
-	for _, c := range a.capsules { // each by itself
+	for _, c := range a.roster.Load().capsules { // each by itself
 		c.Drain()
 	}
 }
@@ -255,7 +255,7 @@ func (a *Agent) finishDrain() {
 	defer cancel()
 	for ; a.book.WaitIdle(ctx) == nil && ctx.Err() == nil; time.Sleep(moment) {
 		onTheirWay := 0
-		for _, c := range a.capsules { // the sum does not depend on the order
+		for _, c := range a.roster.Load().capsules { // the sum does not depend on the order
 			onTheirWay += c.Status().InFlight
 		}
 		if onTheirWay == 0 {
@@ -291,7 +291,7 @@ func (a *Agent) shutDown(ctx context.Context) error {
 			errs = append(errs, s.Stop(ctx))
 		}
 	}
-	for _, c := range a.capsules { // each by itself
+	for _, c := range a.roster.Load().capsules { // each by itself
 		c.Stop()
 	}
 	errs = append(errs, a.giveBack(ctx)) // what was on its way at the first look
@@ -300,10 +300,7 @@ func (a *Agent) shutDown(ctx context.Context) error {
 		if left := errors.Join(a.leases.stop(ctx), a.group.Stop(ctx)); a.client.Connected() {
 			errs = append(errs, left)
 		}
-		for _, s := range a.seats { // each by itself
-			s.Close()
-			s.world.Close()
-		}
+		a.roster.Load().closeSeats()
 		a.client.Close()
 	}
 	if a.probes != nil { // the last thing to go: until then the process is alive, and who asks should hear so

@@ -26,7 +26,7 @@ func (a *Agent) reviewBackOff() {
 			} else {
 				log.Info("at full speed: no peer with a higher consumer priority serves the queue any more", "peer", before)
 			}
-			a.capsules[cc.Name].SetBackOff(queue, now != "")
+			a.capsule(cc.Name).SetBackOff(queue, now != "")
 		}
 	}
 }

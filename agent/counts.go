@@ -12,6 +12,9 @@ import (
 
 // queueStatus returns what a queue holds, as its leader knows it, with at most keys tenants.
 func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*api.QueueStatus, error) {
+	if len(a.problems.Of(def.Name)) > 0 && a.seat(def.Name).Position().Leader == "" {
+		return nil, a.leaderSilent(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
+	}
 	answer, err := a.askLeader(ctx, def.Name, leader.Do{Numbers: &keys})
 	if err != nil {
 		return nil, err
@@ -62,14 +65,14 @@ func (a *Agent) askLeader(ctx context.Context, name string, d leader.Do) (*leade
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		answer, err := a.seats[name].Do(ctx, d)
+		answer, err := a.seat(name).Do(ctx, d)
 		if err == nil {
 			return answer, nil
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, &api.Error{Code: api.CodeBroker, Message: "the leader of queue " + name + " does not answer, or NATS is away: try again in a moment; if that goes on, fairlead status says why"}
+			return nil, a.leaderSilent(name)
 		}
 	}
 }

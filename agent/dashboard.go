@@ -31,7 +31,7 @@ func (e engine) Ready() error                  { return e.ready() }
 func (e engine) Book() delivery.Stats          { return e.book.Stats() }
 func (e engine) Samples() []overview.Sample    { return e.overviews.Samples() }
 func (e engine) Definitions() []config.Queue   { return e.group.Definitions() }
-func (e engine) Pulse(name string) queue.Pulse { return e.seats[name].Position().Pulse }
+func (e engine) Pulse(name string) queue.Pulse { return e.seat(name).Position().Pulse }
 
 func (e engine) FixedWeight(def config.Queue, key string) (float64, bool) {
 	w := e.weightOf(def, key, def.PlanOf(key, ""))

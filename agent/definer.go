@@ -59,7 +59,7 @@ func (d *definer) lookAtStreams() {
 
 // audit has a queue's leader check that nobody has set its streams to drop accepted data.
 func (d *definer) audit(ctx context.Context, def config.Queue) {
-	if !d.a.seats[def.Name].Position().Leads {
+	if !d.a.seat(def.Name).Position().Leads {
 		return
 	}
 	for _, problem := range d.a.client.Streams.Audit(ctx, def) {
@@ -136,11 +136,11 @@ func (d *definer) define(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		for _, cc := range d.a.readers[def.Name] {
+		for _, cc := range d.a.readers(def.Name) {
 			d.a.leases.define(def, cc)
-			d.a.capsules[cc.Name].Define(def)
+			d.a.capsule(cc.Name).Define(def)
 		}
-		d.a.seats[def.Name].Post(func(m *leader.Member) { m.Define(def) })
+		d.a.seat(def.Name).Post(func(m *leader.Member) { m.Define(def) })
 		d.a.applied.Store(def.Name, def)
 		d.effective[def.Name] = hash
 	}

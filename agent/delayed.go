@@ -21,7 +21,7 @@ func (a *Agent) moveDue() {
 		_, err := engine{a}.Publish(ctx, queue, broker.Publication{Level: -1, Key: s.Key, ID: id, Data: []byte(s.Data)})
 		return err
 	}
-	for name, seat := range a.seats { // each by itself
+	for name, seat := range a.roster.Load().seats { // each by itself
 		led := func() (config.Queue, bool) {
 			def, ok := a.applied.Load(name) // so its streams are there
 			if !ok || !seat.Position().Leads {

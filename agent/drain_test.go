@@ -47,7 +47,7 @@ func TestNothingIsHandedOutAfterADrain(t *testing.T) {
 			t.Fatal(err)
 		}
 		handed := a.book.Stats().Handed
-		if n := a.capsules["primary"].Status().InFlight + a.book.InFlight(); n != 0 {
+		if n := a.capsule("primary").Status().InFlight + a.book.InFlight(); n != 0 {
 			t.Errorf("round %d: %d are out at the end of the drain", round, n)
 		}
 		if err := a.Stop(t.Context()); err != nil {

@@ -48,14 +48,14 @@ func (e engine) stored(queue string, r broker.Receipt, err error) {
 	if err != nil || r.Duplicate || r.Delayed != "" {
 		return
 	}
-	e.seats[queue].Post(func(m *leader.Member) { m.Stored(r.Seq) })
-	for _, cc := range e.readers[queue] {
-		e.capsules[cc.Name].Stored(queue)
+	e.seat(queue).Post(func(m *leader.Member) { m.Stored(r.Seq) })
+	for _, cc := range e.readers(queue) {
+		e.capsule(cc.Name).Stored(queue)
 	}
 }
 
 func (e engine) Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error) {
-	c := e.capsules[name]
+	c := e.capsule(name)
 	messages, err := c.Pull(ctx, r)
 	if errors.Is(err, capsule.ErrStopped) {
 		return nil, c, nil

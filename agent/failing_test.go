@@ -39,7 +39,7 @@ func TestAppsThatAllFailGiveWayToNobody(t *testing.T) {
 		})
 	}
 	for _, a := range s.agents {
-		eventually(t, "the app counts as failing", func() bool { return !a.capsules["primary"].Status().SuspendedUntil.IsZero() })
+		eventually(t, "the app counts as failing", func() bool { return !a.capsule("primary").Status().SuspendedUntil.IsZero() })
 	}
 	for _, a := range s.agents {
 		eventually(t, "it counts as the other's rival all the same", func() bool {
@@ -53,7 +53,7 @@ func TestAppsThatAllFailGiveWayToNobody(t *testing.T) {
 		t.Errorf("they gave way, or took it back, %d times in two seconds", n)
 	}
 	for _, a := range s.agents {
-		if st := a.capsules["primary"].Status(); !st.Demand {
+		if st := a.capsule("primary").Status(); !st.Demand {
 			t.Error("nobody is left to work")
 		}
 	}

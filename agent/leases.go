@@ -102,7 +102,7 @@ func (c *candidates) define(def config.Queue, cc config.Capsule) {
 func (a *Agent) newCandidate(cc config.Capsule, queue string) *candidate {
 	cfg := a.settings()
 	one := &candidate{
-		a: a, queue: queue, capsule: a.capsules[cc.Name], priority: cc.ConsumerPriority, log: a.log.Named("lease").With("queue", queue, "capsule", cc.Name),
+		a: a, queue: queue, capsule: a.capsule(cc.Name), priority: cc.ConsumerPriority, log: a.log.Named("lease").With("queue", queue, "capsule", cc.Name),
 	}
 	one.runner = leases.Run(a.client.Bucket(), leasePrefix+queue, leases.Config{
 		ID: candidateID(cfg.Agent.ID, cc.Name), Boot: rand.Text(), TTL: cfg.Coordination.LeaseTTL,

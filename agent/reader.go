@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -20,13 +21,15 @@ func (e engine) Status() *api.AgentStatus {
 		UptimeSeconds: time.Since(a.started).Seconds(),
 		Broker:        a.client.Connection(), Capsules: []api.CapsuleStatus{}, Peers: []api.Peer{}, Warnings: a.warnings(),
 	}
+	s.Problems = a.allProblems()
+	s.Warnings = append(s.Warnings, problemWarnings(s.Problems)...)
 	for _, cc := range a.settings().Capsules {
-		st := a.capsules[cc.Name].Status()
+		st := a.capsule(cc.Name).Status()
 		st.Queues = a.capsuleQueues(cc, st)
 		s.Capsules = append(s.Capsules, st.CapsuleStatus)
 	}
 	for _, p := range a.group.Peers() {
-		if slices.ContainsFunc(p.Queues, func(queue string) bool { return a.seats[queue] != nil }) {
+		if slices.ContainsFunc(p.Queues, func(queue string) bool { return a.seat(queue) != nil }) {
 			s.Peers = append(s.Peers, api.Peer{
 				Agent: p.Agent, Capsule: p.Name, Queues: p.Queues, ConsumerPriority: p.ConsumerPriority, Demand: p.Demand,
 				AgeSeconds: p.Age.Seconds(),
@@ -45,17 +48,35 @@ func (a *Agent) warnings() []string {
 	return slices.DeleteFunc(all, empty)
 }
 
+// Queues asks all leaders at once, so a queue that does not answer costs one timeout and hides no other queue.
 func (e engine) Queues(ctx context.Context) (*api.QueueList, error) {
-	list := &api.QueueList{Queues: []api.QueueSummary{}}
-	for _, def := range e.group.Definitions() {
-		q, err := e.queueStatus(ctx, def, 0)
-		if err != nil {
-			return nil, brokerError(err)
-		}
-		_, q.Paused = e.controls.Get(controls.Pause(def.Name, nil))
-		list.Queues = append(list.Queues, q.QueueSummary)
+	defs := e.group.Definitions()
+	list := &api.QueueList{Queues: make([]api.QueueSummary, len(defs))}
+	var asking sync.WaitGroup
+	for i, def := range defs {
+		asking.Go(func() { list.Queues[i] = e.summary(ctx, def) })
 	}
-	return list, nil
+	asking.Wait()
+	if c := e.client.Connection(); !c.Connected {
+		return nil, &api.Error{Code: api.CodeBroker, Message: withCause("NATS cannot be reached", c.LastError)}
+	}
+	return list, ctx.Err()
+}
+
+// summary returns a queue's line of the list. If the queue cannot be counted, the line says why.
+func (a *Agent) summary(ctx context.Context, def config.Queue) api.QueueSummary {
+	s := api.QueueSummary{Name: def.Name, Levels: def.Levels, HeldBack: []api.HeldBack{}, Unknown: true}
+	asked := time.Now().UTC()
+	q, err := a.queueStatus(ctx, def, 0)
+	if err == nil {
+		s = q.QueueSummary
+	}
+	_, s.Paused = a.controls.Get(controls.Pause(def.Name, nil))
+	s.Problems = a.problems.Of(def.Name)
+	if err != nil && len(s.Problems) == 0 {
+		s.Problems = []api.Problem{{Queue: def.Name, Reason: "no_answer", Message: err.Error(), Since: asked}}
+	}
+	return s
 }
 
 func (e engine) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
@@ -66,7 +87,8 @@ func (e engine) Queue(ctx context.Context, name string, keys int) (*api.QueueSta
 	}
 	set := e.controls.Queue(name)
 	q.Definition, q.Limits, q.Paused, q.Controls = def, limits(def), set.Paused != nil, set
-	q.Warnings = append(withoutEffect(def, set), e.sourceProblems(name)...)
+	q.Problems = e.problems.Of(name)
+	q.Warnings = slices.Concat(problemWarnings(q.Problems), withoutEffect(def, set), e.sourceProblems(name))
 	for _, s := range def.Schedules {
 		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: schedules.Next(s, time.Now())})
 	}

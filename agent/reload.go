@@ -20,7 +20,7 @@ func (a *Agent) Reload(cfg *config.Config) error {
 	}
 	a.cfg.Store(cfg)
 	for _, c := range cfg.Capsules {
-		a.capsules[c.Name].SetConcurrency(c.Concurrency)
+		a.capsule(c.Name).SetConcurrency(c.Concurrency)
 	}
 	a.group.Reload(cfg.Queues)
 	a.numbers.Reloaded(nil)

@@ -24,33 +24,9 @@ type seat struct {
 
 // joinQueues takes part in all queues of the file.
 func (a *Agent) joinQueues() error {
-	a.seats = map[string]*seat{}
 	a.book.Join(a.client.Boot())
-	for _, q := range a.settings().Queues {
-		loop := loop.New()
-		w, err := a.client.NewWorld(q.Name, func() config.Queue { def, _ := a.group.Definition(q.Name); return def }, loop)
-		if err != nil {
-			loop.Close()
-			return err
-		}
-		s := &seat{world: w}
-		s.Seat = leader.Sit(loop, leader.Options{
-			Definition: q, Agent: a.settings().Agent.ID, Boot: a.client.Boot(), Watch: !a.settings().Coordination.Lead, World: w, Logger: a.log.Named("leader").With("queue", q.Name),
-			Revoked: func(list []queue.Holding) { a.book.Lose(q.Name, list) },
-			Work:    func() { a.work(q.Name) },
-			Finished: func(why string, at queue.Address) {
-				switch level := strconv.Itoa(at.Level); why {
-				case journal.Expired:
-					a.counters.Expired.Add(q.Name, level)
-				case journal.Evicted:
-					a.counters.Evicted.Add(q.Name, level)
-				}
-			},
-		})
-		a.seats[q.Name] = s
-	}
 	a.client.Room = func(name string, r leader.Room, done func(*leader.Answer)) {
-		if !a.seats[name].Post(func(m *leader.Member) { m.Do(leader.Do{Room: &r}, done) }) {
+		if !a.seat(name).Post(func(m *leader.Member) { m.Do(leader.Do{Room: &r}, done) }) {
 			done(nil)
 		}
 	}
@@ -58,65 +34,88 @@ func (a *Agent) joinQueues() error {
 	a.client.Notify(func(up bool) {
 		if up {
 			loop.Signal(a.defs.reachable)
-			for _, s := range a.seats { // each by itself
+			for _, s := range a.roster.Load().seats { // each by itself
 				s.Post((*leader.Member).Reconnected)
 			}
 		}
 	})
-	return nil
+	return a.grow(a.settings())
 }
 
-// makeCapsules makes the capsules, which serve no queue yet.
-func (a *Agent) makeCapsules() {
-	for _, cc := range a.settings().Capsules {
-		name, seats := cc.Name, map[string]capsule.Seat{}
-		for _, q := range cc.Queues {
-			a.readers[q], seats[q] = append(a.readers[q], cc), a.seats[q]
-		}
-		a.capsules[name] = capsule.New(capsule.Options{
-			Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: a.settings().Agent.PollInterval, Seats: seats,
-			Message: func(queue string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message {
-				return a.client.Taken(queue, &r.Taken[i], r.No, r.Asked, t)
-			},
-			Unused: func(m *broker.Message) {
-				engine{a}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "nobody wanted it any more"}, func(api.Status) {})
-			},
-			Logger:  a.log.Named("capsule").With("capsule", name),
-			Demand:  func(on bool) { a.group.SetDemand(name, on) },
-			Failing: func(on bool) { a.group.SetFailing(name, on) },
-			Want:    func(queue string, want bool) { a.leases.want(name, queue, want) },
-			Idle: func(queue string) {
-				if one := a.leases.find(name, queue); one != nil {
-					one.runner.Tell((*leases.Machine).Idle)
-				}
-			},
-			Taken: func(queue string, n int) {
-				if a.counters.Takes.Add(queue, ""); n == 0 {
-					a.counters.EmptyTakes.Add(queue, "")
-				}
-			},
-		})
+// newSeat starts this agent's member of a queue. The member calls back at once, so possibly before the roster contains it.
+func (a *Agent) newSeat(q config.Queue) (*seat, error) {
+	loop := loop.New()
+	w, err := a.client.NewWorld(q.Name, func() config.Queue { def, _ := a.group.Definition(q.Name); return def }, loop)
+	if err != nil {
+		loop.Close()
+		return nil, err
 	}
+	s := &seat{world: w}
+	s.Seat = leader.Sit(loop, leader.Options{
+		Definition: q, Agent: a.settings().Agent.ID, Boot: a.client.Boot(), Watch: !a.settings().Coordination.Lead, World: w, Logger: a.log.Named("leader").With("queue", q.Name),
+		Revoked: func(list []queue.Holding) { a.book.Lose(q.Name, list) },
+		Work:    func() { a.work(q.Name) },
+		Finished: func(why string, at queue.Address) {
+			switch level := strconv.Itoa(at.Level); why {
+			case journal.Expired:
+				a.counters.Expired.Add(q.Name, level)
+			case journal.Evicted:
+				a.counters.Evicted.Add(q.Name, level)
+			}
+		},
+	})
+	return s, nil
+}
+
+// newCapsule makes a capsule, which serves no queue yet.
+func (a *Agent) newCapsule(cc config.Capsule, all map[string]*seat) *capsule.Capsule {
+	name, seats := cc.Name, map[string]capsule.Seat{}
+	for _, q := range cc.Queues {
+		seats[q] = all[q]
+	}
+	return capsule.New(capsule.Options{
+		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: a.settings().Agent.PollInterval, Seats: seats,
+		Message: func(queue string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message {
+			return a.client.Taken(queue, &r.Taken[i], r.No, r.Asked, t)
+		},
+		Unused: func(m *broker.Message) {
+			engine{a}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "nobody wanted it any more"}, func(api.Status) {})
+		},
+		Logger:  a.log.Named("capsule").With("capsule", name),
+		Demand:  func(on bool) { a.group.SetDemand(name, on) },
+		Failing: func(on bool) { a.group.SetFailing(name, on) },
+		Want:    func(queue string, want bool) { a.leases.want(name, queue, want) },
+		Idle: func(queue string) {
+			if one := a.leases.find(name, queue); one != nil {
+				one.runner.Tell((*leases.Machine).Idle)
+			}
+		},
+		Taken: func(queue string, n int) {
+			if a.counters.Takes.Add(queue, ""); n == 0 {
+				a.counters.EmptyTakes.Add(queue, "")
+			}
+		},
+	})
 }
 
 // work tells the capsules that a queue's leader has called.
 func (a *Agent) work(queue string) {
 	a.counters.Wakeups.Add(queue, "")
-	for _, cc := range a.readers[queue] {
-		a.capsules[cc.Name].Work(queue)
+	for _, cc := range a.readers(queue) {
+		a.capsule(cc.Name).Work(queue)
 	}
 }
 
 // control gives the operators' pauses and weights to this agent's member of a queue.
 func (a *Agent) control(name string) {
-	if s := a.seats[name]; s != nil {
+	if s := a.seat(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Control(a.controls.Queue(name)) })
 	}
 }
 
 // settle settles messages of one queue at its leader, all in the same way.
 func (e engine) settle(messages []*broker.Message, how queue.Settlement, done func([]api.Status)) {
-	s := e.seats[messages[0].Queue]
+	s := e.seat(messages[0].Queue)
 	if s == nil {
 		done(slices.Repeat([]api.Status{api.StatusUnknown}, len(messages)))
 		return
@@ -143,7 +142,7 @@ func (e engine) Return(m *broker.Message, how queue.Settlement, done func(api.St
 }
 
 func (e engine) Adopt(m *broker.Message, done func(api.Status)) {
-	s := e.seats[m.Queue]
+	s := e.seat(m.Queue)
 	if s == nil {
 		done(api.StatusUnknown)
 		return

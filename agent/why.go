@@ -15,7 +15,7 @@ import (
 func (a *Agent) capsuleQueues(cc config.Capsule, st capsule.Status) []api.CapsuleQueue {
 	list := []api.CapsuleQueue{}
 	for _, queue := range cc.Queues {
-		set, at, backOffFor := a.controls.Queue(queue), a.seats[queue].Position(), a.backsOffFor(cc, queue)
+		set, at, backOffFor := a.controls.Queue(queue), a.seat(queue).Position(), a.backsOffFor(cc, queue)
 		q := api.CapsuleQueue{
 			Name: queue, Paused: set.Paused != nil, PausedKeys: len(set.PausedKeys), Leader: at.Leader, BacksOff: backOffFor != "", BackOffFor: backOffFor,
 		}
@@ -51,6 +51,7 @@ func showLease(q *api.CapsuleQueue, s leases.Status) {
 
 // why returns a sentence that says why a capsule does not work on a queue now; "" when it does.
 func (a *Agent) why(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bool) string {
+	known := a.problems.Of(q.Name)
 	switch {
 	case closed(a.drainBegan):
 		return "the agent drains: nothing more is taken"
@@ -62,6 +63,8 @@ func (a *Agent) why(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bo
 		return "paused by an operator; resume takes that back"
 	case noBucket:
 		return "nobody can hold the queue's lease: the coordination bucket is gone; make it again with setup"
+	case len(known) > 0:
+		return "the queue cannot serve: " + known[0].Message
 	case q.Leader == "":
 		return "no agent leads the queue; if that lasts, their logs say why"
 	case q.Lease == api.LeaseHolder && !st.Demand: // nobody else wants it

@@ -50,10 +50,17 @@ func printQueues(w io.Writer, list *api.QueueList) {
 		if q.Paused {
 			name += " (paused)"
 		}
+		if q.Unknown {
+			t.row(name, q.Levels, "?", "?", "?", "?", "?")
+			continue
+		}
 		t.row(name, q.Levels, q.Waiting, q.InFlight, q.Delayed, q.Dead, sizeOf(q.Bytes))
 	}
 	t.flush()
 	for _, q := range list.Queues {
+		for _, p := range q.Problems {
+			fmt.Fprintf(w, "%s cannot serve: %s\n", printable(q.Name), printable(p.Message))
+		}
 		for _, h := range q.HeldBack {
 			fmt.Fprintf(w, "%s: %s\n", printable(q.Name), printable(h.Says))
 		}
