@@ -17,6 +17,9 @@
 //	newest  a message is the newest of its id: it replaces those that wait
 //	stale   a message has a newer version: it is handed out once at most
 //	begin   all messages of a level before this one were handed out: the next leader need not read them
+//	use     what a tenant or the queue has spent of its rate and budget; snoozes and crashes
+//	revoke  a delivery that is about to be cancelled keeps its slot
+//	release that slot is free
 //
 // Records are JSON, so that people can read them:
 //

@@ -17,6 +17,9 @@ const (
 	Replace
 	Stale
 	Begin
+	Use
+	Revoke
+	Release
 )
 
 // Why a message is finished.
@@ -56,6 +59,9 @@ type Op struct {
 	Final   string    // Back: why it is given up, such as "max_attempts"; "" when it is not
 	Seqs    []uint64  // Clean: single messages
 	Newest  *Newest   // Replace
+	Terms   Terms     // Out
+	Past    Past      // Back
+	Usage   *Usage    // Use; Line is the tenant's key
 	// Plain is true when a message is known to have no id of its publisher's. It is not written: after a recovery every message
 	// may have one.
 	Plain bool
@@ -63,5 +69,5 @@ type Op struct {
 
 // Size is about how many bytes the operation takes in a record. A character of an error can take six.
 func (op *Op) Size() int {
-	return 100 + len(op.Line) + 6*len(op.Why) + 20*len(op.Seqs)
+	return 100 + len(op.Line) + 6*len(op.Why) + 20*len(op.Seqs) + op.isolationSize()
 }

@@ -115,7 +115,7 @@ func (op *Op) joins(o *Op) bool {
 	case op.Kind != o.Kind:
 		return false
 	case op.Kind == Out:
-		return op.Delivery == o.Delivery && op.Fence == o.Fence && op.Origin == o.Origin
+		return op.Delivery == o.Delivery && op.Fence == o.Fence && op.Origin == o.Origin && op.Terms == o.Terms
 	case op.Kind == Done:
 		return op.Why == o.Why && (op.Why == Acked || op.Line == o.Line)
 	}
@@ -186,7 +186,7 @@ func appendGroup(b []byte, ops []Op) []byte {
 		b = strconv.AppendUint(append(b, `{"begin":`...), op.Seq, 10)
 		b = appendString(append(b, `,"line":`...), op.Line)
 	}
-	return append(b, '}')
+	return append(appendIsolation(b, op), '}')
 }
 
 func appendSeqs(b []byte, ops []Op) []byte {
@@ -272,6 +272,11 @@ type group struct {
 	ID       string     `json:"id"`
 	Stale    uint64     `json:"stale"`
 	Begin    uint64     `json:"begin"`
+	Use      *Usage     `json:"use"`
+	Revoke   uint64     `json:"revoke"`
+	Release  uint64     `json:"release"`
+	Terms
+	Past
 }
 
 type cleanBody struct {
@@ -323,7 +328,7 @@ func (g *group) ops(list []Op) []Op {
 	switch {
 	case g.Out != nil:
 		for i, seq := range g.Out {
-			op := Op{Kind: Out, Seq: seq, Delivery: Delivery{g.To, g.Take}, Origin: Delivery{g.For, g.ForTake}, Attempt: 1, Fence: g.Fence}
+			op := Op{Kind: Out, Seq: seq, Delivery: Delivery{g.To, g.Take}, Origin: Delivery{g.For, g.ForTake}, Attempt: 1, Fence: g.Fence, Terms: g.Terms}
 			if i < len(g.Lines) {
 				op.Line = g.Lines[i]
 			}
@@ -341,7 +346,7 @@ func (g *group) ops(list []Op) []Op {
 			list = append(list, Op{Kind: Done, Seq: seq, Why: g.Why, Line: g.Line})
 		}
 	case g.Back > 0:
-		list = append(list, Op{Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final})
+		list = append(list, Op{Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final, Past: g.Past})
 	case g.Clean != nil:
 		list = append(list, Op{Kind: Clean, Seq: g.Clean.Below, Line: g.Clean.Line, Seqs: g.Clean.Seqs})
 	case g.Cut > 0:
@@ -352,6 +357,12 @@ func (g *group) ops(list []Op) []Op {
 		list = append(list, Op{Kind: Plan, Seq: g.Seq, Line: g.Key, Why: g.Plan})
 	case g.Newest != nil:
 		list = append(list, Op{Kind: Replace, Line: g.ID, Newest: g.Newest})
+	case g.Use != nil:
+		list = append(list, Op{Kind: Use, Line: g.Key, Usage: g.Use})
+	case g.Revoke > 0:
+		list = append(list, Op{Kind: Revoke, Seq: g.Revoke})
+	case g.Release > 0:
+		list = append(list, Op{Kind: Release, Seq: g.Release})
 	case g.Stale > 0:
 		list = append(list, Op{Kind: Stale, Seq: g.Stale})
 	case g.Begin > 0:

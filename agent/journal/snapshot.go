@@ -26,6 +26,7 @@ type snapshot struct {
 	Plans    map[string]Named    `json:"plans,omitempty"`
 	Newest   map[string]Newest   `json:"newest,omitempty"`
 	Stale    []uint64            `json:"stale,omitempty"`
+	Ledger   Ledger              `json:"ledger,omitzero"`
 }
 
 type outBody struct {
@@ -37,6 +38,8 @@ type outBody struct {
 	Fence   uint64 `json:"fence,omitempty"`
 	For     string `json:"for,omitempty"`
 	ForTake uint64 `json:"for_take,omitempty"`
+	Terms
+	Past
 }
 
 type backBody struct {
@@ -48,6 +51,7 @@ type backBody struct {
 	Until   time.Time `json:"until,omitzero"`
 	Why     string    `json:"why,omitempty"`
 	Final   string    `json:"final,omitempty"`
+	Past
 }
 
 type byBody struct {
@@ -80,14 +84,15 @@ func Split(state []byte, size int) (parts [][]byte) {
 // Encode returns the state as JSON.
 func (s *State) Encode() []byte {
 	j := snapshot{Version: Version, Floor: s.Finished.floor, Finished: s.Finished.runs(), Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Plans: s.Plans, Newest: map[string]Newest{}}
+	j.Ledger = s.Ledger
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	for _, seq := range slices.Sorted(maps.Keys(s.Out)) {
 		r := s.Out[seq]
-		j.Out = append(j.Out, outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take})
+		j.Out = append(j.Out, outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past})
 	}
 	for _, seq := range slices.Sorted(maps.Keys(s.Back)) {
 		b := s.Back[seq]
-		j.Back = append(j.Back, backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final})
+		j.Back = append(j.Back, backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past})
 	}
 	if s.Remains.count > 0 {
 		j.Remains = map[string][]uint64{}
@@ -132,10 +137,10 @@ func DecodeState(data []byte) (*State, error) {
 	s := NewState()
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {
-		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence}
+		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past}
 	}
 	for _, b := range j.Back {
-		s.Back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final}
+		s.Back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past}
 	}
 	for line, seqs := range j.Remains { // each by itself
 		at := uint64(0)
@@ -147,6 +152,7 @@ func DecodeState(data []byte) (*State, error) {
 	if c := j.Clean; c != nil {
 		s.Cleaning = Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs}
 	}
+	s.Ledger = j.Ledger
 	maps.Copy(s.Begins, j.Begins)
 	if j.Plans != nil {
 		s.Plans = j.Plans

@@ -21,6 +21,8 @@ type Running struct {
 	Attempt  int
 	Fence    uint64
 	Plain    bool // see Op
+	Terms    Terms
+	Past     Past
 }
 
 // Token is the delivery that the message's token names.
@@ -40,6 +42,7 @@ type Returned struct {
 	Why     string // the last error
 	Final   string // why it is given up; "" when it is not
 	Plain   bool   // see Op
+	Past    Past
 }
 
 // Mark names a message by its sequence and by when it was stored: a server that lost the end of a stream gives a sequence
@@ -86,6 +89,7 @@ type State struct {
 	Stale    map[uint64]bool   // unfinished messages that are not to be handed out again: a newer one of their id is there
 	// Cleaning is the last removal that was decided. It may not have been carried out when its leader stopped.
 	Cleaning Op
+	Ledger   Ledger
 	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
 	Stream *Stream
 
@@ -110,7 +114,11 @@ func (s *State) Apply(op *Op) {
 	switch op.Kind {
 	case Out:
 		if !s.Finished.Has(op.Seq) {
-			s.Out[op.Seq] = Running{op.Line, op.Delivery, op.Origin, op.Attempt, op.Fence, op.Plain}
+			past := s.Back[op.Seq].Past
+			if op.Origin.Boot != "" {
+				past = s.Out[op.Seq].Past
+			}
+			s.Out[op.Seq] = Running{op.Line, op.Delivery, op.Origin, op.Attempt, op.Fence, op.Plain, op.Terms, past}
 			delete(s.Back, op.Seq)
 		}
 	case Done:
@@ -124,8 +132,12 @@ func (s *State) Apply(op *Op) {
 		if out {
 			line = r.Line
 			delete(s.Out, op.Seq)
+		} else {
+			r.Delivery = s.Back[op.Seq].From // it is put off again without another delivery
 		}
-		s.Back[op.Seq] = Returned{line, r.Token(), op.Attempt, op.Until, op.Why, op.Final, r.Plain || op.Plain}
+		s.Back[op.Seq] = Returned{line, r.Token(), op.Attempt, op.Until, op.Why, op.Final, r.Plain || op.Plain, op.Past}
+	case Use, Revoke, Release:
+		s.applyIsolation(op)
 	case Fence:
 		s.Fence = max(s.Fence, op.Fence)
 	case Clean:
@@ -255,5 +267,6 @@ func (s *State) cut(seq uint64) {
 		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1)}
 	}
 	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return n.Seq >= seq })
+	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })
 	maps.DeleteFunc(s.Stale, func(q uint64, _ bool) bool { return q >= seq })
 }
