@@ -52,6 +52,8 @@ type NATS struct {
 	Embedded *Embedded `yaml:"embedded"`
 	// The first part of all subjects and, in upper case, streams. Give each environment in a NATS account its own.
 	Prefix string `yaml:"prefix" as:"prefix" default:"fl"`
+	// The JetStream domain that stores the queues, for agents behind a leaf node. Absent: that of the server at url.
+	Domain string `yaml:"domain" as:"domain"`
 	// Path of a credentials file.
 	Creds string `yaml:"creds" as:"path"`
 	// Path of an NKey seed file.
@@ -105,6 +107,8 @@ type TLS struct {
 	Cert string `yaml:"cert" as:"path"`
 	// The client's private key. Needs cert.
 	Key string `yaml:"key" as:"path"`
+	// Starts TLS before the server's greeting, for servers with handshake_first.
+	HandshakeFirst bool `yaml:"handshake_first" default:"false"`
 }
 
 // The addresses of a file that does not name them.
@@ -148,6 +152,8 @@ type Coordination struct {
 	LeaseTTL time.Duration `yaml:"lease_ttl" default:"10s" range:"1s 5m"`
 	// false: this agent never leads a queue, and needs fewer rights in NATS. Another agent has to lead.
 	Lead bool `yaml:"lead" default:"true"`
+	// Size of the bucket. Absent: no limit, unless the NATS account requires one.
+	MaxBytes int64 `yaml:"max_bytes" as:"size" range:"1MiB 1048576GiB"`
 
 	Replicas int // of the bucket: the largest of the queues; not a setting
 }

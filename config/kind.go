@@ -69,6 +69,7 @@ var kinds = map[string]*kind{
 	"name":       {wants: "a name", form: nameForm, rule: nameRule}, // of a queue, a capsule or a schedule
 	"level name": {wants: "a level's name", form: nameForm, rule: nameRule, check: refuse(`^[0-9]+$`, "a level's name cannot be a number: add a letter")},
 	"plan":       {wants: "a plan's name", form: nameForm, rule: nameRule},
+	"domain":     {wants: "a JetStream domain", form: regexp.MustCompile(`^[^\s.*>]{1,255}$`), rule: "write the server's domain, without spaces, dots or wildcards"},
 	"prefix":     {wants: "a prefix", form: regexp.MustCompile(`^[a-z][a-z0-9_-]{0,15}$`), rule: "write a letter and up to 15 of a-z 0-9 _ -, in lower case"},
 	"path":       {wants: "a path"},
 	"folder":     {wants: "a path", check: refuse(`^$`, "is empty: write a path")},

@@ -300,6 +300,14 @@ type Storage struct {
 	Replicas int `yaml:"replicas" oneof:"1 3 5" default:"1"`
 	// How the server compresses its files.
 	Compression string `yaml:"compression" oneof:"s2 none" default:"s2"`
+	// Size of the queue's journal. Absent: no limit, unless the NATS account requires one.
+	JournalBytes int64 `yaml:"journal_bytes" as:"size" range:"1MiB 1048576GiB"`
+	// Size of the stream of delayed messages. Absent: no limit, unless the NATS account requires one.
+	DelayedBytes int64 `yaml:"delayed_bytes" as:"size" range:"1MiB 1048576GiB"`
+	// Size of the stream of dead letters. Absent: no limit, unless the NATS account requires one.
+	DeadLetterBytes int64 `yaml:"dead_letter_bytes" as:"size" range:"1MiB 1048576GiB"`
+	// Size of the history stream. Absent: no limit, unless the NATS account requires one.
+	HistoryBytes int64 `yaml:"history_bytes" as:"size" range:"1MiB 1048576GiB"`
 }
 
 // LevelByName returns the level that s names: a level's name, or its number

@@ -41,6 +41,7 @@ func (d *decoder) checkNATS(n *NATS) {
 	d.check(web > 0 && web < len(n.URLs), "nats.url", "mixes ws:// or wss:// with other schemes: use one kind")
 	d.check((n.User == "") != (n.PasswordFile == ""), d.first("nats.user", "nats.password_file"), "user and password_file go together: write both or neither")
 	d.check(n.TLS != nil && (n.TLS.Cert == "") != (n.TLS.Key == ""), "nats.tls", "cert and key go together: write both or neither")
+	d.check(inside && !remote && n.Domain != "", "nats.domain", "is for a server at url, and the embedded one has none: remove it")
 	ways := slices.DeleteFunc([]string{"creds", "nkey", "user", "token_file", "tls"}, func(way string) bool { return !d.isSet("nats." + way) })
 	for i, way := range ways {
 		d.check(inside && !remote, "nats."+way, "is for a server at url, and the embedded one needs none: remove it")
