@@ -74,6 +74,12 @@ type Client struct {
 	absent    sync.Map // queue -> time.Time since when nobody answers at its stream
 	replacing turns
 
+	life        context.Context // until Close
+	end         context.CancelFunc
+	broken      chan struct{} // written when nats.go has closed a connection, read by redial
+	redialing   sync.WaitGroup
+	replacement sync.Mutex // held while the connection is replaced
+
 	mu        sync.Mutex
 	listeners []func(up bool)
 	lastErr   string
@@ -85,7 +91,7 @@ type Client struct {
 func Connect(ctx context.Context, o Options) (*Client, error) {
 	c := &Client{
 		names: names.New(o.NATS.Prefix, o.Bucket), log: o.Logger, throttled: logthrottle.New(o.Logger), counters: o.Counters,
-		queues: o.Queues, agent: o.Agent, boot: rand.Text()[:16], ready: make(chan struct{}),
+		queues: o.Queues, agent: o.Agent, boot: rand.Text()[:16], ready: make(chan struct{}), broken: make(chan struct{}, 1),
 	}
 	if c.counters == nil {
 		c.counters = new(counters.Counters)
@@ -103,16 +109,19 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 		url = ""
 		opts = append(opts, nats.InProcessServer(c.server))
 	}
-	nc, err := nats.Connect(url, opts...)
+	dial := func() (*nats.Conn, error) { return nats.Connect(url, opts...) }
+	nc, err := dial()
 	if err != nil {
 		c.stopServer()
 		return nil, fmt.Errorf("broker: connect: %w", err)
 	}
-	if err := c.init(nc); err != nil {
+	if err := c.init(nc, o); err != nil {
 		nc.Close()
 		c.stopServer()
 		return nil, err
 	}
+	c.life, c.end = context.WithCancel(context.Background())
+	c.redialing.Go(func() { c.redial(dial) })
 	if !nc.IsConnected() {
 		select {
 		case <-up:
@@ -122,9 +131,9 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 	return c, nil
 }
 
-func (c *Client) init(nc *nats.Conn) (err error) {
+func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	defer close(c.ready)
-	c.wire, err = wire.New(nc, func(dir rights.Direction, subject string) rights.Permission {
+	c.wire, err = wire.NewInDomain(nc, names.Domain(o.NATS.Domain), func(dir rights.Direction, subject string) rights.Permission {
 		return rights.Wanted(c.names, c.queues, dir, subject)
 	})
 	if err != nil {
@@ -167,6 +176,7 @@ func (c *Client) dialOptions(o Options, up func()) ([]nats.Option, error) {
 		nats.ConnectHandler(func(nc *nats.Conn) { up(); c.changed(nc, true) }),
 		nats.ReconnectHandler(func(nc *nats.Conn) { c.changed(nc, true) }),
 		nats.DisconnectErrHandler(func(nc *nats.Conn, err error) { c.setErr(err); c.changed(nc, false) }),
+		nats.ClosedHandler(func(*nats.Conn) { loop.Signal(c.broken) }),
 		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) {
 			if !errors.Is(err, nats.ErrNoServers) { // says less than the error of the last server that was tried
 				c.setErr(err)
@@ -216,8 +226,8 @@ func (c *Client) Notify(f func(up bool)) {
 // changed runs in the connection's own callback goroutine, which can be faster than Connect.
 func (c *Client) changed(nc *nats.Conn, up bool) {
 	<-c.ready
-	if c.bucket == nil {
-		return // Connect failed
+	if c.bucket == nil || !c.inUse(nc) {
+		return // Connect failed, or nc was replaced
 	}
 	if up {
 		c.log.Info("connected to NATS", "server", nc.ConnectedServerName(), "version", nc.ConnectedServerVersion())
@@ -272,6 +282,8 @@ func (c *Client) Boot() string { return c.boot }
 
 // Close ends the connection and stops the embedded server. Requests in flight fail. It can be called twice.
 func (c *Client) Close() {
+	c.end()
+	c.redialing.Wait()
 	c.bucket.Stop()
 	c.wire.Close()
 	// What was published without waiting (returned messages) must leave before the connection does.

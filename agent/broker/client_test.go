@@ -111,7 +111,7 @@ func TestCheckAccess(t *testing.T) {
 		t.Errorf("problems of a bucket that may be made: %q", problems)
 	}
 	names := 0
-	for range r.wire.JS.StreamNames(within(t)).Name() {
+	for range r.wire.JS.Current().StreamNames(within(t)).Name() {
 		names++
 	}
 	if consumers := r.info("FL_Q_orders").State.Consumers; names != 4 || r.stored() != before || consumers != 0 {

@@ -175,5 +175,6 @@ func (c *Client) message(q config.Queue, p Publication, now time.Time) (*nats.Ms
 	if p.Compress || q.Compress != nil && int64(len(data)) >= q.Compress.MinBytes {
 		data = headers.Compress(data, h)
 	}
-	return &nats.Msg{Subject: c.names.SubjectPrefix(q.Name) + class + "." + key, Header: h, Data: data}, nil
+	m := &nats.Msg{Subject: c.names.SubjectPrefix(q.Name) + class + "." + key, Header: h, Data: data}
+	return m, c.wire.CheckSize(m, len(m.Subject)) // the spare bytes hold the longer id of a retried dead letter
 }

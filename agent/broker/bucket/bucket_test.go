@@ -258,7 +258,7 @@ func TestBucketReplacedByHand(t *testing.T) {
 	if err := r.wire.JS.DeleteStream(within(t), "KV_fairlead"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.wire.JS.CreateKeyValue(within(t), jetstream.KeyValueConfig{Bucket: "fairlead"}); err != nil {
+	if _, err := r.wire.JS.Current().CreateKeyValue(within(t), jetstream.KeyValueConfig{Bucket: "fairlead"}); err != nil {
 		t.Fatal(err)
 	}
 	if w := r.put("y", "new"); w.err != nil || r.get("y") != "new" {

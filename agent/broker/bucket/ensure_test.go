@@ -19,7 +19,7 @@ func TestEnsureBucket(t *testing.T) {
 	if err := r.wire.JS.DeleteStream(within(t), "KV_fairlead"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.wire.JS.CreateKeyValue(within(t), jetstream.KeyValueConfig{Bucket: "fairlead"}); err != nil {
+	if _, err := r.wire.JS.Current().CreateKeyValue(within(t), jetstream.KeyValueConfig{Bucket: "fairlead"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.Ensure(within(t), 1); err != nil {

@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 
@@ -48,10 +50,11 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		opts = append(opts, opt)
 	}
 	if cfg.User != "" {
-		opts = append(opts, nats.UserInfo(cfg.User, secrets["nats.password_file"]))
+		password := rereading(cfg.PasswordFile, secrets["nats.password_file"])
+		opts = append(opts, nats.UserInfoHandler(func() (string, string) { return cfg.User, password() }))
 	}
-	if cfg.TokenFile != "" {
-		opts = append(opts, nats.Token(secrets["nats.token_file"]))
+	if cfg.TokenFile != "" && !slices.ContainsFunc(cfg.URLs, signsIn) {
+		opts = append(opts, nats.TokenHandler(rereading(cfg.TokenFile, secrets["nats.token_file"])))
 	}
 	if t := cfg.TLS; t != nil {
 		if t.CA != "" {
@@ -61,6 +64,9 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 			opts = append(opts, nats.ClientCert(t.Cert, t.Key))
 		}
 		opts = append(opts, nats.Secure())
+		if t.HandshakeFirst {
+			opts = append(opts, nats.TLSHandshakeFirst())
+		}
 	}
 	for _, opt := range opts {
 		if err := opt(new(nats.Options)); err != nil { // those of certificates read their files
@@ -68,6 +74,22 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		}
 	}
 	return opts, nil
+}
+
+// signsIn reports whether a URL has credentials of its own, which come before a token file.
+func signsIn(url string) bool { return strings.Contains(url, "@") }
+
+// rereading returns a function that reads a secret anew for each connection attempt. While the file is unusable, as in the middle of
+// a rotation, the last good secret holds.
+func rereading(path, first string) func() string {
+	var last atomic.Pointer[string]
+	last.Store(&first)
+	return func() string {
+		if secret, err := readSecret(path); err == nil {
+			last.Store(&secret)
+		}
+		return *last.Load()
+	}
 }
 
 func keyOf(t *config.TLS) string {

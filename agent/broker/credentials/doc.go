@@ -4,9 +4,9 @@
 //
 //   - A file with a secret is used only when others than its owner and group have no access to it, and its group cannot change it.
 //   - No error, and nothing that is logged here, holds a secret.
+//   - Password, token, credentials and certificate files are read again at each connect, so they can be rotated.
 //
 // # Non-guarantees
 //
-//   - That the server takes them. Passwords and tokens are read once; files of credentials are read again by nats.go at each
-//     connect, so that they can be renewed underneath.
+//   - That the server takes them.
 package credentials

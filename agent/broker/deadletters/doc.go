@@ -15,4 +15,5 @@
 // # Non-guarantees
 //
 //   - A retry that was cut off and is repeated after the queue's dedup window stores a second copy.
+//   - A message that leaves no room for an id under the server's max_payload can be stored twice by two agents at the same moment.
 package deadletters

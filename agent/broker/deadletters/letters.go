@@ -51,12 +51,13 @@ func (l *Letters) read(queue string, s *wire.Stored) (d *Letter, ok bool) {
 	if len(parts) != 3 {
 		return nil, false
 	}
-	d.class, d.token = parts[0], parts[1]
+	class, text := cutRecord(parts[0], s.Header.Get(headerRecord))
+	d.class, d.token = class, parts[1]
 	level, isClass := names.ClassLevel(d.class)
 	key, isKey := names.DecodeKey(d.token)
 	seq, err := strconv.ParseUint(parts[2], 10, 64)
 	var r record
-	if !isClass || !isKey || err != nil || json.Unmarshal([]byte(s.Header.Get(headerRecord)), &r) != nil {
+	if !isClass || !isKey || err != nil || json.Unmarshal(text, &r) != nil {
 		return nil, false
 	}
 	f := headers.Read(s.Header)

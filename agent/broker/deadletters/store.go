@@ -22,6 +22,9 @@ import (
 // headerRecord is the header of a dead letter that says why the message died, as JSON.
 const headerRecord = "Fairlead-Dead"
 
+// headerFirst, with the value 0, makes JetStream store a dead letter only as the first on its subject.
+const headerFirst = "Nats-Expected-Last-Subject-Sequence"
+
 // record is why, how and when a message was given up. Its place (queue, level, key, sequence) is in the subject.
 type record struct {
 	Reason     string    `json:"reason"`
@@ -49,12 +52,12 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		done(err)
 		return
 	}
-	l.Wire.Store(letter, 0, func(_ wire.PubAck, err error) {
+	l.storeOnce(def.Name, m, letter, func(err error) {
 		switch {
 		case err == nil:
 			l.Counters.Dead.Add(def.Name, given.Final)
-		case errors.Is(err, wire.ErrConflict):
-			err = nil // it is there already
+		case errors.Is(err, errStoredBefore):
+			err = nil
 		case errors.Is(err, wire.ErrNobody):
 			err = fmt.Errorf("broker: stream %s is missing: run setup, or restart an agent that may make it", l.Names.DeadStream(def.Name))
 			fallthrough
@@ -63,6 +66,53 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		}
 		done(err)
 	})
+}
+
+// errStoredBefore reports that a message has its dead letter already.
+var errStoredBefore = errors.New("broker: the dead letter is stored already")
+
+// storeOnce stores the dead letter of a message, unless it has one.
+func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, done func(error)) {
+	checked := func() { done(l.storeChecked(name, m, letter)) }
+	if letter.Header.Get(headerRecord) == "" { // it has no room for a condition either
+		go checked()
+		return
+	}
+	l.Wire.Store(letter, 0, func(_ wire.PubAck, err error) {
+		if errors.Is(err, wire.ErrConflict) {
+			go checked()
+			return
+		}
+		done(err)
+	})
+}
+
+// storeChecked reads the dead letters that have a message's sequence, and stores its own if that is not among them. A server that loses
+// its last writes gives sequences twice, so only sequence and stored time together identify a message.
+func (l *Letters) storeChecked(name string, m *queue.Message, letter *nats.Msg) error {
+	ctx := context.Background()
+	look := wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(name) + "*.*." + strconv.FormatUint(m.Seq, 10)}
+	for {
+		other, err := l.first(ctx, name, look)
+		if err != nil {
+			return err
+		}
+		if other == nil {
+			break
+		}
+		if other.EnqueuedAt.Equal(m.Stored) {
+			return errStoredBefore
+		}
+		look.Seq = other.Position + 1
+	}
+	letter.Header.Del(headerFirst)
+	_, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { l.Wire.Write(letter, done) })
+	return err
+}
+
+// identity names a message in ids for duplicate suppression.
+func identity(seq uint64, stored time.Time) string {
+	return strconv.FormatUint(seq, 36) + "@" + strconv.FormatInt(stored.UnixNano(), 36)
 }
 
 // letter returns the dead letter of a message: its headers and payload, with the record beside them and without the server's control
@@ -81,8 +131,8 @@ func (l *Letters) letter(def config.Queue, m *queue.Message, given journal.Retur
 	}
 	seq := strconv.FormatUint(m.Seq, 10)
 	h := headers.Copy(stored.Header, headerRecord)
-	h[headers.MsgID] = []string{seq}
-	h["Nats-Expected-Last-Subject-Sequence"] = []string{"0"}
+	h[headers.MsgID] = []string{identity(m.Seq, m.Stored)}
+	h[headerFirst] = []string{"0"}
 	h["Nats-Expected-Stream"] = []string{l.Names.DeadStream(def.Name)}
 	letter := &nats.Msg{Subject: l.Names.DeadPrefix(def.Name) + class + "." + token + "." + seq, Header: h, Data: stored.Data}
 	r := record{Reason: given.Final, Attempts: given.Attempt, Level: a.Level, EnqueuedAt: m.Stored.UTC(), Agent: l.Agent, Error: given.Why}
@@ -90,9 +140,9 @@ func (l *Letters) letter(def config.Queue, m *queue.Message, given journal.Retur
 		r.Error = strings.ToValidUTF8(r.Error[:mostError], "")
 	}
 	h[headerRecord] = []string{r.String()}
-	if int64(letter.Size()) > l.Wire.MaxPayload() { // rather a short record than none
-		r.Agent, r.Error = "", ""
-		h[headerRecord] = []string{r.String()}
+	if !l.Wire.Fits(letter) {
+		letter.Header = headers.Copy(stored.Header, headerRecord)
+		letter.Subject = l.Names.DeadPrefix(def.Name) + withRecord(class, r) + "." + token + "." + seq
 	}
 	return letter, nil
 }
@@ -110,8 +160,8 @@ const retryMark = "=dead:"
 // or else where it was: also among the messages without a priority. Key, payload and headers are the original's; its attempts begin anew,
 // and so does its time: an expiry does not go along.
 //
-// The copy is stored first, under an id made from the original's sequence, and only then the dead letter is taken out. Sequences are never
-// used again, so a message that dies again and is tried again is not taken for a duplicate.
+// The copy is stored first, under an id made from the original's sequence and time, and only then the dead letter is taken out.
+// So a message that dies again and is tried again is not taken for a duplicate.
 //
 // Errors wrap [wire.ErrQueueFull], [wire.ErrTooLarge] or [wire.ErrUnavailable]: nothing was stored, the dead letter is where it was; or
 // [wire.ErrOutcomeUnknown]: the copy may be there, and so may the dead letter; trying again finishes it.
@@ -125,8 +175,11 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	}
 	// It is none of the delayed any more, and its tenant may have another plan by now, which the queue knows.
 	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Plan, headers.Replace)
-	h[headers.MsgID] = []string{retryMark + strconv.FormatUint(d.Seq, 10)}
+	h[headers.MsgID] = []string{retryMark + identity(d.Seq, d.EnqueuedAt)}
 	m := &nats.Msg{Subject: l.Names.SubjectPrefix(q.Name) + class + "." + d.token, Header: h, Data: d.data}
+	if !l.Wire.Fits(m) {
+		delete(h, headers.MsgID) // a repeated retry may then store two copies, which is better than none
+	}
 	ack, err := l.Enter(ctx, q, m)
 	if err != nil {
 		return ack, err

@@ -50,6 +50,19 @@ func Following(list []Permission) []Permission {
 	return slices.DeleteFunc(slices.Clone(list), func(p Permission) bool { return p.Leading })
 }
 
+// InDomain adds the subjects by which a JetStream domain is reached. The plain ones stay: a server of that domain maps a subject
+// before it checks permissions.
+func InDomain(list []Permission, domain names.Domain) (all []Permission) {
+	for _, p := range list {
+		all = append(all, p)
+		if qualified := domain.Qualify(p.Subject); qualified != p.Subject {
+			p.Subject = qualified
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
 // OfSetup lists all that setting up these queues needs: "fairlead setup", and agents that make their streams
 // themselves, which need those of [OfAgent] too.
 func OfSetup(n names.Names, queues []config.Queue) []Permission {

@@ -90,11 +90,14 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 	if words == nil {
 		return nil
 	}
-	refused := &NotPermittedError{Subject: words[2]}
+	refused := &NotPermittedError{Subject: w.NC.domain.Plain(words[2])}
 	if strings.EqualFold(words[1], "subscription") {
 		refused.Direction = rights.Subscribe
 	}
 	refused.Missing = w.wanted(refused.Direction, refused.Subject)
+	if refused.Subject != words[2] {
+		refused.Missing.Subject = w.NC.domain.Qualify(refused.Missing.Subject)
+	}
 	w.mu.Lock()
 	known := slices.IndexFunc(w.denials, func(d denial) bool { return *d.err == *refused })
 	switch {

@@ -37,7 +37,7 @@ type noJetStream struct{}
 
 // Error implements error.
 func (noJetStream) Error() string {
-	return "broker: JetStream is not enabled on this server or for this account: switch it on (nats-server -js), or use another account"
+	return "broker: JetStream is not enabled on this server or for this account: switch it on (nats-server -js), or use another account; behind a leaf node, check nats.domain"
 }
 
 // Unwrap makes errors.Is true for ErrUnavailable.

@@ -12,9 +12,9 @@ import (
 // Requester sends requests and matches answers on one inbox, many at a time, without a goroutine each. At most limit are
 // in flight; the others wait in order.
 type Requester struct {
-	nc     *nats.Conn
+	nc     *Conn
 	prefix string // inbox, with a trailing dot
-	sub    *nats.Subscription
+	sub    *Subscription
 	limit  int
 	wait   time.Duration // for the answer to a small request
 
@@ -34,9 +34,9 @@ type call struct {
 	refused  error // why there will be no answer, if there is none until the deadline
 }
 
-func newRequester(nc *nats.Conn, limit int, wait time.Duration) (*Requester, error) {
+func newRequester(nc *Conn, limit int, wait time.Duration) (*Requester, error) {
 	r := &Requester{nc: nc, prefix: nc.NewInbox() + ".", limit: limit, wait: wait, flight: map[uint64]*call{}}
-	sub, err := nc.Subscribe(r.prefix+"*", r.answered)
+	sub, err := nc.Listen(r.prefix+"*", r.answered)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func newEcho(t *testing.T, nc *nats.Conn, subject string) *echo {
 
 func newTestRequester(t *testing.T, nc *nats.Conn, limit int, wait time.Duration) *Requester {
 	t.Helper()
-	q, err := newRequester(nc, limit, wait)
+	q, err := newRequester(newWire(t, nc).NC, limit, wait)
 	if err != nil {
 		t.Fatal(err)
 	}

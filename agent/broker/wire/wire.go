@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
 )
 
@@ -34,8 +34,8 @@ func Wait(bytes int64) time.Duration {
 
 // Wire is one agent's line to JetStream. Its exported fields do not change. It is safe for several goroutines.
 type Wire struct {
-	NC *nats.Conn
-	JS jetstream.JetStream
+	NC *Conn
+	JS JetStream
 	// Writes is for what is stored, and for acknowledgements that are confirmed: 1,024 at a time.
 	Writes *Requester
 
@@ -50,12 +50,17 @@ type Wire struct {
 // New returns the line over a connection, which need not stand yet and stays the caller's. wanted says what is to be allowed for a
 // subject that the server refuses; it is asked from the connection's callbacks.
 func New(nc *nats.Conn, wanted func(rights.Direction, string) rights.Permission) (*Wire, error) {
-	w := &Wire{NC: nc, wanted: wanted, deleting: make(chan struct{}, deletesInFlight)}
-	var err error
-	if w.JS, err = jetstream.New(nc); err != nil {
-		return nil, fmt.Errorf("broker: %w", err)
+	return NewInDomain(nc, "", wanted)
+}
+
+// NewInDomain is New for the JetStream of a domain.
+func NewInDomain(nc *nats.Conn, domain names.Domain, wanted func(rights.Direction, string) rights.Permission) (*Wire, error) {
+	conn, err := newConn(nc, domain)
+	if err != nil {
+		return nil, err
 	}
-	if w.Writes, err = newRequester(nc, publishesInFlight, AnswerWait); err != nil {
+	w := &Wire{NC: conn, JS: JetStream{conn}, wanted: wanted, deleting: make(chan struct{}, deletesInFlight)}
+	if w.Writes, err = newRequester(conn, publishesInFlight, AnswerWait); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
 	return w, nil

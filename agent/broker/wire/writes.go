@@ -9,8 +9,37 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
+// Fits reports whether the server takes a message. Its limit counts headers and payload, and not the subject.
+func (w *Wire) Fits(m *nats.Msg) bool { return int64(Size(m)) <= w.MaxPayload() }
+
+// Size returns the bytes that headers and payload take on the wire, without encoding them.
+func Size(m *nats.Msg) int {
+	size := len(m.Data)
+	if len(m.Header) > 0 {
+		size += len("NATS/1.0\r\n\r\n")
+	}
+	for name, values := range m.Header {
+		for _, value := range values {
+			size += len(name) + len(": \r\n") + len(value)
+		}
+	}
+	return size
+}
+
+// CheckSize returns an error that wraps [ErrTooLarge] unless the server takes a message with some bytes to spare.
+func (w *Wire) CheckSize(m *nats.Msg, spare int) error {
+	if size, most := int64(Size(m)+spare), w.MaxPayload(); size > most {
+		return fmt.Errorf("%w: it has %d bytes, %d with the headers that are stored with it, and may have %d", ErrTooLarge, len(m.Data), size, most)
+	}
+	return nil
+}
+
 // Write writes m once. done is called once, and must not block.
 func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
+	if err := w.CheckSize(m, 0); err != nil {
+		done(PubAck{}, err)
+		return
+	}
 	w.Writes.Do(m, func(answer *nats.Msg, err error) {
 		var ack PubAck
 		if err == nil {
@@ -23,10 +52,6 @@ func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 // Store writes m, which must carry an id, and repeats that while its outcome is unknown: as long as the stream remembers the id, which is
 // for a window, or, when that is 0, for longer than any repetition takes. done is called once, and must not block.
 func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)) {
-	if size := int64(m.Size()); size > w.MaxPayload() {
-		done(PubAck{}, fmt.Errorf("%w: it has %d bytes, %d with the headers that are stored with it, and may have %d", ErrTooLarge, len(m.Data), size, w.MaxPayload()))
-		return
-	}
 	// The last try has to arrive within the window.
 	until := time.Now().Add(window - Wait(int64(len(m.Data))))
 	unknown := false

@@ -41,13 +41,13 @@ type World struct {
 	loop *loop.Loop
 
 	inbox string // with a trailing dot
-	sub   *nats.Subscription
+	sub   *wire.Subscription
 
 	// Owned by the loop.
 	serial  uint64
 	asks    map[uint64]*ask
 	waiting [2]uint64 // the take, and the beat, whose work function counts
-	heard   []*nats.Subscription
+	heard   []*wire.Subscription
 	// requests are those that are about to be sent.
 	requests packet
 	scratch  []byte
@@ -71,7 +71,7 @@ var _ leader.World = (*World)(nil)
 func New(p Parts, name string, def func() config.Queue, loop *loop.Loop) (*World, error) {
 	w := &World{Parts: p, def: def, name: name, loop: loop, inbox: p.Wire.NC.NewInbox() + ".", asks: map[uint64]*ask{}, requests: packet{subject: p.Names.Lead(name)}}
 	w.open, w.cursors = map[uint64]*reading{}, map[string]*cursor{}
-	sub, err := p.Wire.NC.Subscribe(w.inbox+"*", w.answered)
+	sub, err := p.Wire.NC.Listen(w.inbox+"*", w.answered)
 	if err != nil {
 		return nil, fmt.Errorf("broker: queue %s: %w", name, err)
 	}
@@ -210,7 +210,7 @@ func (w *World) Serve(l leader.Server, done func(error)) {
 const drained = 500 * time.Millisecond
 
 func (w *World) hear(l leader.Server) error {
-	requests, err := w.Wire.NC.Subscribe(w.Names.Lead(w.name), func(m *nats.Msg) {
+	requests, err := w.Wire.NC.Listen(w.Names.Lead(w.name), func(m *nats.Msg) {
 		requests, err := readPacket(m.Data, readRequest)
 		if err != nil {
 			w.Log.Warn("a request to a queue's leader cannot be read", "queue", w.name, "error", err)
@@ -233,7 +233,7 @@ func (w *World) hear(l leader.Server) error {
 	}
 	w.heard = append(w.heard, requests)
 	prefix := w.Names.NewPrefix(w.name)
-	news, err := w.Wire.NC.Subscribe(prefix+">", func(m *nats.Msg) {
+	news, err := w.Wire.NC.Listen(prefix+">", func(m *nats.Msg) {
 		at := markOf(m.Header)
 		stored := w.message(&wire.Stored{Subject: w.Names.SubjectPrefix(w.name) + strings.TrimPrefix(m.Subject, prefix), Seq: at.Seq, Time: at.At, Header: m.Header})
 		size, _ := strconv.Atoi(m.Header.Get("Nats-Msg-Size"))

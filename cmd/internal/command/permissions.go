@@ -39,6 +39,7 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 		} else if !cfg.Coordination.Lead {
 			list = rights.Following(list)
 		}
+		list = rights.InDomain(list, names.Domain(cfg.NATS.Domain))
 		return show(a, format, allowed(list), func(w io.Writer, _ userPermissions) { printPermissions(w, list) })
 	}
 	return command

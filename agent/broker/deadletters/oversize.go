@@ -1,0 +1,33 @@
+package deadletters
+
+import (
+	"encoding/base64"
+	"strings"
+)
+
+// A message can be as large as the server allows, which leaves no room for one more header. Subjects do not count towards that limit,
+// so such a dead letter has its record in the class token: fl.dead.<queue>.<class>~<record in base64>.<key>.<seq>.
+
+const (
+	recordSeparator = "~"
+	// mostInSubject bounds such a record, in bytes. The server takes protocol lines of 4,096.
+	mostInSubject = 1500
+)
+
+// withRecord returns a class token that carries a record, whose error is shortened to fit.
+func withRecord(class string, r record) string {
+	for len(r.String()) > mostInSubject && r.Error != "" {
+		r.Error = strings.ToValidUTF8(r.Error[:len(r.Error)*3/4], "")
+	}
+	return class + recordSeparator + base64.RawURLEncoding.EncodeToString([]byte(r.String()))
+}
+
+// cutRecord returns the class and the record of a dead letter, given its class token and its record header.
+func cutRecord(token, header string) (class string, text []byte) {
+	class, encoded, found := strings.Cut(token, recordSeparator)
+	if !found {
+		return class, []byte(header)
+	}
+	text, _ = base64.RawURLEncoding.DecodeString(encoded) // damage shows when the record is parsed
+	return class, text
+}

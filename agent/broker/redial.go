@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// redial replaces the connection whenever nats.go has closed it for good, until the client is closed.
+func (c *Client) redial(dial func() (*nats.Conn, error)) {
+	for {
+		select {
+		case <-c.broken:
+		case <-c.life.Done():
+			return
+		}
+		err := c.wire.NC.Current().LastError()
+		for try := 0; c.wire.NC.Current().IsClosed(); try++ {
+			c.setErr(err)
+			c.throttled.Warn("the connection to NATS was closed; opening a new one", "error", err)
+			select {
+			case <-time.After(wire.ReconnectDelay(try)):
+			case <-c.life.Done():
+				return
+			}
+			err = c.replaceConnection(dial)
+		}
+	}
+}
+
+func (c *Client) replaceConnection(dial func() (*nats.Conn, error)) error {
+	c.replacement.Lock()
+	defer c.replacement.Unlock()
+	nc, err := dial()
+	if err != nil {
+		return err
+	}
+	if err = c.wire.NC.Replace(nc); err != nil {
+		nc.Close()
+	}
+	return err
+}
+
+// inUse reports whether nc is the client's connection. A new one's callbacks wait here until it is in place.
+func (c *Client) inUse(nc *nats.Conn) bool {
+	c.replacement.Lock()
+	defer c.replacement.Unlock()
+	return c.wire.NC.Current() == nc
+}

@@ -1,0 +1,145 @@
+package wire
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
+)
+
+// Conn is a connection that outlives those of nats.go, which closes one for good after a server error that it does not know.
+// [Conn.Replace] then moves the subscriptions to a new one. Conn also addresses requests to the JetStream domain. It is safe for several
+// goroutines.
+type Conn struct {
+	domain names.Domain
+	link   atomic.Pointer[link]
+	closed atomic.Bool
+
+	mu   sync.Mutex
+	subs map[*Subscription]struct{}
+}
+
+// link is one connection of nats.go.
+type link struct {
+	nc         *nats.Conn
+	js         jetstream.JetStream
+	reconnects uint64 // before it
+}
+
+func newConn(nc *nats.Conn, domain names.Domain) (*Conn, error) {
+	c := &Conn{domain: domain, subs: map[*Subscription]struct{}{}}
+	return c, c.Replace(nc)
+}
+
+// Replace puts nc in the place of a connection that is closed. After an error the caller closes nc.
+func (c *Conn) Replace(nc *nats.Conn) error {
+	js, err := jetstream.New(nc)
+	if c.domain != "" {
+		js, err = jetstream.NewWithDomain(nc, string(c.domain))
+	}
+	if err != nil {
+		return fmt.Errorf("broker: %w", err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed.Load() {
+		return ErrClosed
+	}
+	for s := range c.subs {
+		if err := s.openLocked(nc); err != nil {
+			return fmt.Errorf("broker: %w", err)
+		}
+	}
+	next := &link{nc: nc, js: js}
+	if c.link.Load() != nil {
+		next.reconnects = c.Stats().Reconnects + 1
+	}
+	c.link.Store(next)
+	return nil
+}
+
+// Current returns the connection in use. Do not keep it.
+func (c *Conn) Current() *nats.Conn { return c.link.Load().nc }
+
+// Domain returns the JetStream domain that requests go to.
+func (c *Conn) Domain() names.Domain { return c.domain }
+
+// Close closes the connection for good.
+func (c *Conn) Close() {
+	c.mu.Lock()
+	c.closed.Store(true)
+	c.mu.Unlock()
+	c.Current().Close()
+}
+
+// IsClosed reports whether Close was called.
+func (c *Conn) IsClosed() bool { return c.closed.Load() }
+
+// Stats returns the counters of the current connection, with the reconnects of all.
+func (c *Conn) Stats() nats.Statistics {
+	l := c.link.Load()
+	stats := l.nc.Stats()
+	stats.Reconnects += l.reconnects
+	return stats
+}
+
+// Publish sends data.
+func (c *Conn) Publish(subject string, data []byte) error { return c.PublishRequest(subject, "", data) }
+
+// PublishRequest sends data with a subject for the answer.
+func (c *Conn) PublishRequest(subject, reply string, data []byte) error {
+	return c.Current().PublishRequest(c.domain.Qualify(subject), reply, data)
+}
+
+// PublishMsg sends a message.
+func (c *Conn) PublishMsg(m *nats.Msg) error { return c.Current().PublishMsg(c.qualified(m)) }
+
+// RequestMsgWithContext sends a message and waits for the first answer.
+func (c *Conn) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	return c.Current().RequestMsgWithContext(ctx, c.qualified(m))
+}
+
+func (c *Conn) qualified(m *nats.Msg) *nats.Msg {
+	if subject := c.domain.Qualify(m.Subject); subject != m.Subject {
+		return &nats.Msg{Subject: subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
+	}
+	return m
+}
+
+// IsConnected calls [nats.Conn.IsConnected] on the current connection.
+func (c *Conn) IsConnected() bool { return c.Current().IsConnected() }
+
+// MaxPayload calls [nats.Conn.MaxPayload] on the current connection.
+func (c *Conn) MaxPayload() int64 { return c.Current().MaxPayload() }
+
+// NewInbox calls [nats.Conn.NewInbox] on the current connection.
+func (c *Conn) NewInbox() string { return c.Current().NewInbox() }
+
+// FlushTimeout calls [nats.Conn.FlushTimeout] on the current connection.
+func (c *Conn) FlushTimeout(limit time.Duration) error { return c.Current().FlushTimeout(limit) }
+
+// FlushWithContext calls [nats.Conn.FlushWithContext] on the current connection.
+func (c *Conn) FlushWithContext(ctx context.Context) error { return c.Current().FlushWithContext(ctx) }
+
+// SubscribeSync calls [nats.Conn.SubscribeSync] on the current connection.
+func (c *Conn) SubscribeSync(subject string) (*nats.Subscription, error) {
+	return c.Current().SubscribeSync(subject)
+}
+
+// ConnectedServerName calls [nats.Conn.ConnectedServerName] on the current connection.
+func (c *Conn) ConnectedServerName() string { return c.Current().ConnectedServerName() }
+
+// ConnectedServerVersion calls [nats.Conn.ConnectedServerVersion] on the current connection.
+func (c *Conn) ConnectedServerVersion() string { return c.Current().ConnectedServerVersion() }
+
+// ConnectedUrl calls [nats.Conn.ConnectedUrl] on the current connection.
+func (c *Conn) ConnectedUrl() string { return c.Current().ConnectedUrl() }
+
+// Servers calls [nats.Conn.Servers] on the current connection.
+func (c *Conn) Servers() []string { return c.Current().Servers() }
