@@ -58,7 +58,7 @@ func TestRowsOfTheReference(t *testing.T) {
 // changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
 func changesLive(path string) bool {
 	switch path {
-	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease":
+	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
 	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
 		return false
@@ -143,6 +143,8 @@ func inWords(f field, t reflect.Type) (kind, bounds string) {
 	switch {
 	case f.key == "fair_share":
 		return "true, false or a mapping", ""
+	case f.key == "history":
+		return "time or mapping", ""
 	case f.kind == nil:
 		return "mapping", ""
 	}
@@ -236,6 +238,8 @@ func (f field) schema(t reflect.Type) object {
 	switch f.key {
 	case "url":
 		return object{"anyOf": []object{{"type": "string"}, o}}
+	case "history":
+		return object{"anyOf": []object{{"type": "boolean"}, f.at("max_age").schema(f.at("max_age").Type), o}}
 	case "fair_share":
 		return object{"anyOf": []object{{"type": "boolean"}, o}}
 	}
