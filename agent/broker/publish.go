@@ -34,6 +34,8 @@ type Publication struct {
 	Compress    bool              // this one, whatever the queue says
 	At          time.Time         // not to be delivered before; the zero time, and one that has passed, is now
 	TTL         time.Duration     // not to be delivered later than this after the publish; 0: the queue's
+	Cost        *int64            // nil: none declared
+	Timeout     time.Duration     // of one attempt; 0: the queue's
 }
 
 // Receipt describes a publication that JetStream has stored.
@@ -157,6 +159,12 @@ func (c *Client) message(q config.Queue, p Publication, now time.Time) (*nats.Ms
 	}
 	if p.Weight > 0 {
 		h[headers.Weight] = []string{p.Weight.String()}
+	}
+	if p.Cost != nil {
+		h[headers.Cost] = []string{strconv.FormatInt(*p.Cost, 10)}
+	}
+	if p.Timeout > 0 {
+		h[headers.Timeout] = []string{p.Timeout.String()}
 	}
 	if p.Plan != "" {
 		h[headers.Plan] = []string{p.Plan}

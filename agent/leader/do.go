@@ -17,6 +17,9 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 		l.makeRoom()
 	case d.Numbers != nil:
 		l.numbers(*d.Numbers, reply)
+	case d.Progress != nil:
+		l.noteProgress(d.Progress)
+		reply(l.answer(Answer{}))
 	case d.Plan != nil:
 		reply(l.answer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	case d.Peek != nil:

@@ -42,8 +42,9 @@ type leader struct {
 	evicting    bool
 	moves       []*gone
 	storing     int
-	refusals    int      // of dead letters, one after the other
-	deadLetters []uint64 // given up, confirmed, and not moved yet
+	refusals    int                 // of dead letters, one after the other
+	deadLetters []uint64            // given up, confirmed, and not moved yet
+	progress    map[uint64]Progress // of running jobs, by sequence
 	cleaner
 }
 

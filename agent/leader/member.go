@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -26,6 +27,8 @@ type Options struct {
 	Finished func(why string, a queue.Address)
 	// Work tells that there is something to take.
 	Work func()
+	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
+	Advised func(queue.Advice)
 
 	// Times; the zero value means the default.
 	Beat     time.Duration // between beats. Defaults to 1 second.
@@ -54,8 +57,10 @@ type Member struct {
 	stored   uint64          // the newest message that this agent has stored
 	takes    uint64          // the number of the last one
 	open     map[uint64]bool // those that are not answered
-	held     map[uint64]hold // by sequence
-	asked    []*question     // in the order of their deadlines
+	held     inflight.Table
+	advice   queue.Advice        // the last one
+	progress map[uint64]Progress // not sent yet, by sequence
+	asked    []*question         // in the order of their deadlines
 	sweeping bool
 	outbox   []settling
 	flights  int  // requests with settlements under way
@@ -67,13 +72,6 @@ type Member struct {
 	troubled string // why it could not lead
 	tries    int
 	closed   bool
-}
-
-// hold is a delivery that an app has.
-type hold struct {
-	take     uint64
-	token    journal.Delivery
-	settling bool // what came of it is on its way
 }
 
 // question is a request that is not answered.
@@ -109,7 +107,7 @@ func NewMember(o Options) *Member {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	m := &Member{o: o, w: o.World, log: o.Logger, open: map[uint64]bool{}, held: map[uint64]hold{}, odd: map[string]bool{}}
+	m := &Member{o: o, w: o.World, log: o.Logger, open: map[uint64]bool{}, odd: map[string]bool{}}
 	m.w.After(m.w.Chance(o.Beat/10), m.beat)
 	return m
 }
@@ -220,7 +218,8 @@ func (m *Member) sweep() {
 // TakeResult is the result of a take.
 type TakeResult struct {
 	Taken []queue.Taken
-	No    uint64 // of the take, for tokens
+	Jobs  []inflight.Job // their slots, in the same order
+	No    uint64         // of the take, for tokens
 	Asked time.Time
 	State State // Dry also with messages, when there were no more; Wait also when nobody answered
 	Tight bool  // a settlement may make room for more
@@ -238,9 +237,8 @@ func (m *Member) Take(t Take, done func(TakeResult)) {
 		// What came late the leader may have given up: the next beat says that it is not here.
 		if a != nil && (len(a.Taken) == 0 || m.w.Now().Sub(sent) <= m.o.Definition.AckWait/2 || m.breaks(ruleTrust)) {
 			r.State, r.Taken, r.Tight = a.State, a.Taken, a.Tight
-			for i := range a.Taken {
-				m.held[a.Taken[i].Seq] = hold{take: no, token: journal.Delivery{Boot: m.o.Boot, Take: no}}
-			}
+			r.Jobs = m.held.Add(journal.Delivery{Boot: m.o.Boot, Take: no}, a.Taken)
+			m.advise(a.Advice)
 		}
 		done(r)
 	}, m.work)
@@ -255,16 +253,21 @@ func (m *Member) work() {
 	}
 }
 
+// advise passes on a change of the leader's advice.
+func (m *Member) advise(a queue.Advice) {
+	if a != m.advice && m.o.Advised != nil {
+		m.advice = a
+		m.o.Advised(a)
+	}
+}
+
 // MaxSettle bounds how many settlements one request to the leader has: with the longest reasons, they fit into one message of NATS.
 const MaxSettle = 512
 
 // Settle sends settlements to the leader, at most MaxSettle, and repeats them until there are answers. The list is the member's from now on.
 func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
 	for i := range list {
-		if h, ok := m.held[list[i].Seq]; ok && h.token == list[i].Delivery {
-			h.settling = true
-			m.held[list[i].Seq] = h
-		}
+		m.held.Settling(list[i].Seq, list[i].Delivery)
 	}
 	m.outbox = append(m.outbox, settling{list, done})
 	if !m.soon {
@@ -300,9 +303,7 @@ func (m *Member) flush() {
 			return
 		}
 		for i := range r.Settle {
-			if s := &r.Settle[i]; m.held[s.Seq].token == s.Delivery { // it may be here again by now
-				delete(m.held, s.Seq)
-			}
+			m.held.Settled(r.Settle[i].Seq, r.Settle[i].Delivery)
 		}
 		answers := a.Statuses
 		for _, c := range calls {
@@ -333,8 +334,8 @@ func (m *Member) adopt(r *Adopt, done func(queue.Status)) {
 			return
 		}
 		delete(m.open, r.No)
-		if h := m.held[r.Seq]; a.Statuses[0] == queue.OK && (h.token != r.Token || h.take < r.No) { // the leader, too, goes by the last time
-			m.held[r.Seq] = hold{take: r.No, token: r.Token}
+		if a.Statuses[0] == queue.OK {
+			m.held.Adopt(r.Seq, r.Token, r.No)
 		}
 		done(a.Statuses[0])
 	}, nil)
@@ -387,27 +388,20 @@ func (m *Member) beat() {
 	if m.breaks(ruleOpen) {
 		b.Open = m.takes + 1
 	}
-	for seq, h := range m.held { // in no order: of very many, others have their turn with the next beat
-		if len(b.Held) == beatHeld {
-			b.Open = 0 // so that none is taken for lost
-			break
-		}
-		b.Held = append(b.Held, queue.Holding{Seq: seq, Take: h.take})
+	var all bool
+	if b.Held, all = m.held.Holdings(beatHeld); !all {
+		b.Open = 0 // so that none is taken for lost
 	}
 	m.ask(Request{Beat: b}, func(a *Answer) {
 		if a == nil || a.State == Wait {
+			m.advise(queue.NoAdvice)
 			return
 		}
+		m.advise(a.Advice)
 		if a.Pulse != nil {
 			m.pulse = *a.Pulse
 		}
-		var revoked []queue.Holding
-		for _, r := range a.Revoked {
-			if h, ok := m.held[r.Seq]; ok && h.take == r.Take && !h.settling {
-				delete(m.held, r.Seq)
-				revoked = append(revoked, r)
-			}
-		}
+		revoked := m.held.Revoke(a.Revoked)
 		if len(revoked) > 0 && m.o.Revoked != nil {
 			m.o.Revoked(revoked)
 		}

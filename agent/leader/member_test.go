@@ -29,7 +29,7 @@ func TestBeatsAreBounded(t *testing.T) {
 	m := NewMember(Options{World: w, Boot: "b"})
 	m.takes = 1
 	for seq := uint64(1); seq <= all; seq++ {
-		m.held[seq] = hold{take: 1}
+		m.held.Adopt(seq, journal.Delivery{Boot: "b", Take: 1}, 1)
 		state.Out[seq] = journal.Running{Line: "p0.a", Delivery: journal.Delivery{Boot: "b", Take: 1}, Attempt: 1}
 	}
 	m.beat()

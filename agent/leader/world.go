@@ -122,6 +122,8 @@ type Take struct {
 	After uint64 // a message that is known to be stored
 	// Sure has the leader look at the stream before it says that there is nothing: it may not have heard of the last messages yet.
 	Sure bool
+	// Accepts says which isolated jobs the sessions behind the take can run.
+	Accepts queue.Accepts
 }
 
 // Adopt asks to let a member speak for a delivery that another run of an agent made.
@@ -144,6 +146,8 @@ type Do struct {
 	Where   uint64  `json:"where,omitempty"`  // asks for a message: its line, and when it was stored
 	// Replace has a stored message replace others. It is answered when the journal has that.
 	Replace *queue.Replacement `json:"replace,omitempty"`
+	// Progress reports how far running jobs are.
+	Progress []Progress `json:"progress,omitempty"`
 }
 
 // State says how a leader answers.
@@ -166,8 +170,9 @@ type Answer struct {
 	Statuses []queue.Status  `json:"-"`
 	Revoked  []queue.Holding `json:"revoked,omitempty"`
 	Work     bool            `json:"work,omitempty"`
-	Tight    bool            `json:"-"`               // to a take: a settlement may make room for more
-	Pulse    *queue.Pulse    `json:"pulse,omitempty"` // to a beat
+	Tight    bool            `json:"-"`                // to a take: a settlement may make room for more
+	Pulse    *queue.Pulse    `json:"pulse,omitempty"`  // to a beat
+	Advice   queue.Advice    `json:"advice,omitempty"` // to a take and a beat
 	Numbers  *queue.Numbers  `json:"numbers,omitempty"`
 	Plan     string          `json:"plan,omitempty"`
 	Refused  Refusal         `json:"refused,omitempty"`

@@ -36,6 +36,9 @@ type Settlement struct {
 	WholeKey bool   // of a Snooze: no job of the tenant starts for Delay
 	Cost     *int64 // what the attempt really used; nil: as declared
 	Crashed  bool   // of Lost: its session ended or froze, so any job of that session may be the cause
+	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was one, too large to keep.
+	Output        api.JSON
+	OutputDropped bool
 	// Fence is the tenure in which the message was taken; 0 when the agent only knows its token. The token is good as long as no other
 	// tenure has begun: that takes all messages back.
 	Fence uint64

@@ -17,6 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/jsonfield"
 	"github.com/fairlead/fairlead/agent/payload"
@@ -70,6 +71,14 @@ func (d *draft) set(name, value string) (err error) {
 			if d.Within, err = time.ParseDuration(value); err != nil || d.Within <= 0 {
 				err = badRequest("replace %.32q: use true, or a duration with a unit, such as 5m, after which the first one is delivered at the latest", value)
 			}
+		}
+	case "fairlead-cost":
+		if d.Cost, err = headers.ParseCost(value); err != nil {
+			err = badRequest("%v", err)
+		}
+	case "fairlead-timeout":
+		if d.Timeout, err = headers.ParseTimeout(value); err != nil {
+			err = badRequest("%v", err)
 		}
 	case "fairlead-delay":
 		d.delay = value

@@ -29,10 +29,15 @@ func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication,
 	if err != nil {
 		return p, err
 	}
+	cost, err := scalar("cost", m.Cost)
+	if err != nil {
+		return p, err
+	}
 	d := newDraft(q)
 	for _, member := range [][2]string{
 		{"fairlead-priority", priority}, {"fairlead-key", m.Key}, {"fairlead-plan", m.Plan}, {"fairlead-weight", weight}, {"fairlead-id", m.ID},
 		{"fairlead-replace", strings.Trim(string(m.Replace), `"`)},
+		{"fairlead-cost", cost}, {"fairlead-timeout", m.Timeout},
 		{"fairlead-delay", m.Delay}, {"fairlead-at", m.At}, {"fairlead-ttl", m.TTL}, {"content-type", m.ContentType},
 	} {
 		if err := d.set(member[0], member[1]); err != nil {

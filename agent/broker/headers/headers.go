@@ -40,6 +40,10 @@ type Fields struct {
 	Delayed     string            // the handle that it had when it was delayed
 	Compressed  bool
 	Size        int64 // of the payload before it was compressed; 0 when that is not said
+
+	Cost                *int64        // nil when there is none, or an unusable one
+	Timeout             time.Duration // 0 when there is none, or an unusable one
+	BadCost, BadTimeout error         // why the header cannot be used
 }
 
 var none = map[string]string{}
@@ -66,6 +70,10 @@ func Read(h nats.Header) Fields {
 			var usable bool
 			f.Weight, usable = fairshare.ParseWeight(value)
 			f.Unusable = !usable
+		case strings.EqualFold(name, Cost):
+			f.Cost, f.BadCost = ParseCost(value)
+		case strings.EqualFold(name, Timeout):
+			f.Timeout, f.BadTimeout = ParseTimeout(value)
 		case strings.EqualFold(name, ID):
 			f.ID = value
 		case strings.EqualFold(name, size):

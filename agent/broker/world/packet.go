@@ -65,7 +65,7 @@ func appendFlag(b []byte, set bool) []byte {
 }
 
 func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
-	text, _ := json.Marshal(r) // cannot fail: numbers, strings and times
+	text := requestJSON(r)
 	b = appendText(binary.AppendUvarint(b, id), text)
 	b = binary.AppendUvarint(b, uint64(r.Term))
 	b = appendText(b, r.Boot)
@@ -82,7 +82,7 @@ func appendRequest(b []byte, id uint64, r *leader.Request) []byte {
 		b = binary.AppendUvarint(b, s.Seq)
 		b = appendText(b, s.Boot)
 		b = binary.AppendUvarint(b, s.Take)
-		b = appendText(b, s.Result)
+		b = appendText(b, rowResult(s.Result))
 		b = binary.AppendUvarint(b, uint64(s.Delay))
 		b = appendText(b, s.Reason)
 		b = binary.AppendUvarint(b, s.Fence)
@@ -97,7 +97,7 @@ func appendWork(b []byte, id uint64) []byte { return appendText(binary.AppendUva
 
 // appendAnswer writes an answer. Where the packet has more than most bytes, further payloads do not travel with it.
 func appendAnswer(b []byte, id uint64, a *leader.Answer, most int) []byte {
-	text, _ := json.Marshal(a) // cannot fail: numbers, strings and times
+	text := answerJSON(a)
 	b = appendText(binary.AppendUvarint(b, id), text)
 	b = binary.AppendUvarint(b, uint64(a.Term))
 	b = appendText(b, a.Leader)
@@ -196,6 +196,9 @@ func readPacket[T any](data []byte, rows func(*fields, *T)) (parts []part[T], er
 				return nil, err
 			}
 			rows(f, p.said)
+			if err := readExtras(text, p.said); err != nil {
+				return nil, err
+			}
 		}
 		parts = append(parts, p)
 	}

@@ -1,0 +1,129 @@
+package world
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// extras extend the rows of a packet, whose binary layout is fixed. They travel in the JSON of their part, where older agents skip them.
+// Plain acks and first attempts have none.
+type extras struct {
+	Accepts queue.Accepts `json:"x_accepts,omitempty"`
+	Settle  []settleExtra `json:"x_settle,omitempty"`
+	Taken   []takenExtra  `json:"x_taken,omitempty"`
+}
+
+type settleExtra struct {
+	Row      uint         `json:"row"`
+	Result   queue.Result `json:"result,omitempty"` // if the row has a substitute
+	WholeKey bool         `json:"key,omitempty"`
+	Cost     *int64       `json:"cost,omitempty"`
+	Crashed  bool         `json:"crashed,omitempty"`
+	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
+	Output        []byte `json:"output,omitempty"`
+	OutputDropped bool   `json:"dropped,omitempty"`
+}
+
+type takenExtra struct {
+	Row       uint              `json:"row"`
+	Snoozes   int               `json:"snoozes,omitempty"`
+	Isolation journal.Isolation `json:"isolation,omitempty"`
+}
+
+// rowResult returns the closest result that every leader understands. An older one would confirm an unknown result and do nothing.
+func rowResult(r queue.Result) queue.Result {
+	if r == queue.Snooze || r == queue.TimedOut {
+		return queue.Nack
+	}
+	return r
+}
+
+// requestJSON returns the JSON of a request with its extras.
+func requestJSON(r *leader.Request) []byte {
+	var x extras
+	if r.Take != nil {
+		x.Accepts = r.Take.Accepts
+	}
+	for i := range r.Settle {
+		s := &r.Settle[i]
+		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, Cost: s.Cost, Crashed: s.Crashed, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
+		if rowResult(s.Result) != s.Result {
+			e.Result = s.Result
+		}
+		if e.Result != "" || s.Cost != nil || s.Crashed || s.Output != "" || s.OutputDropped {
+			x.Settle = append(x.Settle, e)
+		}
+	}
+	text, _ := json.Marshal(struct { // cannot fail: numbers, strings and times
+		*leader.Request
+		extras
+	}{r, x})
+	return text
+}
+
+// answerJSON returns the JSON of an answer with its extras.
+func answerJSON(a *leader.Answer) []byte {
+	var x extras
+	for i := range a.Taken {
+		if t := &a.Taken[i]; t.Snoozes > 0 || t.Isolation != journal.Shared {
+			x.Taken = append(x.Taken, takenExtra{Row: uint(i), Snoozes: t.Snoozes, Isolation: t.Isolation})
+		}
+	}
+	text, _ := json.Marshal(struct { // cannot fail: numbers, strings and times
+		*leader.Answer
+		extras
+	}{a, x})
+	return text
+}
+
+// readExtras completes a request or an answer whose rows have been read.
+func readExtras(text []byte, said any) error {
+	if !bytes.Contains(text, []byte(`"x_`)) {
+		return nil
+	}
+	var x extras
+	if err := json.Unmarshal(text, &x); err != nil {
+		return err
+	}
+	switch said := said.(type) {
+	case *leader.Request:
+		return x.completeRequest(said)
+	case *leader.Answer:
+		return x.completeAnswer(said)
+	}
+	return nil
+}
+
+func (x *extras) completeRequest(r *leader.Request) error {
+	if r.Take != nil {
+		r.Take.Accepts = x.Accepts
+	}
+	for _, e := range x.Settle {
+		if e.Row >= uint(len(r.Settle)) {
+			return errPacket
+		}
+		s := &r.Settle[e.Row]
+		s.WholeKey, s.Cost, s.Crashed = e.WholeKey, e.Cost, e.Crashed
+		s.Output, s.OutputDropped = api.JSON(e.Output), e.OutputDropped
+		if e.Result != "" {
+			s.Result = e.Result
+		}
+	}
+	return nil
+}
+
+func (x *extras) completeAnswer(a *leader.Answer) error {
+	for _, e := range x.Taken {
+		if e.Row >= uint(len(a.Taken)) {
+			return errPacket
+		}
+		t := &a.Taken[e.Row]
+		t.Snoozes, t.Isolation = e.Snoozes, e.Isolation
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// Progress is an app's latest word on how far a running job is. It lives only in the leader's memory.
+type Progress struct {
+	Seq      uint64           `json:"seq"`
+	Delivery journal.Delivery `json:"delivery"` // the token's
+	Value    []byte           `json:"value"`    // JSON of at most api.MaxProgress bytes
+}
+
+// progressBatch keeps a request with progress under 48 KiB.
+const progressBatch = 32
+
+// Report sends a job's progress to the leader within a quarter of a beat. Only the latest value of that time is sent, and it is not
+// repeated.
+func (m *Member) Report(p Progress) {
+	if m.progress == nil {
+		m.progress = map[uint64]Progress{}
+		m.w.After(m.o.Beat/4, m.sendProgress)
+	}
+	m.progress[p.Seq] = p
+}
+
+func (m *Member) sendProgress() {
+	all := slices.Collect(maps.Values(m.progress))
+	m.progress = nil
+	for batch := range slices.Chunk(all, progressBatch) {
+		m.Do(Do{Progress: batch}, func(*Answer) {})
+	}
+}
+
+// noteProgress keeps the progress of deliveries that still run. It sweeps out the others once they are the majority, so the cost per
+// report is constant.
+func (l *leader) noteProgress(list []Progress) {
+	if l.progress == nil {
+		l.progress = map[uint64]Progress{}
+	}
+	for _, p := range list {
+		if l.stillRuns(p) {
+			l.progress[p.Seq] = p
+		}
+	}
+	if len(l.progress) > 2*len(l.q.State().Out) {
+		maps.DeleteFunc(l.progress, func(_ uint64, p Progress) bool { return !l.stillRuns(p) })
+	}
+}
+
+// progressOf returns the progress of a job's current attempt, or "".
+func (l *leader) progressOf(seq uint64) api.JSON {
+	if p, ok := l.progress[seq]; ok && l.stillRuns(p) {
+		return api.JSON(p.Value)
+	}
+	return ""
+}
+
+func (l *leader) stillRuns(p Progress) bool {
+	r, out := l.q.State().Out[p.Seq]
+	return out && r.Token() == p.Delivery
+}
