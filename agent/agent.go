@@ -158,7 +158,7 @@ func (a *Agent) start(ctx context.Context) error {
 		Interval: cfg.Coordination.HeartbeatInterval, StaleAfter: cfg.Coordination.StaleAfter,
 		Capsules: cfg.Capsules, Definitions: cfg.Queues, Duplicate: a.die, Logger: a.log.Named("group"),
 	})
-	a.client.Streams.Fixed = a.o.NoSetup
+	a.client.Streams.Fixed, a.client.Streams.Follows = a.o.NoSetup, !cfg.Coordination.Lead
 	a.leases = newCandidates(a)
 	a.defs = &definer{a: a, ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1), effective: map[string]string{}}
 	if err := a.joinQueues(); err != nil {

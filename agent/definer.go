@@ -15,10 +15,11 @@ import (
 // tries again until NATS does what the definitions say. One goroutine, so that a newer definition never loses to an older.
 type definer struct {
 	a         *Agent
-	ready     chan struct{}     // closed when every queue was put into effect once
-	changed   chan struct{}     // written when other definitions are in force, read by run
-	reachable chan struct{}     // written when NATS is there (again), read by until
-	effective map[string]string // hash of the definition in effect, by queue
+	ready     chan struct{}       // closed when every queue was put into effect once
+	changed   chan struct{}       // written when other definitions are in force, read by run
+	reachable chan struct{}       // written when NATS is there (again), read by until
+	effective map[string]string   // hash of the definition in effect, by queue
+	bucket    config.Coordination // as the bucket was last set up
 }
 
 func (d *definer) run() {
@@ -26,6 +27,7 @@ func (d *definer) run() {
 		return
 	}
 	close(d.ready)
+	d.a.loops.Go(d.a.auditStreams)
 	look := time.NewTicker(5 * time.Second) // what is wrong with streams is so for long
 	defer look.Stop()
 	for {
@@ -50,20 +52,9 @@ func (d *definer) lookAtStreams() {
 	pending, _ := d.a.client.Streams.Pending()
 	for _, def := range d.a.group.Definitions() {
 		d.a.lookAtSources(ctx, def)
-		d.audit(ctx, def)
 		if slices.Contains(pending, def.Name) {
 			_ = d.a.client.Streams.Ensure(ctx, def) // the warning stays
 		}
-	}
-}
-
-// audit has a queue's leader check that nobody has set its streams to drop accepted data.
-func (d *definer) audit(ctx context.Context, def config.Queue) {
-	if !d.a.seat(def.Name).Position().Leads {
-		return
-	}
-	for _, problem := range d.a.client.Streams.Audit(ctx, def) {
-		d.a.log.Error("a stream of a queue can lose data", "queue", def.Name, "problem", problem)
 	}
 }
 
@@ -104,10 +95,8 @@ func (d *definer) until(what string, step func(context.Context) error) bool {
 // are then this agent's own.
 func (d *definer) join(ctx context.Context) error {
 	a := d.a
-	if !a.o.NoSetup {
-		if err := a.client.Bucket().Ensure(ctx, a.settings().Coordination.Replicas); err != nil {
-			return err
-		}
+	if err := d.ensureBucket(ctx); err != nil {
+		return err
 	}
 	a.client.Bucket().Start()
 	wait, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -125,8 +114,12 @@ func (d *definer) join(ctx context.Context) error {
 
 // define puts definitions into effect that are not: first the stream, then the capsules. What fails stays to be done.
 func (d *definer) define(ctx context.Context) error {
+	defs := d.a.group.Definitions()
+	if err := d.prepare(ctx, defs); err != nil {
+		return err
+	}
 	var errs []error
-	for _, def := range d.a.group.Definitions() {
+	for _, def := range defs {
 		hash := def.Hash()
 		if d.effective[def.Name] == hash {
 			continue

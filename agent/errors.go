@@ -35,6 +35,8 @@ func publishError(queue string, err error) error {
 		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send less, or raise max_payload of the NATS server (of an embedded one: limits.max_payload of the queue)"}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the message may have been stored; publishing it again is safe with a Fairlead-Id"}
+	case errors.Is(err, delays.ErrUnsupported):
+		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, delays.ErrNoStream):
 		return noDelays(queue)
 	case errors.Is(err, wire.ErrNobody):

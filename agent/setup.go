@@ -39,7 +39,10 @@ func Setup(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
 		return err
 	}
 	defer client.Close()
-	if err := client.Bucket().Ensure(ctx, cfg.Coordination.Replicas); err != nil {
+	if err := client.Streams.CheckDomains(ctx, cfg.Queues); err != nil {
+		return fmt.Errorf("%w: %w", ErrBroker, err)
+	}
+	if err := client.Streams.EnsureBucket(ctx, cfg.Coordination); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	var errs []error
@@ -60,7 +63,7 @@ func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string
 		return nil, nil, err
 	}
 	defer client.Close()
-	client.Streams.Follows = !cfg.Coordination.Lead
+	client.Streams.Follows, client.Streams.Coordination = !cfg.Coordination.Lead, cfg.Coordination
 	problems = client.CheckAccess(ctx, cfg.Queues)
 	warnings = slices.Concat([]string{client.OldServer()}, tooLarge(client.MaxPayload(), cfg), inForce(ctx, client, cfg.Queues))
 	return problems, slices.DeleteFunc(warnings, empty), nil

@@ -142,6 +142,7 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	c.bucket = bucket.New(c.wire, c.names.Bucket(), c.log)
 	c.Notify(c.bucket.Connection)
 	c.Streams = streams.New(c.wire, c.names, c.log)
+	c.Streams.Expect(o.Queues)
 	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterAndWait}
 	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Warn: c.throttled.Warn}
 	return nil

@@ -143,7 +143,7 @@ func TestCheckAccessWithoutJetStream(t *testing.T) {
 	if problems := c.CheckAccess(within(t), []config.Queue{definition(nil)}); len(problems) != 1 || !strings.Contains(problems[0], "JetStream is not enabled") {
 		t.Errorf("problems are %q", problems)
 	}
-	bucket := c.Bucket().Ensure(within(t), 1)
+	bucket := c.Streams.EnsureBucket(within(t), config.Coordination{})
 	for what, err := range map[string]error{"bucket": bucket, "stream": c.Streams.Ensure(within(t), definition(nil))} {
 		if !errors.Is(err, wire.ErrNoJetStream) || !errors.Is(err, wire.ErrUnavailable) || strings.Contains(err.Error(), wire.ErrUnavailable.Error()) {
 			t.Errorf("%s: %v", what, err)

@@ -98,7 +98,7 @@ func rigOf(t testing.TB, c *Client, q config.Queue) *rig {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	if err := r.Bucket().Ensure(within(r.t), 1); err != nil {
+	if err := r.Streams.EnsureBucket(within(r.t), config.Coordination{}); err != nil {
 		r.t.Fatal(err)
 	}
 	r.Bucket().Start()

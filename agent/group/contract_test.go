@@ -33,7 +33,7 @@ func openReal(t *testing.T) (a, b Bucket) {
 			t.Fatal(err)
 		}
 		t.Cleanup(c.Close)
-		if err := c.Bucket().Ensure(ctx, 1); err != nil {
+		if err := c.Streams.EnsureBucket(ctx, config.Coordination{}); err != nil {
 			t.Fatal(err)
 		}
 		c.Bucket().Start()

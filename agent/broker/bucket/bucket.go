@@ -28,7 +28,7 @@ type Entry struct {
 
 const (
 	// markAge is how long JetStream keeps the mark of a deleted or expired record, so that every agent hears of it.
-	markAge = 5 * time.Minute
+	markAge = wire.MarkerAge
 	// watchLimit is how long a watch may be behind a confirmed write before it is opened again: a watch can fall silent
 	// when a server dies.
 	watchLimit = 3 * time.Second

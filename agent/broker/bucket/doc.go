@@ -8,7 +8,7 @@
 //
 //	Put, Swap, Delete ──> JetStream ──watch──> mirror ──> Get, Subscribe
 //
-// [Bucket.Ensure] makes the bucket. Its revisions start at the present time in microseconds: they serve as fences, and a bucket that
+// Package streams makes the bucket. Its revisions start at the present time in microseconds: they serve as fences, and a bucket that
 // was deleted and made anew never repeats one.
 //
 // # Guarantees
@@ -18,7 +18,7 @@
 //     while the watch was away, the last one. A record never goes back to an earlier revision, unless the bucket was made anew.
 //   - The watch is opened again when it breaks, when NATS is back, when it falls behind a confirmed write, and when nobody
 //     takes a write, because the bucket was deleted; what was deleted meanwhile is told then.
-//   - Revisions of a bucket made here only grow, over restarts and a new bucket too.
+//   - Revisions of a bucket made by Fairlead only grow, over restarts and a new bucket too.
 //
 // # Non-guarantees
 //

@@ -12,7 +12,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fairlead/fairlead/agent/broker/embedded"
+	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
@@ -102,6 +104,11 @@ func newRig(t *testing.T) *rig { t.Helper(); return newHost(t).rig() }
 
 // another is a second agent on the same server.
 func (r *rig) another() *rig { r.t.Helper(); return r.h.rig() }
+
+// Ensure makes the bucket.
+func (r *rig) Ensure(ctx context.Context, replicas int) error {
+	return streams.New(r.wire, names.New("fl", r.name), r.log).EnsureBucket(ctx, config.Coordination{Replicas: replicas})
+}
 
 // Sync returns when the mirror has everything that was written before.
 func (r *rig) Sync(ctx context.Context) error {

@@ -25,6 +25,8 @@ var (
 	// ErrNoStream says that a queue has no stream for delayed messages: it was set up by an older version, or deleted. It wraps
 	// [wire.ErrNobody]. Nothing was stored.
 	ErrNoStream = fmt.Errorf("%w: the queue has no stream for delayed messages", wire.ErrNobody)
+	// ErrUnsupported says that JetStream would never bring a delayed message. Nothing was stored.
+	ErrUnsupported = errors.New("delays need the message schedules of nats-server 2.12 or later: upgrade the server, then run setup or restart an agent")
 	// ErrUnknownHandle says that no delayed message has a handle: it never had one, was delivered to its queue, or was cancelled before.
 	ErrUnknownHandle = errors.New("broker: no delayed message has this handle")
 	// ErrDue says that a delayed message cannot be cancelled any more: its time has come, or is about to. It wraps [ErrUnknownHandle].

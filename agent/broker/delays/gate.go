@@ -112,6 +112,9 @@ func (g *gate) measure() error {
 	if err != nil {
 		return err
 	}
+	if !info.Config.AllowMsgSchedules { // an old server ignores the setting, and the header
+		return ErrUnsupported
+	}
 	g.room = capacity{
 		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
 		messages: quota{limit: info.Config.MaxMsgs, used: int64(info.State.Msgs)},

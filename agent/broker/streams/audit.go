@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -11,14 +12,28 @@ import (
 )
 
 // Audit looks for settings that make JetStream drop what a queue's streams have accepted, and takes them back. Limits
-// that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair.
-func (s *Streams) Audit(ctx context.Context, q config.Queue) (problems []string) {
-	for _, p := range s.plans(q) {
+// that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair, which
+// [Streams.Pending] repeats until the next audit.
+func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
+	return s.audit(ctx, "queue "+q.Name, s.plans(q))
+}
+
+// AuditBucket is Audit for the coordination bucket.
+func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []string {
+	return s.audit(ctx, "bucket", []plan{s.bucket(c)})
+}
+
+func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (problems []string) {
+	for _, p := range plans {
 		stream, err := s.wire.Stream(ctx, p.name)
 		if err != nil {
 			continue // the users of a stream report that it cannot be reached
 		}
-		safe, lossy := p.lossless(stream.CachedInfo().Config)
+		have := stream.CachedInfo().Config
+		if want := p.fresh().Replicas; have.Replicas < want {
+			problems = append(problems, fmt.Sprintf("stream %s has %d of %d replicas: run setup", p.name, have.Replicas, want))
+		}
+		safe, lossy := p.lossless(have)
 		if lossy == "" {
 			continue
 		}
@@ -31,6 +46,14 @@ func (s *Streams) Audit(ctx context.Context, q config.Queue) (problems []string)
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, problem := range problems {
+		if !slices.Contains(s.findings[owner], problem) {
+			s.log.Warn("a stream can lose data", "problem", problem)
+		}
+	}
+	s.findings[owner] = problems
 	return problems
 }
 

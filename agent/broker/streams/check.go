@@ -61,7 +61,17 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	for _, p := range found {
 		problems = append(problems, p...)
 	}
-	return problems
+	if len(problems) > 0 {
+		return problems // without the rights, JetStream cannot be asked more
+	}
+	if err := s.CheckDomains(ctx, queues); err != nil {
+		return strings.Split(strings.ReplaceAll(err.Error(), "broker: ", ""), "\n")
+	}
+	plans := []plan{s.bucket(s.Coordination)}
+	for _, q := range queues {
+		plans = append(plans, s.plans(q)...)
+	}
+	return append(problems, s.forecast(ctx, plans)...)
 }
 
 func (s *Streams) checkJetStream(ctx context.Context) string {

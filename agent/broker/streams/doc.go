@@ -5,6 +5,7 @@
 //	FL_J_<queue>       its journal
 //	FL_DELAY_<queue>   messages for later, with JetStream's schedules
 //	FL_DEAD_<queue>    dead letters
+//	KV_<bucket>        the coordination bucket, which all queues share
 //
 // Each of them is described by one function that sets what Fairlead decides of a stream's configuration: of a new one, and of one
 // that is there.
@@ -12,6 +13,8 @@
 // # Guarantees
 //
 //   - What Fairlead does not decide, such as an operator's placement, stays as it is.
+//   - Settings that drop accepted data (max_age, discard: old) are taken back, or reported: see [Streams.Audit].
+//   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes, once.
 //   - Sequences never start again, also not when a stream is deleted and made anew.
 //   - No change of a definition drops messages that were accepted.
 //   - [Streams.Check] makes, changes and stores nothing.

@@ -73,5 +73,8 @@ func (s *Streams) Pending() (queues, warnings []string) {
 	for _, queue := range queues {
 		warnings = append(warnings, "queue "+queue+": "+s.pending[queue])
 	}
+	for _, owner := range slices.Sorted(maps.Keys(s.findings)) {
+		warnings = append(warnings, s.findings[owner]...)
+	}
 	return queues, warnings
 }

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"context"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -25,10 +26,19 @@ func set(c *jetstream.StreamConfig, q config.Queue, description string, subjects
 // queue is the stream of a queue's messages.
 func (s *Streams) queue(q config.Queue) plan {
 	subjects := s.names.Subjects(q.Name)
-	return plan{s.names.Stream(q.Name), func(c *jetstream.StreamConfig) {
+	adjust := func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
+		if err := s.continueSources(ctx, have, want.Sources); err != nil {
+			return err
+		}
+		return s.deferLimit(ctx, q, have.Config, want)
+	}
+	return plan{name: s.names.Stream(q.Name), size: size{q.Limits.MaxBytes, queueBytes}, adjust: adjust, set: func(c *jetstream.StreamConfig) {
 		set(c, q, "Fairlead queue "+q.Name, subjects)
 		c.Duplicates, c.Discard = q.DedupWindow, jetstream.DiscardNew
-		c.MaxMsgs, c.MaxBytes = unlimited(q.Limits.MaxMessages), unlimited(q.Limits.MaxBytes)
+		c.MaxMsgs = unlimited(q.Limits.MaxMessages)
+		if c.Metadata[sizedKey] == "" {
+			c.MaxBytes = unlimited(q.Limits.MaxBytes)
+		}
 		c.MaxMsgsPerSubject = unlimited(q.Limits.MaxMessagesPerKey)
 		c.DiscardNewPerSubject = q.Limits.MaxMessagesPerKey > 0
 		c.AllowDirect, c.AllowMsgTTL = true, true
@@ -46,7 +56,7 @@ func unlimited(n int64) int64 {
 
 // journal is the stream of a queue's journal.
 func (s *Streams) journal(q config.Queue) plan {
-	return plan{s.names.Journal(q.Name), func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.Journal(q.Name), size: size{q.Storage.JournalBytes, journalBytes}, set: func(c *jetstream.StreamConfig) {
 		set(c, q, "Fairlead journal of queue "+q.Name+": what became of its messages", s.names.JournalSubject(q.Name))
 		c.Compression = jetstream.NoCompression
 		c.Discard = jetstream.DiscardNew
@@ -59,7 +69,7 @@ func (s *Streams) journal(q config.Queue) plan {
 // delayed is the stream of a queue's delayed messages. The queue's limits apply when a message falls due. JetStream takes no
 // schedules in a stream that refuses what is beyond its limits, so package delays enforces those of this stream.
 func (s *Streams) delayed(q config.Queue) plan {
-	return plan{s.names.DelayStream(q.Name), func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.DelayStream(q.Name), size: size{q.Storage.DelayedBytes, delayedBytes}, adjust: s.keepContent, set: func(c *jetstream.StreamConfig) {
 		set(c, q, "Fairlead delayed messages of queue "+q.Name, s.names.DelayPrefix(q.Name)+">")
 		c.Duplicates = q.DedupWindow
 		c.MaxMsgsPerSubject = 1 // a schedule that fires twice leaves one message
@@ -67,13 +77,13 @@ func (s *Streams) delayed(q config.Queue) plan {
 	}}
 }
 
-// deadLetters is the stream of a queue's dead letters. It has no limit but the age; one that an operator sets refuses new ones rather than
+// deadLetters is the stream of a queue's dead letters. When it is full it refuses new ones rather than
 // to lose old ones.
 func (s *Streams) deadLetters(q config.Queue) plan {
-	return plan{s.names.DeadStream(q.Name), func(c *jetstream.StreamConfig) {
+	return plan{name: s.names.DeadStream(q.Name), size: size{q.Storage.DeadLetterBytes, deadLetterBytes}, set: func(c *jetstream.StreamConfig) {
 		set(c, q, "Fairlead dead letters of queue "+q.Name, s.names.DeadPrefix(q.Name)+">")
 		c.Discard, c.AllowDirect = jetstream.DiscardNew, true
-		c.MaxAge, c.Duplicates = 0, 10*time.Minute
+		// The duplicate window is left to the server, which may allow only a short one.
 		if age := q.DeadLetters.MaxAge; age > 0 {
 			c.MaxAge = max(age, 100*time.Millisecond)  // JetStream keeps nothing for less
 			c.Duplicates = min(c.Duplicates, c.MaxAge) // nor remembers ids for longer

@@ -22,17 +22,21 @@ type Streams struct {
 	Follows bool // this agent never leads a queue: Check leaves out what only leaders need
 	Fixed   bool // this agent may not make streams: Ensure only looks at them
 
+	Coordination config.Coordination // the bucket that Check expects
+
 	wire  *wire.Wire
 	names names.Names
 	log   hclog.Logger
 
-	mu      sync.Mutex
-	pending map[string]string // by queue, see note
+	mu       sync.Mutex
+	pending  map[string]string   // by queue, see note
+	findings map[string][]string // of the last audit, by stream owner
+	queues   []config.Queue      // see Expect
 }
 
 // New returns the streams that are reached by a wire.
 func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
-	return &Streams{wire: w, names: n, log: log, pending: map[string]string{}}
+	return &Streams{wire: w, names: n, log: log, pending: map[string]string{}, findings: map[string][]string{}}
 }
 
 // Ensure makes the queue's stream, its journal, and those of its delayed messages and of its dead letters, or brings them to what the
@@ -41,25 +45,15 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	if s.Fixed {
 		return s.look(ctx, q)
 	}
-	if err := s.EnsureJournal(ctx, q); err != nil {
-		return err
-	}
-	s.beginJournal(ctx, q.Name)
-	if err := s.ensure(ctx, s.queue(q), func(have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
-		if err := s.continueSources(ctx, have, want.Sources); err != nil {
+	for _, p := range s.plans(q) {
+		if err := s.ensure(ctx, p); err != nil {
 			return err
 		}
-		return s.deferLimit(ctx, q, have.Config, want)
-	}); err != nil {
-		return err
+		if p.name == s.names.Journal(q.Name) {
+			s.beginJournal(ctx, q.Name)
+		}
 	}
-	if err := s.ensure(ctx, s.delayed(q), nil); err != nil {
-		return err
-	}
-	if !q.DeadLetters.Enabled {
-		return nil
-	}
-	return s.ensure(ctx, s.deadLetters(q), nil)
+	return nil
 }
 
 // look returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.
@@ -83,7 +77,7 @@ func (s *Streams) look(ctx context.Context, q config.Queue) error {
 
 // EnsureJournal makes the stream of a queue's journal, or brings it to what the definition says.
 func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
-	return s.ensure(ctx, s.journal(q), nil)
+	return s.ensure(ctx, s.journal(q))
 }
 
 // beginJournal writes the first records of a new journal, before anything fills the store. Another agent may have been faster, and an
@@ -103,21 +97,31 @@ func (s *Streams) beginJournal(ctx context.Context, queue string) {
 type plan struct {
 	name string
 	set  func(*jetstream.StreamConfig) // sets what Fairlead decides
+	size size
+	// adjust, unless nil, can change what an existing stream becomes, in view of its state.
+	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
+}
+
+// fresh returns the configuration of a new stream.
+func (p plan) fresh() jetstream.StreamConfig {
+	c, _ := p.different(jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy})
+	return c
 }
 
 // different returns the configuration that a stream should have, and whether that differs from the one it has.
 func (p plan) different(have jetstream.StreamConfig) (want jetstream.StreamConfig, different bool) {
 	want = have
 	p.set(&want)
+	p.size.apply(&want)
 	return want, !reflect.DeepEqual(have, want)
 }
 
-// ensure creates a stream, or updates it as planned. before is called for one that is there, and can change what it becomes; nil is
-// nothing to do.
-func (s *Streams) ensure(ctx context.Context, p plan, before func(*jetstream.StreamInfo, *jetstream.StreamConfig) error) error {
-	fresh := jetstream.StreamConfig{Name: p.name, Retention: jetstream.LimitsPolicy}
-	p.set(&fresh)
-	stream, err := s.wire.FindOrMake(ctx, fresh)
+// ErrNotChanged reports that a stream exists, and that JetStream did not take its new configuration.
+var ErrNotChanged = errors.New("cannot be changed to what the file says")
+
+// ensure creates a stream, or updates it as planned.
+func (s *Streams) ensure(ctx context.Context, p plan) error {
+	stream, err := s.sized(ctx, p, p.fresh(), nil, s.wire.FindOrMake)
 	if err != nil {
 		return fmt.Errorf("broker: stream %s: %w", p.name, wire.Making(err))
 	}
@@ -126,16 +130,16 @@ func (s *Streams) ensure(ctx context.Context, p plan, before func(*jetstream.Str
 		return fmt.Errorf("broker: stream %s exists with %s retention, not made by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
 	}
 	want, _ := p.different(have.Config)
-	if before != nil {
-		if err := before(have, &want); err != nil {
+	if p.adjust != nil {
+		if err := p.adjust(ctx, have, &want); err != nil {
 			return fmt.Errorf("broker: stream %s: %w", p.name, wire.Translate(err))
 		}
 	}
 	if reflect.DeepEqual(have.Config, want) {
 		return nil
 	}
-	if _, err := s.wire.UpdateStream(ctx, want); err != nil {
-		return fmt.Errorf("broker: stream %s cannot be changed to what the file says: %w", p.name, wire.Making(err))
+	if _, err := s.sized(ctx, p, want, have, s.wire.UpdateStream); err != nil {
+		return fmt.Errorf("broker: stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
 	}
 	s.log.Info("stream changed to its definition", "stream", p.name)
 	return nil

@@ -90,7 +90,9 @@ func (c *Conn) Stats() nats.Statistics {
 }
 
 // Publish sends data.
-func (c *Conn) Publish(subject string, data []byte) error { return c.PublishRequest(subject, "", data) }
+func (c *Conn) Publish(subject string, data []byte) error {
+	return c.Current().Publish(c.domain.Qualify(subject), data)
+}
 
 // PublishRequest sends data with a subject for the answer.
 func (c *Conn) PublishRequest(subject, reply string, data []byte) error {

@@ -21,6 +21,8 @@ const (
 	publishesInFlight = 1024
 	// AnswerWait is how long one try of a small request may take.
 	AnswerWait = 2 * time.Second
+	// MarkerAge is how long the bucket keeps the marker of a deleted or expired record.
+	MarkerAge = 5 * time.Minute
 	// slowest is the slowest link over which large messages get through, in bytes a second.
 	slowest = 1 << 20
 )

@@ -1,0 +1,48 @@
+package streams
+
+import (
+	"context"
+	"math"
+	"strconv"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// account is the NATS account's limits and their use.
+type account struct{ jetstream.AccountInfo }
+
+func (s *Streams) account(ctx context.Context) (a account, err error) {
+	err = s.wire.API(ctx, wire.AnswerWait, "INFO", struct{}{}, &a.AccountInfo)
+	return a, err
+}
+
+// allowance is what an account has left for streams of one storage type and number of replicas.
+type allowance struct {
+	jetstream.Tier
+	tier      string // "" unless the account has limits for each number of replicas
+	allowed   bool   // the account has that tier
+	free      int64  // bytes that no stream has reserved; MaxInt64 without a limit
+	perStream int64  // MaxInt64 without a limit
+	copies    int64  // how often a stream's bytes count
+}
+
+func (a account) allowance(c jetstream.StreamConfig) allowance {
+	left := allowance{Tier: a.Tier, allowed: true, copies: int64(max(c.Replicas, 1)), free: math.MaxInt64, perStream: math.MaxInt64}
+	if len(a.Tiers) > 0 {
+		left.tier, left.copies = "R"+strconv.Itoa(max(c.Replicas, 1)), 1
+		left.Tier, left.allowed = a.Tiers[left.tier]
+	}
+	limit, reserved, perStream := left.Limits.MaxStore, left.ReservedStore, left.Limits.StoreMaxStreamBytes
+	if c.Storage == jetstream.MemoryStorage {
+		limit, reserved, perStream = left.Limits.MaxMemory, left.ReservedMemory, left.Limits.MemoryMaxStreamBytes
+	}
+	if limit >= 0 {
+		left.free = max(limit-int64(reserved), 0)
+	}
+	if perStream > 0 {
+		left.perStream = perStream
+	}
+	return left
+}

@@ -1,0 +1,30 @@
+package streams
+
+import (
+	"context"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// EnsureBucket makes the coordination bucket, or brings it to the settings.
+func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error {
+	return s.ensure(ctx, s.bucket(c))
+}
+
+// bucket is the stream of the coordination bucket. Agents with other queues share it, so its replicas are only ever raised.
+func (s *Streams) bucket(settings config.Coordination) plan {
+	return plan{name: "KV_" + s.names.Bucket(), size: size{settings.MaxBytes, bucketBytes}, set: func(c *jetstream.StreamConfig) {
+		if len(c.Subjects) == 0 { // it is new
+			c.Description, c.Subjects = "Fairlead coordination", []string{"$KV." + s.names.Bucket() + ".>"}
+			c.MaxMsgsPerSubject, c.AllowRollup = 1, true
+		}
+		c.Replicas = max(c.Replicas, settings.Replicas, 1)
+		c.MaxAge, c.Discard = 0, jetstream.DiscardNew // or pauses and definitions would be dropped
+		if !c.AllowMsgTTL || c.SubjectDeleteMarkerTTL == 0 {
+			c.AllowMsgTTL, c.SubjectDeleteMarkerTTL = true, wire.MarkerAge
+		}
+	}}
+}

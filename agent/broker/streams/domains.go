@@ -1,0 +1,84 @@
+package streams
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+// ErrSharedPrefix reports that another JetStream domain has a queue of the same prefix and name. Subjects cross leaf nodes, so each
+// domain would store the other's jobs, and each leader answer the other's agents.
+var ErrSharedPrefix = errors.New("broker: another JetStream domain uses the same nats.prefix")
+
+// echoWait is how long the answer of another domain may take.
+const echoWait = 300 * time.Millisecond
+
+// CheckDomains returns an error that wraps [ErrSharedPrefix] if another domain has one of the queues. It is for the start, and takes
+// no time on a server without a domain that has the queues already.
+func (s *Streams) CheckDomains(ctx context.Context, queues []config.Queue) error {
+	inDomain := s.wire.NC.Domain() != "" || s.wire.NC.Current().ConnectedDomain() != ""
+	errs := make([]error, len(queues))
+	var all sync.WaitGroup
+	for i, q := range queues {
+		all.Go(func() {
+			if inDomain || s.lacksJournal(ctx, q.Name) {
+				errs[i] = s.CheckDomain(ctx, q.Name)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// CheckDomain returns an error that wraps [ErrSharedPrefix] if more journals answer on a queue's subject than this domain has.
+func (s *Streams) CheckDomain(ctx context.Context, queue string) error {
+	if s.Fixed && s.Follows {
+		return nil // it has no right to that subject
+	}
+	for range 2 { // an old and a new stream leader can both answer once
+		if n := s.journalsAnswering(ctx, queue); n == 0 || n == 1 && !s.lacksJournal(ctx, queue) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w for queue %s, and the two would take each other's jobs: give each domain its own nats.prefix, or set nats.domain to share one",
+		ErrSharedPrefix, queue)
+}
+
+func (s *Streams) lacksJournal(ctx context.Context, queue string) bool {
+	_, err := s.wire.Stream(ctx, s.names.Journal(queue))
+	return errors.Is(err, jetstream.ErrStreamNotFound)
+}
+
+// journalsAnswering sends a write that every stream refuses, and counts the journals that do, up to two.
+func (s *Streams) journalsAnswering(ctx context.Context, queue string) (n int) {
+	ctx, cancel := context.WithTimeout(ctx, echoWait)
+	defer cancel()
+	sub, err := s.wire.NC.SubscribeSync(s.wire.NC.NewInbox())
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	probe := &nats.Msg{Subject: s.names.JournalSubject(queue), Reply: sub.Subject, Header: nats.Header{jetstream.ExpectedStreamHeader: {"fairlead-checks-domains"}}}
+	if s.wire.NC.PublishMsg(probe) != nil {
+		return 0
+	}
+	for n < 2 {
+		answer, err := sub.NextMsgWithContext(ctx)
+		if err != nil {
+			break
+		}
+		var ack jetstream.PubAck
+		if json.Unmarshal(answer.Data, &ack) == nil && ack.Stream == s.names.Journal(queue) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,147 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// change is a stream that setup would create or update.
+type change struct {
+	want jetstream.StreamConfig
+	have *jetstream.StreamConfig // nil for a new one
+}
+
+// forecast returns the reasons for which JetStream would refuse to set the streams up. It changes nothing.
+func (s *Streams) forecast(ctx context.Context, plans []plan) (problems []string) {
+	a, err := s.account(ctx)
+	if err != nil {
+		return []string{"the limits of the account cannot be read: " + err.Error()}
+	}
+	tiers := map[string][]change{}
+	for _, p := range plans {
+		c, needed := s.changeOf(ctx, p)
+		if !needed {
+			continue
+		}
+		left := a.allowance(c.want)
+		if left.Limits.MaxBytesRequired && c.want.MaxBytes <= 0 {
+			c.want.MaxBytes = min(leastBytes, left.perStream) // defaults shrink as far as this
+		}
+		if why := s.refusalOf(ctx, c, left); why != "" {
+			problems = append(problems, fmt.Sprintf("stream %s cannot be set up: %s", p.name, why))
+		}
+		tiers[left.tier] = append(tiers[left.tier], c)
+	}
+	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
+		changes := tiers[tier]
+		problems = append(problems, tooMany(a, changes), s.tooBig(ctx, a, changes, jetstream.FileStorage), s.tooBig(ctx, a, changes, jetstream.MemoryStorage))
+	}
+	return slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+}
+
+func (s *Streams) changeOf(ctx context.Context, p plan) (c change, needed bool) {
+	stream, err := s.wire.Stream(ctx, p.name)
+	if err != nil { // checkStream reports any other error
+		return change{want: p.fresh()}, errors.Is(err, jetstream.ErrStreamNotFound)
+	}
+	c.have = &stream.CachedInfo().Config
+	c.want, needed = p.different(*c.have)
+	return c, needed
+}
+
+// refusalOf returns why one change would be refused whatever the other streams take, or "".
+func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) string {
+	switch {
+	case !left.allowed:
+		return fmt.Sprintf("the account allows no streams with %d replicas: change storage.replicas", c.want.Replicas)
+	case c.have != nil && c.have.Storage != c.want.Storage:
+		return "storage.type cannot change for a queue that exists"
+	}
+	// The server validates an update before it notices that subject and body name different streams.
+	misnamed := c.want
+	misnamed.Name += "-check"
+	err := s.wire.API(ctx, wire.AnswerWait, "STREAM.UPDATE."+c.want.Name, misnamed, &struct{}{})
+	if refused, ok := errors.AsType[*wire.APIError](err); ok && refused.ErrCode != codeNameMismatch {
+		return fmt.Sprintf("%s (it asks for max_bytes %d and a dedup_window of %v)", refused.Description, c.want.MaxBytes, c.want.Duplicates)
+	}
+	if c.want.Replicas > 1 && (c.have == nil || c.have.Replicas < c.want.Replicas) {
+		if servers := s.servers(ctx, c.want); servers > 0 && servers < c.want.Replicas {
+			return fmt.Sprintf("%d replicas need as many servers, and NATS has %d: lower storage.replicas", c.want.Replicas, servers)
+		}
+	}
+	return ""
+}
+
+// tryReserve asks to create an invalid stream of some size, and returns the refusal. A lone server checks its limits first; a cluster
+// always answers that the stream is invalid.
+func (s *Streams) tryReserve(ctx context.Context, c jetstream.StreamConfig, bytes int64) error {
+	c.MaxBytes, c.Duplicates = bytes, -1
+	return s.wire.API(ctx, wire.AnswerWait, "STREAM.CREATE."+c.Name, c, &struct{}{})
+}
+
+// servers returns how many servers could hold a stream; 0 if they do not tell.
+func (s *Streams) servers(ctx context.Context, c jetstream.StreamConfig) int {
+	const impossible = 1 << 60
+	if refusedWith(s.tryReserve(ctx, c, impossible), codeNoStorage, codeNoMemory) {
+		return 1
+	}
+	nc := s.wire.NC.Current()
+	local, _ := nc.ConnectedServerJetStream()
+	domain := string(s.wire.NC.Domain())
+	if known := len(nc.Servers()); local && (domain == "" || domain == nc.ConnectedDomain()) && known > 1 {
+		return known
+	}
+	return 0
+}
+
+// tooMany reports changes of one tier that exceed the account's number of streams.
+func tooMany(a account, changes []change) string {
+	left, added := a.allowance(changes[0].want), 0
+	for _, c := range changes {
+		if c.have == nil || a.allowance(*c.have).tier != left.tier {
+			added++
+		}
+	}
+	if most := left.Limits.MaxStreams; added > 0 && most > 0 && left.Streams+added > most {
+		return fmt.Sprintf("the account allows %d streams and has %d, and this file needs %d more: raise max_streams, or use fewer queues", most, left.Streams, added)
+	}
+	return ""
+}
+
+// tooBig reports changes of one tier that reserve more of a storage type than the account or the server has left.
+func (s *Streams) tooBig(ctx context.Context, a account, changes []change, storage jetstream.StorageType) string {
+	var added int64
+	var sample *jetstream.StreamConfig
+	for _, c := range changes {
+		if c.want.Storage != storage {
+			continue
+		}
+		sample = &c.want
+		left := a.allowance(c.want)
+		added += max(c.want.MaxBytes, 0) * left.copies
+		if c.have == nil {
+			added = max(added, 1) // even a stream without a size needs some room
+		} else if before := a.allowance(*c.have); before.tier == left.tier {
+			added -= max(c.have.MaxBytes, 0) * before.copies
+		}
+	}
+	if added <= 0 {
+		return ""
+	}
+	const advice = "lower limits.max_bytes and the sizes under storage, or raise the limit"
+	left := a.allowance(*sample)
+	if added > left.free {
+		return fmt.Sprintf("the streams reserve %d more bytes of storage (%s), and the account has %d left: %s", added, storage, left.free, advice)
+	}
+	if refusedWith(s.tryReserve(ctx, *sample, added/left.copies), codeNoStorage, codeNoMemory) {
+		return fmt.Sprintf("the streams reserve %d more bytes of storage (%s), which the server does not have: %s", added, storage, advice)
+	}
+	return ""
+}

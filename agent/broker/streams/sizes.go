@@ -1,0 +1,156 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// The sizes of streams in an account that requires them, unless the file gives others. In a small account they shrink together.
+const (
+	queueBytes      = 1 << 30
+	journalBytes    = 256 << 20
+	delayedBytes    = 256 << 20
+	deadLetterBytes = 256 << 20
+	historyBytes    = 256 << 20
+	bucketBytes     = 64 << 20
+	leastBytes      = 1 << 20
+
+	// accountShare is the part of the account's unreserved bytes that default sizes take. The rest is for queues to come.
+	accountShare = 0.5
+	// sizedKey, in a stream's metadata, says that its max_bytes is there because the account requires one.
+	sizedKey = "fairlead.sized"
+)
+
+// Error codes of JetStream.
+const (
+	codeNoPeers          = 10005
+	codeNoMemory         = 10028
+	codeNoStorage        = 10047
+	codeNameMismatch     = 10056
+	codeMaxBytesRequired = 10113
+)
+
+// size is the max_bytes of a stream.
+type size struct {
+	configured int64 // 0: none
+	standard   int64
+}
+
+// apply sets a configured size. Without one, a stream keeps the size that it has.
+func (z size) apply(c *jetstream.StreamConfig) {
+	if z.configured <= 0 {
+		return
+	}
+	c.MaxBytes = z.configured
+	if c.Metadata[sizedKey] != "" {
+		c.Metadata = maps.Clone(c.Metadata)
+		delete(c.Metadata, sizedKey)
+	}
+}
+
+// Expect tells the streams which queues share the account's bytes.
+func (s *Streams) Expect(queues []config.Queue) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queues = queues
+}
+
+// defaultSize returns a stream's share of the bytes that the account has left beside the configured sizes.
+func (s *Streams) defaultSize(p plan, left allowance) int64 {
+	s.mu.Lock()
+	queues := s.queues
+	s.mu.Unlock()
+	free, wanted := float64(left.free/left.copies), float64(bucketBytes)
+	configured := 0.0
+	for _, q := range queues {
+		for _, other := range s.plans(q) {
+			configured += float64(other.size.configured)
+			if other.size.configured == 0 {
+				wanted += float64(other.size.standard)
+			}
+		}
+	}
+	if configured < free { // otherwise they are reserved already, or will never fit
+		free -= configured
+	}
+	standard := float64(p.size.standard)
+	share := int64(standard * min(1, accountShare*free/max(wanted, standard)))
+	return min(max(share, leastBytes), left.perStream)
+}
+
+// sized creates or updates a stream by calling write, with a default size if the account turns out to require one. have is nil for a new
+// stream.
+func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, have *jetstream.StreamInfo, write writeStream) (jetstream.Stream, error) {
+	stream, err := write(ctx, c)
+	if !refusedWith(err, codeMaxBytesRequired) {
+		return stream, err
+	}
+	a, err := s.account(ctx)
+	if err != nil {
+		return nil, err
+	}
+	left := a.allowance(c)
+	left.free = s.reservable(ctx, c, left)
+	c.MaxBytes = s.defaultSize(p, left)
+	least := int64(leastBytes)
+	if have != nil { // never less than it has, or holds
+		least = max(least, have.Config.MaxBytes)
+		if have.Config.MaxBytes <= 0 {
+			least = max(least, 2*int64(have.State.Bytes))
+		}
+		c.MaxBytes = max(c.MaxBytes, least)
+	}
+	metadata := map[string]string{sizedKey: "true"}
+	maps.Copy(metadata, c.Metadata)
+	c.Metadata = metadata
+	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // the servers of a cluster do not tell how much room they have
+		stream, err = write(ctx, c)
+		if err == nil {
+			s.log.Info("the NATS account requires a size for each stream; using a default", "stream", p.name, "max_bytes", c.MaxBytes)
+		}
+		if c.MaxBytes <= least || !refusedWith(err, codeNoStorage, codeNoMemory, codeNoPeers) {
+			return stream, err
+		}
+	}
+}
+
+type writeStream func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)
+
+// reservable returns how much of the account's free bytes the server can provide, within a factor of two.
+func (s *Streams) reservable(ctx context.Context, c jetstream.StreamConfig, left allowance) int64 {
+	const plenty = 1 << 40
+	bytes := min(left.free, plenty)
+	for bytes > leastBytes && refusedWith(s.tryReserve(ctx, c, bytes/left.copies), codeNoStorage, codeNoMemory) {
+		bytes /= 2
+	}
+	return bytes
+}
+
+// keepContent raises a lowered size that would make JetStream drop delayed messages.
+func (s *Streams) keepContent(_ context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error {
+	needed := 2 * int64(have.State.Bytes)
+	if have.Config.MaxBytes > 0 {
+		needed = min(needed, have.Config.MaxBytes)
+	}
+	if want.MaxBytes > 0 && want.MaxBytes < needed {
+		s.log.Warn("a stream holds too much for its new size: run setup again when it holds less", "stream", want.Name, "max_bytes", needed)
+		want.MaxBytes = needed
+	}
+	return nil
+}
+
+// refusedWith reports whether JetStream answered with one of the error codes.
+func refusedWith(err error, codes ...int) bool {
+	if e, ok := errors.AsType[*wire.APIError](err); ok {
+		return slices.Contains(codes, e.ErrCode)
+	}
+	e, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && slices.Contains(codes, int(e.ErrorCode))
+}
