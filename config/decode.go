@@ -35,7 +35,8 @@ func (v value) describe() string {
 	return "the text " + strconv.Quote(shorten(v.Value))
 }
 
-func (v value) isText() bool { return strings.HasPrefix(v.describe(), "the text") }
+// coreTags are those that programs write into YAML. They say nothing that a setting does not know.
+var coreTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!null", "!!map", "!!seq"}
 
 // isQuoted reports whether the value is text, whatever it looks like.
 func (v value) isQuoted() bool {
@@ -48,6 +49,7 @@ func (v value) isQuoted() bool {
 type decoder struct {
 	file               string
 	lookup             func(string) (string, bool) // nil: a stored definition, without variables, and maybe with keys of newer versions
+	exists             func(path string) bool      // nil: the file system is not asked
 	queue              *Queue                      // the one that is being read; nil while its levels are not known
 	budget             int                         // how many values may still come; only with aliases are there more than the file has bytes
 	problems, warnings []Problem
@@ -84,19 +86,24 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	if d.lookup != nil {
 		v.Value, err = expand(n.Value, d.lookup)
 		v.expanded = v.Value != n.Value
+		d.warnOfSpelling(n.Value, v.Value, at, f)
+		v.Value = d.resolvePath(v.Value, at, f)
 	}
 	section := f.kind == nil || into.Kind() == reflect.Slice && f.key != "url" || into.Kind() == reflect.Map
 	switch {
-	case n.Style&yaml.TaggedStyle != 0:
+	case n.Style&yaml.TaggedStyle != 0 && !slices.Contains(coreTags, n.Tag):
 		d.problem(at, "the tag %s has no meaning here: remove it", n.Tag)
 	case err != nil:
 		d.problem(at, "%v", err)
 	case v.describe() != "an empty value" || v.expanded && v.Value != "":
 		d.set(v, at, f, into)
 	case section && !strings.HasSuffix(at, "]"): // an item has to say something
+		d.warn(v.expanded, at, "expands to nothing, so the default applies: write ${VAR:-default}")
 		delete(d.marks, at) // as if the key were not there
 	case v.expanded:
 		d.problem(at, "expands to nothing: write ${VAR:-default}, or quotes around it for an empty text")
+	case missingSpace.MatchString(at):
+		d.problem(at, "has no value: write a space after the colon")
 	default:
 		d.problem(at, "has no value: write one, or remove the line")
 	}
@@ -105,19 +112,16 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	isScalar := v.Kind == yaml.ScalarNode
 	switch {
-	case f.key == "history" && isScalar:
-		d.shortHistory(v, at, f, into)
+	case isScalar && d.shortForm(v, at, f, into):
 	case into.Kind() == reflect.Pointer:
 		into.Set(reflect.New(into.Type().Elem()))
 		d.set(v, at, f, into.Elem())
 
-	// Three settings can be written in two ways.
+	// These settings can be written in two ways.
 	case f.key == "priority_levels" && v.Kind == yaml.SequenceNode:
 		f.key, f.kind = "", kinds["level name"]
 		d.list(v, at, f, reflect.ValueOf(&d.queue.LevelNames).Elem())
 		d.queue.Levels = max(len(d.queue.LevelNames), 1)
-	case f.key == "fair_share" && isScalar && (v.expanded || !v.isQuoted()) && boolForm.MatchString(v.Value):
-		into.FieldByName("Enabled").SetBool(strings.EqualFold(v.Value, "true"))
 	case f.key == "url" && isScalar && into.Kind() == reflect.Slice:
 		for one := range strings.SplitSeq(v.Value, ",") {
 			v.Value = strings.TrimSpace(one)
@@ -132,8 +136,8 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		wanted := "a mapping"
 		if f.key == "fair_share" && isScalar {
 			wanted = "true, false or a mapping such as {weights: {acme: 3}}"
-		} else if boolForm.MatchString(v.Value) && f.at("enabled").key != "" {
-			wanted = "a mapping such as {enabled: " + strings.ToLower(v.Value) + "}"
+		} else if example := examples[f.key]; example != "" && isScalar {
+			wanted += " such as " + example
 		}
 		d.problem(at, "wants %s, not %s", wanted, v.describe())
 	case into.Kind() == reflect.Map:
@@ -148,18 +152,6 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		if x != nil {
 			into.Set(reflect.ValueOf(x).Convert(into.Type()))
 		}
-	}
-}
-
-// shortHistory reads `history: 24h`. true means the defaults; false and 0s mean none.
-func (d *decoder) shortHistory(v value, at string, f field, into reflect.Value) {
-	if strings.EqualFold(v.Value, "false") || v.Value == "0s" {
-		return
-	}
-	d.set(value{Node: yaml.Node{Kind: yaml.MappingNode}}, at, f, into)
-	if !strings.EqualFold(v.Value, "true") {
-		age := f.at("max_age")
-		d.set(v, at, age, into.Elem().FieldByIndex(age.Index))
 	}
 }
 
@@ -182,18 +174,20 @@ func (d *decoder) list(v value, at string, f field, into reflect.Value) {
 
 // dictionary reads a mapping whose keys are the user's.
 func (d *decoder) dictionary(v value, at string, f field, into reflect.Value) {
-	pairs := d.pairs(&v.Node, at, map[string]pair{}, 0)
+	written := map[string]pair{}
+	pairs := d.pairs(&v.Node, at, written, 0)
 	if _, most, _ := f.items(); len(pairs) > most {
 		d.problem(at, "has %d entries, and may have %d", len(pairs), most)
 	} else if len(pairs) > 0 {
 		into.Set(reflect.MakeMap(into.Type()))
 		for _, p := range pairs {
-			here, item := join(at, p.key.Value), reflect.New(into.Type().Elem()).Elem()
-			if err := kinds[f.Tag.Get("keys")].text(p.key.Value); err != nil {
+			name := d.keyName(p.key, at, written)
+			here, item := join(at, name), reflect.New(into.Type().Elem()).Elem()
+			if err := kinds[f.Tag.Get("keys")].text(name); err != nil {
 				d.problemAt(p.key, here, "%v", err)
 			}
 			d.read(p.value, here, f, item)
-			into.SetMapIndex(reflect.ValueOf(p.key.Value), item)
+			into.SetMapIndex(reflect.ValueOf(name), item)
 		}
 	}
 }
@@ -203,8 +197,11 @@ func (d *decoder) dictionary(v value, at string, f field, into reflect.Value) {
 func (d *decoder) mapping(v value, at string, f field, into reflect.Value) {
 	given := map[string]pair{}
 	for _, p := range d.pairs(&v.Node, at, given, 0) {
+		if at == "" && strings.HasPrefix(p.key.Value, "x-") {
+			continue // a place for anchors, as in Compose files
+		}
 		if f.at(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // a suggestion costs too much to make it for nobody
-			d.problemAt(p.key, join(at, p.key.Value), "unknown key%s", suggestKey(f, p.key.Value))
+			d.problemAt(p.key, join(at, p.key.Value), "unknown key%s", cmp.Or(typingHint(p.key.Value), suggestKey(f, p.key.Value)))
 		}
 	}
 	if q, ok := into.Addr().Interface().(*Queue); ok {

@@ -7,10 +7,11 @@
 // reference in the documentation and the stored form of a queue are made of the
 // same structs, so they cannot disagree.
 //
-// Plain values follow the core schema of YAML 1.2: yes, on, 0x10 and 1_000 are
-// texts. ${VAR}, ${VAR:-default} and ${VAR:?message} are expanded in values, after
-// the file was parsed: whatever a variable holds, it cannot add keys. An unquoted
-// value takes its type after the expansion, so concurrency: ${N} is a number.
+// A setting decides how its value is read, not YAML: "10" is a number where one is
+// wanted, and 007 is text where text is. Durations, sizes, rates and numbers have the
+// spellings that headers and flags have. ${VAR}, ${VAR:-default} and ${VAR:?message}
+// are expanded in values and in the names of tenants and plans, after the file was
+// parsed: whatever a variable holds, it cannot add settings.
 //
 // # Guarantees
 //

@@ -20,6 +20,7 @@ func (d *decoder) document(text string) *yaml.Node {
 		d.problemAt(markOf(text, at), "", "%s", problem)
 		return nil
 	}
+	text = versionDirective.ReplaceAllString(text, "${1}1.1")
 	dec := yaml.NewDecoder(strings.NewReader(text))
 	doc, err := nextDocument(dec)
 	second, more := doc, err
@@ -27,7 +28,7 @@ func (d *decoder) document(text string) *yaml.Node {
 		second, more = nextDocument(dec)
 	}
 	switch {
-	case errors.Is(err, io.EOF) || err == nil && value{Node: *doc.Content[0]}.describe() == "an empty value":
+	case errors.Is(err, io.EOF):
 		d.problemAt(place(1, 1), "", "is empty: write at least nats and queues, such as\nnats: {url: nats://HOST:4222}\nqueues: [{name: orders}]")
 		return nil
 	case more == nil:
@@ -42,7 +43,12 @@ func (d *decoder) document(text string) *yaml.Node {
 	return doc.Content[0]
 }
 
-// nextDocument guards against the parser's own panics: it has some that say
+// versionDirective is %YAML 1.2 at the head of a file. The parser takes only the
+// number 1.1, which makes no difference here: it does not interpret our scalars.
+var versionDirective = regexp.MustCompile(`^((?:[ \t]*(?:#.*)?\r?\n)*%YAML[ \t]+)1\.2\b`)
+
+// nextDocument returns the next document that is not empty. It
+// guards against the parser's own panics: it has some that say
 // "internal error", and a file must never end the agent.
 func nextDocument(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 	defer func() {
@@ -50,8 +56,12 @@ func nextDocument(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 			err = fmt.Errorf("yaml: cannot be parsed (%v)", r)
 		}
 	}()
-	doc = new(yaml.Node)
-	return doc, dec.Decode(doc)
+	for {
+		doc = new(yaml.Node)
+		if err := dec.Decode(doc); err != nil || (value{Node: *doc.Content[0]}).describe() != "an empty value" {
+			return doc, err
+		}
+	}
 }
 
 // unreadable finds the first byte that cannot be part of a YAML file.
@@ -94,6 +104,9 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	}
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	line = min(max(line, 1), len(lines))
+	if namesTheBlock(m[2]) {
+		line = firstLineWith(err, lines)
+	}
 	for n := line; n <= min(line+1, len(lines)); n++ { // of tabs it names the line before
 		if rest := strings.TrimLeft(lines[n-1], " "); strings.HasPrefix(rest, "\t") {
 			return place(n, len(lines[n-1])-len(rest)+1), "a tab cannot indent YAML: use spaces"
@@ -102,6 +115,8 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	message, content := "is not YAML: "+m[2], lines[line-1]
 	if before, _, ok := strings.Cut(content, "${"); ok && strings.ContainsAny(before, "{[") {
 		message += " (inside {…} and […], put \"${VAR}\" in quotes)"
+	} else {
+		message += syntaxHint(m[2], content)
 	}
 	return place(line, len(content)-len(strings.TrimLeft(content, " "))+1), message
 }

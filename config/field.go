@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,7 +42,7 @@ func newField(s reflect.StructField, section string) field {
 	}
 	f.kind = kinds[cmp.Or(s.Tag.Get("as"), t.String())]
 	if list := strings.Fields(s.Tag.Get("oneof")); len(list) > 0 {
-		f.kind = &kind{wants: oneOf(list), form: regexp.MustCompile("^(" + strings.Join(list, "|") + ")$"), read: as[any]} // some are numbers
+		f.kind = &kind{wants: oneOf(list), read: readWord(list)}
 	}
 	inside := f.path + map[reflect.Kind]string{reflect.Slice: "[]", reflect.Map: ".*"}[s.Type.Kind()] + "."
 	for i := 0; f.kind == nil && i < t.NumField(); i++ {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -20,7 +19,7 @@ var update = flag.Bool("update", false, "write what is made of the structs: the 
 
 // What is made of the structs says what they say today.
 func TestGeneratedFiles(t *testing.T) {
-	for file, want := range map[string][]byte{"schema.json": schemaOfTheFile(), "../docs/configuration-reference.md": referencePage()} {
+	for file, want := range map[string][]byte{"schema.json": schemaOfTheFile(), "../docs/configuration-reference.md": referencePage(comments)} {
 		if *update {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)
@@ -32,9 +31,15 @@ func TestGeneratedFiles(t *testing.T) {
 	}
 }
 
+func TestTheBinaryHasTheSameReference(t *testing.T) {
+	if !bytes.Equal(ReferencePage(), referencePage(comments)) {
+		t.Error("the page made of the schema differs from the one made of the comments")
+	}
+}
+
 // One row of each sort.
 func TestRowsOfTheReference(t *testing.T) {
-	page := string(referencePage())
+	page := string(referencePage(comments))
 	for _, row := range []string{
 		"## `queues`\n\nThe queues that this agent serves or publishes to. Required. A list of queues: 1 to 1000 items.\n",
 		"| `agent.drain_timeout` | time | `30s` | 0s to 24h | live | How long apps may finish their work after the stop signal. 0s gives it to others at once. |",
@@ -55,114 +60,6 @@ func TestRowsOfTheReference(t *testing.T) {
 	}
 }
 
-// changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
-func changesLive(path string) bool {
-	switch path {
-	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
-		return true
-	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
-		return false
-	}
-	return strings.HasPrefix(path, "queues[].")
-}
-
-// referencePage lists all settings as a Markdown page.
-func referencePage() []byte {
-	b := []byte(`# Configuration reference
-
-Look up any key of the file. [Configuration](configuration.md) shows how to use them. (` + "`make docs`" + ` writes this page.)
-
-- *Live* keys change when you send SIGHUP. For all others, restart the agent.
-- ` + "`[]`" + ` stands for each item of a list, ` + "`*`" + ` for each name that you give.
-`)
-	root.visit(func(f field) {
-		path, meaning, def, live, required := f.path, f.meaning(), f.Tag.Get("default"), "", f.Tag.Get("required") != ""
-		for _, lead := range []string{" Default: ", " Absent: "} {
-			if before, after, ok := strings.Cut(meaning, lead); ok {
-				meaning, def = before, strings.TrimSuffix(after, ".")
-			}
-		}
-		kind, bounds := inWords(f, f.Type)
-		if f.key == "url" {
-			kind = "NATS address, or list of them"
-		}
-		if !strings.Contains(path, ".") {
-			b = fmt.Appendf(b, "\n## `%s`\n\n%s", path, meaning)
-			if required {
-				b = append(b, " Required."...)
-			}
-			if bounds != "" {
-				b = fmt.Appendf(b, " A %s: %s.", kind, bounds)
-			}
-			b = append(b, "\n\n| key | type | default | range | live | meaning |\n| --- | --- | --- | --- | --- | --- |\n"...)
-			return
-		}
-		if required {
-			def = "required"
-		} else if def != "" && !strings.ContainsAny(def, " ;") || strings.HasPrefix(def, "[") {
-			def = "`" + def + "`"
-		}
-		path = "`" + path + "`"
-		if kind == "mapping" {
-			path = "**" + path + "**"
-		} else if changesLive(strings.Trim(path, "`")) {
-			live = "live"
-		}
-		b = fmt.Appendf(b, "| %s | %s | %s | %s | %s | %s |\n", path, kind, def, bounds, live, strings.ReplaceAll(meaning, "|", "\\|"))
-	})
-	return b
-}
-
-// visit calls do for each field of a section, in the order of the structs.
-func (f field) visit(do func(field)) {
-	for _, part := range f.fields {
-		do(part)
-		part.visit(do)
-	}
-}
-
-// inWords says what a value of a type is in a field, and which ones are right.
-func inWords(f field, t reflect.Type) (kind, bounds string) {
-	switch t.Kind() {
-	case reflect.Pointer:
-		return inWords(f, t.Elem())
-	case reflect.Slice, reflect.Map:
-		least, most, of := f.items()
-		if bounds = fmt.Sprintf("%d to %d items", least, most); least == 0 {
-			bounds = fmt.Sprintf("up to %d items", most)
-		}
-		item, each := inWords(f, t.Elem())
-		if each != "" {
-			bounds += ", each " + each
-		}
-		if kind = "mapping to " + item + "s"; t.Kind() == reflect.Slice {
-			kind, _, _ = strings.Cut("list of "+of, " such as")
-		}
-		return kind, bounds
-	}
-	switch {
-	case f.key == "fair_share":
-		return "true, false or a mapping", ""
-	case f.key == "history":
-		return "time or mapping", ""
-	case f.kind == nil:
-		return "mapping", ""
-	}
-	trim := func(s string, starts ...string) string {
-		for _, start := range starts {
-			s = strings.TrimPrefix(s, start)
-		}
-		return s
-	}
-	kind, _, _ = strings.Cut(trim(f.kind.wants, "an ", "a "), " such as")
-	if f.kind.read == nil {
-		bounds = trim(f.kind.rule, "write ", "it ")
-	} else if f.Tag.Get("range") != "" {
-		bounds = trim(f.must(), "be ", "from ")
-	}
-	return kind, bounds
-}
-
 // object is a JSON object of the schema.
 type object = map[string]any
 
@@ -171,6 +68,7 @@ func schemaOfTheFile() []byte {
 	o := root.section()
 	o["type"] = "object" // an empty file is refused, unlike an empty section
 	o["$schema"] = "https://json-schema.org/draft/2020-12/schema"
+	o["patternProperties"] = object{"^x-": true}
 	o["title"] = "Fairlead configuration"
 	o["$defs"] = object{"variable": object{
 		"type":        "string",
@@ -240,7 +138,11 @@ func (f field) schema(t reflect.Type) object {
 		return object{"anyOf": []object{{"type": "string"}, o}}
 	case "history":
 		return object{"anyOf": []object{{"type": "boolean"}, f.at("max_age").schema(f.at("max_age").Type), o}}
-	case "fair_share":
+	case "compress":
+		return object{"anyOf": []object{{"enum": []any{true, false, "gzip", "none"}}, o}}
+	case "backoff":
+		return object{"anyOf": []object{f.schema(t.Elem()), o}}
+	case "fair_share", "dead_letters", "embedded":
 		return object{"anyOf": []object{{"type": "boolean"}, o}}
 	}
 	return o
@@ -266,7 +168,7 @@ func (f field) scalarSchema() object {
 	case sizeForm:
 		o = object{"type": []string{"integer", "string"}, "pattern": sizeForm.String()}
 	case nil:
-		if f.kind == kinds["level"] {
+		if f.kind == kinds["level"] || f.kind.raw || f.kind == kinds["template"] {
 			o["type"] = []string{"integer", "string"}
 		}
 	default:

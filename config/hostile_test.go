@@ -34,11 +34,11 @@ func TestHostileFiles(t *testing.T) {
 		"invalid UTF-8":            {"nats: {}\nx: \xff\n", "2:4: the byte 0xFF is not UTF-8: save the file as UTF-8"},
 		"UTF-16":                   {"\xff\xfen\x00", "1:1: is UTF-16: save it as UTF-8"},
 		"two documents":            {minimal + "---\n" + minimal, "4:1: a second document begins here: one file is one document"},
-		"an empty second document": {minimal + "---\n", "4:1: a second document begins here: one file is one document"},
+		"an empty second document": {minimal + "---\n", ""},
 		"a broken second document": {minimal + "---\na: [\n", "5:1: is not YAML: did not find expected node content"},
 		"unclosed list":            {"nats:\n  url: [a\nqueues: []\n", "2:3: is not YAML: did not find expected ',' or ']'"},
-		"two colons":               {"a: 1\nnats: url: b\n", "2:1: is not YAML: mapping values are not allowed in this context"},
-		"indentation":              {"nats: x\n  url: b\n", "2:3: is not YAML: mapping values are not allowed in this context"},
+		"two colons":               {"a: 1\nnats: url: b\n", "2:1: is not YAML: mapping values are not allowed in this context: put a value that contains a colon in quotes"},
+		"indentation":              {"nats: x\n  url: b\n", "2:3: is not YAML: mapping values are not allowed in this context: check the indentation of this line, and that the one before has a colon and a space after its key"},
 		"variable in a flow":       {"agent: {id: ${POD}}\n", "1:1: is not YAML: did not find expected ',' or '}' (inside {…} and […], put \"${VAR}\" in quotes)"},
 		"unknown anchor":           {"nats:\n  url: *nowhere\n", "2:8: there is no anchor &nowhere before this alias"},
 		"deep flow":                {strings.Repeat("[", 100_000), "1:1: is not YAML: exceeded max depth of 10000"},
@@ -91,7 +91,7 @@ capsules: [{name: c, queues: [a, b, c, d]}]
 func TestAliasesAreBounded(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"unknown keys are not unfolded": {bomb() + minimal, "1:1: a0: unknown key"},
-		"in a known place":              {strings.Replace(bomb(), "a0:", "queues:", 1) + "capsules: *a8\n", `1:14: queues[0]: wants a mapping, not the text "x"`},
+		"in a known place":              {strings.Replace(bomb(), "a0:", "queues:", 1) + "capsules: *a8\n", `1:14: queues[0]: wants a mapping such as {name: orders}, not the text "x"`},
 		"wide": {
 			"nats: {url: nats://n}\nqueues:\n- &q {name: q, retry: {backoff: [" + strings.Repeat("1s, ", 99) + "1s]}}\n" + strings.Repeat("- *q\n", 900),
 			"aliases unfold into more than 10000 values",

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/url"
 	"reflect"
@@ -18,15 +17,15 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // A kind is how one type of value is written in the file.
 type kind struct {
 	wants string                    // for "wants …, not …"
-	form  *regexp.Regexp            // nil: any
+	form  *regexp.Regexp            // what text must match, and what the schema tells editors; nil: any
 	rule  string                    // which values are right, where neither wants nor the tag `range` says it
-	read  func(string) (any, error) // text of this form; fails when the value is out of range; nil: it stays text
+	read  func(string) (any, error) // fails with the errors of package parse; nil: it stays text
 	check func(string) error        // of text; nil: the form says all
 	raw   bool                      // text that may have control characters
 }
@@ -35,10 +34,10 @@ var (
 	intForm    = regexp.MustCompile(`^[-+]?(0|[1-9][0-9]*)$`)
 	numberForm = regexp.MustCompile(`^([-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?|[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$`)
 	boolForm   = regexp.MustCompile(`^(true|True|TRUE|false|False|FALSE)$`)
-	timeForm   = regexp.MustCompile(`^-?(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h))+$`)
-	daysForm   = regexp.MustCompile(`^[0-9]{1,5}d$`)
-	sizeForm   = regexp.MustCompile(`^(-?[0-9]+)([KMG]iB)?$`)
-	rateForm   = regexp.MustCompile(`^$|^([0-9]{1,18})/([smhd])$`)
+	timeForm   = regexp.MustCompile(`^(0|[-+]?([0-9_.]+ ?[A-Za-zµ]+,? ?)+|P[0-9.WDTHMS]+|[0-9]+:[0-9]{2}:[0-9.]+)$`)
+	sizeForm   = regexp.MustCompile(`^[0-9_.eE+]+ ?([KMGTkmgt][Ii])?([Bb]|bytes)?$`)
+	rateForm   = regexp.MustCompile(`^(0?|[0-9.].*((/| per ).+|[Pp][SMsm]))$`)
+	modeForm   = regexp.MustCompile(`^0o?[0-7]{3}$`)
 	nameForm   = regexp.MustCompile(`^[A-Za-z0-9_-]{1,48}$`)
 )
 
@@ -49,20 +48,20 @@ const (
 
 // kinds are found by the tag `as` of a field, or else by its Go type.
 var kinds = map[string]*kind{
-	"bool":             {wants: "true or false", form: boolForm, read: as[bool]},
-	"int":              {wants: "a whole number", form: intForm, read: as[int64]},
-	"int64":            {wants: "a whole number", form: intForm, read: as[int64]},
-	"uint32":           {wants: "a whole number", form: intForm, read: as[int64]},
-	"float64":          {wants: "a number", form: numberForm, read: as[float64]},
-	"levels":           {wants: "a number of levels, or a list of their names", form: intForm, read: as[int64]},
+	"bool":             {wants: "true or false", form: boolForm, read: reader(parse.Bool)},
+	"int":              {wants: "a whole number", form: intForm, read: readInt},
+	"int64":            {wants: "a whole number", form: intForm, read: readInt},
+	"uint32":           {wants: "a whole number", form: intForm, read: readInt},
+	"float64":          {wants: "a number", form: numberForm, read: reader(parse.Float)},
+	"levels":           {wants: "a number of levels, or a list of their names", form: intForm, read: readInt},
 	"level":            {wants: "a level's number or name"},
-	"fairshare.Weight": {wants: "a weight such as 3 or 0.5", form: numberForm, rule: "be above 0 and at most 1000, with at most three decimals", read: readWeight},
-	"size":             {wants: "a size in bytes, or with one of the units KiB, MiB, GiB such as 64MiB", form: sizeForm, read: readSize},
-	"time.Duration":    {wants: aTime, form: timeForm, read: readTime},
-	"sync":             {wants: aTime, form: regexp.MustCompile("^always$|" + timeForm.String()), read: readTime},
+	"fairshare.Weight": {wants: "a weight such as 3 or 0.5", form: numberForm, rule: "be above 0 and at most 1000, with at most three decimals", read: reader(parse.Weight)},
+	"size":             {wants: "a size in bytes, or with one of the units KiB, MiB, GiB such as 64MiB", form: sizeForm, read: reader(parse.Size)},
+	"time.Duration":    {wants: aTime, form: timeForm, read: reader(parse.Duration)},
+	"sync":             {wants: aTime, form: regexp.MustCompile("^always$|" + timeForm.String()), read: readSync},
 	"config.Rate":      {wants: "a rate such as 100/s, 600/m or 1000/h", form: rateForm, rule: "be from 1 to 1000000 in a second, a minute, an hour or a day", read: readRate},
 	"config.CostRate":  {wants: "a rate such as 1000/s, 60000/m or 5000000/d", form: rateForm, rule: "be from 1 to 1000000000000 in a second, a minute, an hour or a day", read: readCostRate},
-	"fs.FileMode":      {wants: `permission bits in octal such as "0660"`, form: regexp.MustCompile(`^0[0-7]{3}$`), rule: `let the owner read and write, such as "0660"`, read: readMode},
+	"fs.FileMode":      {wants: `permission bits in octal such as "0660"`, form: modeForm, rule: `let the owner read and write, such as "0660"`, read: readMode},
 
 	"agent":      {wants: "an agent's id", form: regexp.MustCompile(`^[A-Za-z0-9_-]{0,128}$`), rule: "write up to 128 of A-Z a-z 0-9 _ -"},
 	"bucket":     {wants: "a bucket's name", form: regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`), rule: "write 1 to 64 of A-Z a-z 0-9 _ -"},
@@ -78,7 +77,7 @@ var kinds = map[string]*kind{
 	"server":     {wants: "a NATS address", check: checkServer},
 	"user":       {wants: "a user's name"},
 	"header":     {wants: "a header's name", form: regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$"), rule: "write a name such as X-Tenant", check: checkHeader},
-	"field":      {wants: "a path of names", form: regexp.MustCompile(`^[^.\s]+(\.[^.\s]+)*$`), rule: "write names with dots between, such as tenant.id"},
+	"field":      {wants: "a path of names", form: regexp.MustCompile(`^\.?[^.\s]+(\.[^.\s]+)*$`), rule: "write names with dots between, such as tenant.id"},
 	"tenant":     {wants: "a tenant key", check: checkKey, raw: true},
 	"template":   {wants: "a tenant key or a template"},
 	"stream":     {wants: "a stream's name", form: regexp.MustCompile(`^[^\s.*>/\\]{1,255}$`), rule: "write it without spaces, dots, wildcards and slashes"},
@@ -100,32 +99,26 @@ func oneOf(known []string) string {
 // error, for checks that refer to it.
 func (f field) value(v value, q *Queue) (any, error) {
 	k := f.kind
-	match, number := k.form == nil || k.form.MatchString(v.Value), numberForm.MatchString(v.Value)
 	switch {
-	case v.Kind != yaml.ScalarNode || k == kinds["level"] && !v.isText() && !intForm.MatchString(v.Value):
+	case v.Kind != yaml.ScalarNode && k.read == nil && v.Style&yaml.FlowStyle != 0 && (k.raw || k == kinds["template"]):
+		return nil, fmt.Errorf("wants %s, not %s: put it in quotes", k.wants, v.describe())
+	case v.Kind != yaml.ScalarNode:
+		return nil, fmt.Errorf("wants %s, not %s", k.wants, v.describe())
 	case k == kinds["level"]:
 		return readLevel(v.Value, q)
-	case k.read == nil && !v.isText() && !v.expanded: // what a variable holds cannot be put in quotes by the one who sets it
-		return nil, fmt.Errorf("wants %s, not %s: put it in quotes", k.wants, v.describe())
-	case k.read == nil:
+	case f.is("path", "folder", "socket") && !v.isQuoted() && !v.expanded && (boolForm.MatchString(v.Value) || numberForm.MatchString(v.Value)):
+		return nil, fmt.Errorf("wants %s, not %s: put it in quotes if that is its name", k.wants, v.describe())
+	case k.read == nil: // as it is written: 007 keeps its zeros
 		return v.Value, k.text(v.Value)
-	case match && v.isQuoted() && !v.expanded && slices.Contains([]*regexp.Regexp{boolForm, intForm, numberForm}, k.form):
-		return nil, fmt.Errorf("wants %s, not text: remove the quotes around %s", k.wants, shorten(v.Value))
-	case match:
-		x, err := k.read(v.Value)
-		if err != nil || x != SyncAlways && f.outside(reflect.ValueOf(x)) {
-			err = fmt.Errorf("is %s, and must %s", shorten(v.Value), f.must())
-		}
-		return x, err
-	case k.form == intForm && number && strings.Trim(v.Value, "+-0123456789") == "":
-		return nil, fmt.Errorf("wants a whole number without leading zeros, not %s", shorten(v.Value))
-	case k.wants == aTime && number && timeForm.MatchString(v.Value+"s"):
-		return nil, fmt.Errorf("a time needs a unit: write %ss for seconds", shorten(v.Value))
-	case k.wants == aTime && daysForm.MatchString(v.Value):
-		days, _ := strconv.Atoi(strings.TrimSuffix(v.Value, "d")) // up to five digits
-		return nil, fmt.Errorf("a time has no unit for days: write %dh", days*24)
 	}
-	return nil, fmt.Errorf("wants %s, not %s", k.wants, v.describe())
+	x, err := k.read(v.Value)
+	switch {
+	case errors.Is(err, parse.ErrSyntax):
+		return nil, fmt.Errorf("wants %s, not %s", k.wants, v.describe())
+	case errors.Is(err, parse.ErrRange), err == nil && x != SyncAlways && f.outside(reflect.ValueOf(x)):
+		return x, fmt.Errorf("is %s, and must %s", shorten(strings.TrimSpace(v.Value)), f.must())
+	}
+	return x, err
 }
 
 // must says which values are right.
@@ -165,95 +158,6 @@ func (k *kind) text(s string) error {
 	return nil
 }
 
-// as reads a text as YAML does.
-func as[T any](s string) (any, error) {
-	var x T
-	err := (&yaml.Node{Kind: yaml.ScalarNode, Value: s}).Decode(&x)
-	return x, err
-}
-
-func readWeight(s string) (any, error) {
-	w, ok := fairshare.ParseWeight("0" + strings.TrimSuffix(s, ".")) // YAML allows .5 and 5.
-	if !ok {
-		return nil, strconv.ErrRange
-	}
-	return w, nil
-}
-
-var sizeUnits = map[string]int64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
-
-func readSize(s string) (any, error) {
-	m := sizeForm.FindStringSubmatch(s)
-	n, err := strconv.ParseInt(m[1], 10, 64)
-	if unit := sizeUnits[m[2]]; err != nil || n*unit/unit != n {
-		return nil, strconv.ErrRange
-	}
-	return n * sizeUnits[m[2]], nil
-}
-
-func readTime(s string) (any, error) {
-	if s == "always" {
-		return SyncAlways, nil
-	}
-	return time.ParseDuration(s) // fails if it is too long: the form is right
-}
-
-const (
-	maxStarts = 1_000_000
-	maxCost   = 1_000_000_000_000
-)
-
-func readRate(s string) (any, error) {
-	n, per, err := splitRate(s, maxStarts)
-	return Rate{int(n), per}, err
-}
-
-func readCostRate(s string) (any, error) {
-	n, per, err := splitRate(s, maxCost)
-	return CostRate{n, per}, err
-}
-
-func splitRate(s string, most int64) (int64, time.Duration, error) {
-	if s == "" { // as if the key were not there
-		return 0, 0, nil
-	}
-	count, unit, _ := strings.Cut(s, "/")
-	n, _ := strconv.ParseInt(count, 10, 64) // up to 18 digits
-	if n < 1 || n > most {
-		return 0, 0, strconv.ErrRange
-	}
-	per, err := time.ParseDuration(strings.Replace("1"+unit, "1d", "24h", 1))
-	return n, per, err
-}
-
-// readMode wants the leading zero, quoted or not: 660 could be meant either way.
-func readMode(s string) (any, error) {
-	if s < "0600" {
-		return nil, strconv.ErrRange
-	}
-	return as[fs.FileMode](s)
-}
-
-// readLevel finds a level of a queue; nil is one whose levels are not known.
-func readLevel(s string, q *Queue) (any, error) {
-	if q == nil {
-		return nil, nil
-	}
-	if n, ok := q.LevelByName(s); ok {
-		return n, nil
-	}
-	choices := "0 to " + strconv.Itoa(q.Levels-1)
-	if len(q.LevelNames) > 0 {
-		choices = oneOf(q.LevelNames)
-	} else if q.Levels == 1 {
-		choices = "0, or give it more priority_levels"
-	}
-	if intForm.MatchString(s) {
-		return nil, fmt.Errorf("is %s, and the queue has no such level: write %s", shorten(s), choices)
-	}
-	return nil, fmt.Errorf("the queue has no level %q: write %s", shorten(s), choices)
-}
-
 // refuse makes a check of pairs: a form, and what is wrong with a text of that form.
 func refuse(pairs ...string) func(string) error {
 	return func(s string) error {
@@ -291,6 +195,12 @@ func checkSocket(path string) error {
 }
 
 func checkAddress(s string) error {
+	if on, isSwitch := readSwitch(s); isSwitch && !on {
+		return errors.New(`is not host:port: write "" to switch it off`)
+	}
+	if port, err := strconv.ParseUint(s, 10, 16); err == nil {
+		return fmt.Errorf("is a port without a host: write 127.0.0.1:%d, or :%[1]d for all interfaces", port)
+	}
 	_, port, err := net.SplitHostPort(cmp.Or(s, ":0"))
 	if err != nil {
 		return fmt.Errorf("%q is not host:port: write 127.0.0.1:PORT, or :PORT for all interfaces", shorten(s))

@@ -39,7 +39,7 @@ func Load(path string) (*Config, []Problem, error) {
 	if err != nil {
 		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "cannot be read: " + err.Error()}}, err}
 	}
-	c, warnings, err := Parse(path, data, os.LookupEnv)
+	c, warnings, err := parseFile(path, data, os.LookupEnv, exists)
 	if err == nil && c.Agent.ID == "" {
 		c.Agent.ID, c.Agent.MadeUp = randomID(), true
 	}
@@ -50,14 +50,25 @@ func Load(path string) (*Config, []Problem, error) {
 // arguments: file only names the text in problems, lookup is asked for the
 // variables (nil: there are none), and an absent agent.id stays empty.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
+	return parseFile(file, data, lookup, nil)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func parseFile(file string, data []byte, lookup func(string) (string, bool), exists func(string) bool) (*Config, []Problem, error) {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }
 	}
 	d := newDecoder(file, len(data), lookup)
+	d.exists = exists
 	c := new(Config)
 	if n := d.document(string(data)); n != nil {
 		d.read(n, "", root, reflect.ValueOf(c).Elem())
 		d.validate(c)
+		d.warnOfNames(c)
 	}
 	for _, list := range [][]Problem{d.problems, d.warnings} { // into the order of the file
 		slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })

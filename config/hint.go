@@ -1,0 +1,75 @@
+package config
+
+import (
+	"regexp"
+	"sort"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+var (
+	// missingSpace matches the path of the key that YAML makes of {acme:3}.
+	missingSpace = regexp.MustCompile(`:[^ "]+"$`)
+	// specialStart captures the first character of a value, if YAML gives it a meaning.
+	specialStart = regexp.MustCompile("(?:^\\s*|[-:,] +|[\\[{])([*@%`>])(?:[^A-Za-z]|$)|: +([@%`])")
+	twoColons    = regexp.MustCompile(`: .*:(\s|$)`)
+	quotedValue  = regexp.MustCompile(`: +(".*".*"|'.*'.*')`)
+)
+
+// namesTheBlock reports whether the parser gives this error the line where the enclosing block begins.
+func namesTheBlock(problem string) bool {
+	return problem == "did not find expected key" || problem == "did not find expected '-' indicator"
+}
+
+// firstLineWith finds the line of a mistake by bisection: the shortest beginning of the file that has the same error ends there.
+func firstLineWith(failure error, lines []string) int {
+	return sort.Search(len(lines), func(n int) bool {
+		dec := yaml.NewDecoder(strings.NewReader(strings.Join(lines[:n], "\n")))
+		for {
+			if _, err := nextDocument(dec); err != nil {
+				return err.Error() == failure.Error()
+			}
+		}
+	})
+}
+
+// syntaxHint names the usual cause of an error of the parser in a line; "" if there is none.
+func syntaxHint(problem, line string) string {
+	misplacedColon := strings.HasPrefix(problem, "mapping values are not allowed")
+	special := specialStart.FindStringSubmatch(line)
+	switch {
+	case strings.Contains(problem, "incompatible YAML"):
+		return ": remove the %YAML line, or write %YAML 1.2"
+	case strings.ContainsRune(line, '\u00a0'):
+		return typingHint(line)
+	case special != nil && !namesTheBlock(problem):
+		return ": put a value that begins with " + special[1] + special[2] + " in quotes"
+	case strings.Contains(problem, "escape") || strings.Contains(problem, "hexdecimal"):
+		return ": put a value with backslashes in single quotes"
+	case misplacedColon && twoColons.MatchString(line):
+		return ": put a value that contains a colon in quotes"
+	case misplacedColon:
+		return ": check the indentation of this line, and that the one before has a colon and a space after its key"
+	case strings.HasPrefix(problem, "could not find expected ':'"):
+		return ": write a colon and a space after each key"
+	case namesTheBlock(problem) && quotedValue.MatchString(line):
+		return ": check the indentation, and put a value that contains quotes in the other kind of quotes"
+	case namesTheBlock(problem):
+		return ": check the indentation of this line"
+	}
+	return ""
+}
+
+// typingHint explains an unknown key that comes from how its line was typed or pasted.
+func typingHint(key string) string {
+	switch {
+	case strings.ContainsRune(key, '\u00a0'):
+		return ": replace the no-break spaces (U+00A0) with plain ones"
+	case strings.ContainsAny(key, ":="):
+		return ": write a colon and a space between key and value"
+	case key != "" && '0' <= key[0] && key[0] <= '9':
+		return ": inside {…} a comma ends the value, so write numbers without one, and other text in quotes"
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// This file deals with text that is valid as it stands, and probably means something
+// else. Such files have always loaded, so it warns and never refuses.
+
+// foreignVariable matches the variables of shells, Kubernetes and Windows.
+var foreignVariable = regexp.MustCompile(`(?:^|/)(\$[A-Z0-9_]+\b|\$\(\w+\)|%[A-Z_]{3,}%)`)
+
+// oddity says why a text, as written and as expanded, is probably not meant; "" if nothing is odd.
+func oddity(written, text string) string {
+	if m := foreignVariable.FindStringSubmatch(written); m != nil {
+		return shorten(m[1]) + " is taken literally: a variable is written ${NAME}, and a dollar sign $$"
+	}
+	switch {
+	case strings.TrimSpace(text) != text:
+		return fmt.Sprintf("%q begins or ends with white space, which counts: remove it", shorten(text))
+	case strings.TrimLeft(text, "“‘„") != text:
+		return `typographic quotes are part of the text: write plain ones (")`
+	}
+	return ""
+}
+
+func (f field) is(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return f.kind == kinds[name] })
+}
+
+// warnOfSpelling looks at one value of a file.
+func (d *decoder) warnOfSpelling(written, text, at string, f field) {
+	switch {
+	case f.is("path", "folder", "socket", "user", "tenant", "template", "stream", "header", "field", "address"):
+		odd := oddity(written, text)
+		d.warn(odd != "", at, "%s", odd)
+	case f.is("config.Rate", "config.CostRate"):
+		if r, err := parse.Rate(text); err == nil && r.Converted {
+			d.warn(true, at, "is read as %s: rates count per second, minute, hour or day", CostRate{r.Count, r.Per})
+		}
+	}
+}
+
+// resolvePath reads a path as a shell would, and a socket as FAIRLEAD_SOCKET has it. Other values stay as they are.
+func (d *decoder) resolvePath(path, at string, f field) string {
+	if !f.is("path", "folder", "socket") {
+		return path
+	}
+	if f.is("socket") {
+		if rest, ok := strings.CutPrefix(path, "unix:"); ok && strings.Trim(rest, "/") != "" {
+			path = strings.TrimPrefix(rest, "//")
+		}
+		d.warn(parse.IsNetworkAddress(path), at, "looks like a network address, and is taken as the name of a file: "+
+			"the agent serves only on Unix sockets, so write a path such as /run/fairlead/agent.sock")
+	}
+	if !strings.HasPrefix(path, "~") || path == "~" { // alone, it is YAML's null
+		return path
+	}
+	home, _ := d.lookup("HOME")
+	switch {
+	case home == "" || !strings.HasPrefix(path, "~/"):
+		d.warn(true, at, "~ is taken literally, since only ~/ is expanded, and only if HOME is set: write the full path")
+	case !f.is("socket") && d.exists != nil && d.exists(path):
+		// Earlier versions took ~ literally. Their store must not be left behind.
+		d.warn(true, at, "./%s exists and is used: move it to the home folder, or write it with ./ in front", path)
+	default:
+		return filepath.Join(home, path[len("~/"):])
+	}
+	return path
+}
+
+// keyName returns the name of a tenant or a plan, with its variables expanded. taken has the names in the same mapping.
+func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) string {
+	name, odd := key.Value, ""
+	if d.lookup == nil {
+		return name
+	}
+	if strings.Contains(name, "${") {
+		expanded, err := expand(name, d.lookup)
+		other, twice := taken[expanded]
+		switch {
+		case err != nil:
+			odd = "is taken literally: " + err.Error()
+		case expanded == "":
+			odd = "expands to nothing, and is taken literally: write ${VAR:-default}"
+		case twice:
+			odd = fmt.Sprintf("expands to %q, for which line %d counts: keep one", shorten(expanded), other.key.Line)
+		default:
+			name = expanded
+			taken[name] = pair{key: key}
+		}
+	}
+	if strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") {
+		odd = "names one tenant, since * is no wildcard here: plans.default applies to all others"
+	}
+	if odd = cmp.Or(odd, oddity(key.Value, name)); odd != "" && len(d.warnings) < maxProblems {
+		d.warnings = append(d.warnings, Problem{d.file, key.Line, key.Column, join(at, key.Value), odd})
+	}
+	return name
+}
+
+// warnOfNames finds levels and plans that will not act as their names suggest.
+func (d *decoder) warnOfNames(c *Config) {
+	for i, q := range c.Queues {
+		at := index("queues", i)
+		low, noLow := parse.Name("low", q.LevelNames)
+		high, noHigh := parse.Name("high", q.LevelNames)
+		d.warn(noLow == nil && noHigh == nil && low < high, at+".priority_levels", "serves low before high: list the highest level first")
+		plans := slices.Sorted(maps.Keys(q.Plans))
+		if n, err := parse.Name(DefaultPlan, plans); err == nil && plans[n] != DefaultPlan {
+			d.warn(true, join(at+".plans", plans[n]), "applies only to tenants that name it: write default, in lower case, for all others")
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// ReferencePage lists all settings as a Markdown page.
+func ReferencePage() []byte {
+	var schema any
+	_ = json.Unmarshal([]byte(Schema), &schema) // generated, and read by tests
+	meanings := map[string]string{}
+	collectMeanings(schema, root, meanings)
+	return referencePage(meanings)
+}
+
+// collectMeanings notes the descriptions that a part of the schema has for the settings in f, by their paths.
+func collectMeanings(schema any, f field, meanings map[string]string) {
+	node, ok := schema.(map[string]any)
+	if !ok {
+		return
+	}
+	properties, _ := node["properties"].(map[string]any)
+	for _, part := range f.fields {
+		if property, ok := properties[part.key].(map[string]any); ok {
+			meanings[part.path], _ = property["description"].(string)
+			collectMeanings(property, part, meanings)
+		}
+	}
+	alternatives, _ := node["anyOf"].([]any)
+	for _, inner := range append(alternatives, node["items"], node["additionalProperties"]) {
+		collectMeanings(inner, f, meanings)
+	}
+}
+
+// changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
+func changesLive(path string) bool {
+	switch path {
+	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
+		return true
+	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
+		return false
+	}
+	return strings.HasPrefix(path, "queues[].")
+}
+
+// referencePage makes the page, with the meanings of the settings by their paths.
+func referencePage(meanings map[string]string) []byte {
+	b := []byte(`# Configuration reference
+
+Look up any key of the file. [Configuration](configuration.md) shows how to use them. (` + "`make docs`" + ` writes this page.)
+
+- *Live* keys change when you send SIGHUP. For all others, restart the agent.
+- ` + "`[]`" + ` stands for each item of a list, ` + "`*`" + ` for each name that you give.
+`)
+	root.visit(func(f field) {
+		path, meaning, def, live, required := f.path, meanings[f.path], f.Tag.Get("default"), "", f.Tag.Get("required") != ""
+		for _, lead := range []string{" Default: ", " Absent: "} {
+			if before, after, ok := strings.Cut(meaning, lead); ok {
+				meaning, def = before, strings.TrimSuffix(after, ".")
+			}
+		}
+		kind, bounds := inWords(f, f.Type)
+		if f.key == "url" {
+			kind = "NATS address, or list of them"
+		}
+		if !strings.Contains(path, ".") {
+			b = fmt.Appendf(b, "\n## `%s`\n\n%s", path, meaning)
+			if required {
+				b = append(b, " Required."...)
+			}
+			if bounds != "" {
+				b = fmt.Appendf(b, " A %s: %s.", kind, bounds)
+			}
+			b = append(b, "\n\n| key | type | default | range | live | meaning |\n| --- | --- | --- | --- | --- | --- |\n"...)
+			return
+		}
+		if required {
+			def = "required"
+		} else if def != "" && !strings.ContainsAny(def, " ;") || strings.HasPrefix(def, "[") {
+			def = "`" + def + "`"
+		}
+		path = "`" + path + "`"
+		if kind == "mapping" {
+			path = "**" + path + "**"
+		} else if changesLive(strings.Trim(path, "`")) {
+			live = "live"
+		}
+		b = fmt.Appendf(b, "| %s | %s | %s | %s | %s | %s |\n", path, kind, def, bounds, live, strings.ReplaceAll(meaning, "|", "\\|"))
+	})
+	return b
+}
+
+// visit calls do for each field of a section, in the order of the structs.
+func (f field) visit(do func(field)) {
+	for _, part := range f.fields {
+		do(part)
+		part.visit(do)
+	}
+}
+
+// inWords says what a value of a type is in a field, and which ones are right.
+func inWords(f field, t reflect.Type) (kind, bounds string) {
+	switch t.Kind() {
+	case reflect.Pointer:
+		return inWords(f, t.Elem())
+	case reflect.Slice, reflect.Map:
+		least, most, of := f.items()
+		if bounds = fmt.Sprintf("%d to %d items", least, most); least == 0 {
+			bounds = fmt.Sprintf("up to %d items", most)
+		}
+		item, each := inWords(f, t.Elem())
+		if each != "" {
+			bounds += ", each " + each
+		}
+		if kind = "mapping to " + item + "s"; t.Kind() == reflect.Slice {
+			kind, _, _ = strings.Cut("list of "+of, " such as")
+		}
+		return kind, bounds
+	}
+	switch {
+	case f.key == "fair_share":
+		return "true, false or a mapping", ""
+	case f.key == "history":
+		return "time or mapping", ""
+	case f.kind == nil:
+		return "mapping", ""
+	}
+	trim := func(s string, starts ...string) string {
+		for _, start := range starts {
+			s = strings.TrimPrefix(s, start)
+		}
+		return s
+	}
+	kind, _, _ = strings.Cut(trim(f.kind.wants, "an ", "a "), " such as")
+	if f.kind.read == nil {
+		bounds = trim(f.kind.rule, "write ", "it ")
+	} else if f.Tag.Get("range") != "" {
+		bounds = trim(f.must(), "be ", "from ")
+	}
+	return kind, bounds
+}

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// examples show a section to someone who wrote a single value in its place.
+var examples = map[string]string{
+	"nats":         "{url: nats://HOST:4222}",
+	"embedded":     "{store_dir: ./data}",
+	"tls":          "{ca: ca.pem}",
+	"listen":       "{socket: /run/fairlead/agent.sock}",
+	"log":          "{level: debug}",
+	"metrics":      "{top_keys: 10}",
+	"readiness":    "{broker: false}",
+	"queues":       "{name: orders}",
+	"capsules":     "{name: primary, queues: [orders]}",
+	"compress":     "{min_bytes: 1KiB}",
+	"dead_letters": "{max_age: 7d}",
+	"key_from":     "{header: X-Tenant} or {json: tenant.id}",
+	"limits":       "{max_messages: 100000}",
+	"retry":        "{max_attempts: 5}",
+	"storage":      "{type: memory}",
+	"tenants":      "{acme: premium}",
+	"weights":      "{acme: 3}",
+}
+
+// optional are the sections that switch something on by being there.
+var optional = []string{"compress", "embedded", "history"}
+
+// shortForm reads a single value that stands for a section or a list, and reports whether it was one.
+func (d *decoder) shortForm(v value, at string, f field, into reflect.Value) bool {
+	if f.kind != nil {
+		// With a comma it is several items, which "1s, 5s" as one duration would add up.
+		single := into.Kind() == reflect.Slice && f.key != "url" && !strings.ContainsAny(v.Value, ", ")
+		if single {
+			into.Set(reflect.MakeSlice(into.Type(), 1, 1))
+			d.set(v, at, f, into.Index(0))
+		}
+		return single
+	}
+	defaults := value{Node: yaml.Node{Kind: yaml.MappingNode}}
+	on, isSwitch := readSwitch(v.Value)
+	switch word := strings.ToLower(v.Value); {
+	case f.key == "compress" && (word == "gzip" || word == "none"):
+		on, isSwitch = word == "gzip", true
+	case f.key == "history" && !isSwitch:
+		if age, err := parse.Duration(v.Value); err != nil || age != 0 {
+			d.set(defaults, at, f, into)
+			d.set(v, at, f.at("max_age"), into.Elem().FieldByName("MaxAge"))
+		}
+		return true
+	}
+	switch {
+	case isSwitch && f.at("enabled").key != "":
+		into.FieldByName("Enabled").SetBool(on)
+	case !isSwitch || !slices.Contains(optional, f.key):
+		return false
+	case on:
+		d.set(defaults, at, f, into)
+	default:
+		delete(d.marks, at) // as if the key were not there
+	}
+	return true
+}
