@@ -2,6 +2,7 @@ package main
 
 import (
 	"debug/buildinfo"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -81,6 +82,11 @@ func (r *release) identify(binary string) error {
 		return err
 	}
 	r.version = strings.TrimPrefix(info.Main.Version, "v")
+	if strings.HasPrefix(r.version, "0.0.0-") { // the repository has no tag at all
+		if r.version, err = r.declaredVersion(); err != nil {
+			return err
+		}
+	}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -95,6 +101,17 @@ func (r *release) identify(binary string) error {
 		return errors.New("the go command did not say of which commit the program is")
 	}
 	return nil
+}
+
+// declaredVersion reads the version in the source, which the program and both clients share.
+func (r *release) declaredVersion() (string, error) {
+	text, err := os.ReadFile(filepath.Join(r.source, "clients", "node", "package.json"))
+	if err != nil {
+		return "", err
+	}
+	var declared struct{ Version string }
+	err = json.Unmarshal(text, &declared)
+	return declared.Version, err
 }
 
 // command runs a program in a folder, with additions to the environment.

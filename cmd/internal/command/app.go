@@ -96,6 +96,7 @@ strict priority levels, inside each a fair share between tenants.`,
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),
 		a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
 	)
+	groupCommands(root)
 	a.noteStart(root.Commands())
 	return root
 }

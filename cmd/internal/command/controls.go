@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 func (a *app) pauseCommand() *cobra.Command {
@@ -82,7 +82,10 @@ survives restarts; --unset takes it back.`,
 		case len(args) == 2:
 			return c.Weight(ctx, args[0], args[1])
 		}
-		weight, err := strconv.ParseFloat(args[2], 64)
+		weight, err := parse.Float(args[2])
+		if parse.Cause(err) != "" {
+			return nil, usagef("WEIGHT %s: %w", quote(args[2]), err)
+		}
 		if err != nil || !(weight > 0 && weight <= 1000) {
 			return nil, usagef("WEIGHT %s has to be a number above 0, at most 1000, such as 2.5", quote(args[2]))
 		}

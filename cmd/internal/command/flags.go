@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // choice is a flag with few values. The first is its default.
@@ -34,10 +35,11 @@ func addOutputFlag(command *cobra.Command, values ...string) *choice {
 func (f *choice) String() string { return f.value }
 func (f *choice) Type() string   { return "string" }
 func (f *choice) Set(s string) error {
-	if !slices.Contains(f.values, s) {
+	i, err := parse.Name(s, f.values)
+	if err != nil {
 		return errors.New("say " + strings.Join(f.values, " or "))
 	}
-	f.value = s
+	f.value = f.values[i]
 	return nil
 }
 
@@ -59,11 +61,13 @@ func (f *number) String() string {
 
 func (f *number) Type() string { return "int" }
 func (f *number) Set(s string) error {
-	n, err := strconv.Atoi(s)
+	n, err := parse.Int(s)
 	switch {
-	case err == nil && 1 <= n && n <= f.most:
-		f.value = n
+	case err == nil && 1 <= n && n <= int64(f.most):
+		f.value = int(n)
 		return nil
+	case parse.Cause(err) != "":
+		return err
 	case f.most == math.MaxInt:
 		return errors.New("it has to be 1 or more")
 	}
@@ -89,9 +93,9 @@ func (f *span) String() string {
 }
 
 func (f *span) Set(s string) error {
-	d, err := time.ParseDuration(s)
+	d, err := parse.Duration(s)
 	if err != nil {
-		return errors.New("write a number with a unit, such as 30s or 5m")
+		return errors.New(parse.Cause(err) + "write a number with a unit, such as 30s or 5m")
 	}
 	if d < f.least {
 		return fmt.Errorf("it has to be %s or more", f.least)

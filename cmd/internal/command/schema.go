@@ -9,15 +9,22 @@ import (
 )
 
 func (a *app) schemaCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "schema",
-		Short:   "Print the JSON Schema of the configuration file",
-		Long:    `Print the JSON Schema of the configuration file, for editors and checks.`,
-		Example: `  fairlead schema > fairlead.schema.json`,
-		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			_, err := io.WriteString(a.out, config.Schema)
-			return err
-		},
+	command := &cobra.Command{
+		Use:   "schema",
+		Short: "Print the JSON Schema of the configuration file",
+		Long:  `Print the JSON Schema of the configuration file, for editors and checks. With -o markdown, print the reference of all its keys.`,
+		Example: `  fairlead schema > fairlead.schema.json
+  fairlead schema -o markdown > configuration-reference.md`,
+		Args: cobra.NoArgs,
 	}
+	output := addOutputFlag(command, "json", "markdown")
+	command.RunE = func(*cobra.Command, []string) error {
+		text := config.Schema
+		if output.value == "markdown" {
+			text = string(config.ReferencePage())
+		}
+		_, err := io.WriteString(a.out, text)
+		return err
+	}
+	return command
 }

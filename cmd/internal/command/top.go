@@ -28,7 +28,12 @@ Where stdout is no terminal, and with --once, everything is printed once instead
 	once := command.Flags().Bool("once", false, "print everything once, and end")
 	view := addChoiceFlag(command, "view", "", top.Names()...)
 	filter := command.Flags().String("filter", "", "show only rows that have this text")
+	interval := time.Second
+	addSpanFlag(command, &interval, "interval", 100*time.Millisecond, "time between refreshes, 100ms to 1m; the agent samples at most twice a second")
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
+		if interval > time.Minute {
+			return usagef("--interval has to be 100ms to 1m")
+		}
 		overview := func(ctx context.Context) (*api.Overview, error) {
 			ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
 			defer cancel()
@@ -42,9 +47,13 @@ Where stdout is no terminal, and with --once, everything is printed once instead
 		defer stop()
 		if !*once && isTerminal(a.out) {
 			m := top.Model{View: slices.Index(top.Names(), view.value), Filter: *filter, Colour: a.colour(a.out)}
-			return top.Run(ctx, top.Terminal{In: a.in, Out: a.out, Ask: overview}, m)
+			return top.Run(ctx, top.Terminal{In: a.in, Out: a.out, Ask: overview, Interval: interval}, m)
 		}
-		for at := o.At; err == nil && !o.At.After(at); o, err = overview(ctx) { // rates need two looks
+		until := time.Now()
+		if command.Flags().Changed("interval") {
+			until = until.Add(interval)
+		}
+		for at := o.At; err == nil && (!o.At.After(at) || time.Now().Before(until)); o, err = overview(ctx) { // rates need two looks
 			time.Sleep(100 * time.Millisecond)
 		}
 		if err != nil {

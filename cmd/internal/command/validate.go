@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // loadConfig reads the file of --config. Warnings go to stderr; what is wrong is in the error, all of it.
@@ -27,6 +28,17 @@ func (a *app) loadConfig(path string) (*config.Config, error) {
 		a.complainf("warning: %s", w)
 	}
 	return cfg, nil
+}
+
+// checkSocketPaths refuses a network address in place of a socket. The loader only
+// warns of it, so that an agent that ran with such a file still starts.
+func checkSocketPaths(l config.Listen) error {
+	for _, s := range [][2]string{{"listen.socket", l.Socket}, {"listen.admin_socket", l.AdminSocket}} {
+		if parse.IsNetworkAddress(s[1]) {
+			return &exitError{code: exitConfig, err: fmt.Errorf("%s: %s is not the path of a Unix socket", s[0], quote(s[1]))}
+		}
+	}
+	return nil
 }
 
 // tryConnect checks the identity's rights at the server, and reports all that are missing.
@@ -68,6 +80,9 @@ func (a *app) validateCommand() *cobra.Command {
 		}
 		cfg, err := a.loadConfig(*path)
 		if err != nil {
+			return err
+		}
+		if err := checkSocketPaths(cfg.Listen); err != nil {
 			return err
 		}
 		if *connect {

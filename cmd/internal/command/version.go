@@ -5,9 +5,10 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/internal/version"
 )
 
 // build describes this binary.
@@ -21,14 +22,12 @@ type build struct {
 
 // thisBuild reads the build information of this binary: it takes the version from the tag in git, or from the module.
 func thisBuild() build {
-	b := build{Version: "devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := build{Version: version.Of(""), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
 	}
-	if v, ok := strings.CutPrefix(info.Main.Version, "v"); ok {
-		b.Version = v
-	}
+	b.Version = version.Of(info.Main.Version)
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

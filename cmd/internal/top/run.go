@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 type Terminal struct {
 	In  io.Reader
 	Out io.Writer
+	// Interval is the time between two refreshes; 0 is a second.
+	Interval time.Duration
 	// Ask returns the last overview. It ends within some seconds.
 	Ask func(ctx context.Context) (*api.Overview, error)
 }
@@ -72,7 +75,7 @@ func (p *program) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		} else {
 			p.model = p.model.Show(msg.overview, time.Now())
 		}
-		return p, tea.Tick(time.Second, func(time.Time) tea.Msg { return again{} })
+		return p, tea.Tick(cmp.Or(p.terminal.Interval, time.Second), func(time.Time) tea.Msg { return again{} })
 	case again:
 		return p, p.ask
 	}

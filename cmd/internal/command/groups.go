@@ -1,0 +1,32 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+// groups arrange the commands in --help by what the reader wants to do.
+var groups = []struct {
+	title    string
+	commands []string
+}{
+	{"Run an agent:", []string{"run", "demo"}},
+	{"Publish and work:", []string{"publish", "work", "pull"}},
+	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs"}},
+	{"Manage queues and jobs:", []string{"pause", "resume", "weight", "cancel", "purge", "dead", "delayed"}},
+	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup"}},
+	{"Probes and hooks:", []string{"health", "wait", "drain"}},
+}
+
+// groupCommands assigns the groups. Cobra lists the rest as additional commands.
+func groupCommands(root *cobra.Command) {
+	for _, g := range groups {
+		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
+		for _, command := range root.Commands() {
+			if slices.Contains(g.commands, command.Name()) {
+				command.GroupID = g.title
+			}
+		}
+	}
+}
