@@ -23,7 +23,9 @@
 //
 // Records are JSON, so that people can read them:
 //
-//	{"v":1,"term":…,"by":"k3xw","n":7,"ops":[{"acked":[17,18]},{"out":[[19,1,"p0.acme"]],"to":"k3xw","take":12}]}
+//	{"v":1,"term":…,"by":"k3xw","n":7,"ops":[{"acked":[17,18]},{"out":[19],"lines":["p0.acme"],"to":"k3xw","take":12}]}
+//
+// Each also names the [Stream] that it is about, and the [Features] that its leader uses.
 //
 // # States
 //

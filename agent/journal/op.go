@@ -67,7 +67,33 @@ type Op struct {
 	Plain bool
 }
 
-// Size is about how many bytes the operation takes in a record. A character of an error can take six.
+// Upper bounds of encoded sizes, in bytes.
+const (
+	fixedBytes  = 200 // the names, numbers and times of an operation, or of a Newest
+	seqBytes    = 21
+	escapeBytes = 6
+)
+
+// Size returns an upper bound of the bytes that the operation takes in a record.
 func (op *Op) Size() int {
-	return 100 + len(op.Line) + 6*len(op.Why) + 20*len(op.Seqs) + op.isolationSize()
+	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot) + seqBytes*len(op.Seqs) + op.isolationSize()
+	if n := op.Newest; n != nil {
+		size += fixedBytes + textSize(n.Line, n.Handle, n.Kept)
+	}
+	return size
+}
+
+// SeqsIn returns how many single messages a Clean of a size can name; at least one.
+func SeqsIn(size int) int { return max((size-fixedBytes)/seqBytes, 1) }
+
+func textSize(texts ...string) (size int) {
+	for _, text := range texts {
+		size += len(text)
+		for i := range len(text) {
+			if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+				size += escapeBytes - 1
+			}
+		}
+	}
+	return size
 }

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// Version is that of the records and states that this package writes.
+// Version is that of the records and states that this package writes, unless they require [Features].
 const Version = 1
 
 // ErrVersion says that a newer version wrote a record. An agent that cannot read the journal must not lead.
@@ -34,12 +34,13 @@ type Record struct {
 	Ops  []Op
 	Part *Part
 	// Stream is the stream that the journal describes. It is nil where Lead is set, and in the records of older agents.
-	Stream *Stream
+	Stream   *Stream
+	Features Features
 }
 
 // Part is a piece of a state.
 type Part struct {
-	Number, Of int    // 1 is the first
+	Number, Of int    // 1 is the first. Of equals Number in the last part, and is greater in all others.
 	First      uint64 // the sequence of the record with part 1; 0 in that one
 	Data       []byte // a piece of what State.Encode gives
 }
@@ -59,7 +60,7 @@ func Beginning(seq uint64) []byte { return (&Record{From: seq}).Encode(nil) }
 // Encode appends the record as JSON.
 func (r *Record) Encode(b []byte) []byte {
 	b = append(b, `{"v":`...)
-	b = strconv.AppendInt(b, Version, 10)
+	b = strconv.AppendInt(b, r.Features.version(), 10)
 	b = append(b, `,"term":`...)
 	b = strconv.AppendInt(b, r.Term, 10)
 	b = appendString(append(b, `,"by":`...), r.By)
@@ -76,6 +77,7 @@ func (r *Record) Encode(b []byte) []byte {
 		b = append(b, `,"at":`...)
 		b = append(appendTime(b, r.Seen.At), '}')
 	}
+	b = r.Features.append(b)
 	b = appendStream(b, r.Stream)
 	if len(r.Ops) > 0 {
 		b = append(appendOps(append(b, `,"ops":[`...), r.Ops), ']')
@@ -302,15 +304,17 @@ func Decode(data []byte) (*Record, error) {
 			First uint64 `json:"first"`
 			Data  string `json:"data"`
 		} `json:"state"`
-		Stream *Stream `json:"stream"`
+		Stream   *Stream  `json:"stream"`
+		Features []string `json:"features"`
 	}
 	if err := json.Unmarshal(data, &j); err != nil {
 		return nil, fmt.Errorf("journal: a record cannot be read: %w", err)
 	}
-	if j.V > Version {
-		return nil, fmt.Errorf("%w: its version is %d, this one reads up to %d; upgrade this agent", ErrVersion, j.V, Version)
+	features, err := readFeatures(j.V, j.Features)
+	if err != nil {
+		return nil, err
 	}
-	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Stream: j.Stream}
+	r := &Record{Writing: Writing{j.By, j.N}, Term: j.Term, From: j.From, Seen: j.Seen, Stream: j.Stream, Features: features}
 	if j.Lead != nil {
 		r.Lead, r.Agent = true, *j.Lead
 	}

@@ -9,53 +9,74 @@ type Entry struct {
 // Replay returns the state after the records: the last complete state among them, and all that stands behind its first part.
 // The records are in order, without gaps, and begin at the latest with the first part of the last complete state.
 func Replay(entries []Entry) (*State, error) {
-	state, after, err := lastState(entries)
-	if err != nil {
-		return nil, err
-	}
-	for i := range entries {
-		e := &entries[i]
-		if !e.Lead {
-			state.Stream = e.Stream
-		}
-		if e.Seq <= after {
-			continue
-		}
-		for j := range e.Ops {
-			state.Apply(&e.Ops[j])
-		}
-		if e.Seen.Seq > 0 {
-			state.Seen = e.Seen
+	r := NewReplayer()
+	for _, e := range entries {
+		if err := r.Add(e); err != nil {
+			return nil, err
 		}
 	}
-	return state, nil
+	return r.State(), nil
 }
 
-// lastState finds the last complete state, and up to which record it reaches.
-func lastState(entries []Entry) (*State, uint64, error) {
-	for last := len(entries) - 1; last >= 0; last-- {
-		p := entries[last].Part
-		if p == nil || p.Number != p.Of {
-			continue
+// Replayer adds up records one at a time. It keeps only those that lie between the parts of a snapshot.
+type Replayer struct {
+	state    *State
+	snapshot bool // the state rests on one
+
+	first  uint64    // the record that began the snapshot being read; 0: none
+	parts  [][]byte  // of that snapshot
+	behind []*Record // the records since its first
+}
+
+// NewReplayer begins with the state of an empty journal.
+func NewReplayer() *Replayer { return &Replayer{state: NewState()} }
+
+// State returns the state after the records so far.
+func (r *Replayer) State() *State { return r.state }
+
+// HasSnapshot reports whether a complete snapshot was among them.
+func (r *Replayer) HasSnapshot() bool { return r.snapshot }
+
+// Add takes the next record.
+func (r *Replayer) Add(e Entry) error {
+	r.state.follow(e.Record)
+	p := e.Part
+	switch {
+	case p != nil && p.Number == 1:
+		r.first, r.parts, r.behind = e.Seq, nil, nil
+	case r.first == 0:
+		return nil
+	default:
+		r.behind = append(r.behind, e.Record)
+		if p == nil || p.First != r.first || p.Number != len(r.parts)+1 {
+			return nil
 		}
-		first := p.First
-		if p.Of == 1 {
-			first = entries[last].Seq
-		}
-		var data []byte
-		have := 0
-		for i := range entries[:last+1] {
-			e := &entries[i]
-			if e.Part != nil && (e.Part.First == first || e.Seq == first) && e.Part.Number == have+1 {
-				data = append(data, e.Part.Data...)
-				have++
-			}
-		}
-		if have != p.Of {
-			continue
-		}
-		state, err := DecodeState(data)
-		return state, first, err
 	}
-	return NewState(), 0, nil
+	r.parts = append(r.parts, p.Data)
+	if p.Number != p.Of {
+		return nil
+	}
+	state, err := decodeState(r.parts)
+	if err != nil {
+		return err
+	}
+	state.Stream = r.state.Stream
+	for _, record := range r.behind {
+		state.follow(record)
+	}
+	*r = Replayer{state: state, snapshot: true}
+	return nil
+}
+
+// follow applies a record, without its part of a snapshot.
+func (s *State) follow(r *Record) {
+	for i := range r.Ops {
+		s.Apply(&r.Ops[i])
+	}
+	if r.Seen.Seq > 0 {
+		s.Seen = r.Seen
+	}
+	if !r.Lead {
+		s.Stream = r.Stream
+	}
 }

@@ -1,22 +1,24 @@
 package journal
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
 	"unicode/utf8"
 )
 
-// snapshot is a State as JSON.
+// snapshot is a State as JSON, except for "back", a list of backBody.
 type snapshot struct {
 	Version  int                 `json:"v"`
 	Floor    uint64              `json:"floor"`
 	Finished []uint64            `json:"finished,omitempty"` // distances above the floor: missing, there, missing, …
 	Out      []outBody           `json:"out,omitempty"`
-	Back     []backBody          `json:"back,omitempty"`
 	Remains  map[string][]uint64 `json:"remains,omitempty"` // by line: the first sequence, then distances
 	Begins   map[string]uint64   `json:"begins,omitempty"`
 	Fence    uint64              `json:"fence,omitempty"`
@@ -81,27 +83,10 @@ func Split(state []byte, size int) (parts [][]byte) {
 	return append(parts, state)
 }
 
-// Encode returns the state as JSON.
-func (s *State) Encode() []byte {
-	j := snapshot{Version: Version, Floor: s.Finished.floor, Finished: s.Finished.runs(), Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Plans: s.Plans, Newest: map[string]Newest{}}
-	j.Ledger = s.Ledger
+// smallFields returns the fields of a snapshot that are encoded at once.
+func (s *State) smallFields() *snapshot {
+	j := &snapshot{Version: Version, Floor: s.Finished.floor, Finished: s.Finished.runs(), Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
-	for _, seq := range slices.Sorted(maps.Keys(s.Out)) {
-		r := s.Out[seq]
-		j.Out = append(j.Out, outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past})
-	}
-	for _, seq := range slices.Sorted(maps.Keys(s.Back)) {
-		b := s.Back[seq]
-		j.Back = append(j.Back, backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past})
-	}
-	if s.Remains.count > 0 {
-		j.Remains = map[string][]uint64{}
-		last := map[string]uint64{}
-		for seq, m := range s.Remains.All() {
-			j.Remains[m.Line] = append(j.Remains[m.Line], seq-last[m.Line])
-			last[m.Line] = seq
-		}
-	}
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}
 	}
@@ -110,19 +95,71 @@ func (s *State) Encode() []byte {
 			j.By = append(j.By, byBody{seq, f.Boot, f.Take, f.cancelled})
 		}
 	}
-	for id, n := range s.Newest { // of what is finished, nothing is to be replaced
-		if n.Seq == 0 || !s.Finished.Has(n.Seq) {
-			j.Newest[id] = n
+	return j
+}
+
+func outBodyOf(seq uint64, r Running) *outBody {
+	return &outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past}
+}
+
+func backBodyOf(seq uint64, b Returned) *backBody {
+	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past}
+}
+
+// read decodes a snapshot from its parts. The list of returned messages can have tens of megabytes, so its entries go straight into
+// their table, and the parts are never joined.
+func (j *snapshot) read(parts [][]byte, back map[uint64]Returned) error {
+	readers := make([]io.Reader, len(parts))
+	for i, part := range parts {
+		readers[i] = bytes.NewReader(part)
+	}
+	d := json.NewDecoder(io.MultiReader(readers...))
+	return each(d, '{', func() error {
+		name, err := d.Token()
+		if err != nil {
+			return err
+		}
+		if name == "back" {
+			return each(d, '[', func() error { return readBack(d, back) })
+		}
+		var value json.RawMessage
+		if err := d.Decode(&value); err != nil {
+			return err
+		}
+		return json.Unmarshal(fmt.Appendf(nil, "{%q:%s}", name, value), j)
+	})
+}
+
+func readBack(d *json.Decoder, back map[uint64]Returned) error {
+	var b backBody
+	if err := d.Decode(&b); err != nil {
+		return err
+	}
+	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past}
+	return nil
+}
+
+// each calls read for every element of the object or array that comes next.
+func each(d *json.Decoder, open json.Delim, read func() error) error {
+	if token, err := d.Token(); token != open {
+		return cmp.Or(err, fmt.Errorf("%v is missing", open))
+	}
+	for d.More() {
+		if err := read(); err != nil {
+			return err
 		}
 	}
-	data, _ := json.Marshal(&j) // cannot fail: numbers, strings and times of this era
-	return data
+	_, err := d.Token()
+	return err
 }
 
 // DecodeState is the inverse of [State.Encode].
-func DecodeState(data []byte) (*State, error) {
+func DecodeState(data []byte) (*State, error) { return decodeState([][]byte{data}) }
+
+func decodeState(parts [][]byte) (*State, error) {
 	var j snapshot
-	if err := json.Unmarshal(data, &j); err != nil {
+	s := NewState()
+	if err := j.read(parts, s.Back); err != nil {
 		return nil, fmt.Errorf("journal: a state cannot be read: %w", err)
 	}
 	if j.Version > Version {
@@ -134,13 +171,9 @@ func DecodeState(data []byte) (*State, error) {
 			return nil, errors.New("journal: a state is damaged: what is finished spans more than a stream can hold")
 		}
 	}
-	s := NewState()
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {
 		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past}
-	}
-	for _, b := range j.Back {
-		s.Back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past}
 	}
 	for line, seqs := range j.Remains { // each by itself
 		at := uint64(0)

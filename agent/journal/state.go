@@ -96,6 +96,7 @@ type State struct {
 	by      map[uint64]finisher // who finished a message
 	byOrder []uint64            // its sequences, the oldest first, from byHead on
 	byHead  int
+	encoder *Encoder // of the snapshot being written
 }
 
 // finisher is a delivery that was acked, or cancelled.
@@ -111,6 +112,9 @@ func NewState() *State {
 
 // Apply carries out one operation.
 func (s *State) Apply(op *Op) {
+	if s.encoder != nil {
+		s.encoder.preserve(op.Seq)
+	}
 	switch op.Kind {
 	case Out:
 		if !s.Finished.Has(op.Seq) {

@@ -1,0 +1,35 @@
+package wal
+
+import "errors"
+
+// The errors of a [Result]. Any other one means that the outcome is unknown.
+var (
+	// ErrRefused says that a record was not written because another one stands where it should, or may do so.
+	ErrRefused = errors.New("leader: the journal has another last record")
+	// ErrBusy says that a record was not written, and can be sent again as it is.
+	ErrBusy = errors.New("leader: the journal is busy")
+	// ErrNoRoom says that the server's or the account's store is full. Nothing was written.
+	ErrNoRoom = errors.New("leader: the store is full")
+	// ErrAtLimit says that the journal's stream is at a limit of its own. Nothing was written.
+	ErrAtLimit = errors.New("leader: the journal is at its limit")
+	// ErrTooLarge says that the record exceeds the size of a message. Nothing was written.
+	ErrTooLarge = errors.New("leader: a record is too large for the journal")
+	// ErrForbidden says that NATS does not let this agent do what a leader must.
+	ErrForbidden = errors.New("leader: not permitted")
+	// ErrNoStream says that the queue's stream or its journal does not exist.
+	ErrNoStream = errors.New("leader: the stream does not exist")
+)
+
+// Reasons in a [Close] or a [Warn].
+var (
+	// ErrDeposed says that another agent leads.
+	ErrDeposed = errors.New("another agent has written the next record of the journal")
+	// ErrLostEnd says that the server no longer has the last confirmed record.
+	ErrLostEnd = errors.New("the journal has lost its end")
+
+	errSilent   = errors.New("JetStream has not answered")
+	errDeleted  = errors.New("the queue's journal is gone; making it again with all that this leader knows")
+	errPurged   = errors.New("the queue's journal was purged; writing all that this leader knows into it again")
+	errEmptied  = errors.New("the queue's journal reached its limit before a snapshot; replacing its records with one")
+	errNoStream = errors.New("the journal does not exist")
+)

@@ -1,0 +1,261 @@
+package wal
+
+import (
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// Config configures the log of one term.
+type Config struct {
+	Boot       string
+	Term       int64
+	Snapshot   int           // bytes of records between two snapshots, at least
+	Sync       time.Duration // how long the server may take to have a write on its disk
+	MaxPayload int           // of the server. It changes only with the connection, and so does the term.
+	Broken     Rules
+}
+
+// Rules are rules of the protocol. A test breaks one to see that its simulation notices.
+type Rules struct{ Resolve, Spill, Trim bool }
+
+// Ticket is a position among the operations of a log.
+type Ticket uint64
+
+// phase is what a log waits for.
+type phase uint8
+
+const (
+	idle       phase = iota
+	gated            // the owner's consent to send the record
+	appending        // JetStream's answer to it
+	resolving        // the record behind the last confirmed one
+	checking         // the journal's last record
+	unresolved       // a pause, before resolving again
+	resending        // a pause or a trim, before the same record is sent again
+	resting          // a pause or a trim, before a new record is made
+	spilling         // the removal of finished messages
+	salvaging        // a candidate's recovery
+	creating         // a new stream
+	closed
+)
+
+// Log writes the journal for one term. It is not safe for several goroutines.
+type Log struct {
+	config   Config
+	state    *journal.State // nil until Open
+	features journal.Features
+	now      time.Time
+
+	phase   phase
+	awaited uint64 // the ID of the effect that the phase waits for
+	effects []Effect
+	failure error // why the record under way is not stored yet
+
+	// pending are the operations from stored on. One without a kind only forces a record.
+	pending  []journal.Op
+	stored   Ticket
+	released Ticket
+
+	last   uint64    // the last record that is known to be this leader's, or that it follows
+	proven time.Time // when that was sent
+	flight flight
+	base   base
+	room   room
+}
+
+// flight is the record under way.
+type flight struct {
+	journal.Record
+	upTo Ticket // the operations that it stores
+	text []byte
+	sent time.Time
+}
+
+// New returns the log of a candidate that follows a head.
+func New(c Config, h Head) *Log {
+	l := &Log{config: c, last: h.Last, features: h.Features}
+	l.base = base{from: h.From, every: c.Snapshot, since: c.Snapshot / 2} // a snapshot before long keeps the next recovery short
+	l.room.budget = budgetFor(c.MaxPayload)
+	return l
+}
+
+// Lead writes the first record of the term. The candidate has won when [Log.Proven] is set.
+func (l *Log) Lead(now time.Time, agent string) {
+	l.now = now
+	l.newRecord()
+	l.flight.Lead, l.flight.Agent = true, agent
+	l.send()
+}
+
+// Open begins to write the operations of a recovered state. The owner applies each one to it before adding it, and adds all that it
+// has applied before it calls [Log.Flush].
+func (l *Log) Open(state *journal.State) { l.state = state }
+
+// Add queues operations for the next records. It copies them.
+func (l *Log) Add(ops ...journal.Op) { l.pending = append(l.pending, ops...) }
+
+// Force queues a record even if there is nothing to say: only a write proves that this leader still leads.
+func (l *Log) Force() { l.Add(journal.Op{}) }
+
+// Added returns the position behind everything that was added or forced.
+func (l *Log) Added() Ticket { return l.stored + Ticket(len(l.pending)) }
+
+// Stored returns the position up to which JetStream has confirmed the operations.
+func (l *Log) Stored() Ticket { return l.stored }
+
+// Released returns the position up to which operations may take effect. It is ahead of [Log.Stored] only while the store is full.
+func (l *Log) Released() Ticket { return l.released }
+
+// Last returns the sequence of the last confirmed record.
+func (l *Log) Last() uint64 { return l.last }
+
+// Proven returns when the last confirmed record was sent: nobody else led before that. It is zero for a candidate.
+func (l *Log) Proven() time.Time { return l.proven }
+
+// Failure returns why the latest record is not stored yet, or nil.
+func (l *Log) Failure() error { return l.failure }
+
+// Features returns the features that records name.
+func (l *Log) Features() journal.Features { return l.features }
+
+// Use changes the features. A snapshot follows: it holds what a new feature has not written so far, and it frees recovery from
+// records that required an old one.
+func (l *Log) Use(f journal.Features) {
+	if !f.Equal(l.features) {
+		l.features = f
+		l.RequestSnapshot()
+	}
+}
+
+// Due reports whether [Log.Flush] would begin a record.
+func (l *Log) Due() bool {
+	return l.phase == idle && l.state != nil && (len(l.pending) > 0 || l.base.encoder != nil || l.base.wanted && l.maySnapshot())
+}
+
+// Flush begins a record with as many pending operations as fit, unless one is under way.
+func (l *Log) Flush(now time.Time) {
+	l.now = now
+	if !l.Due() {
+		return
+	}
+	l.newRecord()
+	f, size := &l.flight, 0
+	f.Seen, f.Stream = l.state.Seen, l.state.Stream
+	for i := range l.pending {
+		if op := &l.pending[i]; op.Kind != 0 {
+			size += op.Size()
+			if size > l.OpBytes() && len(f.Ops) > 0 {
+				break
+			}
+			f.Ops = append(f.Ops, *op)
+		}
+		f.upTo++
+	}
+	f.Part = l.nextPart()
+	l.await(gated, Effect{Kind: Gate})
+}
+
+func (l *Log) newRecord() {
+	f := &l.flight
+	f.upTo = l.stored
+	f.Record = journal.Record{
+		Writing: journal.Writing{By: l.config.Boot, N: f.N + 1}, Term: l.config.Term, From: l.base.from, Features: l.features, Ops: f.Ops[:0],
+	}
+}
+
+func (l *Log) send() {
+	f := &l.flight
+	f.text, f.sent = f.Encode(f.text[:0]), l.now
+	l.await(appending, Effect{Kind: Append, Seq: l.last, Data: f.text})
+}
+
+// Tick stops waiting for an answer that is older than patience, and looks for the record instead.
+func (l *Log) Tick(now time.Time, patience time.Duration) {
+	l.now = now
+	if l.phase == appending && now.Sub(l.flight.sent) >= patience {
+		l.appended(Result{Err: errSilent})
+	}
+}
+
+// Step takes the result of an effect.
+func (l *Log) Step(now time.Time, r Result) {
+	if r.ID != l.awaited {
+		return
+	}
+	l.now = now
+	switch l.phase {
+	case gated, resending:
+		l.send()
+	case appending:
+		l.appended(r)
+	case unresolved:
+		l.resolve()
+	case resolving:
+		l.resolved(r)
+	case checking:
+		l.checked(r)
+	case spilling:
+		l.spilled(r)
+	case salvaging:
+		l.salvaged()
+	case creating:
+		l.created(r)
+	case resting:
+		l.advance()
+	case idle, closed:
+	}
+}
+
+func (l *Log) appended(r Result) {
+	l.failure = r.Err
+	switch {
+	case r.Err == nil:
+		l.confirm(r.Seq)
+	case errors.Is(r.Err, ErrBusy):
+		l.pause(resending)
+	case errors.Is(r.Err, ErrNoRoom), errors.Is(r.Err, ErrAtLimit), errors.Is(r.Err, ErrTooLarge):
+		l.makeRoom()
+	case errors.Is(r.Err, ErrNoStream):
+		l.recreate()
+	case errors.Is(r.Err, ErrForbidden), l.config.Broken.Resolve:
+		l.close(r.Err)
+	default:
+		l.resolve()
+	}
+}
+
+// keptOps is the capacity of an empty list of pending operations that is worth keeping.
+const keptOps = 4096
+
+// confirm notes that the record under way is stored.
+func (l *Log) confirm(seq uint64) {
+	f := &l.flight
+	l.last, l.proven, l.failure = seq, f.sent, nil
+	done := int(f.upTo - l.stored)
+	switch rest := l.pending[done:]; {
+	case len(rest) > keptOps: // copying a flood after each record would be quadratic
+		l.pending = rest
+	case cap(l.pending) > keptOps:
+		l.pending = append([]journal.Op(nil), rest...)
+	default:
+		l.pending = append(l.pending[:0], rest...)
+	}
+	l.stored, l.released = f.upTo, max(l.released, f.upTo)
+	l.room.refusals = 0
+	l.recordStored()
+	l.advance()
+}
+
+func (l *Log) advance() {
+	l.phase = idle
+	l.emit(Effect{Kind: Advance})
+}
+
+func (l *Log) pause(then phase) { l.await(then, Effect{Kind: Pause, Err: l.failure}) }
+
+func (l *Log) close(why error) {
+	l.phase = closed
+	l.emit(Effect{Kind: Close, Err: why})
+}

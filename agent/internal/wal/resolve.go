@@ -1,0 +1,108 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// resolve finds out whether the record under way was stored. A refusal proves nothing: JetStream also refuses a record that it has
+// stored before.
+func (l *Log) resolve() { l.await(resolving, Effect{Kind: ReadNext, Seq: l.last}) }
+
+func (l *Log) resolved(r Result) {
+	if l.readFailed(r.Err) {
+		return
+	}
+	found, err := journal.Decode(r.Data)
+	switch {
+	case r.Data == nil, err == nil && found.Term == 0 && l.state != nil:
+		l.await(checking, Effect{Kind: ReadLast})
+	case err == nil && found.Writing == l.flight.Writing && found.Term == l.config.Term:
+		l.confirm(r.Seq)
+	default:
+		l.close(ErrDeposed)
+	}
+}
+
+// checked decides what to do about a record that did not arrive.
+func (l *Log) checked(r Result) {
+	if l.readFailed(r.Err) {
+		return
+	}
+	found, err := journal.Decode(r.Data)
+	unled := r.Data == nil || err == nil && found.Term == 0 // an agent that starts writes such records into an empty journal
+	switch {
+	case r.Seq == l.last:
+		l.pause(resending)
+	case unled && l.state != nil:
+		l.emit(Effect{Kind: Warn, Err: errPurged})
+		l.rewrite(r.Seq)
+	case r.Seq < l.last:
+		l.close(ErrLostEnd)
+	case err == nil && found.Term != l.config.Term:
+		l.close(ErrDeposed)
+	default: // it has arrived between the two reads
+		l.pause(unresolved)
+	}
+}
+
+func (l *Log) readFailed(err error) bool {
+	switch {
+	case err == nil:
+		return false
+	case errors.Is(err, ErrNoStream):
+		l.recreate()
+	case errors.Is(err, ErrForbidden):
+		l.close(err)
+	default:
+		l.failure = err
+		l.pause(unresolved)
+	}
+	return true
+}
+
+// recreate makes a deleted journal again.
+func (l *Log) recreate() {
+	if l.state == nil {
+		l.close(errNoStream)
+		return
+	}
+	l.emit(Effect{Kind: Warn, Err: errDeleted})
+	l.await(creating, Effect{Kind: Create})
+}
+
+func (l *Log) created(r Result) {
+	if r.Err != nil {
+		l.close(fmt.Errorf("the journal was deleted, and cannot be made again: %w", r.Err))
+		return
+	}
+	l.rewrite(0)
+}
+
+// rewrite begins again behind a record, with the whole state. The operations of the abandoned record are still pending.
+func (l *Log) rewrite(last uint64) {
+	l.last, l.room.trimmed = last, 0
+	l.loseBase()
+	l.Force()
+	l.advance()
+}
+
+// Anchor returns the oldest record that a recovery needs, or 0 while that is not known. A purge that spares the last record refuses
+// no write, and an idle leader attempts none, so the owner looks for the anchor now and then and calls [Log.Missing].
+func (l *Log) Anchor() uint64 {
+	if l.base.lost {
+		return 0
+	}
+	return l.base.from
+}
+
+// Missing reports that the journal no longer has an anchor.
+func (l *Log) Missing(anchor uint64) {
+	if anchor == l.Anchor() {
+		l.emit(Effect{Kind: Warn, Err: errPurged})
+		l.base.lost = true
+		l.RequestSnapshot()
+	}
+}

@@ -1,0 +1,127 @@
+package wal
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const (
+	// longRead is how many records a new leader should have to read at most: nobody is served meanwhile.
+	longRead = 1000
+	// AnchorBytes bounds the first part of a snapshot, which is read again and again: see [Log.Anchor].
+	AnchorBytes = 2 << 10
+)
+
+// base is the snapshot that recovery begins with, and the next one.
+type base struct {
+	from uint64 // its first record
+	lost bool   // the journal no longer has it
+	size int    // its bytes
+	kept []kept // the complete snapshots of this term, the oldest first
+
+	since   int // bytes of records after it
+	records int // their number
+	every   int // bytes of records that call for the next one
+	wanted  bool
+	final   bool // the term is ending
+
+	encoder *journal.Encoder // of the snapshot being written; nil: none
+	parts   int              // stored so far
+	first   uint64           // the record of its first part
+}
+
+type kept struct {
+	first uint64
+	at    time.Time
+}
+
+// RequestSnapshot has a snapshot written soon.
+func (l *Log) RequestSnapshot() { l.base.wanted = true }
+
+// Seal forces a last record, with the whole state if that fits, so that the next leader has little to read.
+func (l *Log) Seal() {
+	l.base.wanted, l.base.final = true, true
+	l.Force()
+}
+
+func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.room.retry) }
+
+// nextPart returns the part of a snapshot that goes with the record being made. A snapshot begins only with a record that leaves no
+// operation pending, because the state already contains them all.
+func (l *Log) nextPart() *journal.Part {
+	b, size := &l.base, l.partBytes()
+	if b.encoder == nil {
+		outgrown := b.since >= b.size && (b.since >= b.every || b.records >= longRead)
+		if !outgrown && !b.wanted || l.flight.upTo < l.Added() || !l.maySnapshot() {
+			return nil
+		}
+		b.encoder, b.wanted = l.state.Snapshot(), false
+		b.parts, b.first, b.size, b.since, b.records = 0, 0, 0, 0, 0
+		if !b.final && !b.lost { // else one record is better than two
+			size = min(size, AnchorBytes)
+		}
+	}
+	data, last := b.encoder.Next(size)
+	b.size += len(data)
+	p := &journal.Part{Number: b.parts + 1, Of: b.parts + 2, First: b.first, Data: data}
+	if last {
+		p.Of = p.Number
+	}
+	return p
+}
+
+// recordStored accounts for the confirmed record.
+func (l *Log) recordStored() {
+	b, p := &l.base, l.flight.Part
+	if p == nil {
+		b.since += len(l.flight.text)
+		b.records++
+		return
+	}
+	b.parts++
+	if p.Number == 1 {
+		b.first = l.last
+	}
+	if p.Number < p.Of {
+		return
+	}
+	b.from, b.lost, b.encoder = b.first, false, nil
+	l.room.retry = time.Time{}
+	if p.Of > 1 {
+		l.Force() // older agents find the snapshot only through the From of a later record
+	}
+	l.trim()
+}
+
+// trim removes the records that no recovery needs. It keeps the newest snapshot that is surely on the server's disk, and the one
+// before as a reserve that a candidate can give up in a full store.
+func (l *Log) trim() {
+	b := &l.base
+	b.kept = append(b.kept, kept{b.from, l.now})
+	synced := 0
+	for i, s := range b.kept {
+		if l.now.Sub(s.at) > 2*l.config.Sync || l.config.Broken.Trim {
+			synced = i
+		}
+	}
+	if synced > 1 {
+		b.kept = b.kept[synced-1:]
+		l.emit(Effect{Kind: Trim, Seq: b.kept[0].first})
+	}
+}
+
+// abandonSnapshot gives up the snapshot being written, because one of its parts will not be stored.
+func (l *Log) abandonSnapshot() {
+	if b := &l.base; b.encoder != nil {
+		b.encoder.Close()
+		b.encoder, b.wanted = nil, true
+	}
+}
+
+// loseBase notes that the journal no longer adds up to the state. Records keep naming the lost snapshot until a new one is complete,
+// which tells a successor that something is missing.
+func (l *Log) loseBase() {
+	l.abandonSnapshot()
+	l.base.lost, l.base.wanted, l.base.kept = true, true, nil
+}
