@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/counters"
+	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 	"github.com/fairlead/fairlead/agent/controls"
 	"github.com/fairlead/fairlead/agent/dashboard"
 	"github.com/fairlead/fairlead/agent/delivery"
@@ -45,10 +46,11 @@ type Options struct {
 
 // Agent is one running sidecar. Its methods are safe for several goroutines.
 type Agent struct {
-	o        Options
-	log      hclog.Logger
-	started  time.Time
-	counters counters.Counters
+	o         Options
+	log       hclog.Logger
+	throttled *logthrottle.Log // for what can happen with every job
+	started   time.Time
+	counters  counters.Counters
 
 	client   *broker.Client
 	book     *delivery.Book
@@ -97,7 +99,7 @@ func New(cfg *config.Config, o Options) *Agent {
 		o.Logger = hclog.NewNullLogger()
 	}
 	a := &Agent{
-		o: o, log: o.Logger, problems: problems.New(o.Logger), backOff: map[capsuleQueue]string{},
+		o: o, log: o.Logger, throttled: logthrottle.New(o.Logger), problems: problems.New(o.Logger), backOff: map[capsuleQueue]string{},
 		serving: make(chan struct{}), drainBegan: make(chan struct{}), drained: make(chan struct{}),
 	}
 	a.cfg.Store(cfg)
@@ -105,11 +107,11 @@ func New(cfg *config.Config, o Options) *Agent {
 	a.warn.Store(new(string))
 	a.background, a.end = context.WithCancel(context.Background())
 	a.fatal, a.die = context.WithCancelCause(context.Background())
+	a.book = delivery.New(engine{a})
 	a.numbers = metrics.New(metrics.Options{
-		Source: engine{a}, Counters: &a.counters, TopKeys: cfg.Metrics.TopKeys, Version: o.Version, Queues: cfg.Queues, Logger: a.log.Named("metrics"),
+		Source: engine{a}, Health: a.book.Health, Counters: &a.counters, TopKeys: cfg.Metrics.TopKeys, Version: o.Version, Queues: cfg.Queues, Logger: a.log.Named("metrics"),
 	})
 	a.overviews = overview.NewWatcher(engine{a}, &a.ledger)
-	a.book = delivery.New(engine{a})
 	observers := delivery.Observers{a.numbers, &a.ledger}
 	if o.Tracer != nil {
 		observers = append(observers, o.Tracer)

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -55,7 +54,13 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 		Definition: q, Agent: a.settings().Agent.ID, Boot: a.client.Boot(), Watch: !a.settings().Coordination.Lead, World: w, Logger: a.log.Named("leader").With("queue", q.Name),
 		Revoked: func(list []queue.Holding) { a.book.Lose(q.Name, list) },
 		Work:    func() { a.work(q.Name) },
+		Advised: func(advice queue.Advice) {
+			for _, cc := range a.readers(q.Name) {
+				a.capsule(cc.Name).Advise(q.Name, advice)
+			}
+		},
 		Finished: func(why string, at queue.Address) {
+			a.counters.Finished.Add(1)
 			switch level := strconv.Itoa(at.Level); why {
 			case journal.Expired:
 				a.counters.Expired.Add(q.Name, level)
@@ -75,9 +80,7 @@ func (a *Agent) newCapsule(cc config.Capsule, all map[string]*seat) *capsule.Cap
 	}
 	return capsule.New(capsule.Options{
 		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: a.settings().Agent.PollInterval, Seats: seats,
-		Message: func(queue string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message {
-			return a.client.Taken(queue, &r.Taken[i], r.No, r.Asked, t)
-		},
+		Message: a.message,
 		Unused: func(m *broker.Message) {
 			engine{a}.Return(m, queue.Settlement{Result: queue.Unused, Reason: "nobody wanted it any more"}, func(api.Status) {})
 		},
@@ -111,41 +114,4 @@ func (a *Agent) control(name string) {
 	if s := a.seat(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Control(a.controls.Queue(name)) })
 	}
-}
-
-// settle settles messages of one queue at its leader, all in the same way.
-func (e engine) settle(messages []*broker.Message, how queue.Settlement, done func([]api.Status)) {
-	s := e.seat(messages[0].Queue)
-	if s == nil {
-		done(slices.Repeat([]api.Status{api.StatusUnknown}, len(messages)))
-		return
-	}
-	list := make([]queue.Settlement, len(messages))
-	for i, m := range messages {
-		how.Seq, how.Delivery, how.Fence = m.Seq, journal.Delivery{Boot: m.Boot, Take: m.Take}, m.Fence()
-		list[i] = how
-	}
-	s.Post(func(m *leader.Member) { m.Settle(list, done) })
-}
-
-func (e engine) Finish(list []*broker.Message, done func([]api.Status)) {
-	e.client.ClearDelayed(list[0], func() { // the others were not delayed
-		e.settle(list, queue.Settlement{Result: queue.Ack}, done)
-	})
-}
-
-func (e engine) Return(m *broker.Message, how queue.Settlement, done func(api.Status)) {
-	if how.Result == queue.Lost || how.Result == queue.Unused { // its app has not said so
-		how.By = e.client.Boot()
-	}
-	e.settle([]*broker.Message{m}, how, func(answers []api.Status) { done(answers[0]) })
-}
-
-func (e engine) Adopt(m *broker.Message, done func(api.Status)) {
-	s := e.seat(m.Queue)
-	if s == nil {
-		done(api.StatusUnknown)
-		return
-	}
-	s.Post(func(member *leader.Member) { member.Adopt(m.Seq, journal.Delivery{Boot: m.Boot, Take: m.Take}, done) })
 }

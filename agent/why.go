@@ -80,8 +80,12 @@ func (a *Agent) why(q *api.CapsuleQueue, st capsule.Status, defined, noBucket bo
 		return "hands the queue's lease over to a candidate with a higher consumer priority"
 	case q.BacksOff:
 		return "backs off: " + q.BackOffFor
+	case st.Limited:
+		return fmt.Sprintf("all %d slots of the capsule are in use, and workers have free handlers: raise capsules[].concurrency of capsule %s (add the capsule to the file if it is not there)", st.Concurrency, st.Name)
+	case st.Isolating:
+		return "a worker gets no other jobs, so that a job which may crash it runs alone"
 	case st.InFlight >= st.Concurrency:
-		return fmt.Sprintf("all %d slots of the capsule are in use", st.Concurrency)
+		return fmt.Sprintf("all %d slots of the capsule are in use (capsules[].concurrency)", st.Concurrency)
 	}
 	return ""
 }

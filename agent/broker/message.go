@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -26,6 +27,11 @@ type Message struct {
 	Asked      time.Time // when the leader was asked for it
 	Expires    time.Time // not to be handed out from then on; zero is never
 	Attempt    int       // 1 for the first try
+
+	MaxAttempts int // 0: no limit
+	Snoozes     int
+	TimeLimit   time.Duration // of this attempt; 0: none
+	Job         *inflight.Job // its slot; nil if only its token is known
 	// Boot and Take name the delivery: the agent's run, and its take.
 	Boot string
 	Take uint64
@@ -42,7 +48,7 @@ func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time
 	}
 	return &Message{
 		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: f, Data: stored.Data, EnqueuedAt: t.Stored, Asked: asked, Expires: t.Expires,
-		Attempt: t.Attempt, Boot: c.boot, Take: take, Tenure: tenure,
+		Attempt: t.Attempt, Snoozes: t.Snoozes, Boot: c.boot, Take: take, Tenure: tenure,
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -71,8 +73,12 @@ type Capsule struct {
 	sources     []*source
 	concurrency int
 	pulls       []*pull
-	inFlight    int
-	asking      *source // whose leader is being asked
+	working     bool             // jobs were in flight after the last change
+	worked      time.Time        // when that was last so
+	full        time.Time        // since when all slots are in use; zero: they are not
+	limited     time.Time        // when the concurrency last kept free handlers idle
+	emptying    *inflight.Worker // gets no jobs until it holds none, so that a job can run alone
+	asking      *source          // whose leader is being asked
 	asked       time.Time
 	delivered   uint64
 	takes       uint64
@@ -102,10 +108,13 @@ type source struct {
 	tenure   *broker.Tenure
 	handOver bool
 	behind   bool // the lease is for others, whose apps are well
-	out      int
-	calls    int       // how often it has called
-	silent   bool      // nobody led it when it was asked last
-	since    time.Time // of silent
+	out      inflight.Load
+	advice   queue.Advice  // of its leader
+	accepted queue.Accepts // as its last take said
+	passed   time.Time     // since when the app gets jobs of other queues, and this one has had no turn; zero: it has
+	calls    int           // how often it has called
+	silent   bool          // nobody led it when it was asked last
+	since    time.Time     // of silent
 	// What the owner was told last.
 	toldWant, toldIdle bool
 }
@@ -113,12 +122,13 @@ type source struct {
 // pull is a request that is being served.
 type pull struct {
 	max      int
+	worker   *inflight.Worker // nil without a session
 	got      []*broker.Message
 	arrived  time.Time
 	deadline time.Time
 	once     bool // it does not wait
 	silent   bool // and its time was over before all queues had answered
-	first    bool // and no app was there before it
+	first    bool // and the capsule wanted no lease before it
 	settled  bool // the settlements that came with it are done
 	ended    bool
 	answer   chan<- []*broker.Message
@@ -142,10 +152,17 @@ func (c *Capsule) with(change func(now time.Time)) {
 	if len(c.pulls) > 0 {
 		c.open = now
 	}
-	if len(c.pulls) > 0 || c.inFlight > 0 {
+	if len(c.pulls) > 0 || c.working {
 		c.lastPull = now
 	}
+	if c.working {
+		c.worked = now
+	}
+	c.noteLimit(now)
 	change(now)
+	c.working = c.inFlight() > 0
+	c.noteFull(now)
+	c.noteLimit(now)
 	if c.stopped {
 		return
 	}
@@ -159,13 +176,13 @@ func (c *Capsule) with(change func(now time.Time)) {
 // answer from a queue. Messages that are returned are the caller's.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
-	p := &pull{max: max(r.Max, 1), once: r.Wait <= 0, settled: r.After == nil, answer: answer}
+	p := &pull{max: max(r.Max, 1), worker: r.Worker, once: r.Wait <= 0, settled: r.After == nil, answer: answer}
 	stopped := false
 	c.with(func(now time.Time) {
 		if stopped = c.stopped; stopped {
 			return
 		}
-		p.arrived, p.deadline, p.first = now, now.Add(r.Wait), p.once && !c.there(now)
+		p.arrived, p.deadline, p.first = now, now.Add(r.Wait), p.once && (!c.there(now) || c.yielded())
 		if p.once {
 			p.deadline = now.Add(roundLimit)
 			for _, s := range c.sources {
@@ -221,19 +238,6 @@ func (c *Capsule) end(p *pull) {
 	p.answer <- p.got
 }
 
-// credit is how many messages may be taken now.
-func (c *Capsule) credit() int {
-	free, credit := max(c.concurrency-c.inFlight, 0), 0
-	for _, p := range c.pulls {
-		want := p.max - len(p.got)
-		if !p.settled && free-credit < want {
-			continue // its own settlements are about to free the slots that it lacks
-		}
-		credit += want
-	}
-	return min(credit, free)
-}
-
 // pump ends the pulls whose time is over, and asks the first queue that may have a message.
 func (c *Capsule) pump(now time.Time) {
 	slow := c.draining || c.asking != nil && now.Sub(c.asked) >= linger
@@ -249,16 +253,8 @@ func (c *Capsule) pump(now time.Time) {
 	if c.asking != nil || c.draining || len(c.pulls) == 0 {
 		return
 	}
-	if credit := c.credit(); credit > 0 {
-		for _, s := range c.sources {
-			if c.worthAsking(s, now) {
-				c.ask(s, credit, now)
-				return
-			}
-			if s.silent && now.Sub(s.since) < leaderless {
-				break // it may have something, and comes first
-			}
-		}
+	if c.askFirst(now) {
+		return
 	}
 	for i := 0; i < len(c.pulls); i++ {
 		if p := c.pulls[i]; len(p.got) > 0 || p.once && c.settledAll() && !c.silent() && !c.claiming(p, now) {
@@ -266,6 +262,32 @@ func (c *Capsule) pump(now time.Time) {
 			i--
 		}
 	}
+}
+
+// askFirst asks the first queue that may have a job for an open pull, and reports whether there was one.
+func (c *Capsule) askFirst(now time.Time) bool {
+	c.chooseEmptying()
+	offer := c.offer(nil)
+	for _, s := range c.sources {
+		if s.advice == queue.Drain {
+			offer = c.offer(c.emptying) // earlier queues go first, also before a job that must run alone
+		}
+		if offer.credit == 0 {
+			break
+		}
+		s.passed = time.Time{}
+		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
+			s.dry = time.Time{} // it was dry only for busier workers
+		}
+		if c.worthAsking(s, now) {
+			c.ask(s, offer, now)
+			return true
+		}
+		if s.silent && now.Sub(s.since) < leaderless {
+			break // it may have something, and comes first
+		}
+	}
+	return false
 }
 
 // worthAsking reports whether a queue may have something for the capsule now.
@@ -276,7 +298,7 @@ func (c *Capsule) worthAsking(s *source, now time.Time) bool {
 	case s.standby && now.Before(s.look):
 		return false
 	case s.def.SingleActiveConsumer:
-		return s.tenure != nil && !s.handOver && s.out == 0 && s.tenure.Trusted(now)
+		return s.tenure != nil && !s.handOver && s.out.Jobs() == 0 && s.tenure.Trusted(now)
 	case !s.loose && !c.settledAll():
 		return false // what is being settled may make room for a message that comes first
 	}
@@ -318,22 +340,23 @@ func (c *Capsule) claiming(p *pull, now time.Time) bool {
 }
 
 // ask asks a queue's leader for messages.
-func (c *Capsule) ask(s *source, credit int, now time.Time) {
+func (c *Capsule) ask(s *source, o offer, now time.Time) {
 	if s.def.SingleActiveConsumer {
-		credit = 1
+		o.credit = 1
 	}
-	c.asking, c.asked = s, now
+	c.asking, c.asked, s.accepted = s, now, o.accepts
 	calls, tenure := s.calls, s.tenure
 	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.once && len(p.got) == 0 })
-	s.seat.Take(leader.Take{Max: credit, Fence: tenure.Fence(), Sure: sure}, func(r leader.TakeResult) {
+	s.seat.Take(leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure}, func(r leader.TakeResult) {
 		messages := make([]*broker.Message, len(r.Taken))
 		for i := range r.Taken {
 			messages[i] = c.o.Message(s.name, &r, i, tenure)
+			messages[i].Job = &r.Jobs[i]
 		}
 		c.with(func(now time.Time) {
 			c.asking = nil
 			c.answeredBy(s, &r, s.calls != calls, now)
-			c.assign(s, messages)
+			c.assign(s, messages, now)
 		})
 	})
 }
@@ -368,37 +391,6 @@ func (c *Capsule) answeredBy(s *source, r *leader.TakeResult, called bool, now t
 	}
 }
 
-// assign gives messages to the pulls in the order in which they came. What nobody wants any more goes back.
-func (c *Capsule) assign(s *source, messages []*broker.Message) {
-	for _, m := range messages {
-		p := c.wanting()
-		if p == nil || c.stopped || c.draining {
-			go c.o.Unused(m)
-			continue
-		}
-		p.got = append(p.got, m)
-		c.inFlight++
-		s.out++
-		c.delivered++
-		if len(p.got) == p.max {
-			c.end(p)
-		}
-	}
-}
-
-// wanting returns the first pull that still wants messages. Pulls whose slots are free already come first.
-func (c *Capsule) wanting() *pull {
-	for _, p := range c.pulls {
-		if p.settled {
-			return p
-		}
-	}
-	if len(c.pulls) > 0 {
-		return c.pulls[0]
-	}
-	return nil
-}
-
 // arm sets the timer for what happens by itself.
 func (c *Capsule) arm(now time.Time) {
 	next := now.Add(time.Hour)
@@ -424,6 +416,9 @@ func (c *Capsule) arm(now time.Time) {
 	if c.asking != nil {
 		at(c.asked.Add(linger))
 	} else if len(c.pulls) > 0 {
+		if c.isolating() {
+			at(now.Add(c.o.PollInterval)) // the job in the way may be another capsule's, whose end this one does not hear of
+		}
 		for _, s := range c.sources {
 			at(s.dry)
 			if s.standby {
@@ -433,6 +428,12 @@ func (c *Capsule) arm(now time.Time) {
 	}
 	at(c.lastPull.Add(demandMemory + time.Millisecond))
 	at(c.open.Add(elsewhere + time.Millisecond))
+	for _, s := range c.sources {
+		if s.def.SingleActiveConsumer && !s.passed.IsZero() {
+			at(s.passed.Add(elsewhere + time.Millisecond))
+			at(c.worked.Add(elsewhere + time.Millisecond))
+		}
+	}
 	at(c.failing.next(now))
 	c.timer.Reset(next.Sub(now) + time.Microsecond)
 }

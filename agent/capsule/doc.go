@@ -11,7 +11,10 @@
 //   - No more is taken than apps have asked for and the capsule's concurrency allows.
 //   - A pull is answered as soon as there is a message for it and nothing else is about to arrive. One that does not wait is answered
 //     when each queue was asked once.
-//   - A queue with a single active consumer is taken from in a tenure only, one message at a time.
+//   - A queue with a single active consumer is taken from in a tenure only, one message at a time. Its lease is left to others when
+//     other queues have used all credit for a second.
+//   - A session gets at most one suspect job, and nothing beside a job that must run alone. To make room for such a job, at most one
+//     session of the capsule is kept waiting.
 //   - Messages that nobody wants any more go back, and that is no attempt.
 //
 // # Non-guarantees

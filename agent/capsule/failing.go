@@ -30,7 +30,7 @@ type failing struct {
 // note takes in how a message left the app's hands.
 func (f *failing) note(how queue.Result, now time.Time) {
 	switch how {
-	case queue.Ack, queue.Nack, queue.Reject:
+	case queue.Ack, queue.Nack, queue.Reject, queue.Snooze:
 		*f = failing{}
 	case queue.Lost:
 		if f.suspended(now) || f.losses > 0 && now.Sub(f.last) < oneLoss {

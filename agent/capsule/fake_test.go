@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -43,6 +45,39 @@ type seat struct {
 	takes   time.Duration
 	fences  []uint64
 	after   func() // what happens once while an answer is under way
+
+	isolation map[uint64]journal.Isolation
+	table     inflight.Table
+	out       []uint64 // in the order in which they were taken
+}
+
+// take hands out what a leader would: an isolated job only to who accepts it, and by itself.
+func (s *seat) take(t leader.Take) (taken []queue.Taken, state leader.State) {
+	for _, seq := range slices.Clone(s.waiting) {
+		i := s.isolation[seq]
+		if !t.Accepts.Allows(i) {
+			continue
+		}
+		if len(taken) == t.Max || len(taken) > 0 && (i != journal.Shared || taken[0].Isolation != journal.Shared) {
+			return taken, ""
+		}
+		taken = append(taken, queue.Taken{Message: &queue.Message{Seq: seq}, Isolation: i})
+		s.waiting = slices.DeleteFunc(s.waiting, func(other uint64) bool { return other == seq })
+		s.out = append(s.out, seq)
+	}
+	return taken, leader.Dry
+}
+
+// Released settles the n oldest jobs that apps have of a queue.
+func (r *rig) Released(name string, n int, how queue.Result) {
+	r.set(name, func(s *seat) {
+		s.out = slices.DeleteFunc(s.out, func(seq uint64) bool { return slices.Contains(r.unused, seq) })
+		for _, seq := range s.out[:n] {
+			s.table.Settled(seq, journal.Delivery{})
+		}
+		s.out = s.out[n:]
+	})
+	r.Capsule.Released(name, n, how)
 }
 
 func (s *seat) Take(t leader.Take, done func(leader.TakeResult)) {
@@ -56,13 +91,8 @@ func (s *seat) Take(t leader.Take, done func(leader.TakeResult)) {
 		s.r.mu.Lock()
 		result := leader.TakeResult{State: s.state, Tight: s.tight}
 		if s.state == "" {
-			result.State = leader.Dry
-			for _, seq := range s.waiting[:min(t.Max, len(s.waiting))] {
-				result.Taken = append(result.Taken, queue.Taken{Message: &queue.Message{Seq: seq}})
-			}
-			if s.waiting = s.waiting[len(result.Taken):]; len(s.waiting) > 0 {
-				result.State = ""
-			}
+			result.Taken, result.State = s.take(t)
+			result.Jobs = s.table.Add(journal.Delivery{}, result.Taken)
 		}
 		after := s.after
 		s.after = nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
 )
 
 // ErrStopped says that the capsule was stopped. Nothing was taken.
@@ -22,6 +23,8 @@ type Request struct {
 	// After, unless nil, is closed when the settlements that came with the pull are done. Only a take that depends on them
 	// waits for it.
 	After <-chan struct{}
+	// Worker is the load of the pull's session; nil without a session.
+	Worker *inflight.Worker
 }
 
 // Status is a capsule as it is now.
@@ -32,4 +35,6 @@ type Status struct {
 	SuspendedUntil time.Time
 	// Dry are queues that had nothing to give, or not enough, when they were asked last.
 	Dry []string
+	// Isolating is true while a worker gets no jobs, so that one which may crash it runs alone.
+	Isolating bool
 }

@@ -1,6 +1,7 @@
 package capsule
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -25,7 +26,7 @@ func (c *Capsule) tell(now time.Time) {
 			s.toldWant = want
 			c.calls.Post(func() { c.o.Want(s.name, want) })
 		}
-		idle := s.handOver && s.tenure != nil && s.out == 0 && c.asking != s
+		idle := s.handOver && s.tenure != nil && s.out.Jobs() == 0 && c.asking != s
 		if idle && !s.toldIdle {
 			c.calls.Post(func() { c.o.Idle(s.name) })
 		}
@@ -35,7 +36,7 @@ func (c *Capsule) tell(now time.Time) {
 
 // there reports whether an app uses the capsule.
 func (c *Capsule) there(now time.Time) bool {
-	return len(c.pulls) > 0 || c.inFlight > 0 || !c.lastPull.IsZero() && now.Sub(c.lastPull) <= demandMemory
+	return len(c.pulls) > 0 || c.working || !c.lastPull.IsZero() && now.Sub(c.lastPull) <= demandMemory
 }
 
 // wants reports whether the capsule wants a queue's lease: while an app is there that can work on it, and as long as a message of the queue
@@ -44,8 +45,15 @@ func (c *Capsule) wants(s *source, there bool, now time.Time) bool {
 	if !s.def.SingleActiveConsumer {
 		return false
 	}
-	busy := c.inFlight > 0 && len(c.pulls) == 0 && now.Sub(c.open) > elsewhere
-	return s.out > 0 || c.asking == s || there && !c.draining && !busy
+	busy := c.working && len(c.pulls) == 0 && now.Sub(c.open) > elsewhere
+	// A flooded app pulls all the time, but other queues use up its credit.
+	flooded := !s.passed.IsZero() && now.Sub(s.passed) > elsewhere && (c.working || now.Sub(c.worked) <= elsewhere)
+	return s.out.Jobs() > 0 || c.asking == s || there && !c.draining && !busy && !flooded
+}
+
+// yielded reports whether the capsule has left a lease to others.
+func (c *Capsule) yielded() bool {
+	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.def.SingleActiveConsumer && !s.toldWant && !s.behind })
 }
 
 // Define puts a queue's definition into effect.
@@ -83,13 +91,9 @@ func (c *Capsule) SetBehind(queue string, on bool) {
 // SetConcurrency changes the number of slots. Slots in use stay in use.
 func (c *Capsule) SetConcurrency(n int) { c.with(func(time.Time) { c.concurrency = n }) }
 
-// Released frees the slots of n messages of a queue, and notes how the app's work on them ended.
-func (c *Capsule) Released(name string, n int, how queue.Result) {
-	c.withSource(name, func(s *source, now time.Time) {
-		c.failing.note(how, now)
-		s.out -= n
-		c.inFlight -= n
-	})
+// Released notes how the app's work on some messages ended, and uses the slots that they have freed.
+func (c *Capsule) Released(_ string, _ int, how queue.Result) {
+	c.with(func(now time.Time) { c.failing.note(how, now) })
 }
 
 // Drain stops taking. Open pulls are answered with nothing within a second.
@@ -115,9 +119,9 @@ func (c *Capsule) Status() Status {
 	defer c.mu.Unlock()
 	now := time.Now()
 	s := Status{CapsuleStatus: api.CapsuleStatus{
-		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.credit(), InFlight: c.inFlight, Delivered: c.delivered,
-		Takes: c.takes, EmptyTakes: c.empty, Demand: c.there(now),
-	}}
+		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.offer(c.emptying).credit, InFlight: c.inFlight(), Delivered: c.delivered,
+		Takes: c.takes, EmptyTakes: c.empty, Demand: c.there(now), Limited: c.limitedLocked(now),
+	}, Isolating: c.isolating()}
 	if c.failing.suspended(now) {
 		s.SuspendedUntil = c.failing.until
 	}

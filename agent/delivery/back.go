@@ -14,6 +14,7 @@ type giveBack struct {
 	m      *broker.Message
 	how    queue.Settlement // but for which message it is
 	result Result           // what the observer is told
+	said   bool             // its app waits for the answer
 	entry  *entry           // nothing but an owner, if no app has had the message
 }
 
@@ -21,6 +22,10 @@ type giveBack struct {
 // counts as an attempt once the answer was written.
 func (b *Book) loseLocked(e *entry, f fate, how Result, reason string) giveBack {
 	back := giveBack{m: e.m, entry: e, result: how, how: queue.Settlement{Result: e.loss(), Reason: reason}}
+	back.how.Crashed = e.written && how == SessionLost
+	if e.revoked == api.RevokedTimeout && e.written {
+		back = e.timedOut(nil)
+	}
 	b.closeLocked(e, f, b.now())
 	return back
 }
@@ -44,8 +49,10 @@ func (b *Book) giveBackLocked(backs []giveBack) {
 // gaveBack takes the outcome of a Return.
 func (b *Book) gaveBack(back giveBack, st api.Status) {
 	e, how := back.entry, back.result
-	said := how == Nacked || how == Rejected // else it was lost: how is known, whatever became of the message
-	if said {
+	said := back.said // else it was lost: how is known, whatever became of the message
+	if how == TimedOut {
+		st = afterTimeout(st)
+	} else if said {
 		how = resultAfter(how, st)
 	}
 	if how != undelivered { // messages that were never handed out were no delivery
@@ -57,13 +64,13 @@ func (b *Book) gaveBack(back giveBack, st api.Status) {
 	b.toldLocked(1)
 	if said { // as with an ack: a pull that brought the settlement may need the slot
 		b.endLocked(e, st, b.now())
-	} else if st == api.StatusExpired || st == api.StatusCancelled || st == api.StatusAlreadySettled {
+	} else if how != TimedOut && (st == api.StatusExpired || st == api.StatusCancelled || st == api.StatusAlreadySettled) {
 		b.memory.forget(e.id) // its app has extended or acked it at another agent, or it was cancelled: the leader knows what became of it
 	}
 }
 
-// ReturnAll ends a drain: it gives all messages that apps still hold back to their queues. Neither these nor messages that are lost later
-// count as attempts. Settlements that have begun are completed.
+// ReturnAll ends a drain: it tells apps to stop, and gives all messages that they still hold back to their queues. These count as
+// attempts, because their handlers have run; messages that are handed out later do not. Settlements that have begun are completed.
 func (b *Book) ReturnAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,8 +78,8 @@ func (b *Book) ReturnAll() {
 	var backs []giveBack
 	for _, e := range b.byToken { // sorted below
 		if e.state == live {
-			e.written = false // a drain is not an attempt
-			backs = append(backs, b.loseLocked(e, fateExpired, Drained, "the agent drained"))
+			b.tellRevokedLocked(e, api.RevokedExpired)
+			backs = append(backs, b.loseLocked(e, fateExpired, Drained, "the agent stopped while the job was running"))
 		}
 	}
 	b.giveBackLocked(backs)

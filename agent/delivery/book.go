@@ -17,12 +17,15 @@ import (
 // answers for the app.
 type Leaders interface {
 	// Finish ends messages of one queue, at most [leader.MaxSettle]. One that was delayed comes alone: more has to be done for it.
-	Finish(list []*broker.Message, done func([]api.Status))
+	// So does one with an output. how has the cost and the output of each.
+	Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status))
 	// Return ends a delivery whose message is not finished: it waits again, or, when its app rejected it, it is given up. Messages go back
 	// in the order of the calls.
 	Return(m *broker.Message, how queue.Settlement, done func(api.Status))
 	// Adopt lets this agent speak for a delivery from now on.
 	Adopt(m *broker.Message, done func(api.Status))
+	// Progress passes on how far a running job is. It has no answer.
+	Progress(m *broker.Message, progress api.JSON)
 }
 
 // Owner is the capsule whose slots deliveries take. Its methods must not block for long, and may call
@@ -52,7 +55,7 @@ type Book struct {
 	sessions  map[string]*Session
 	memory    memory
 	idle      chan struct{}
-	leaving   bool // ReturnAll was called: what is lost from now on is this agent's doing, and no attempt
+	leaving   bool // ReturnAll was called: what is handed out from now on is no attempt
 	counts    Stats
 
 	expiryArmed instant // when runExpiry looks next, at the latest

@@ -11,7 +11,7 @@
 //	        ack
 //	live --------> finishing ------------------------> settled
 //	 |
-//	 | nack, reject
+//	 | nack, reject, snooze; any settlement after the time limit
 //	 +-------------> returning ------------------------> settled
 //	 |
 //	 | lease over, session ended, answer not written, drained, gone to somebody else
@@ -31,6 +31,8 @@
 //   - A slot is released exactly once per message handed over, after the outcome is known.
 //   - A lease ends at its deadline, not sooner. A settlement that is being carried out is completed, whatever becomes of the lease, the
 //     session and the agent's drain.
+//   - A delivery that is cancelled or reaches its time limit stays live, and keeps its slot, until its app settles it, its session ends or
+//     its current lease does. Its app is told once, and cannot extend it.
 //   - Messages that are given back for one cause (one session, one instant of expiry, one settle call) go back in
 //     ascending order of their sequences, one call after the other.
 //   - A settled token is known for at least ten minutes. At 30,000 deliveries a second that takes less than 10 MiB. After that the leader

@@ -42,11 +42,12 @@ func (b *Book) settleElsewhere(o elsewhere) {
 	}
 	switch o.s.result {
 	case api.Ack:
-		b.leaders.Finish([]*broker.Message{o.m}, func(st []api.Status) { answer(st[0]) })
+		b.leaders.Finish([]*broker.Message{o.m}, []queue.Settlement{o.s.back()}, func(st []api.Status) { answer(st[0]) })
 	case api.Extend:
 		b.leaders.Adopt(o.m, func(st api.Status) {
 			if st == api.StatusOK {
 				b.adopt(&o)
+				b.report(progress{o.m, o.s.progress})
 			}
 			answer(st)
 		})
@@ -71,7 +72,7 @@ func (b *Book) adopt(o *elsewhere) {
 	}
 	b.outstanding.Add(1)
 	now := b.now()
-	e := &entry{id: b.memory.issue(now), owner: nobody{}, since: now, token: o.s.token, m: o.m, written: true, lease: lease, deadline: now + lease}
+	e := &entry{id: b.memory.issue(now), owner: nobody{}, since: now, heard: now, token: o.s.token, m: o.m, written: true, lease: lease, deadline: now + lease}
 	b.linkLocked(e)
 	b.armLocked(e.deadline)
 }
@@ -82,8 +83,8 @@ type nobody struct{}
 func (nobody) Released(string, int, queue.Result) {}
 
 // Lose ends deliveries of which the leader of a queue says that they are not this agent's any more, and tells the apps that have them.
-// Apps that went to other agents with theirs, and extended or acked them there, are told nothing. A cancelled message is its app's until that
-// stops.
+// Apps that went to other agents with theirs, and extended or acked them there, are told nothing. A message that was cancelled or timed out
+// is its app's until that stops.
 func (b *Book) Lose(name string, list []queue.Holding) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,11 +96,15 @@ func (b *Book) Lose(name string, list []queue.Holding) {
 		case h.Elsewhere:
 			e.written = false // another agent counts
 			backs = append(backs, b.loseLocked(e, fateUnknown, Revoked, "another agent looks after it"))
-		case !h.Cancelled:
+		case h.Cancelled:
+			b.stopLocked(e, api.RevokedCancelled)
+		case h.Keep:
+			b.stopLocked(e, api.RevokedTimeout)
+		default:
+			if h.TimedOut {
+				b.stopLocked(e, api.RevokedTimeout)
+			}
 			backs = append(backs, b.goneLocked(e))
-		case !e.cancelled:
-			e.cancelled = true
-			b.tellRevokedLocked(e, "cancelled")
 		}
 	}
 	b.giveBackLocked(backs)

@@ -30,12 +30,16 @@ type entry struct {
 	session *Session        // nil: the lease alone decides
 	state   state
 	// settling is when its app said last what became of it; 0: it has not.
-	settling  instant
-	writing   bool // the answer with it is being written: nobody knows yet whether its app got it
-	written   bool // from here on, losing it counts as an attempt
-	cancelled bool // its app was told; the slot is free when it says that it has stopped, or its lease ends
-	lease     time.Duration
-	deadline  instant
+	settling instant
+	writing  bool // the answer with it is being written: nobody knows yet whether its app got it
+	written  bool // from here on, losing it counts as an attempt
+	// revoked is api.RevokedCancelled or api.RevokedTimeout once its app was told to stop. It stays live, and keeps its slot, until the app
+	// settles it, its session ends or its lease does.
+	revoked  string
+	limit    instant // when the attempt times out; 0: never
+	heard    instant // when it was handed out, or last extended
+	lease    time.Duration
+	deadline instant
 
 	settler waiter   // who waits for finishing or returning
 	others  []waiter // who settled it again meanwhile

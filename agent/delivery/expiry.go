@@ -38,10 +38,13 @@ func (b *Book) expireLocked(now instant) (next instant) {
 	next = never
 	var backs []giveBack
 	for _, e := range b.byMessage { // sorted below
+		if e.state == live {
+			b.checkLimitLocked(e, now)
+		}
 		switch {
 		case e.state != live: // its settlement is being carried out
 		case e.deadline > now:
-			next = min(next, e.deadline)
+			next = min(next, e.due())
 		default:
 			b.tellRevokedLocked(e, "expired")
 			backs = append(backs, b.loseLocked(e, fateExpired, Expired, "the lease expired"))

@@ -34,7 +34,7 @@ type returned struct {
 	at  time.Time
 }
 
-func (f *fakeBroker) Finish(list []*broker.Message, done func([]api.Status)) {
+func (f *fakeBroker) Finish(list []*broker.Message, _ []queue.Settlement, done func([]api.Status)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	answers := make([]api.Status, len(list))
@@ -214,4 +214,10 @@ func describe(rs []returned) string {
 		s += fmt.Sprintf("%d(%s) ", r.m.Seq, r.how.Result)
 	}
 	return s
+}
+
+func (f *fakeBroker) Progress(m *broker.Message, progress api.JSON) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.noteLocked(m, "progress", string(progress))
 }

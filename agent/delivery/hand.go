@@ -9,9 +9,10 @@ import (
 
 // Delivery is one message as it is handed to an app.
 type Delivery struct {
-	Token    string
-	Message  *broker.Message // read-only; without its payload once that was written
-	Deadline time.Time       // when the lease ends, by the wall clock
+	Token     string
+	Message   *broker.Message // read-only; without its payload once that was written
+	Deadline  time.Time       // when the lease ends, by the wall clock
+	TimeoutAt time.Time       // when the attempt times out; zero is never
 
 	entry *entry
 }
@@ -49,18 +50,7 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 	ended := s != nil && s.ended
 	var backs []giveBack
 	for i, m := range msgs {
-		why := ""
-		switch {
-		case ended:
-			why = "session ended before delivery"
-		case !m.Tenure.Trusted(wall):
-			b.counts.Late++
-			why = "the queue's lease was lost before delivery"
-		case m.Expired(wall):
-			b.counts.TooLate++
-			why = "expired before delivery"
-		}
-		if why != "" {
+		if why := b.withholdLocked(m, s, wall); why != "" {
 			backs = append(backs, giveBack{m: m, entry: &entry{owner: owner}, how: queue.Settlement{Result: queue.Unused, Reason: why}})
 			continue
 		}
@@ -68,10 +58,15 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 			backs = append(backs, b.goneLocked(e))
 		}
 		e := &entries[i]
-		*e = entry{id: b.memory.issue(now), owner: owner, since: now, m: m, session: s, writing: true, lease: lease, deadline: now + lease}
+		*e = entry{id: b.memory.issue(now), owner: owner, since: now, heard: now, m: m, session: s, writing: true, lease: lease, deadline: now + lease}
 		e.token = string(m.AppendReference(b.mint.append(make([]byte, 0, 64), e.id)))
 		b.linkLocked(e)
-		ds = append(ds, Delivery{Token: e.token, Message: m, Deadline: deadline, entry: e})
+		d := Delivery{Token: e.token, Message: m, Deadline: deadline, entry: e}
+		if m.TimeLimit > 0 {
+			e.limit, d.TimeoutAt = now+m.TimeLimit, wall.Add(m.TimeLimit).Round(0)
+			b.armLocked(e.limit)
+		}
+		ds = append(ds, d)
 	}
 	b.counts.Handed += uint64(len(ds))
 	b.giveBackLocked(backs)
@@ -84,6 +79,23 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 		b.observer.Handed(ds)
 	}
 	return ds, nil
+}
+
+// withholdLocked returns why a message must not be handed out after all, or "".
+func (b *Book) withholdLocked(m *broker.Message, s *Session, now time.Time) string {
+	switch {
+	case s != nil && s.ended:
+		return "session ended before delivery"
+	case m.Job.Revoked():
+		return "revoked before delivery"
+	case !m.Tenure.Trusted(now):
+		b.counts.Late++
+		return "the queue's lease was lost before delivery"
+	case m.Expired(now):
+		b.counts.TooLate++
+		return "expired before delivery"
+	}
+	return ""
 }
 
 // Written notes that the answer with these deliveries was written: from now on, losing one counts as an attempt. After

@@ -54,11 +54,13 @@ const (
 	SessionLost // its session ended
 	Unwritten   // the answer with it could not be written
 	Drained     // given back because the agent ended
-	Revoked     // the lease of its queue was lost; the last one
+	Snoozed
+	TimedOut // it reached its time limit
+	Revoked  // the lease of its queue was lost; the last one
 )
 
 var resultNames = [...]string{
-	"undelivered", "ack", "already_finished", "nack", "reject", "expired", "session_lost", "unwritten", "drained", "revoked",
+	"undelivered", "ack", "already_finished", "nack", "reject", "expired", "session_lost", "unwritten", "drained", "snooze", "timeout", "revoked",
 }
 
 // String is the result's name in metrics.

@@ -57,9 +57,9 @@ func (b *Book) revokeLocked(e *entry) giveBack {
 	return b.loseLocked(e, fateLeaseLost, Revoked, "the queue's lease was lost")
 }
 
-// tellRevokedLocked tells the app of a delivery that has a session why the message is not its any more.
+// tellRevokedLocked tells the app of a delivery that has a session why the message is not its any more, unless it knows.
 func (b *Book) tellRevokedLocked(e *entry, reason string) {
-	if e.session != nil {
+	if e.session != nil && e.revoked == "" {
 		e.session.tellLocked(api.Event{Event: "revoked", Token: e.token, Reason: reason})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
 	"github.com/fairlead/fairlead/agent/loop"
 )
 
@@ -23,6 +24,7 @@ type Session struct {
 	ID      string          // its name, which cannot be guessed; "" for a connection's own
 	Context context.Context // ends when the session does
 	Signal  chan struct{}   // receives when there are new events to take; written by holders of the book's lock
+	Worker  inflight.Worker // the slots of its jobs, for crash isolation
 	cancel  context.CancelFunc
 
 	// Guarded by the book's lock.

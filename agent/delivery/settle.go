@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -12,12 +13,25 @@ import (
 
 // call is one Settle. All fields but done are guarded by the book's lock.
 type call struct {
-	results []api.SettleResult
-	open    int           // results that are still due, and one for Settle itself while it starts them
-	done    chan struct{} // closed when open is 0
-	acks    []*entry
-	backs   []giveBack
-	others  []elsewhere
+	results  []api.SettleResult
+	open     int           // results that are still due, and one for Settle itself while it starts them
+	done     chan struct{} // closed when open is 0
+	acks     []ack
+	progress []progress
+	backs    []giveBack
+	others   []elsewhere
+}
+
+// ack is a delivery with the settlement that finishes it.
+type ack struct {
+	*entry
+	said *Settlement
+}
+
+// progress is what an extension says of its job; "" is nothing.
+type progress struct {
+	m     *broker.Message
+	value api.JSON
 }
 
 // waiter is a place in a call's answer.
@@ -62,6 +76,7 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 		b.finish(rest[:n])
 		rest = rest[n:]
 	}
+	b.report(c.progress...)
 	for _, o := range c.others {
 		b.settleElsewhere(o)
 	}
@@ -111,26 +126,42 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 		w.setLocked(api.StatusExpired)
 		return
 	}
-	switch s.result {
-	case api.Ack:
+	b.checkLimitLocked(e, now)
+	switch {
+	case s.result == api.Extend:
+		b.extendLocked(w, e, s, now)
+	case s.result == api.Ack && e.revoked != api.RevokedTimeout:
 		w.c.open++
 		e.state, e.settler, e.settling = finishing, w, now
-		w.c.acks = append(w.c.acks, e)
-	case api.Nack, api.Reject:
+		w.c.acks = append(w.c.acks, ack{e, s})
+	default:
 		b.nackLocked(w, e, s, now)
-	case api.Extend:
-		if e.cancelled {
-			w.setLocked(api.StatusCancelled)
-			return
+	}
+}
+
+// extendLocked moves the deadline of a live delivery, unless its app was told to stop.
+func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
+	switch e.revoked {
+	case api.RevokedCancelled:
+		w.setLocked(api.StatusCancelled)
+		return
+	case api.RevokedTimeout:
+		w.setLocked(api.StatusExpired)
+		return
+	}
+	b.counts.Extended++
+	e.heard, e.deadline = now, now+cmp.Or(s.lease, e.lease)
+	b.armLocked(e.deadline)
+	w.c.progress = append(w.c.progress, progress{e.m, s.progress})
+	w.setLocked(api.StatusOK)
+}
+
+// report passes on the progress that came with extensions.
+func (b *Book) report(list ...progress) {
+	for _, p := range list {
+		if p.value != "" {
+			b.leaders.Progress(p.m, p.value)
 		}
-		b.counts.Extended++
-		lease := s.lease
-		if lease == 0 {
-			lease = e.lease
-		}
-		e.deadline = now + lease
-		b.armLocked(e.deadline)
-		w.setLocked(api.StatusOK)
 	}
 }
 
@@ -139,25 +170,34 @@ func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
 	w.c.open++
 	b.unlinkLocked(e)
 	e.state, e.settler, e.settling = returning, w, now
-	result := Nacked
-	if s.result == api.Reject {
-		result = Rejected
+	back := giveBack{m: e.m, entry: e, how: s.back(), result: Nacked}
+	switch {
+	case e.revoked == api.RevokedTimeout:
+		back = e.timedOut(s.cost)
+	case s.result == api.Reject:
+		back.result = Rejected
+	case s.result == api.Snooze:
+		back.result = Snoozed
 	}
-	w.c.backs = append(w.c.backs, giveBack{m: e.m, entry: e, how: s.back(), result: result})
+	back.said = true
+	w.c.backs = append(w.c.backs, back)
 }
 
-// goesWith reports whether the acks of two deliveries can go to the leader together.
-func (e *entry) goesWith(o *entry) bool {
-	return e.owner == o.owner && e.m.Queue == o.m.Queue && e.m.Delayed == "" && o.m.Delayed == ""
+// goesWith reports whether two acks can go to the leader together.
+func (a ack) goesWith(o ack) bool {
+	return a.owner == o.owner && a.m.Queue == o.m.Queue && !a.alone() && !o.alone()
 }
+
+func (a ack) alone() bool { return a.m.Delayed != "" || a.said.output != "" }
 
 // finish has the leader end deliveries of one queue and one owner.
-func (b *Book) finish(acks []*entry) {
+func (b *Book) finish(acks []ack) {
 	messages := make([]*broker.Message, len(acks))
-	for i, e := range acks {
-		messages[i] = e.m
+	how := make([]queue.Settlement, len(acks))
+	for i, a := range acks {
+		messages[i], how[i] = a.m, a.said.back()
 	}
-	b.leaders.Finish(messages, func(answers []api.Status) {
+	b.leaders.Finish(messages, how, func(answers []api.Status) {
 		// The owner hears of it first: a pull that brought the settlements goes on when it is answered, and may need the slots.
 		acks[0].owner.Released(messages[0].Queue, len(acks), queue.Ack)
 		for i, e := range acks {
@@ -171,7 +211,7 @@ func (b *Book) finish(acks []*entry) {
 			if answers[i] == api.StatusOK {
 				b.counts.Acked++
 			}
-			b.endLocked(e, answers[i], now)
+			b.endLocked(e.entry, answers[i], now)
 		}
 	})
 }

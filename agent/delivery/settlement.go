@@ -1,9 +1,12 @@
 package delivery
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -15,7 +18,7 @@ const (
 	MaxLease = 24 * time.Hour
 	MaxDelay = 365 * 24 * time.Hour
 	// MaxReason is how many bytes of a reason are kept; longer ones are cut at a character.
-	MaxReason = 1024
+	MaxReason = 4096
 )
 
 // Settlement is an api.Settlement that was read.
@@ -25,11 +28,16 @@ type Settlement struct {
 	delay  time.Duration // nack; queue.Backoff: as the queue says
 	lease  time.Duration // extend; 0: the delivery's own
 	reason string
+
+	wholeKey bool     // snooze
+	cost     *int64   // nil: as declared
+	output   api.JSON // ack
+	progress api.JSON // extend
 }
 
-// back returns how a nack or a reject returns its message.
+// back returns the settlement in the leader's words, but for which message it is.
 func (s *Settlement) back() queue.Settlement {
-	return queue.Settlement{Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason}
+	return queue.Settlement{Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, Cost: s.cost, Output: s.output}
 }
 
 // Read reads a list of settlements. The error is an *api.Error that names the first bad one. Tokens are not looked up.
@@ -51,13 +59,13 @@ func read(a *api.Settlement) (Settlement, error) {
 		return s, fmt.Errorf("token is missing: give the token of the delivery")
 	}
 	switch a.Result {
-	case api.Ack, api.Nack, api.Reject, api.Extend:
+	case api.Ack, api.Nack, api.Reject, api.Snooze, api.Extend:
 	default:
-		return s, fmt.Errorf("result %.32q: use ack, nack, reject or extend", a.Result)
+		return s, fmt.Errorf("result %.32q: use ack, nack, reject, snooze or extend", a.Result)
 	}
 	if a.Delay != "" {
-		if a.Result != api.Nack {
-			return s, fmt.Errorf("delay goes with nack, not with %s: remove it", a.Result)
+		if a.Result != api.Nack && a.Result != api.Snooze {
+			return s, fmt.Errorf("delay goes with nack and snooze, not with %s: remove it", a.Result)
 		}
 		d, err := time.ParseDuration(a.Delay)
 		if err != nil || d < 0 || d > MaxDelay {
@@ -78,5 +86,57 @@ func read(a *api.Settlement) (Settlement, error) {
 	if len(s.reason) > MaxReason {
 		s.reason = strings.Clone(strings.ToValidUTF8(s.reason[:MaxReason], ""))
 	}
-	return s, nil
+	if err := s.readSnooze(a); err != nil {
+		return s, err
+	}
+	err := s.readReport(a)
+	return s, err
+}
+
+func (s *Settlement) readSnooze(a *api.Settlement) error {
+	switch {
+	case a.Result == api.Snooze && a.Delay == "":
+		return errors.New("delay is missing: a snooze needs one, such as 30s")
+	case a.Scope == "":
+	case a.Result != api.Snooze:
+		return fmt.Errorf("scope goes with snooze, not with %s: remove it", a.Result)
+	case strings.EqualFold(a.Scope, api.ScopeKey):
+		s.wholeKey = true
+	case !strings.EqualFold(a.Scope, api.ScopeJob):
+		return fmt.Errorf("scope %.32q: use key to hold back the job's whole tenant, or job", a.Scope)
+	}
+	return nil
+}
+
+// readReport reads what a settlement says of the job's work: its cost, output and progress.
+func (s *Settlement) readReport(a *api.Settlement) (err error) {
+	switch {
+	case a.Cost == nil:
+	case a.Result == api.Extend:
+		return errors.New("cost goes with a settlement that ends the delivery, not with extend: remove it")
+	case *a.Cost < 0 || *a.Cost > api.MaxCost:
+		return fmt.Errorf("cost %d: use a whole number from 0 to %d", *a.Cost, api.MaxCost)
+	}
+	s.cost = a.Cost
+	if len(a.Progress) > api.MaxProgress {
+		return fmt.Errorf("progress has %d bytes of JSON, and %d is the most", len(a.Progress), api.MaxProgress)
+	}
+	if s.progress, err = readJSON("progress", a.Progress, a.Result, api.Extend); err != nil {
+		return err
+	}
+	s.output, err = readJSON("output", a.Output, a.Result, api.Ack)
+	return err
+}
+
+// readJSON checks a member that holds any JSON value and goes with one result. With other results, null counts as absent.
+func readJSON(name string, value api.JSON, result, goesWith api.Result) (api.JSON, error) {
+	switch {
+	case value == "" || value == "null" && result != goesWith:
+		return "", nil
+	case result != goesWith:
+		return "", fmt.Errorf("%s goes with %s, not with %s: remove it", name, goesWith, result)
+	case !utf8.ValidString(string(value)) || !json.Valid([]byte(value)):
+		return "", fmt.Errorf(`%s is not JSON in UTF-8: send a value such as {"done":3}, and put text in quotes`, name)
+	}
+	return value, nil
 }

@@ -1,5 +1,7 @@
 package delivery
 
+import "time"
+
 // Stats are totals since the book was made, and the number of deliveries that it holds now. An [Observer] hears how each one ends.
 type Stats struct {
 	InFlight int // live, or the outcome is still due
@@ -24,4 +26,29 @@ func (b *Book) Stats() Stats {
 	s.Live = len(b.byMessage)
 	s.Sessions = len(b.sessions)
 	return s
+}
+
+// Health tells hung apps from long jobs, for the deliveries of one queue.
+type Health struct {
+	Overdue int           // cancelled or timed out, and their apps have not stopped
+	Silence time.Duration // the longest time that one has gone without an extension
+}
+
+// Health returns the health of the queues that have live deliveries.
+func (b *Book) Health() map[string]Health {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all, now := map[string]Health{}, b.now()
+	for at, e := range b.byMessage { // sums and maxima do not depend on the order
+		if e.state != live {
+			continue
+		}
+		h := all[at.queue]
+		h.Silence = max(h.Silence, now-e.heard)
+		if e.revoked != "" {
+			h.Overdue++
+		}
+		all[at.queue] = h
+	}
+	return all
 }

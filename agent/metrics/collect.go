@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/counters"
+	"github.com/fairlead/fairlead/agent/delivery"
 )
 
 // sampleAgeMost is for how long a sample is shown: three times the longest pause between two.
@@ -24,7 +25,7 @@ func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{m.counts, m.endings, m.waits, m.picks, m.works, m.published, m.reloads} {
+	for _, c := range []prometheus.Collector{m.counts, m.endings, m.costs, m.isolated, m.waits, m.picks, m.works, m.published, m.reloads} {
 		c.Collect(ch)
 	}
 	out := sink{ch}
@@ -61,17 +62,22 @@ func (m *Metrics) collectCounts(out sink) {
 	c := m.o.Counters
 	for f, v := range map[*family]*counters.Vec{
 		refused: &c.Refused, evicted: &c.Evicted, dead: &c.Dead, dropped: &c.Dropped, expired: &c.Expired,
-		takes: &c.Takes, emptyTakes: &c.EmptyTakes, wakeups: &c.Wakeups,
+		takes: &c.Takes, emptyTakes: &c.EmptyTakes, wakeups: &c.Wakeups, outputsLost: &c.OutputsDropped,
 	} {
 		v.Each(func(queue, label string, n uint64) { out.count(f, n, []string{queue, label}[:len(f.labels)]...) })
 	}
 	for f, n := range map[*family]*atomic.Uint64{
 		burialsFailed: &c.DeadFailed, deadRetried: &c.DeadRetried, deadPurged: &c.DeadPurged, delayedMoved: &c.DelayedMoved,
-		cancelled: &c.Cancelled, poison: &c.PoisonWeights,
+		cancelled: &c.Cancelled, poison: &c.PoisonWeights, returned: &c.Returned,
 	} {
 		out.count(f, n.Load())
 	}
 	b := m.o.Source.Book()
+	out.count(finished, b.Acked+c.Finished.Load())
+	out.count(unusable, c.PoisonWeights.Load(), "weight")
+	for _, what := range []string{"level", "key", "cost", "timeout"} {
+		out.count(unusable, c.Unusable.Load(what, ""), what)
+	}
 	out.count(extended, b.Extended)
 	out.count(unavailable, b.Unavailable)
 	out.count(damaged, b.Damaged)
@@ -88,12 +94,14 @@ func (m *Metrics) collectAgent(out sink) {
 	out.count(reconnects, s.Broker.Reconnects)
 	out.flag(draining, s.State == api.StateDraining)
 	out.add(warnings, float64(len(s.Warnings)))
+	m.collectHealth(out, s.Problems)
 	isPaused := map[string]bool{}
 	for _, c := range s.Capsules {
 		out.add(concurrency, float64(c.Concurrency), c.Name)
 		out.add(credit, float64(c.Credit), c.Name)
 		out.add(inHand, float64(c.InFlight), c.Name)
 		out.add(pulls, float64(c.Pulls), c.Name)
+		out.flag(limited, c.Limited, c.Name)
 		out.flag(demand, c.Demand, c.Name)
 		for _, q := range c.Queues {
 			isPaused[q.Name] = isPaused[q.Name] || q.Paused
@@ -115,6 +123,24 @@ func (m *Metrics) collectAgent(out sink) {
 		if n := def.Limits.MaxBytes; n > 0 {
 			out.add(mostBytes, float64(n), def.Name)
 		}
+	}
+}
+
+// collectHealth needs no leader, so it also covers queues that have none.
+func (m *Metrics) collectHealth(out sink, problems []api.Problem) {
+	troubled := map[string]bool{}
+	for _, p := range problems {
+		troubled[p.Queue] = true
+		out.add(problem, 1, p.Queue, p.Reason)
+	}
+	var health map[string]delivery.Health
+	if m.o.Health != nil {
+		health = m.o.Health()
+	}
+	for _, def := range m.o.Source.Definitions() {
+		out.flag(serves, !troubled[def.Name], def.Name)
+		out.add(overdue, float64(health[def.Name].Overdue), def.Name)
+		out.add(silence, health[def.Name].Silence.Seconds(), def.Name)
 	}
 }
 
@@ -160,7 +186,7 @@ func (m *Metrics) collectSamples(out sink) {
 		out.add(noisyTenants, float64(s.NoisyTenants), s.Name)
 		out.count(tenantBacklog, s.NoisyWaiting, s.Name, "noisy")
 		out.count(tenantBacklog, s.Waiting-min(s.NoisyWaiting, s.Waiting), s.Name, "quiet")
-		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0}
+		held := map[string]int{api.HeldByInFlight: 0, api.HeldByRate: 0, api.HeldByCostRate: 0, api.HeldByHeadroom: 0, api.HeldBySnooze: 0, api.HeldByIsolation: 0}
 		for _, h := range s.HeldBack { // what a tenant's limit holds back, that of the queue may hold back as well
 			held[h.Because] = min(held[h.Because]+h.Waiting, int(s.Waiting))
 		}

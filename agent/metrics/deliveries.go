@@ -10,16 +10,18 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/journal"
 )
 
 // deliveries counts the deliveries that the book reports.
 type deliveries struct {
-	counts  *prometheus.CounterVec
-	endings *prometheus.CounterVec
-	waits   *prometheus.HistogramVec
-	picks   *prometheus.HistogramVec
-	works   *prometheus.HistogramVec
-	noisy   atomic.Pointer[noisyKeys] // by the last sample
+	counts          *prometheus.CounterVec
+	endings         *prometheus.CounterVec
+	costs, isolated *prometheus.CounterVec
+	waits           *prometheus.HistogramVec
+	picks           *prometheus.HistogramVec
+	works           *prometheus.HistogramVec
+	noisy           atomic.Pointer[noisyKeys] // by the last sample
 
 	all sync.Map // *series by place
 }
@@ -32,10 +34,11 @@ type place struct {
 
 // series are the numbers of one place. All but delivered are shared by the levels of a queue.
 type series struct {
-	delivered    prometheus.Counter
-	endings      [delivery.Revoked + 1]prometheus.Counter
-	quiet, noisy prometheus.Observer
-	pick, work   prometheus.Observer
+	cost, suspect, alone prometheus.Counter
+	delivered            prometheus.Counter
+	endings              [delivery.Revoked + 1]prometheus.Counter
+	quiet, noisy         prometheus.Observer
+	pick, work           prometheus.Observer
 }
 
 // of finds the series of a place, and makes them the first time.
@@ -45,6 +48,9 @@ func (d *deliveries) of(p place) *series {
 	}
 	s := &series{
 		delivered: d.counts.WithLabelValues(p.queue, strconv.Itoa(p.level)),
+		cost:      d.costs.WithLabelValues(p.queue),
+		suspect:   d.isolated.WithLabelValues(p.queue, "suspect"),
+		alone:     d.isolated.WithLabelValues(p.queue, "alone"),
 		quiet:     d.waits.WithLabelValues(p.queue, "quiet"),
 		noisy:     d.waits.WithLabelValues(p.queue, "noisy"),
 		pick:      d.picks.WithLabelValues(p.queue),
@@ -69,10 +75,18 @@ func (d *deliveries) Handed(ds []delivery.Delivery) {
 			s, last = d.of(p), p
 		}
 		s.delivered.Inc()
+		s.cost.Add(float64(m.DeclaredCost()))
+		switch {
+		case m.Job == nil:
+		case m.Job.Isolation() == journal.Suspect:
+			s.suspect.Inc()
+		case m.Job.Isolation() == journal.Alone:
+			s.alone.Inc()
+		}
 		if !m.Asked.IsZero() {
 			s.pick.Observe(now.Sub(m.Asked).Seconds())
 		}
-		if m.Attempt > 1 {
+		if m.Attempt > 1 || m.Snoozes > 0 {
 			continue // it has waited for its backoff, too
 		}
 		waited := max(now.Sub(m.EnqueuedAt), 0).Seconds()

@@ -42,6 +42,7 @@ type Source interface {
 // Options configure a Metrics.
 type Options struct {
 	Source   Source
+	Health   func() map[string]delivery.Health // by queue; may be nil
 	Counters *counters.Counters
 	TopKeys  int // tenants of each queue that may be named; 0 is none
 	Version  string
@@ -62,6 +63,7 @@ type Metrics struct {
 func New(o Options) *Metrics {
 	m := &Metrics{o: o, published: published.counters(), reloads: reloads.counters()}
 	m.counts, m.endings = delivered.counters(), settled.counters()
+	m.costs, m.isolated = costs.counters(), isolated.counters()
 	m.waits, m.picks, m.works = wait.histograms(), picking.histograms(), working.histograms()
 	for _, q := range o.Queues {
 		m.published.WithLabelValues(q.Name, "stored")

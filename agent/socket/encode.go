@@ -41,6 +41,12 @@ func (e *encoder) delivery(d *delivery.Delivery, data []byte) {
 	e.time(`,"enqueued_at":`, m.EnqueuedAt)
 	e.time(`,"deadline":`, d.Deadline)
 	e.number(`,"fence":`, m.Fence())
+	e.number(`,"cost":`, uint64(m.DeclaredCost()))
+	e.number(`,"max_attempts":`, uint64(m.MaxAttempts))
+	e.number(`,"snoozes":`, uint64(m.Snoozes))
+	if !d.TimeoutAt.IsZero() {
+		e.time(`,"timeout_at":`, d.TimeoutAt)
+	}
 	if m.ContentType != "" {
 		e.text(`,"content_type":`, m.ContentType)
 	}

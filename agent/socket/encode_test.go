@@ -21,6 +21,7 @@ func checkEncoding(t testing.TB, frames bool, d *delivery.Delivery) {
 	v := api.Delivery{
 		Token: d.Token, Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, Attempt: m.Attempt, ID: m.ID,
 		EnqueuedAt: m.EnqueuedAt.UTC(), Deadline: d.Deadline.UTC(), Fence: m.Fence(),
+		Cost: m.DeclaredCost(), MaxAttempts: m.MaxAttempts, Snoozes: m.Snoozes, TimeoutAt: d.TimeoutAt.UTC(),
 		Content: api.Content{ContentType: m.ContentType, Headers: m.Headers},
 	}
 	if !frames {
@@ -70,7 +71,7 @@ func TestEncoding(t *testing.T) {
 	}{
 		{"empty", broker.Message{Fields: headers.Fields{Headers: map[string]string{}}}},
 		{"all", broker.Message{
-			Queue: "orders", Level: 2, Key: "acme", Seq: 1<<53 - 1, Attempt: 3, Data: []byte(`{"order":17}`),
+			Queue: "orders", Level: 2, Key: "acme", Seq: 1<<53 - 1, Attempt: 3, MaxAttempts: 5, Snoozes: 2, Data: []byte(`{"order":17}`),
 			Fields:     headers.Fields{ID: "order-17", ContentType: "application/json", Headers: map[string]string{"traceparent": "00-1", "b": "2", "a": "1"}},
 			EnqueuedAt: time.Date(2026, 11, 29, 12, 0, 0, 123e6, time.UTC),
 		}},

@@ -153,7 +153,7 @@ func (f *fakeAgent) Released(_ string, n int, _ queue.Result) {
 	f.released += n
 }
 
-func (f *fakeAgent) Finish(list []*broker.Message, done func([]api.Status)) {
+func (f *fakeAgent) Finish(list []*broker.Message, _ []queue.Settlement, done func([]api.Status)) {
 	f.mu.Lock()
 	finish := f.finish
 	for _, m := range list {
@@ -437,3 +437,5 @@ func (f *fakeAgent) CancelDelayed(_ context.Context, queue, handle string) error
 	}
 	return nil
 }
+
+func (f *fakeAgent) Progress(*broker.Message, api.JSON) {}

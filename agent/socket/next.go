@@ -46,6 +46,12 @@ func (x *exchange) messageHeaders(d *delivery.Delivery) {
 	h.Set(api.HeaderKey, url.PathEscape(m.Key)) // as it is published
 	h.Set(api.HeaderSeq, strconv.FormatUint(m.Seq, 10))
 	h.Set(api.HeaderAttempt, strconv.Itoa(m.Attempt))
+	h.Set(api.HeaderMaxAttempts, strconv.Itoa(m.MaxAttempts))
+	h.Set(api.HeaderSnoozes, strconv.Itoa(m.Snoozes))
+	h.Set(api.HeaderCost, strconv.FormatInt(m.DeclaredCost(), 10))
+	if m.TimeLimit > 0 {
+		h.Set(api.HeaderTimeout, m.TimeLimit.String())
+	}
 	h.Set(api.HeaderID, m.ID)
 	h.Set(api.HeaderFence, strconv.FormatUint(m.Fence(), 10))
 	h["Content-Type"] = nil // none, rather than a guess

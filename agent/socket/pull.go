@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -66,6 +67,10 @@ func (x *exchange) readTake() (*take, error) {
 			return nil, unknownSession()
 		}
 	}
+	if t.session != nil {
+		t.request.Worker = &t.session.Worker
+	}
+	x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(all[i].Concurrency)}
 	return t, nil
 }
 
@@ -149,6 +154,9 @@ func (x *exchange) ask(t *take) ([]*broker.Message, delivery.Owner, error) {
 		return nil, nil, nil
 	}
 	msgs, owner, err := x.Agent.Pull(ctx, x.names[0], t.request)
+	if c, ok := owner.(interface{ Limited() bool }); ok && c.Limited() {
+		x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
+	}
 	switch {
 	case err == nil || ctx.Err() == nil:
 		return msgs, owner, err

@@ -37,7 +37,9 @@ func (x *exchange) session() (any, error) {
 		case <-s.Context.Done(): // the book was closed
 			return nil, nil
 		case <-x.stopping.Done():
-			return nil, nil
+			if events = x.Book.Events(s); len(events) == 0 { // the last ones tell running handlers to stop
+				return nil, nil
+			}
 		case <-x.r.Context().Done():
 			return nil, nil
 		}

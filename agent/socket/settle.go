@@ -1,12 +1,16 @@
 package socket
 
 import (
+	"bytes"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"strings"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
@@ -28,7 +32,7 @@ func (x *exchange) settlements() ([]delivery.Settlement, error) {
 			return nil, refuse(api.CodePayloadTooLarge, "a list may have %d settlements: send several", maxSettlements)
 		}
 		if err := decode(text, &list); err != nil {
-			return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s`, err.Error())
+			return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s%s`, err.Error(), brokenMember(text))
 		}
 	}
 	return delivery.Read(list)
@@ -84,7 +88,7 @@ var whyNot = map[api.Status]string{
 	api.StatusUnknown:        "this is no token of a delivery, or this agent's file lacks its queue: ask an agent that has the queue",
 	api.StatusAlreadySettled: "it was settled before",
 	api.StatusCancelled:      "somebody has cancelled the message: stop working on it",
-	api.StatusExpired:        "its lease had ended, and the message went back to its queue: extend in time, or pull with a longer lease",
+	api.StatusExpired:        "its lease had ended, or it reached its timeout, and the message goes back to its queue: extend in time, or use a longer lease or timeout",
 	api.StatusLeaseLost:      "another agent holds the queue's lease now, and the message is its",
 	api.StatusUnavailable:    "the queue's leader has not confirmed it yet: ask again",
 }
@@ -92,9 +96,7 @@ var whyNot = map[api.Status]string{
 // verb returns the handler of one settlement in the path, for shells.
 func verb(result api.Result) func(*exchange) (any, error) {
 	return func(x *exchange) (any, error) {
-		list, err := delivery.Read([]api.Settlement{{
-			Token: x.names[0], Result: result, Delay: x.query.Get("delay"), Reason: x.query.Get("reason"), Lease: x.query.Get("lease"),
-		}})
+		list, err := x.settlementInQuery(result)
 		if err != nil {
 			return nil, err
 		}
@@ -110,4 +112,35 @@ func verb(result api.Result) func(*exchange) (any, error) {
 		x.json(code, api.ErrorBody{Error: refuse(api.Code(status), "%s", whyNot[status])})
 		return nil, nil
 	}
+}
+
+// settlementInQuery reads the settlement that a shell describes with path and parameters.
+func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, error) {
+	get := x.query.Get
+	s := api.Settlement{
+		Token: x.names[0], Result: result, Delay: get("delay"), Reason: get("reason"), Lease: get("lease"), Scope: get("scope"),
+		Output: api.JSON(get("output")), Progress: api.JSON(get("progress")),
+	}
+	if text := get("cost"); text != "" {
+		var err error
+		if s.Cost, err = headers.ParseCost(text); err != nil {
+			return nil, badRequest("%v", err)
+		}
+	}
+	return delivery.Read([]api.Settlement{s})
+}
+
+// brokenMember names the output or progress that precedes a syntax error in the same settlement. Apps often assemble these two by hand.
+func brokenMember(text []byte) string {
+	var syntax *json.SyntaxError
+	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {
+		return ""
+	}
+	before := text[:syntax.Offset]
+	for _, name := range []string{"output", "progress"} {
+		if bytes.LastIndex(before, []byte(`"`+name+`"`)) > bytes.LastIndex(before, []byte(`"token"`)) {
+			return ", in or after " + name
+		}
+	}
+	return ""
 }

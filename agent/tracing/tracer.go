@@ -115,7 +115,7 @@ func (t *Tracer) Ended(m *broker.Message, how delivery.Result, took delivery.Too
 			about(m, how.String()), result, trace.WithAttributes(semconv.MessagingOperationTypeSettle))
 		settle.End(trace.WithTimestamp(now))
 	}
-	if how != delivery.Acked && how != delivery.AlreadyFinished && how != delivery.Drained {
+	if how != delivery.Acked && how != delivery.AlreadyFinished && how != delivery.Drained && how != delivery.Snoozed {
 		span.SetAttributes(semconv.ErrorTypeKey.String(how.String()))
 		span.SetStatus(codes.Error, how.String())
 	}

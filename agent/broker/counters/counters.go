@@ -29,11 +29,16 @@ type Counters struct {
 	DeadFailed    atomic.Uint64 // messages that were given up, and could not be moved yet
 	DeadRetried   atomic.Uint64 // dead letters put back into their queues
 	DeadPurged    atomic.Uint64 // dead letters deleted by an operator
+
+	OutputsDropped Vec           // outputs that could not be kept, by queue
+	Unusable       Vec           // deliveries with unusable metadata but for weights, by its kind in the place of a queue
+	Returned       atomic.Uint64 // deliveries that ended without an ack or a reject
+	Finished       atomic.Uint64 // messages that ended without an ack while this agent led
 }
 
 // ExpectQueue lets the numbers of a queue begin at 0, instead of being absent until something happens.
 func (c *Counters) ExpectQueue(name string, levels int) {
-	for _, v := range []*Vec{&c.Takes, &c.EmptyTakes, &c.Wakeups} {
+	for _, v := range []*Vec{&c.Takes, &c.EmptyTakes, &c.Wakeups, &c.OutputsDropped} {
 		v.counter(name, "")
 	}
 	for _, reason := range []string{wire.FullMessages, wire.FullBytes, wire.FullKey, wire.FullLower, StoreFull} {

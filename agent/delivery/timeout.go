@@ -1,0 +1,50 @@
+package delivery
+
+import (
+	"fmt"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// stopLocked tells a live delivery's app to stop. The first reason stands.
+func (b *Book) stopLocked(e *entry, reason string) {
+	if e.revoked == "" {
+		b.tellRevokedLocked(e, reason)
+		e.revoked, e.limit = reason, 0
+	}
+}
+
+// checkLimitLocked stops a live delivery that has reached its time limit before the end of its lease. The agent runs this clock, so the
+// limit also holds while the queue has no leader.
+func (b *Book) checkLimitLocked(e *entry, now instant) {
+	if e.limit > 0 && e.limit <= min(now, e.deadline) {
+		b.stopLocked(e, api.RevokedTimeout)
+	}
+}
+
+// due returns when the expiry loop must look at a live delivery next.
+func (e *entry) due() instant {
+	if e.limit > 0 {
+		return min(e.limit, e.deadline)
+	}
+	return e.deadline
+}
+
+// timedOut returns the failure of an attempt that reached its time limit. Of its app's settlement only the cost counts.
+func (e *entry) timedOut(cost *int64) giveBack {
+	reason := "timeout: the attempt reached its time limit"
+	if e.m.TimeLimit > 0 { // only the leader knows that of an adopted delivery
+		reason = fmt.Sprintf("timeout: the attempt took longer than %v", e.m.TimeLimit)
+	}
+	how := queue.Settlement{Result: queue.TimedOut, Delay: queue.Backoff, Reason: reason, Cost: cost}
+	return giveBack{m: e.m, entry: e, result: TimedOut, how: how}
+}
+
+// afterTimeout turns the leader's answer into the app's: the leader recorded the timeout, not what the app said.
+func afterTimeout(st api.Status) api.Status {
+	if st == api.StatusCancelled || st == api.StatusLeaseLost {
+		return st
+	}
+	return api.StatusExpired
+}

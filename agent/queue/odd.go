@@ -1,0 +1,15 @@
+package queue
+
+import (
+	"strings"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+// OddPart says which part makes a subject's [Address] odd: "level" or "key".
+func OddPart(def *config.Queue, line string) string {
+	if class, _, _ := strings.Cut(line, "."); AddressOf(def, class).Odd {
+		return "level"
+	}
+	return "key"
+}

@@ -1,0 +1,133 @@
+package agent
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/jsonfield"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// maxOutputDepth bounds the nesting of a kept output, so that the records and answers that embed it stay readable.
+const maxOutputDepth = 1000
+
+// message converts a job that a leader handed out into a message for apps. Its limits come from this agent's copy of the definition in
+// force, so they also hold under an older leader.
+func (a *Agent) message(name string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message {
+	def, _ := a.followed(name)
+	m := a.client.Taken(name, &r.Taken[i], r.No, r.Asked, t)
+	m.MaxAttempts, m.TimeLimit = def.Retry.MaxAttempts, cmp.Or(m.Timeout, def.Timeout)
+	if m.BadCost != nil {
+		a.unusable(m, "cost", m.BadCost)
+	}
+	if m.BadTimeout != nil {
+		a.unusable(m, "timeout", m.BadTimeout)
+	}
+	if queue.AddressOf(&def, r.Taken[i].Line).Odd { // the leader logs it
+		a.counters.Unusable.Add(queue.OddPart(&def, r.Taken[i].Line), "")
+	}
+	return m
+}
+
+// unusable counts and logs a header of a plain NATS publisher that cannot be honoured.
+func (a *Agent) unusable(m *broker.Message, what string, err error) {
+	a.counters.Unusable.Add(what, "")
+	a.throttled.Warn("a message has an unusable "+what+" header: the default applies", "queue", m.Queue, "seq", m.Seq, "error", err)
+}
+
+// settle sends settlements for messages of one queue to its leader.
+func (e engine) settle(messages []*broker.Message, list []queue.Settlement, done func([]api.Status)) {
+	s := e.seat(messages[0].Queue)
+	if s == nil {
+		done(slices.Repeat([]api.Status{api.StatusUnknown}, len(messages)))
+		return
+	}
+	for i, m := range messages {
+		how := &list[i]
+		how.Seq, how.Delivery, how.Fence = m.Seq, tokenOf(m), m.Fence()
+		if how.Output != "" {
+			e.boundOutput(m, how)
+		}
+	}
+	s.Post(func(m *leader.Member) { m.Settle(list, done) })
+}
+
+func tokenOf(m *broker.Message) journal.Delivery { return journal.Delivery{Boot: m.Boot, Take: m.Take} }
+
+// boundOutput drops an output that cannot be kept. The job is acked all the same.
+func (a *Agent) boundOutput(m *broker.Message, how *queue.Settlement) {
+	def, _ := a.followed(m.Queue)
+	size, server := int64(len(how.Output)), a.client.MaxPayload()
+	var why string
+	switch {
+	case def.History == nil:
+		why = "the queue keeps no history; set history to keep outputs"
+	case size > def.History.MaxOutput:
+		why = "it is larger than history.max_output"
+	case server > 0 && size > server/2: // it travels as base64, beside other settlements
+		why = "it is larger than half of the NATS server's max_payload"
+	case jsonfield.Deeper([]byte(how.Output), maxOutputDepth):
+		why = "it is nested too deeply"
+	default:
+		return
+	}
+	how.Output, how.OutputDropped = "", def.History != nil
+	a.counters.OutputsDropped.Add(m.Queue, "")
+	a.throttled.Warn("a job's output was dropped: "+why, "queue", m.Queue, "seq", m.Seq, "bytes", size)
+}
+
+func (e engine) Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status)) {
+	e.client.ClearDelayed(list[0], func() { // the others were not delayed
+		e.settle(list, how, done)
+	})
+}
+
+func (e engine) Return(m *broker.Message, how queue.Settlement, done func(api.Status)) {
+	if how.Result == queue.Lost || how.Result == queue.Unused || how.Result == queue.TimedOut { // its app has not said so
+		how.By = e.client.Boot()
+	}
+	e.logReturn(m, &how)
+	e.settle([]*broker.Message{m}, []queue.Settlement{how}, func(answers []api.Status) {
+		if answers[0] == api.StatusOK && how.Result != queue.Reject {
+			e.counters.Returned.Add(1)
+		}
+		done(answers[0])
+	})
+}
+
+// logReturn logs the ends of deliveries that an operator would ask about.
+func (a *Agent) logReturn(m *broker.Message, how *queue.Settlement) {
+	warn := func(sentence string, more ...any) {
+		a.throttled.Warn(sentence, append([]any{"queue", m.Queue, "seq", m.Seq, "key", m.Key, "attempt", m.Attempt}, more...)...)
+	}
+	switch {
+	case how.Result == queue.TimedOut:
+		warn("a job reached its timeout: the attempt has failed", "error", how.Reason)
+	case how.Crashed:
+		warn("a worker's session ended while it held a job: the attempt is lost")
+	case how.WholeKey:
+		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", how.Delay.String())
+	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts && how.Delay > 0:
+		warn("a job asked for a later retry on its last attempt, and is given up: snooze waits without using an attempt")
+	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts:
+		warn("a job failed its last attempt, and is given up")
+	}
+}
+
+func (e engine) Adopt(m *broker.Message, done func(api.Status)) {
+	s := e.seat(m.Queue)
+	if s == nil {
+		done(api.StatusUnknown)
+		return
+	}
+	s.Post(func(member *leader.Member) { member.Adopt(m.Seq, tokenOf(m), done) })
+}
+
+func (e engine) Progress(m *broker.Message, progress api.JSON) {
+	p := leader.Progress{Seq: m.Seq, Delivery: tokenOf(m), Value: []byte(progress)}
+	e.seat(m.Queue).Post(func(member *leader.Member) { member.Report(p) })
+}
