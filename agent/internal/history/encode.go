@@ -1,0 +1,84 @@
+package history
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// appendJob appends the stored fields of a job as a line of JSON, without the empty ones. Every delivery waits for two such lines, so
+// they are written without reflection.
+func appendJob(b []byte, j *api.Job) []byte {
+	b = strconv.AppendUint(append(b, `{"seq":`...), j.Seq, 10)
+	b = appendText(b, `,"state":`, string(j.State))
+	b = appendText(b, `,"id":`, j.ID)
+	b = appendText(b, `,"key":`, j.Key)
+	b = appendText(b, `,"delayed":`, j.Delayed)
+	b = appendText(b, `,"reason":`, j.Reason)
+	b = appendNumber(b, `,"priority":`, j.Priority)
+	b = appendNumber(b, `,"attempt":`, j.Attempt)
+	b = appendTime(b, `,"enqueued_at":`, j.EnqueuedAt)
+	b = appendTime(b, `,"ended_at":`, j.EndedAt)
+	b = append(b, `,"attempts":[`...)
+	for i := range j.Attempts {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = appendAttempt(b, &j.Attempts[i])
+	}
+	b = append(b, ']')
+	return append(appendOutput(b, j), "}\n"...)
+}
+
+func appendAttempt(b []byte, a *api.JobAttempt) []byte {
+	b = strconv.AppendInt(append(b, `{"attempt":`...), int64(a.Attempt), 10)
+	b = appendTime(b, `,"started_at":`, a.StartedAt)
+	b = appendTime(b, `,"ended_at":`, a.EndedAt)
+	b = appendText(b, `,"agent":`, a.Agent)
+	b = appendText(b, `,"error":`, a.Error)
+	return append(b, '}')
+}
+
+// appendOutput compacts the output, because a line break in it would end the entry.
+func appendOutput(b []byte, j *api.Job) []byte {
+	if j.Output == nil && !j.OutputDropped {
+		return b
+	}
+	with := bytes.NewBuffer(append(b, `,"output":`...))
+	if json.Compact(with, j.Output) != nil {
+		return append(b, `,"output_dropped":true`...)
+	}
+	return with.Bytes()
+}
+
+func appendNumber(b []byte, name string, n int) []byte {
+	if n == 0 {
+		return b
+	}
+	return strconv.AppendInt(append(b, name...), int64(n), 10)
+}
+
+func appendTime(b []byte, name string, t time.Time) []byte {
+	if t.IsZero() {
+		return b
+	}
+	b = append(append(b, name...), '"')
+	return append(t.UTC().AppendFormat(b, time.RFC3339Nano), '"')
+}
+
+func appendText(b []byte, name, text string) []byte {
+	if text == "" {
+		return b
+	}
+	b = append(b, name...)
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+			quoted, _ := json.Marshal(text) // cannot fail: a string
+			return append(b, quoted...)
+		}
+	}
+	return append(append(append(b, '"'), text...), '"')
+}

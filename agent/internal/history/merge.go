@@ -1,0 +1,51 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// Complete reports whether a job has all that the history could tell of it. One that ran under several leaders does not.
+func Complete(job *api.Job) bool {
+	unstarted := slices.ContainsFunc(job.Attempts, func(a api.JobAttempt) bool { return a.StartedAt.IsZero() || a.Agent == "" })
+	unrun := job.State == api.JobDone && job.Attempt == 0
+	return !job.EnqueuedAt.IsZero() && !unstarted && !unrun && len(job.Attempts) >= min(job.Attempt, api.MaxJobAttempts)
+}
+
+// Merge fills the gaps in a job from an older entry. It never changes the state or the output.
+func Merge(job, older *api.Job) {
+	if job.EnqueuedAt.IsZero() && !older.EnqueuedAt.IsZero() {
+		job.ID, job.Key, job.Delayed = older.ID, older.Key, older.Delayed
+		job.Priority, job.EnqueuedAt = older.Priority, older.EnqueuedAt
+	}
+	if job.State == api.JobDone && job.Attempt == 0 { // the end of a repeated ack knows only the output
+		job.Attempt = older.Attempt
+	}
+	for _, a := range older.Attempts {
+		MergeAttempt(job, a)
+	}
+}
+
+// MergeAttempt adds what a job lacks of an attempt. It ignores one that the job does not count, such as a delivery that never arrived.
+func MergeAttempt(job *api.Job, a api.JobAttempt) {
+	if a.Attempt > job.Attempt || a.Attempt <= max(job.Attempt-api.MaxJobAttempts, 0) {
+		return
+	}
+	i, found := slices.BinarySearchFunc(job.Attempts, a.Attempt, func(have api.JobAttempt, n int) int { return have.Attempt - n })
+	if !found {
+		job.Attempts = slices.Insert(job.Attempts, i, api.JobAttempt{Attempt: a.Attempt})
+	}
+	have := &job.Attempts[i]
+	have.Agent = cmp.Or(have.Agent, a.Agent)
+	if have.StartedAt.IsZero() {
+		have.StartedAt = a.StartedAt
+	}
+	// The journal may never have confirmed that the current attempt failed.
+	succeeding := a.Attempt == job.Attempt && (job.State == api.JobRunning || job.State == api.JobDone && a.Error != "")
+	if have.EndedAt.IsZero() && !succeeding {
+		have.EndedAt = a.EndedAt
+		have.Error = cmp.Or(a.Error, have.Error)
+	}
+}

@@ -1,0 +1,207 @@
+package jobindex
+
+import (
+	"iter"
+	"slices"
+	"sort"
+)
+
+const (
+	segmentRows = 8192 // a link has 16 bits
+	buckets     = segmentRows / 2
+)
+
+// link is one more than a row's place in its segment; 0 ends a chain.
+type link uint16
+
+// Row is an entry of an index.
+type Row[T any] struct {
+	Value T // first, so that an empty struct takes no room
+	Pos   uint64
+	Group Group
+	ID    ID
+
+	olderID, olderGroup link // the previous rows of its two buckets
+}
+
+// segment holds consecutive rows. It is never empty.
+type segment[T any] struct {
+	rows        []Row[T]
+	ids, groups [buckets]link // the newest row of each bucket
+}
+
+func (s *segment[T]) add(r Row[T]) {
+	self := link(len(s.rows) + 1)
+	if r.ID != 0 {
+		r.olderID = s.ids[r.ID.bucket()]
+		s.ids[r.ID.bucket()] = self
+	}
+	r.olderGroup = s.groups[r.Group.bucket()]
+	s.groups[r.Group.bucket()] = self
+	s.rows = append(s.rows, r)
+}
+
+// Index holds rows in ascending order of position. The zero value is empty.
+type Index[T any] struct {
+	segments []*segment[T]
+	rows     int
+	swept    uint64 // where the next Sweep goes on
+}
+
+// Len returns the number of rows.
+func (x *Index[T]) Len() int { return x.rows }
+
+// Add appends a row. Its position must be above all others.
+func (x *Index[T]) Add(r Row[T]) {
+	switch n := len(x.segments); {
+	case n == 0:
+		x.segments = append(x.segments, new(segment[T]))
+	case len(x.segments[n-1].rows) == segmentRows:
+		x.segments = append(x.segments, &segment[T]{rows: make([]Row[T], 0, segmentRows)})
+	}
+	x.segments[len(x.segments)-1].add(r)
+	x.rows++
+}
+
+// ByID yields the rows with an id's hash, newest first.
+func (x *Index[T]) ByID(id ID) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		for _, s := range slices.Backward(x.segments) {
+			for at := s.ids[id.bucket()]; at != 0; at = s.rows[at-1].olderID {
+				if r := s.rows[at-1]; r.ID == id && !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ByGroup yields the rows of a group below a position, newest first.
+func (x *Index[T]) ByGroup(g Group, below uint64) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		last, _ := x.find(below)
+		for _, s := range slices.Backward(x.segments[:min(last+1, len(x.segments))]) {
+			for at := s.groups[g.bucket()]; at != 0; at = s.rows[at-1].olderGroup {
+				if r := s.rows[at-1]; r.Group == g && r.Pos < below && !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// From yields the rows at or above a position, oldest first.
+func (x *Index[T]) From(pos uint64) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		first, skip := x.find(pos)
+		for _, s := range x.segments[first:] {
+			for _, r := range s.rows[skip:] {
+				if !yield(r) {
+					return
+				}
+			}
+			skip = 0
+		}
+	}
+}
+
+// Below yields the rows below a position, newest first.
+func (x *Index[T]) Below(pos uint64) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		last, end := x.find(pos)
+		for i := min(last, len(x.segments)-1); i >= 0; i-- {
+			rows := x.segments[i].rows
+			if i == last {
+				rows = rows[:end]
+			}
+			for _, r := range slices.Backward(rows) {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// find returns the segment and the place of the first row at or above a position; the number of segments if there is none.
+func (x *Index[T]) find(pos uint64) (segment, place int) {
+	segment = sort.Search(len(x.segments), func(i int) bool {
+		rows := x.segments[i].rows
+		return rows[len(rows)-1].Pos >= pos
+	})
+	if segment == len(x.segments) {
+		return segment, 0
+	}
+	rows := x.segments[segment].rows
+	return segment, sort.Search(len(rows), func(i int) bool { return rows[i].Pos >= pos })
+}
+
+// DropBelow removes the rows below a position.
+func (x *Index[T]) DropBelow(pos uint64) {
+	whole, part := x.find(pos)
+	for _, s := range x.segments[:whole] {
+		x.rows -= len(s.rows)
+	}
+	x.segments = slices.Delete(x.segments, 0, whole)
+	if part > 0 {
+		x.filter(0, func(r Row[T]) bool { return r.Pos < pos })
+	}
+}
+
+// KeepNewest removes all but the newest n rows, where n is at least 1. It returns the position of the oldest that stays, or 0 if
+// there were no more than n.
+func (x *Index[T]) KeepNewest(n int) uint64 {
+	extra := x.rows - n
+	if extra <= 0 {
+		return 0
+	}
+	i := 0
+	for ; extra >= len(x.segments[i].rows); i++ {
+		extra -= len(x.segments[i].rows)
+	}
+	oldest := x.segments[i].rows[extra].Pos
+	x.DropBelow(oldest)
+	return oldest
+}
+
+// Delete removes the row at a position, if there is one.
+func (x *Index[T]) Delete(pos uint64) {
+	if i, _ := x.find(pos); i < len(x.segments) {
+		x.filter(i, func(r Row[T]) bool { return r.Pos == pos })
+	}
+}
+
+// Sweep removes the rows that are gone from one segment. Each call takes the next segment. It reports whether any is left in this
+// round; after the last one, it starts over.
+func (x *Index[T]) Sweep(gone func(Row[T]) bool) (more bool) {
+	i, _ := x.find(x.swept)
+	if i == len(x.segments) {
+		x.swept = 0
+		return false
+	}
+	rows := x.segments[i].rows
+	x.swept = rows[len(rows)-1].Pos + 1
+	x.filter(i, gone)
+	return true
+}
+
+// filter removes rows from a segment. What is left joins the segment before it if it fits there, so segments stay half full on average.
+func (x *Index[T]) filter(i int, gone func(Row[T]) bool) {
+	s := x.segments[i]
+	left := slices.DeleteFunc(s.rows, gone)
+	x.rows -= len(s.rows) - len(left)
+	switch {
+	case len(left) == 0:
+		x.segments = slices.Delete(x.segments, i, i+1)
+	case i > 0 && len(x.segments[i-1].rows)+len(left) <= segmentRows:
+		s = x.segments[i-1]
+		x.segments = slices.Delete(x.segments, i, i+1)
+	case len(left) == len(s.rows):
+		return
+	default:
+		*s = segment[T]{rows: left[:0]} // linked again in place
+	}
+	for _, r := range left {
+		s.add(r)
+	}
+}

@@ -1,0 +1,135 @@
+package jobindex
+
+import (
+	"iter"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+type row = Row[struct{}]
+
+func positions(rows iter.Seq[row]) (list []uint64) {
+	for r := range rows {
+		list = append(list, r.Pos)
+	}
+	return list
+}
+
+// model is the obvious index: a list.
+type model []row
+
+func (m model) newestFirst(match func(row) bool) (list []uint64) {
+	for _, r := range slices.Backward(m) {
+		if match(r) {
+			list = append(list, r.Pos)
+		}
+	}
+	return list
+}
+
+func TestIndexAgreesWithAList(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var x Index[struct{}]
+	var m model
+	last := uint64(0)
+	for step := range 150 {
+		for range 1 + random.IntN(segmentRows) {
+			last += 1 + random.Uint64N(3)
+			r := row{Pos: last, ID: ID(random.IntN(3 * buckets)), Group: Group(random.IntN(3 * buckets))}
+			x.Add(r)
+			m = append(m, r)
+		}
+		pick := m[random.IntN(len(m))]
+		m = slices.DeleteFunc(m, remove(&x, m, pick.Pos, random.IntN(8)))
+		check := func(what string, got []uint64, match func(row) bool) {
+			if want := m.newestFirst(match); !slices.Equal(got, want) || x.Len() != len(m) {
+				t.Fatalf("step %d: %s yields %d of %d rows, want %d of %d", step, what, len(got), x.Len(), len(want), len(m))
+			}
+		}
+		pos := pick.Pos + random.Uint64N(2*segmentRows)
+		check("ByID", positions(x.ByID(pick.ID)), func(r row) bool { return r.ID == pick.ID && r.ID != 0 })
+		check("ByGroup", positions(x.ByGroup(pick.Group, pos)), func(r row) bool { return r.Group == pick.Group && r.Pos < pos })
+		check("Below", positions(x.Below(pos)), func(r row) bool { return r.Pos < pos })
+		from := positions(x.From(pos))
+		slices.Reverse(from)
+		check("From", from, func(r row) bool { return r.Pos >= pos })
+	}
+}
+
+// remove removes rows in one of several ways, and returns which should be gone.
+func remove(x *Index[struct{}], m model, pos uint64, way int) func(row) bool {
+	switch way {
+	case 0:
+		x.DropBelow(pos)
+	case 1:
+		x.KeepNewest(len(m.newestFirst(func(r row) bool { return r.Pos >= pos })))
+	case 2:
+		gone := func(r row) bool { return (r.Pos+pos)%3 > 0 }
+		sweepAll(x, gone)
+		return gone
+	default:
+		x.Delete(pos)
+		return func(r row) bool { return r.Pos == pos }
+	}
+	return func(r row) bool { return r.Pos < pos }
+}
+
+func sweepAll(x *Index[struct{}], gone func(row) bool) {
+	for more := true; more; {
+		more = x.Sweep(gone)
+	}
+}
+
+func TestSparseSegmentsAreJoined(t *testing.T) {
+	var x Index[struct{}]
+	for pos := range uint64(20 * segmentRows) {
+		x.Add(row{Pos: pos})
+	}
+	sweepAll(&x, func(r row) bool { return r.Pos%segmentRows > 0 })
+	if x.Len() != 20 || len(x.segments) != 1 {
+		t.Errorf("%d rows in %d segments, want 20 in one", x.Len(), len(x.segments))
+	}
+}
+
+func heap() float64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
+}
+
+// BenchmarkDesigns compares the index with the obvious alternative, maps of strings, at a million jobs of 1,000 tenants.
+func BenchmarkDesigns(b *testing.B) {
+	const jobs = 1_000_000
+	id := func(i int) string { return "order-" + strconv.Itoa(i*7919%jobs) }
+	measure := func(b *testing.B, add func(id, key string, seq uint64), find func(id string) int) {
+		before := heap()
+		for i := range jobs {
+			add(id(i), strconv.Itoa(i%1000), uint64(i))
+		}
+		size := heap() - before
+		for i := 0; b.Loop(); i++ {
+			if find(id(i)) == 0 {
+				b.Fatal("not found")
+			}
+		}
+		b.ReportMetric(size/jobs, "B/job")
+		runtime.KeepAlive(add)
+	}
+	b.Run("segments", func(b *testing.B) {
+		var x Index[struct{}]
+		add := func(id, key string, seq uint64) { x.Add(row{Pos: seq, ID: IDOf(id), Group: GroupOf(key, 0)}) }
+		measure(b, add, func(id string) int { return len(positions(x.ByID(IDOf(id)))) })
+	})
+	b.Run("maps", func(b *testing.B) {
+		ids, tenants := map[string][]uint64{}, map[string][]uint64{}
+		add := func(id, key string, seq uint64) {
+			ids[id] = append(ids[id], seq)
+			tenants[key] = append(tenants[key], seq)
+		}
+		measure(b, add, func(id string) int { return len(ids[id]) })
+	})
+}
