@@ -29,6 +29,7 @@ type snapshot struct {
 	Newest   map[string]Newest   `json:"newest,omitempty"`
 	Stale    []uint64            `json:"stale,omitempty"`
 	Ledger   Ledger              `json:"ledger,omitzero"`
+	IDs      IDs                 `json:"ids,omitzero"`
 }
 
 type outBody struct {
@@ -186,6 +187,7 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Cleaning = Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs}
 	}
 	s.Ledger = j.Ledger
+	s.IDs = j.IDs
 	maps.Copy(s.Begins, j.Begins)
 	if j.Plans != nil {
 		s.Plans = j.Plans

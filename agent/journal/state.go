@@ -90,6 +90,7 @@ type State struct {
 	// Cleaning is the last removal that was decided. It may not have been carried out when its leader stopped.
 	Cleaning Op
 	Ledger   Ledger
+	IDs      IDs
 	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
 	Stream *Stream
 
@@ -157,6 +158,8 @@ func (s *State) Apply(op *Op) {
 	case Stale:
 		if !s.Finished.Has(op.Seq) {
 			s.Stale[op.Seq] = true
+		} else {
+			s.IDs.Superseded.add(op.Seq)
 		}
 	case Begin:
 		maps.DeleteFunc(s.Begins, func(_ string, begin uint64) bool { return begin <= s.Finished.Floor() }) // they say nothing any more
@@ -191,6 +194,9 @@ func (s *State) finish(op *Op) {
 	} else if b, back := s.Back[op.Seq]; back {
 		line, plain = b.Line, plain || b.Plain
 		delete(s.Back, op.Seq)
+	}
+	if !plain {
+		s.noteID(op)
 	}
 	delete(s.Stale, op.Seq)
 	s.Finished.Add(op.Seq)
@@ -245,6 +251,7 @@ func Covers(filter, line string) bool {
 // cut forgets everything from seq on: the stream lost it, and has other messages there now.
 func (s *State) cut(seq uint64) {
 	s.Finished.Cut(seq)
+	s.IDs.cut(seq)
 	s.Seen.Seq = min(s.Seen.Seq, seq-1)
 	s.Cleaning.Seq = min(s.Cleaning.Seq, seq)
 	s.Cleaning.Seqs = slices.DeleteFunc(slices.Clone(s.Cleaning.Seqs), func(q uint64) bool { return q >= seq })

@@ -20,7 +20,11 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 	case d.Progress != nil:
 		l.noteProgress(d.Progress)
 		reply(l.answer(Answer{}))
-	case d.Plan != nil:
+	case d.Jobs != nil:
+		l.tracked().Ask(d.Jobs, func(result []byte) { reply(l.answer(Answer{Jobs: result})) })
+	case d.Standings != nil:
+		l.standings(d.Standings, reply)
+	case d.Plan != nil: // after all that can be Optional
 		reply(l.answer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	case d.Peek != nil:
 		l.peek(d.Peek, 0, nil, reply)

@@ -158,6 +158,7 @@ func (l *leader) recover(from uint64, have []journal.Entry, then func(*journal.S
 // open begins to decide.
 func (l *leader) open(state *journal.State, ends Ends) {
 	l.q = queue.New(l.m.o.Definition, state, l.w.Now())
+	l.track()
 	l.q.Control(l.m.controls)
 	l.deadLetters = l.q.GivenUp()
 	l.ends = ends

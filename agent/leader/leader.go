@@ -20,7 +20,8 @@ type leader struct {
 	resigned bool // it has stopped by its own will, and says so
 	q        *queue.Queue
 
-	writer // of the journal
+	writer          // of the journal
+	tracker Tracker // see tracked
 
 	takes       []*taking // that wait for messages to be read
 	waiters     []waiter  // members that had nothing
@@ -71,6 +72,7 @@ func (l *leader) stop(why string) {
 		return
 	}
 	l.stopped = true
+	l.tracked().Stop()
 	if l.m.lead == l {
 		l.m.lead = nil
 		l.m.name = ""
@@ -95,6 +97,7 @@ func (l *leader) resign(done func()) {
 	end := func() {
 		l.stopped = true
 		l.m.lead = nil
+		l.tracked().Stop()
 		l.w.Serve(nil, func(error) {
 			for _, w := range l.waiters {
 				w.work()
@@ -136,6 +139,9 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 		return
 	}
 	now := l.w.Now()
+	if r.Agent != "" {
+		l.tracked().Heard(now, r.Boot, r.Agent)
+	}
 	switch {
 	case r.Take != nil:
 		l.take(r, reply, work)
@@ -144,7 +150,7 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 		statuses := make([]queue.Status, len(r.Settle))
 		var dead []uint64 // whoever is told finds them among the dead letters
 		for i := range r.Settle {
-			statuses[i] = l.q.Settle(now, &r.Settle[i])
+			statuses[i] = l.tracked().Settle(now, &r.Settle[i])
 			if l.m.breaks(ruleBy) && statuses[i] == queue.AlreadySettled {
 				statuses[i] = queue.OK
 			}
@@ -155,7 +161,7 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 				dead = append(dead, r.Settle[i].Seq)
 			}
 		}
-		l.commit(func() {
+		l.commit(l.tracked().Secure(r.Settle, statuses, func() {
 			answered := false
 			answer := func() {
 				if !answered {
@@ -179,7 +185,7 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 				answer()
 			}})
 			l.w.After(l.m.o.Patience/2, l.unless(answer)) // who hears nothing believes that this leader is gone
-		})
+		}))
 	case r.Beat != nil:
 		l.beat(r, reply)
 	case r.Adopt != nil:

@@ -27,6 +27,10 @@ type Options struct {
 	Finished func(why string, a queue.Address)
 	// Work tells that there is something to take.
 	Work func()
+	// Track starts the tracker of a term that this agent leads; nil is none.
+	Track func(Term) Tracker
+	// NewLeader tells that a new term has begun, here or elsewhere; nil is nobody.
+	NewLeader func()
 	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
 	Advised func(queue.Advice)
 
@@ -164,6 +168,7 @@ func (m *Member) learn(term int64) {
 	m.term, m.learned = term, m.w.Now()
 	m.abandon()
 	m.work() // this leader does not know who waits
+	m.newLeader()
 }
 
 // abandon gives up all open requests, because the agent that was asked leads no more.
@@ -231,7 +236,7 @@ func (m *Member) Take(t Take, done func(TakeResult)) {
 	no, sent := m.takes, m.w.Now()
 	m.open[no] = true
 	t.No, t.After = no, m.stored
-	m.ask(Request{Take: &t}, func(a *Answer) {
+	m.ask(Request{Take: &t, Agent: m.o.Agent}, func(a *Answer) {
 		delete(m.open, no)
 		r := TakeResult{No: no, Asked: sent, State: Wait}
 		// What came late the leader may have given up: the next beat says that it is not here.
@@ -392,7 +397,7 @@ func (m *Member) beat() {
 	if b.Held, all = m.held.Holdings(beatHeld); !all {
 		b.Open = 0 // so that none is taken for lost
 	}
-	m.ask(Request{Beat: b}, func(a *Answer) {
+	m.ask(Request{Beat: b, Agent: m.o.Agent}, func(a *Answer) {
 		if a == nil || a.State == Wait {
 			m.advise(queue.NoAdvice)
 			return

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -19,6 +20,21 @@ type Purge struct {
 // first time is not counted: so it is small.
 const purgePage = 512
 
+// purgeRead returns the read for the next part. One tenant's messages are read by their subjects, unless a publisher has written a key
+// in a way of its own.
+func (l *leader) purgeRead(p *Purge) queue.Read {
+	r := queue.Read{Filter: ">", From: p.From, Max: purgePage}
+	if p.From == p.Until {
+		r.Max = 1
+	}
+	if p.Key != nil && *p.Key != "" && len(l.m.odd) == 0 {
+		if token, err := names.EncodeKey(*p.Key); err == nil {
+			r.Filter = "*." + token
+		}
+	}
+	return r
+}
+
 func (l *leader) purge(p *Purge, reply func(*Answer)) {
 	if p.Until == 0 {
 		p.Until = l.q.Known()
@@ -26,13 +42,13 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 	if p.From == 0 {
 		p.From = l.q.State().Finished.Floor()
 	}
-	l.w.Read(queue.Read{Filter: ">", From: p.From, Max: purgePage}, func(messages []*queue.Message, complete bool, err error) {
+	l.w.Read(l.purgeRead(p), func(messages []*queue.Message, complete bool, err error) {
 		if l.stopped || err != nil {
 			return // whoever asked asks again
 		}
 		a := Answer{Until: p.Until}
 		for _, m := range messages {
-			if m.Seq > p.Until || p.Most > 0 && a.Removed == p.Most {
+			if m.Seq > p.Until || p.Most > 0 && a.Removed+a.Running == p.Most {
 				complete = true
 				break
 			}
@@ -53,7 +69,7 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 				}
 			}
 		}
-		if complete {
+		if complete || a.Next > p.Until {
 			a.Next = 0
 		}
 		l.commit(func() { reply(l.answer(a)) })

@@ -12,6 +12,7 @@ import (
 
 // Stored implements Server.
 func (l *leader) Stored(m *queue.Message) {
+	l.tracked().Stored(m)
 	if m.Replaces != nil {
 		l.replaces(m.Replaces)
 	}
@@ -99,6 +100,7 @@ func (l *leader) start() {
 	l.m.name = l.m.o.Agent
 	l.m.abandon()
 	l.m.work()
+	l.m.newLeader()
 	l.m.log.Info("this agent leads the queue: it decides who works on what", "term", l.term, "stored", l.ends.Messages)
 	l.w.After(l.m.o.Beat, l.tick)
 	l.w.After(l.m.o.Beat/2, l.tidy)

@@ -104,6 +104,7 @@ type Listing struct {
 type Request struct {
 	Term   int64              `json:"-"` // the newest that the member knows of
 	Boot   string             `json:"-"`
+	Agent  string             `json:"agent,omitempty"` // its id, with takes and beats
 	Take   *Take              `json:"-"`
 	Settle []queue.Settlement `json:"-"`
 	Beat   *queue.Beat        `json:"beat,omitempty"`
@@ -148,6 +149,9 @@ type Do struct {
 	Replace *queue.Replacement `json:"replace,omitempty"`
 	// Progress reports how far running jobs are.
 	Progress []Progress `json:"progress,omitempty"`
+	// Jobs is a query for the [Tracker], and Standings asks about the holders of ids. Send both as [Do.Optional].
+	Jobs      []byte         `json:"jobs,omitempty"`
+	Standings []queue.Holder `json:"standings,omitempty"`
 }
 
 // State says how a leader answers.
@@ -182,4 +186,7 @@ type Answer struct {
 	Next     uint64          `json:"next,omitempty"`    // where it goes on; 0: it has ended
 	Newest   *journal.Newest `json:"newest,omitempty"`
 	Replaced string          `json:"replaced,omitempty"` // the handle of a delayed message
+
+	Jobs      []byte           `json:"jobs,omitempty"`
+	Standings []queue.Standing `json:"standings,omitempty"`
 }

@@ -148,7 +148,7 @@ func (l *leader) write() {
 		r.Ops = append(r.Ops, e.ops...)
 	}
 	l.snapshot(r)
-	l.append(r, func() { l.written(r) })
+	l.tracked().Before(func() { l.append(r, func() { l.written(r) }) })
 }
 
 func (l *leader) record() *journal.Record {

@@ -1,0 +1,92 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// Tracker follows single jobs for a leader: it writes the history and answers questions. It is called on the member's goroutine, and
+// calls back there.
+type Tracker interface {
+	// Stored takes the notice of a new message.
+	Stored(m *queue.Message)
+	// Heard notes the name of a run of an agent.
+	Heard(now time.Time, boot, agent string)
+	// Settle is [queue.Queue.Settle], and records the settlement's output.
+	Settle(now time.Time, s *queue.Settlement) queue.Status
+	// Secure wraps the answer to settlements that were just decided, so that it waits for their outputs. It may change statuses.
+	Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func()
+	// Before calls proceed when the journal may write what was decided so far, within half a second.
+	Before(proceed func())
+	// Ask answers a query. Both are opaque to the leader.
+	Ask(query []byte, reply func(result []byte))
+	// Stop ends the tracker with the term.
+	Stop()
+}
+
+// Term is a leader as its tracker sees it. It is for the member's goroutine.
+type Term struct {
+	Number int64
+	Queue  *queue.Queue
+	// Commit writes the queue's decisions into the journal, and calls then when all so far are confirmed.
+	Commit func(then func())
+	// Saw must be called for a message that the tracker has read, before it decides about it.
+	Saw func(m *queue.Message)
+	// Progress returns that of a running job, or "".
+	Progress func(seq uint64) api.JSON
+}
+
+// track starts the tracker, before the queue decides anything.
+func (l *leader) track() {
+	if l.m.o.Track == nil {
+		return
+	}
+	commit := func(then func()) {
+		l.commit(then)
+		l.pump()
+	}
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Saw: l.saw, Progress: l.progressOf})
+}
+
+// tracked returns the tracker, or a stand-in that keeps nothing.
+func (l *leader) tracked() Tracker {
+	if l.tracker == nil {
+		return untracked{l.q}
+	}
+	return l.tracker
+}
+
+type untracked struct{ *queue.Queue }
+
+func (untracked) Stored(*queue.Message)            {}
+func (untracked) Heard(time.Time, string, string)  {}
+func (untracked) Before(proceed func())            { proceed() }
+func (untracked) Ask(_ []byte, reply func([]byte)) { reply(nil) }
+func (untracked) Stop()                            {}
+
+func (untracked) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() { return answer }
+
+// standings tells what has become of the holders of ids, once the journal has it.
+func (l *leader) standings(holders []queue.Holder, reply func(*Answer)) {
+	list := make([]queue.Standing, len(holders))
+	for i, h := range holders {
+		list[i] = l.q.StandingOf(h)
+	}
+	l.commit(func() { reply(l.answer(Answer{Standings: list})) })
+}
+
+// Optional returns the request so that a leader of an older version answers it at once, with nothing, instead of staying silent: that
+// leader sees only a question about a plan.
+func (d Do) Optional() Do {
+	d.Plan = new(string)
+	return d
+}
+
+// newLeader tells the agent that a leader has begun who knows nothing of its waiters.
+func (m *Member) newLeader() {
+	if m.o.NewLeader != nil {
+		m.o.NewLeader()
+	}
+}
