@@ -1,7 +1,6 @@
 package fairshare
 
 import (
-	"cmp"
 	"container/heap"
 )
 
@@ -27,6 +26,7 @@ type Picker struct {
 	active  entries // have work
 	resting entries // have no work, and are in debt
 	virtual uint64  // the pass at which the latest turn began
+	contest uint64  // changes whenever a key is charged a cost while no other key has work
 }
 
 // entry is what a Picker knows of a key. It is in one of the two heaps.
@@ -85,18 +85,8 @@ func (p *Picker) Next() (key string, ok bool) {
 // Serve gives the next key its turn, and charges it for a message of this weight. An invalid weight counts as [One], and [Free] as nothing. It does nothing
 // when no key has work.
 func (p *Picker) Serve(w Weight) {
-	if len(p.active) == 0 {
-		return
-	}
-	e := p.active[0]
-	p.virtual = e.pass
-	if w != Free {
-		e.pass += cost / uint64(w.orOne())
-		heap.Fix(&p.active, 0)
-	}
-	p.forget()
-	if p.virtual >= rebaseAbove {
-		p.rebase()
+	if key, ok := p.Next(); ok {
+		p.Charge(key, w)
 	}
 }
 
@@ -110,11 +100,12 @@ func (p *Picker) forget() {
 	}
 }
 
-// rebase moves the origin up to virtual time, behind which no pass lies.
+// rebase moves the origin up to virtual time. Only a refund can have left a pass behind it, and that ends here.
 func (p *Picker) rebase() {
 	for _, e := range p.keys {
-		e.pass -= p.virtual
+		e.pass -= min(e.pass, p.virtual)
 	}
+	heap.Init(&p.active)
 	p.virtual = 0
 }
 
@@ -125,7 +116,13 @@ func (h entries) Len() int { return len(h) }
 
 func (h entries) Less(i, j int) bool {
 	a, b := h[i], h[j]
-	return cmp.Or(cmp.Compare(a.pass, b.pass), cmp.Compare(a.order, b.order), cmp.Compare(a.key, b.key)) < 0
+	switch {
+	case a.pass != b.pass:
+		return a.pass < b.pass
+	case a.order != b.order:
+		return a.order < b.order
+	}
+	return a.key < b.key
 }
 
 func (h entries) Swap(i, j int) {

@@ -8,14 +8,13 @@ import "github.com/fairlead/fairlead/fairshare"
 // A Queue is a value without a clock, a lock or a goroutine. One goroutine owns it. Make one with [New].
 type Queue struct {
 	levels []fairshare.Picker
-	guard  int   // 0: strict
-	had    []int // by level: deliveries since a lower one ran, while a lower one had work
+	order  *Levels
 }
 
 // New makes a queue of that many levels. With a guard of N > 0 a level that has had N deliveries since a lower one ran yields a turn; 0 is
 // strict.
 func New(levels, guard int) *Queue {
-	return &Queue{levels: make([]fairshare.Picker, levels), guard: guard, had: make([]int, levels)}
+	return &Queue{levels: make([]fairshare.Picker, levels), order: NewLevels(levels, guard)}
 }
 
 // Wake says that a key has work in a level, and where its next message stands in the order of arrival; see [fairshare.Picker.Wake].
@@ -26,16 +25,8 @@ func (q *Queue) Sleep(level int, key string) { q.levels[level].Sleep(key) }
 
 // Next returns the level and the key whose turn it is. It returns false when no key has work.
 func (q *Queue) Next() (level int, key string, ok bool) {
-	level = q.below(-1)
-	if level < 0 {
+	if level, ok = q.order.Next(q.hasWork); !ok {
 		return 0, "", false
-	}
-	for q.guard > 0 && q.had[level] == q.guard {
-		lower := q.below(level)
-		if lower < 0 {
-			break
-		}
-		level = lower
 	}
 	key, ok = q.levels[level].Next()
 	return level, key, ok
@@ -48,19 +39,11 @@ func (q *Queue) Serve(w fairshare.Weight) {
 	if !ok {
 		return
 	}
-	clear(q.had[:level])
-	if q.below(level) >= 0 {
-		q.had[level]++
-	}
+	q.order.Serve(level, q.hasWork)
 	q.levels[level].Serve(w)
 }
 
-// below returns the next lower level that has work, or -1.
-func (q *Queue) below(level int) int {
-	for l := level + 1; l < len(q.levels); l++ {
-		if _, ok := q.levels[l].Next(); ok {
-			return l
-		}
-	}
-	return -1
+func (q *Queue) hasWork(level int) bool {
+	_, ok := q.levels[level].Next()
+	return ok
 }

@@ -1,0 +1,241 @@
+package jobs
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// Grace is how long after its time limit a job is revoked here. The agent that holds the job enforces the limit itself, and its clock
+// starts a little later.
+const Grace = time.Second
+
+// Table is the jobs of one queue. Make one with [New], then call [Table.Load].
+type Table struct {
+	Counts
+	state   *journal.State
+	groupOf func(line string) *Group
+	instant func(time.Time) journal.Instant
+
+	jobs    map[uint64]*Job
+	levels  []Counts
+	byAge   index // tagged with level and state
+	byDue   index // tagged with the time
+	holders map[string]*holder
+}
+
+// holder is a run of an agent, and the jobs that it has.
+type holder struct {
+	boot string
+	jobs index
+}
+
+func ageTag(level int, s State) int64 { return int64(level*states + int(s)) }
+
+// New returns a table over a state. groupOf finds or makes the group of a subject, and instant converts to the owner's clock.
+func New(state *journal.State, groupOf func(line string) *Group, instant func(time.Time) journal.Instant) *Table {
+	return &Table{state: state, groupOf: groupOf, instant: instant}
+}
+
+// Load builds the table anew from the state. The groups that groupOf returns from now on must be new ones.
+func (t *Table) Load(now journal.Instant, levels int) {
+	t.Counts, t.levels = Counts{}, make([]Counts, levels)
+	t.byAge, t.byDue = index{}, index{}
+	seqs := slices.Collect(maps.Keys(t.state.Out))
+	seqs = slices.AppendSeq(seqs, maps.Keys(t.state.Back))
+	seqs = slices.AppendSeq(seqs, maps.Keys(t.state.Ledger.Revoked))
+	slices.Sort(seqs)
+	t.jobs, t.holders = make(map[uint64]*Job, len(seqs)), map[string]*holder{}
+	for _, seq := range seqs {
+		t.move(now, seq)
+	}
+}
+
+// Apply carries out an operation on the state and the table. If it concerns a job, it returns the job before and its state after;
+// otherwise both states are Fresh.
+func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
+	t.state.Apply(op)
+	switch op.Kind {
+	case journal.Out, journal.Back, journal.Done, journal.Release:
+		return t.move(now, op.Seq)
+	case journal.Cut:
+		for seq := range t.jobs { // each by itself
+			if seq >= op.Seq {
+				t.move(now, seq)
+			}
+		}
+	}
+	return Job{State: Fresh}, Fresh
+}
+
+// NextDue returns when the next backoff or time limit ends; 0 is never.
+func (t *Table) NextDue() journal.Instant {
+	e, _ := t.byDue.from(entry{})
+	return journal.Instant(e.tag)
+}
+
+// Advance moves on one job whose time has come, from BackingOff to Ready or from Running to Revoking. It returns nil if there is none.
+func (t *Table) Advance(now journal.Instant) *Job {
+	e, ok := t.byDue.from(entry{})
+	if !ok || journal.Instant(e.tag) > now {
+		return nil
+	}
+	t.move(now, e.seq)
+	return t.jobs[e.seq]
+}
+
+// facts is what the journal and the time say about a job.
+type facts struct {
+	state      State
+	isolation  journal.Isolation
+	line, boot string
+	since, due journal.Instant
+}
+
+func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
+	if r, ok := t.state.Out[seq]; ok {
+		f := facts{state: Running, isolation: r.Past.Isolation, line: r.Line, boot: r.Boot, since: r.Terms.Started}
+		if r.Terms.Timeout > 0 {
+			if f.due = f.since.Add(r.Terms.Timeout).Add(Grace); f.due <= now {
+				f.state, f.due = Revoking, 0
+			}
+		}
+		return f
+	}
+	if b, ok := t.state.Back[seq]; ok {
+		f := facts{state: Ready, isolation: b.Past.Isolation, line: b.Line, since: t.instant(b.Until)}
+		if b.Final != "" {
+			f.state = GivenUp
+		} else if f.since > now {
+			f.state, f.due = BackingOff, f.since
+		}
+		return f
+	}
+	if r, ok := t.state.Ledger.Revoked[seq]; ok {
+		return facts{state: Revoking, line: r.Line, boot: r.Holder.Boot, since: r.Started}
+	}
+	return facts{state: Finished}
+}
+
+// move brings a job's entry and all indexes in line with its facts. Nothing else changes them.
+func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
+	f := t.factsOf(now, seq)
+	j := t.jobs[seq]
+	was = Job{Seq: seq, State: Fresh}
+	if j != nil {
+		was = *j
+		t.unlink(j)
+	}
+	if f.state == Finished {
+		delete(t.jobs, seq)
+		return was, Finished
+	}
+	if j == nil {
+		j = &Job{Seq: seq, Group: t.groupOf(f.line)}
+		t.jobs[seq] = j
+	}
+	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise it is still the same attempt
+		j.Isolation = min(f.isolation, journal.Alone)
+		if j.Since = f.since; j.Since == 0 {
+			j.Since = now
+		}
+	}
+	j.State, j.due = f.state, f.due
+	t.link(j, f.boot)
+	return was, j.State
+}
+
+func (t *Table) link(j *Job, boot string) {
+	t.tally(j, 1)
+	j.Group.jobs.add(entry{groupTag(j.State, j.Isolation), j.Seq})
+	t.byAge.add(entry{ageTag(j.Group.Level, j.State), j.Seq})
+	if j.due != 0 {
+		t.byDue.add(entry{int64(j.due), j.Seq})
+	}
+	if !j.State.HasSlot() {
+		return
+	}
+	if j.holder = t.holders[boot]; j.holder == nil {
+		j.holder = &holder{boot: boot}
+		t.holders[boot] = j.holder
+	}
+	j.holder.jobs.add(entry{seq: j.Seq})
+}
+
+func (t *Table) unlink(j *Job) {
+	t.tally(j, -1)
+	j.Group.jobs.remove(entry{groupTag(j.State, j.Isolation), j.Seq})
+	t.byAge.remove(entry{ageTag(j.Group.Level, j.State), j.Seq})
+	if j.due != 0 {
+		t.byDue.remove(entry{int64(j.due), j.Seq})
+	}
+	if h := j.holder; h != nil {
+		j.holder = nil
+		if h.jobs.remove(entry{seq: j.Seq}); h.jobs.size == 0 {
+			delete(t.holders, h.boot)
+		}
+	}
+}
+
+func (t *Table) tally(j *Job, n int32) {
+	t.n[j.State][j.Isolation] += n
+	t.levels[j.Group.Level].n[j.State][j.Isolation] += n
+	j.Group.n[j.State][j.Isolation] += n
+}
+
+// Get returns a job; nil if it is fresh or finished.
+func (t *Table) Get(seq uint64) *Job { return t.jobs[seq] }
+
+// Level returns the counts of a level.
+func (t *Table) Level(level int) *Counts { return &t.levels[level] }
+
+// Ascend yields the jobs in a state whose sequence is above after.
+func (t *Table) Ascend(s State, after uint64) iter.Seq[*Job] {
+	var tags []int64
+	for level := 0; level < len(t.levels) && s < Fresh; level++ {
+		tags = append(tags, ageTag(level, s))
+	}
+	return func(yield func(*Job) bool) {
+		t.byAge.ascend(after, tags...)(func(seq uint64) bool { return yield(t.jobs[seq]) })
+	}
+}
+
+// Returned yields the sequences of a level's jobs that are ready or backing off.
+func (t *Table) Returned(level int) iter.Seq[uint64] {
+	return t.byAge.ascend(0, ageTag(level, Ready), ageTag(level, BackingOff))
+}
+
+// First returns the lowest sequence of a level's jobs in a state; 0 if there is none.
+func (t *Table) First(level int, s State) uint64 { return t.byAge.next(0, ageTag(level, s)) }
+
+// Oldest returns the lowest sequence of all of a level's jobs; 0 if there is none.
+func (t *Table) Oldest(level int) uint64 {
+	var tags [states]int64
+	for s := range Fresh {
+		tags[s] = ageTag(level, s)
+	}
+	return t.byAge.next(0, tags[:]...)
+}
+
+// Holders returns how many runs of agents have jobs.
+func (t *Table) Holders() int { return len(t.holders) }
+
+// Holds returns how many jobs a run of an agent has.
+func (t *Table) Holds(boot string) int {
+	if h := t.holders[boot]; h != nil {
+		return h.jobs.size
+	}
+	return 0
+}
+
+// HeldBy yields the sequences of the jobs that a run of an agent has.
+func (t *Table) HeldBy(boot string) iter.Seq[uint64] {
+	h := t.holders[boot]
+	if h == nil {
+		h = &holder{}
+	}
+	return h.jobs.ascend(0, 0)
+}

@@ -1,0 +1,68 @@
+package fairshare
+
+// slot is an account in a heap. It holds what the order depends on, so that comparing two rarely touches their accounts.
+type slot struct {
+	value int64
+	tie   uint64
+	of    *account
+	at    *int // where the account keeps its position
+}
+
+func (s *slot) before(o *slot) bool {
+	switch {
+	case s.value != o.value:
+		return s.value < o.value
+	case s.tie != o.tie:
+		return s.tie < o.tie
+	}
+	return s.of.key < o.of.key
+}
+
+// accounts is a binary heap in a total order. Each job moves its key several times, so this avoids the indirect calls of container/heap.
+type accounts []slot
+
+func (h *accounts) push(s slot) {
+	*h = append(*h, s)
+	h.sift(len(*h)-1, s)
+}
+
+func (h *accounts) remove(i int) {
+	last := len(*h) - 1
+	s := (*h)[last]
+	(*h)[last] = slot{}
+	*h = (*h)[:last]
+	if i < last {
+		h.sift(i, s)
+	}
+}
+
+func (h accounts) fix(i int, value int64, tie uint64) {
+	if s := h[i]; s.value != value || s.tie != tie {
+		s.value, s.tie = value, tie
+		h.sift(i, s)
+	}
+}
+
+// sift fills position i, and moves s up or down from there to where it belongs.
+func (h accounts) sift(i int, s slot) {
+	for parent := (i - 1) / 2; i > 0 && s.before(&h[parent]); parent = (i - 1) / 2 {
+		h.put(i, h[parent])
+		i = parent
+	}
+	for child := 2*i + 1; child < len(h); child = 2*i + 1 {
+		if child+1 < len(h) && h[child+1].before(&h[child]) {
+			child++
+		}
+		if !h[child].before(&s) {
+			break
+		}
+		h.put(i, h[child])
+		i = child
+	}
+	h.put(i, s)
+}
+
+func (h accounts) put(i int, s slot) {
+	h[i] = s
+	*s.at = i
+}
