@@ -99,15 +99,7 @@ func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
 func (q *Queue) giveUpReturned(seq uint64, why string) {
 	b := q.state.Back[seq]
 	s := q.lineOf(b.Line).share
-	if i, ready := slices.BinarySearch(s.returned, seq); ready {
-		s.returned = slices.Delete(s.returned, i, i+1)
-	} else {
-		s.later--
-	}
-	q.letGo(seq)
 	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Final: why, Plain: b.Plain})
-	b.Final = why
-	q.back(seq, &b)
 	q.refresh(s)
 }
 
@@ -150,8 +142,6 @@ func (q *Queue) DeadLetter(m *Message, why string) {
 	l := q.lineOf(m.Line)
 	l.count(-1)
 	q.swept = q.buffered > 0
-	q.decide(journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Final: why, Plain: m.ID == ""})
-	b := q.state.Back[m.Seq]
-	q.back(m.Seq, &b)
+	q.decideOn(m, journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Final: why, Plain: m.ID == ""})
 	q.refresh(l.share)
 }

@@ -33,16 +33,16 @@ func (q *Queue) Remove(m *Message, why string) bool {
 	l := q.lineOf(m.Line)
 	l.count(-1)
 	q.swept = q.buffered > 0
-	q.decide(journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
+	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
 	q.refresh(l.share)
 	return true
 }
 
-// Cancel finishes a message that waits, or that an app has: its agent is told with the next beat. It returns false when the message is
+// Cancel finishes a message that waits, or that an app has: see [Queue.Revocations]. It returns false when the message is
 // finished already, or given up.
 func (q *Queue) Cancel(m *Message) (running, ok bool) {
 	if _, out := q.state.Out[m.Seq]; out {
-		q.finish(m.Seq, journal.Cancelled)
+		q.cancelRunning(m)
 		return true, true
 	}
 	return false, q.Remove(m, journal.Cancelled)

@@ -3,95 +3,192 @@ package queue
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
 
 // Held says that messages wait because of a limit, as status shows it.
 type Held = api.HeldBack
 
+// Reasons that only [Queue.HeldBackFor] gives.
+const (
+	HeldByPause = "paused"
+	HeldByOrder = "ordered"
+)
+
 // Pulse is what a queue does, as far as that is known without counting anything.
 type Pulse struct {
-	Waiting  int    `json:"waiting"` // messages that nobody had yet
+	Waiting  int    `json:"waiting"`         // for their first attempt, or for another one that is due
+	Later    int    `json:"later,omitempty"` // back off
 	InFlight int    `json:"in_flight"`
 	Started  uint64 `json:"started"` // messages handed out since this leader began
+	Acked    uint64 `json:"acked,omitempty"`
+	Failed   uint64 `json:"failed,omitempty"`
 	Held     []Held `json:"held,omitempty"`
 }
 
 // Pulse returns it, with what the most important limits hold back.
 func (q *Queue) Pulse(now time.Time) *Pulse {
-	p := &Pulse{InFlight: len(q.state.Out), Started: q.starts, Held: q.HeldBack(now, 1)}
-	for _, c := range q.classes {
-		p.Waiting += max(c.waiting, 0)
+	held, u := q.HeldBack(now, 1), q.usage.queue
+	return &Pulse{
+		Waiting: q.waitingFrom(0), Later: later(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
+		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held,
 	}
-	return p
+}
+
+func later(c *jobs.Counts) int { return c.Count(jobs.BackingOff) + c.Count(jobs.GivenUp) }
+
+// waitingFrom counts the waiting jobs of a level and all lower ones.
+func (q *Queue) waitingFrom(level int) (n int) {
+	for ; level < q.def.Levels; level++ {
+		n += q.waitingIn(level)
+	}
+	return n
 }
 
 // HeldBack returns what waits because of a limit: first that of all, then those of at most so many tenants, the one with the most
 // waiting first.
 func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
-	q.Due(now)
-	if q.room() && q.full == 0 && q.refills.len() == 0 {
-		return nil
+	q.advance(now)
+	q.recount()
+	if h := q.queueHeld(q.def.Levels - 1); h != nil && h.Waiting > 0 {
+		list = append(list, *h)
 	}
-	all := 0
-	type held struct {
-		*tenant
-		waiting int
+	for _, t := range q.census.byHeld.top(tenants) {
+		list = append(list, *q.tenantHeld(t, q.tenantLimit(t)))
 	}
-	var most []held               // the first ones of perhaps very many
-	for _, t := range q.tenants { // sorted below
-		one := held{t, t.waiting()}
-		all += one.waiting
-		if !q.keyed || one.waiting <= 0 || !t.full() && !q.early(t) {
-			continue
+	for _, key := range q.census.snoozed {
+		if h := q.snoozeHeld(key, q.jobs.Count(jobs.BackingOff)); h != nil && len(list) <= tenants {
+			list = append(list, *h)
 		}
-		i, _ := slices.BinarySearchFunc(most, one, func(a, b held) int { return cmp.Or(cmp.Compare(b.waiting, a.waiting), cmp.Compare(a.key, b.key)) })
-		if i < tenants {
-			most = slices.Insert(most[:min(len(most), tenants-1)], i, one)
-		}
-	}
-	early := q.bucket.opens(q.pace).After(q.now)
-	list = hold(nil, nil, all, len(q.state.Out), q.def.Limits.InFlight, early, q.def.Limits.Rate)
-	for _, t := range most {
-		list = hold(list, &t.key, t.waiting, t.out, t.most, q.early(t.tenant), t.plan.Rate)
 	}
 	return list
 }
 
-// hold appends what a limit of a tenant, or of all, holds back, if it does.
-func hold(list []Held, key *string, waiting, out, most int, early bool, rate config.Rate) []Held {
-	h := Held{Key: key, Waiting: waiting, Because: api.HeldByInFlight, Limit: most}
-	full := most > 0 && out >= most
-	if waiting <= 0 || !full && !early {
-		return list
+// HeldBackFor returns the rule that keeps a waiting job from starting; nil if it only waits for its turn or its backoff.
+func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
+	q.advance(now)
+	a := AddressOf(&q.def, subject)
+	t, j := q.tenantOf(a.Key), q.jobs.Get(seq)
+	switch {
+	case q.paused:
+		return say(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused")
+	case t == nil:
+		return nil
+	case q.keyed && q.pauses[a.Key]:
+		return say(Held{Key: &a.Key, Waiting: t.waiting(), Because: HeldByPause}, "the tenant is paused")
 	}
-	whose := ""
-	if key != nil {
-		whose = " of " + cmp.Or(*key, "(unkeyed)")
+	if h := q.snoozeHeld(a.Key, max(t.waiting(), 1)); h != nil {
+		return h
 	}
-	why := fmt.Sprintf("%d of %d in flight", out, most)
-	if !full {
-		h.Because, h.Limit, h.Per = api.HeldByRate, rate.Starts, rate.Unit()
-		why = fmt.Sprintf("no more than %s may start per %s", grouped(h.Limit), h.Per)
+	limit := q.tenantLimit(t)
+	if limit != "" && (limit != api.HeldByIsolation || t.quarantined || j != nil && j.Isolation != journal.Shared) {
+		return q.tenantHeld(t, limit)
 	}
-	h.Says = fmt.Sprintf("%s%s wait: %s", grouped(waiting), whose, why)
-	return append(list, h)
+	if s := q.shares[shareKey{a.Level, t.key}]; q.serial && j == nil && s != nil && s.jobs.Len() > s.jobs.Count(jobs.GivenUp) {
+		return say(Held{Key: &a.Key, Waiting: s.waiting(), Because: HeldByOrder}, "an earlier job has to finish first")
+	}
+	return q.queueHeld(a.Level)
 }
 
-// waiting is how many messages of a tenant could be handed out, as far as is known.
-func (t *tenant) waiting() (n int) {
-	for _, s := range t.shares {
-		n += len(s.returned)
-		for _, l := range s.lines {
-			n += l.waiting
-		}
+// queueHeld returns the limit of the whole queue that holds a level; nil if there is none.
+func (q *Queue) queueHeld(level int) *Held {
+	limits, out := &q.def.Limits, q.jobs.InFlight()
+	h := Held{Waiting: q.waitingFrom(0)}
+	switch {
+	case limits.InFlight > 0 && out >= limits.InFlight:
+		return heldByCap(h, out, limits.InFlight)
+	case q.rateOpens() > q.at:
+		return heldByRate(h, limits.Rate)
+	case q.opens > q.at:
+		return heldByCost(h, limits.CostRate)
+	case q.reserved(level):
+		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
+		return say(h, fmt.Sprintf("%d of %d in flight, and the rest is headroom for the highest level", out, limits.InFlight))
 	}
-	return n
+	return nil
+}
+
+// tenantLimit names the limit that holds a tenant's jobs; "" if there is none.
+func (q *Queue) tenantLimit(t *tenant) string {
+	var a journal.Account
+	if q.early(t) {
+		a = q.accountOf(t.key)
+	}
+	switch {
+	case a.Snoozed > q.at:
+		return api.HeldBySnooze
+	case t.capped:
+		return api.HeldByInFlight
+	case t.pace.opens(&a) > q.at:
+		return api.HeldByRate
+	case q.early(t):
+		return api.HeldByCostRate
+	case t.quarantined || t.sum(isolatedReady) > 0:
+		return api.HeldByIsolation
+	}
+	return ""
+}
+
+func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
+	h := Held{Waiting: t.waiting(), Because: limit}
+	if key := t.key; q.keyed {
+		h.Key = &key
+	}
+	switch {
+	case limit == api.HeldBySnooze:
+		return q.snoozeHeld(t.key, h.Waiting+t.sum(later))
+	case limit == api.HeldByInFlight:
+		return heldByCap(h, t.inFlight(), t.most)
+	case limit == api.HeldByRate:
+		return heldByRate(h, t.plan.Rate)
+	case limit == api.HeldByCostRate:
+		return heldByCost(h, t.plan.CostRate)
+	case t.quarantined:
+		return say(h, "the tenant's jobs keep crashing workers, so they run one at a time on an empty worker")
+	}
+	h.Waiting = t.sum(isolatedReady)
+	return say(h, "after a worker's crash, they need a worker that can run them in isolation")
+}
+
+// snoozeHeld returns nil unless a key is snoozed.
+func (q *Queue) snoozeHeld(key string, waiting int) *Held {
+	until := q.accountOf(key).Snoozed
+	if until <= q.at {
+		return nil
+	}
+	h := Held{Key: &key, Waiting: waiting, Because: api.HeldBySnooze, Until: until.Time()}
+	return say(h, "snoozed for another "+max(until.Sub(q.at).Round(time.Second), time.Second).String())
+}
+
+func heldByCap(h Held, out, most int) *Held {
+	h.Because, h.Limit = api.HeldByInFlight, most
+	return say(h, fmt.Sprintf("%d of %d in flight", out, most))
+}
+
+func heldByRate(h Held, r config.Rate) *Held {
+	h.Because, h.Limit, h.Per = api.HeldByRate, r.Starts, r.Unit()
+	return say(h, fmt.Sprintf("no more than %s may start per %s", grouped(h.Limit), h.Per))
+}
+
+func heldByCost(h Held, r config.CostRate) *Held {
+	h.Because, h.Limit, h.Per = api.HeldByCostRate, int(r.Cost), config.Rate{Starts: 1, Per: r.Per}.Unit()
+	return say(h, fmt.Sprintf("the cost budget of %s per %s is spent", grouped(h.Limit), h.Per))
+}
+
+// say completes a reason with its sentence.
+func say(h Held, why string) *Held {
+	whose := ""
+	if h.Key != nil {
+		whose = " of " + cmp.Or(*h.Key, "(unkeyed)")
+	}
+	h.Says = fmt.Sprintf("%s%s wait: %s", grouped(h.Waiting), whose, why)
+	return &h
 }
 
 // grouped writes a number with a comma before each three digits.

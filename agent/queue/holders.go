@@ -34,24 +34,49 @@ type Beat struct {
 // go back, which is no attempt. It returns those that the agent holds and must give up.
 func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 	q.heard[b.Boot] = now
-	has := make(map[Holding]bool, len(b.Held))
+	q.advance(now)
+	agreed := 0
 	for _, h := range b.Held {
-		has[h] = true
-		if r, out := q.state.Out[h.Seq]; !out || r.Boot != b.Boot || r.Take != h.Take && r.Take < b.Open { // else the answer is on its way
+		r, out := q.delivery(h.Seq)
+		switch ours := out && r.Boot == b.Boot; {
+		case ours && r.Take == h.Take:
+			if agreed++; !h.Keep && q.revoking(h.Seq) {
+				revoked = append(revoked, q.revocation(h.Seq, h.Take))
+			}
+		case !ours || r.Take < b.Open: // otherwise the answer is on its way
 			by, why := q.state.FinishedBy(h.Seq)
-			h.Cancelled = why == journal.Cancelled
 			own := journal.Delivery{Boot: b.Boot, Take: h.Take}
-			h.Elsewhere = out && r.Token() == own || !out && by == own && why == journal.Acked
-			revoked = append(revoked, h)
+			elsewhere := out && r.Token() == own || !out && by == own && why == journal.Acked
+			revoked = append(revoked, Holding{Seq: h.Seq, Take: h.Take, Cancelled: why == journal.Cancelled, Elsewhere: elsewhere})
 		}
 	}
-	for _, seq := range q.heldBy(b.Boot) {
-		if r := q.state.Out[seq]; r.Take < b.Open && !has[Holding{Seq: seq, Take: r.Take}] {
-			q.giveBack(seq, r.Attempt-1, time.Time{}, "it did not arrive", "")
-		}
+	if agreed < q.jobs.Holds(b.Boot) {
+		q.reclaim(b)
 	}
-	q.Due(now)
 	return revoked
+}
+
+// reclaim takes back the deliveries that a beat should have named.
+func (q *Queue) reclaim(b *Beat) {
+	takes := make(map[uint64]uint64, len(b.Held))
+	for _, h := range b.Held {
+		takes[h.Seq] = h.Take
+	}
+	for seq := range q.jobs.HeldBy(b.Boot) {
+		switch r, _ := q.delivery(seq); {
+		case r.Take >= b.Open || takes[seq] == r.Take:
+		case q.revoking(seq): // an older agent lets go of it as soon as it is told
+			q.end(&r, Settlement{Seq: seq, Result: TimedOut})
+		default:
+			q.end(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})
+		}
+	}
+}
+
+// lose takes back a delivery whose agent is gone.
+func (q *Queue) lose(seq uint64, why string) {
+	r, _ := q.delivery(seq)
+	q.end(&r, Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why})
 }
 
 // Heard notes that a run of an agent is alive.
@@ -64,39 +89,41 @@ func (q *Queue) Listen(now time.Time) {
 	}
 }
 
-// GiveUp takes back the messages of agents that have been silent for the queue's ack_wait. It counts as an attempt.
+// GiveUp takes back the messages of agents that have been silent for the queue's ack_wait. It counts as an attempt. Call it once
+// a second: it also does the queue's housekeeping.
 func (q *Queue) GiveUp(now time.Time) (silent []string) {
+	q.advance(now)
 	for _, boot := range slices.Sorted(maps.Keys(q.heard)) {
 		if now.Sub(q.heard[boot]) <= q.def.AckWait {
 			continue
 		}
 		delete(q.heard, boot)
-		held := q.heldBy(boot)
-		for _, seq := range held {
-			r := q.state.Out[seq]
-			q.giveBack(seq, r.Attempt, time.Time{}, "its agent has died, or was cut off for "+q.def.AckWait.String(), q.final(r.Attempt))
-		}
-		if len(held) > 0 {
+		if q.jobs.Holds(boot) > 0 {
 			silent = append(silent, boot)
 		}
+		for seq := range q.jobs.HeldBy(boot) {
+			q.lose(seq, "its agent has died, or was cut off for "+q.def.AckWait.String())
+		}
 	}
-	q.Due(now)
-	maps.DeleteFunc(q.buckets, func(key string, b *bucket) bool { return q.tenants[key] == nil && !b.full.After(now) })
+	q.closeAccounts()
+	q.reviewIsolation()
+	q.recount()
 	return silent
 }
 
 // Adopt lets another run of an agent speak for a delivery from now on: its app has found it there. The token stays good. It returns
 // false when the message is not out under that token.
 func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) bool {
+	q.advance(now)
 	r, out := q.state.Out[seq]
-	if !out || r.Token() != token {
+	if !out || r.Token() != token || q.revoking(seq) {
 		return false
 	}
 	q.heard[by.Boot] = now
 	if r.Boot == by.Boot && r.Take >= by.Take {
 		return true // asked again, or before the last time
 	}
-	q.decide(journal.Op{Kind: journal.Out, Seq: seq, Line: r.Line, Delivery: by, Origin: token, Attempt: r.Attempt, Fence: r.Fence, Plain: r.Plain})
+	q.decide(journal.Op{Kind: journal.Out, Seq: seq, Line: r.Line, Delivery: by, Origin: token, Attempt: r.Attempt, Fence: r.Fence, Plain: r.Plain, Terms: r.Terms})
 	return true
 }
 
@@ -108,24 +135,11 @@ func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 		return fence == q.state.Fence
 	}
 	q.decide(journal.Op{Kind: journal.Fence, Fence: fence})
-	for _, seq := range slices.Sorted(maps.Keys(q.state.Out)) {
-		r := q.state.Out[seq] // a clean hand-over leaves nothing out, so this is an attempt
-		if r.Boot == boot && r.Origin.Boot != "" {
-			continue
+	q.advance(now)
+	for j := range q.inFlight() { // a clean hand-over leaves nothing out, so this is an attempt
+		if r, _ := q.delivery(j.Seq); r.Boot != boot || r.Token() == r.Delivery {
+			q.lose(j.Seq, "its consumer has died, or lost the lease of the queue")
 		}
-		q.giveBack(seq, r.Attempt, time.Time{}, "its consumer has died, or lost the lease of the queue", q.final(r.Attempt))
 	}
-	q.Due(now)
 	return true
-}
-
-// heldBy returns the sequences of the messages that an agent has, ascending.
-func (q *Queue) heldBy(boot string) (seqs []uint64) {
-	for seq, r := range q.state.Out { // sorted below
-		if r.Boot == boot {
-			seqs = append(seqs, seq)
-		}
-	}
-	slices.Sort(seqs)
-	return seqs
 }

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 )
 
 // Numbers are the figures of a queue that its status shows.
@@ -89,13 +91,10 @@ func (q *Queue) Numbers(now time.Time, stored map[string]int, keys int) *Numbers
 // Oldest returns when the first waiting message of a level was stored, or which read tells that.
 func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
 	var first *line // nil: the first message came back
-	least := uint64(math.MaxUint64)
+	least := cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64)
 	for _, l := range q.lines { // the least of all; no two are equal but for bounds, of which any will do
 		if l.share.level != level {
 			continue
-		}
-		if back := l.share.returned; len(back) > 0 && back[0] < least {
-			first, least = nil, back[0]
 		}
 		bound := uint64(0)
 		if l.buffered() > 0 {

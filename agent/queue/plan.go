@@ -30,34 +30,15 @@ func (q *Queue) provide(t *tenant) {
 	if !q.keyed {
 		return
 	}
-	q.change(t, func() {
-		t.plan = q.def.Plans[q.PlanOf(t.key)]
-		switch {
-		case q.def.SingleActiveConsumer:
-			t.most = 0 // there is one message in flight
-		case q.def.OrderedKeys:
-			t.most = 1
-		default:
-			t.most = cmp.Or(t.plan.InFlight, q.def.ConcurrencyPerKey)
-		}
-	})
-	q.fillBucket(t)
-}
-
-// carry counts n more messages of a share in flight.
-func (q *Queue) carry(s *share, n int) {
-	s.out += n
-	q.change(s.tenant, func() { s.tenant.out += n })
-}
-
-// change changes a tenant, and keeps count of those that are at their limit.
-func (q *Queue) change(t *tenant, f func()) {
-	was := t.full()
-	f()
-	switch is := t.full(); {
-	case is && !was:
-		q.full++
-	case was && !is:
-		q.full--
+	t.plan = q.def.Plans[q.PlanOf(t.key)]
+	switch {
+	case q.def.SingleActiveConsumer:
+		t.most = 0 // there is one message in flight
+	case q.def.OrderedKeys:
+		t.most = 1
+	default:
+		t.most = cmp.Or(t.plan.InFlight, q.def.ConcurrencyPerKey)
 	}
+	q.recap(t)
+	q.followPlan(t)
 }

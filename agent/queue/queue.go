@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
-	"github.com/fairlead/fairlead/priority"
 )
 
 // Queue is one queue as its leader sees it. It is not safe for several goroutines. Make one with [New].
@@ -16,10 +16,18 @@ type Queue struct {
 	def   config.Queue
 	state *journal.State
 	ops   []journal.Op // decided, and not yet fetched by Decided
+	jobs  *jobs.Table
 
-	keyed  bool // tenants are told apart
-	serial bool // a message that is out, or waits to be tried again, holds up its share
-	sched  *priority.Queue
+	observer    func(Transition)
+	revocations []Revocation // not yet fetched by Revocations
+	compatible  bool         // see JournalIsolation
+
+	keyed     bool // tenants are told apart
+	serial    bool // a message that is out, or waits to be tried again, holds up its share
+	sched     *scheduler
+	isolation isolation
+	census    census
+	usage     meters
 
 	classes []*class // in the order in which they were first seen
 	byClass map[string]*class
@@ -28,13 +36,15 @@ type Queue struct {
 	tenants map[string]*tenant
 	full    int // tenants that have as many messages in flight as they may
 
-	now     time.Time // the latest that the queue was told
-	began   time.Time // when this leader did; zero if it is the first one
-	pace    pace      // of all
-	bucket  bucket
-	buckets map[string]*bucket // of tenants with a rate
-	refills timers[string]     // tenants that wait for their rate, and until when
-	starts  uint64             // messages that were handed out
+	now        time.Time       // the latest that the queue was told
+	began      time.Time       // when this leader did
+	at, origin journal.Instant // the same two; see instant
+
+	pace     pace // of the whole queue
+	ceiling  ceiling
+	opens    journal.Instant // no job starts before; see reckonQueue
+	accounts accounts
+	refills  timers[*tenant] // tenants that have to wait, and until when
 
 	listed   bool           // what waits is known
 	look     int            // how much litter there has to be for a look at it
@@ -46,12 +56,11 @@ type Queue struct {
 	usual    int            // that of one, on average of the last ones
 	swept    bool           // some of them may be finished
 	hungry   []*line
-	missing  []*share            // that have messages which came back, and are to be read again when there is room
-	needed   *share              // whose turn it is, without such a message
-	fetched  map[uint64]*Message // messages that came back, and were read again, or are unread
-	size     int                 // theirs
-	later    timers[uint64]      // messages that came back, and until when they wait
-	givenUp  []uint64            // given up, and not yet fetched by GivenUp
+	missing  []*share                  // that have messages which came back, and are to be read again when there is room
+	needed   [journal.Alone + 1]uint64 // by isolation: such a message whose turn it is
+	fetched  map[uint64]*Message       // messages that came back, and were read again, or are unread
+	size     int                       // theirs
+	givenUp  []uint64                  // given up, and not yet fetched by GivenUp
 
 	heard   map[string]time.Time        // when each agent's run was heard last
 	paused  bool                        // the whole queue
@@ -67,15 +76,20 @@ type shareKey struct {
 // New returns a queue in which nothing is known to wait: see [Queue.Listed]. The state is the queue's from now on. now is when the
 // runs of agents that have messages count as heard last.
 func New(def config.Queue, state *journal.State, now time.Time) *Queue {
-	q := &Queue{state: state, now: now, began: now, buckets: map[string]*bucket{}, heard: map[string]time.Time{}}
-	for _, r := range state.Out {
+	q := &Queue{state: state, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
+	q.at = q.origin
+	q.jobs = jobs.New(state, func(subject string) *jobs.Group { return &q.lineOf(subject).share.jobs }, q.instant)
+	q.openAccounts()
+	q.Define(def)
+	for j := range q.inFlight() {
+		r, _ := q.delivery(j.Seq)
 		q.heard[r.Boot] = now
 	}
-	if state.Seen.Seq == 0 {
-		q.began = time.Time{} // nothing was ever started
+	for _, seq := range slices.Sorted(maps.Keys(state.Ledger.Revoked)) {
+		if !q.cancelled(seq) { // the cancellation itself was in a record that was never written
+			q.decide(journal.Op{Kind: journal.Release, Seq: seq})
+		}
 	}
-	q.Define(def)
-	q.bucket.full = q.began.Add(q.pace.burst) // see fillBucket
 	return q
 }
 
@@ -84,9 +98,7 @@ func (q *Queue) Define(def config.Queue) {
 	q.def = def
 	q.keyed = def.KeysApart()
 	q.serial = def.SingleActiveConsumer || def.OrderedKeys
-	q.sched = priority.New(def.Levels, def.StarvationGuard)
-	q.pace = paceOf(def.Limits.Rate, 0)
-	q.bucket.follow(q.pace, q.now)
+	q.followLimits()
 	q.Forget()
 }
 
@@ -95,16 +107,9 @@ func (q *Queue) Forget() {
 	q.listed = false
 	q.classes, q.byClass, q.lines = nil, map[string]*class{}, map[string]*line{}
 	q.shares, q.tenants, q.full = map[shareKey]*share{}, map[string]*tenant{}, 0
-	q.buffered, q.bytes, q.swept, q.hungry, q.missing, q.needed, q.size = 0, 0, false, nil, nil, nil, 0
-	q.later, q.refills, q.fetched, q.givenUp = timers[uint64]{}, timers[string]{}, map[uint64]*Message{}, nil
-	q.sched = priority.New(q.def.Levels, q.def.StarvationGuard)
-	for _, seq := range slices.Sorted(maps.Keys(q.state.Out)) {
-		q.carry(q.lineOf(q.state.Out[seq].Line).share, 1)
-	}
-	for _, seq := range slices.Sorted(maps.Keys(q.state.Back)) {
-		b := q.state.Back[seq]
-		q.back(seq, &b)
-	}
+	q.buffered, q.bytes, q.swept, q.hungry = 0, 0, false, nil
+	q.fetched, q.missing, q.size = map[uint64]*Message{}, nil, 0
+	q.loadJobs()
 }
 
 // Definition returns the definition that the queue follows.
@@ -115,28 +120,35 @@ func (q *Queue) State() *journal.State { return q.state }
 
 // Decided returns the operations that were decided since the last call.
 func (q *Queue) Decided() []journal.Op {
+	q.writeAccounts()
 	if len(q.ops) == 0 {
 		return nil
 	}
 	ops := q.ops
 	q.ops = make([]journal.Op, 0, min(len(ops), 256)) // the next ones are about as many
+	if q.compatible {
+		return journal.WithoutIsolation(ops)
+	}
 	return ops
 }
 
-// decide carries out an operation, and keeps it for the journal.
-func (q *Queue) decide(op journal.Op) {
-	q.state.Apply(&op)
-	q.ops = append(q.ops, op)
+// JournalIsolation says whether the fleet understands [journal.FeatureIsolation]; a new queue assumes that it does. While it does not,
+// all rules still apply, but their operations are not written, so the next leader may not know of them.
+func (q *Queue) JournalIsolation(understood bool) { q.compatible = !understood }
+
+// NeedsIsolation reports whether a leader that does not know [journal.FeatureIsolation] would break a limit that a user has asked for.
+func (q *Queue) NeedsIsolation(now time.Time) bool {
+	limits := &q.def.Limits
+	needs := q.def.Timeout > 0 || limits.CostRate.Cost > 0 || limits.Burst > 0 || limits.Headroom > 0
+	for _, plan := range q.def.Plans { // any of them
+		needs = needs || plan.CostRate.Cost > 0
+	}
+	return needs || q.accounts.snoozed > q.instant(now)
 }
 
 // Waits reports whether a message that is stored is neither finished, nor out, nor given up, nor waiting to be tried again.
 func (q *Queue) Waits(seq uint64) bool {
-	if q.state.Finished.Has(seq) {
-		return false
-	}
-	_, out := q.state.Out[seq]
-	_, back := q.state.Back[seq]
-	return !out && !back
+	return !q.state.Finished.Has(seq) && q.jobs.Get(seq) == nil
 }
 
 // Ready reports whether a message waits and may be handed out now, whether anybody had it before or not.

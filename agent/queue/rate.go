@@ -1,16 +1,20 @@
 package queue
 
 import (
+	"math/bits"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
 
-// pace is the setting of a token bucket: the time between two starts, and how many may start at once after a pause. The zero value
-// allows any number.
+// This file has the arithmetic of the three kinds of limits over time. Their state is in the journal's ledger; see account.go.
+
+// pace is the setting of a token bucket. The bucket itself is the time at which it will be full again: each start moves that on by the
+// time between two starts, and there may be one as long as it is less than a burst ahead. The zero value allows any number.
 type pace struct {
 	every time.Duration
-	burst time.Duration // the time in which so many fill up again
+	burst time.Duration // the time in which an empty bucket fills
 }
 
 // paceOf makes a pace of a rate. A burst of 0 is as many as start in a second, at least one.
@@ -23,83 +27,134 @@ func paceOf(r config.Rate, burst int) pace {
 	if burst == 0 {
 		burst = max(int(starts*time.Second/r.Per), 1)
 	}
-	return pace{every, every * time.Duration(burst)}
+	fills, _ := scale(int64(every), int64(burst), 1)
+	return pace{every, time.Duration(fills)}
 }
-
-// bucket is a token bucket. It is the time at which it will be full again, which is all there is to know: each start moves it on by
-// the time between two starts, and there may be one as long as it is less than a burst ahead. The zero value is full.
-type bucket struct{ full time.Time }
 
 // opens returns from when on there may be a start.
-func (b bucket) opens(p pace) time.Time { return b.full.Add(p.every - p.burst) }
-
-// start takes one out.
-func (b *bucket) start(p pace, now time.Time) {
-	if b.full.Before(now) {
-		b.full = now
+func (p pace) opens(a *journal.Account) journal.Instant {
+	if p.every == 0 {
+		return 0
 	}
-	b.full = b.full.Add(p.every)
+	return a.Full.Add(p.every - p.burst)
 }
 
-// follow begins another pace: there is nothing in the bucket at the least.
-func (b *bucket) follow(p pace, now time.Time) {
-	if empty := now.Add(p.burst); b.full.After(empty) {
-		b.full = empty
+// start takes a token.
+func (p pace) start(a *journal.Account, now journal.Instant) {
+	if p.every > 0 {
+		a.Full = max(a.Full, now).Add(p.every)
 	}
 }
 
-// early reports whether a tenant has to wait because of its rate.
-func (q *Queue) early(t *tenant) bool {
-	return t.pace.every > 0 && t.bucket.opens(t.pace).After(q.now)
+// follow adapts a bucket to a new pace, under which it is empty at worst. It reports whether that changed anything.
+func (p pace) follow(a *journal.Account, now journal.Instant) bool {
+	empty := now.Add(p.burst)
+	if p.every == 0 || a.Full <= empty {
+		return false
+	}
+	a.Full = empty
+	return true
 }
 
-// remind has a tenant that has to wait looked at again when its time has come.
-func (q *Queue) remind(t *tenant) {
-	if q.early(t) {
-		q.refills.add(t.bucket.opens(t.pace), t.key)
+// atOnce limits a number of jobs to a burst.
+func (p pace) atOnce(n int) int {
+	if p.every == 0 {
+		return n
 	}
+	return min(n, int(p.burst/p.every))
 }
 
-// started counts a start.
-func (q *Queue) started(t *tenant) {
-	q.starts++
-	if q.pace.every > 0 {
-		q.bucket.start(q.pace, q.now)
-	}
-	if t.pace.every > 0 {
-		t.bucket.start(t.pace, q.now)
-		q.remind(t)
-	}
+// ceiling allows a number of starts in any window. Starts are counted in short stretches, and each counts until a window after the end of
+// its stretch. The zero value allows any number.
+type ceiling struct {
+	most   int
+	window time.Duration
 }
 
-// fillBucket gives a tenant the bucket of its plan. What it had let start stays counted. But for the first one, a leader does not know what
-// was started before it, and begins as if each burst were spent.
-func (q *Queue) fillBucket(t *tenant) {
-	if t.pace = paceOf(t.plan.Rate, t.plan.Burst); t.pace.every == 0 {
+const (
+	// stretches is how many stretches fit into a window. It is less than journal.KeptStarts.
+	stretches = 128
+	// A window is longer than the period by 1/marginPart, or by maxMargin: jobs reach their handlers after uneven delays.
+	marginPart = 20
+	maxMargin  = time.Second
+	// Under a ceiling, at most 1/burstPart of a period's starts happen at once. That bounds the excess after a longer delay.
+	burstPart = 5
+)
+
+// limitsOf returns what enforces the rate of a whole queue: a token bucket if it has a burst, otherwise a ceiling and a small bucket that
+// spreads the starts over the period.
+func limitsOf(l *config.Limits) (pace, ceiling) {
+	r := l.Rate
+	p := paceOf(r, l.Burst)
+	if r.Starts == 0 || l.Burst > 0 {
+		return p, ceiling{}
+	}
+	return paceOf(r, p.atOnce((r.Starts+burstPart-1)/burstPart)), ceiling{r.Starts, r.Per + min(r.Per/marginPart, maxMargin)}
+}
+
+// opens returns from when on there may be a start.
+func (c ceiling) opens(log []journal.Starts) journal.Instant {
+	left := c.most
+	for i := len(log) - 1; i >= 0 && c.most > 0; i-- {
+		if left -= log[i].Count; left <= 0 {
+			return log[i].Last.Add(c.window)
+		}
+	}
+	return 0
+}
+
+// start returns the newest stretch after one more start.
+func (c ceiling) start(log []journal.Starts, now journal.Instant) journal.Starts {
+	if n := len(log); n > 0 && now.Sub(log[n-1].First) < c.window/stretches {
+		last := log[n-1]
+		return journal.Starts{First: last.First, Last: max(last.Last, now), Count: last.Count + 1}
+	}
+	return journal.Starts{First: now, Last: now, Count: 1}
+}
+
+// budget is a cost rate. It holds one period's worth and refills evenly. The zero value allows any cost.
+type budget config.CostRate
+
+// spend charges a cost, into debt if need be, or refunds a negative one.
+func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
+	if b.Cost == 0 {
 		return
 	}
-	if t.bucket = q.buckets[t.key]; t.bucket == nil {
-		t.bucket = &bucket{q.began.Add(t.pace.burst)}
-		q.buckets[t.key] = t.bucket
+	refilled, _ := scale(max(int64(now-a.SpentAt), 0), b.Cost, int64(b.Per))
+	if refilled >= a.Spent {
+		a.Spent, a.SpentAt = 0, now
+	} else {
+		a.Spent, a.SpentAt = a.Spent-refilled, b.refills(a, refilled) // a part of a unit stays in the time
 	}
-	t.bucket.follow(t.pace, q.now)
-	q.remind(t)
+	a.Spent = min(max(a.Spent+cost, 0), saturated)
 }
 
-// refill wakes the tenants whose rate allows another start, and returns when the next one may start.
-func (q *Queue) refill() time.Time {
-	for {
-		key, ok := q.refills.take(q.now)
-		if !ok {
-			break
-		}
-		if t := q.tenants[key]; t != nil {
-			q.refreshTenant(t)
-		}
+// opens returns from when on the budget is positive.
+func (b budget) opens(a *journal.Account) journal.Instant {
+	if a.Spent < b.Cost {
+		return 0
 	}
-	next := q.refills.next()
-	if all := q.bucket.opens(q.pace); all.After(q.now) && (next.IsZero() || all.Before(next)) {
-		next = all
+	return b.refills(a, a.Spent-b.Cost+1)
+}
+
+// refills returns when so much of what was spent is back.
+func (b budget) refills(a *journal.Account, cost int64) journal.Instant {
+	if b.Cost == 0 {
+		return 0
 	}
-	return next
+	d, rest := scale(cost, int64(b.Per), b.Cost)
+	return a.SpentAt.Add(time.Duration(d + min(rest, 1)))
+}
+
+// saturated bounds costs and durations. As a duration it is 73 years.
+const saturated = 1 << 61
+
+// scale returns a × b / c and the remainder, for numbers that are not negative. It saturates.
+func scale(a, b, c int64) (quotient, rest int64) {
+	high, low := bits.Mul64(uint64(a), uint64(b))
+	if high >= uint64(c) {
+		return saturated, 0
+	}
+	quo, rem := bits.Div64(high, low, uint64(c))
+	return int64(min(quo, saturated)), int64(rem)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Whatever happens, a rate lets start exactly what a bucket of tokens would. It is full at first, and a new leader finds it empty.
+// Whatever happens, a rate lets start exactly what a bucket of tokens would. It is full at first, and a new leader finds it as it was.
 func TestRatesAgainstABucket(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := config.Rate{
@@ -19,7 +19,8 @@ func TestRatesAgainstABucket(t *testing.T) {
 		burst, total := rapid.IntRange(0, 5).Draw(t, "burst"), rapid.Bool().Draw(t, "of all")
 		def := config.Queue{Levels: 2, FairShare: config.FairShare{Enabled: rapid.Bool().Draw(t, "fair")}}
 		if total {
-			def.Limits.Rate, burst = rate, 0
+			burst = max(burst, 1)
+			def.Limits.Rate, def.Limits.Burst = rate, burst
 		} else {
 			def.Plans = map[string]config.Plan{"default": {Rate: rate, Burst: burst}}
 		}
@@ -50,9 +51,7 @@ func TestRatesAgainstABucket(t *testing.T) {
 				}
 			case 4:
 				if rapid.IntRange(0, 4).Draw(t, "restart") == 0 {
-					if s.restart(); s.last > 0 {
-						tokens = 0
-					}
+					s.restart()
 				} else {
 					s.q.Heard(s.now, "b")
 					s.q.GiveUp(s.now) // forgets full buckets
@@ -101,6 +100,7 @@ func TestListingAgainWhileARateBinds(t *testing.T) {
 	def.Plans = map[string]config.Plan{"default": {Rate: config.Rate{Starts: 1, Per: time.Hour}}}
 	s := newStream(t, def)
 	s.publish("p0.a", "p0.a")
+	s.order(1, 1)
 	s.restart()
 	for range 100 {
 		s.q.Forget()

@@ -1,11 +1,12 @@
 package queue
 
 import (
-	"slices"
+	"cmp"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -67,31 +68,85 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if q.def.SingleActiveConsumer && s.Fence > 0 && s.Fence < q.state.Fence {
 		return LeaseLost
 	}
-	r, out := q.state.Out[s.Seq]
+	q.advance(now)
+	r, out := q.delivery(s.Seq)
 	if !out || r.Token() != s.Delivery {
 		return q.late(s)
 	}
 	if s.By != "" && s.By != r.Boot {
 		return Expired
 	}
-	switch s.Result {
-	case Ack:
-		q.finish(s.Seq, journal.Acked)
-	case Nack:
-		until := time.Time{}
-		if delay := q.delay(s, r.Attempt); delay > 0 {
-			until = now.Add(delay)
-		}
-		q.giveBack(s.Seq, r.Attempt, until, s.Reason, q.final(r.Attempt))
-	case Reject:
-		q.giveBack(s.Seq, r.Attempt, time.Time{}, s.Reason, Rejected)
-	case Lost:
-		q.giveBack(s.Seq, r.Attempt, time.Time{}, s.Reason, q.final(r.Attempt))
-	case Unused:
-		q.giveBack(s.Seq, r.Attempt-1, time.Time{}, s.Reason, "")
+	return q.end(&r, *s)
+}
+
+// end frees the slot of a delivery, whether its app has settled it or it is taken back.
+func (q *Queue) end(r *journal.Running, how Settlement) Status {
+	j := q.jobs.Get(how.Seq)
+	s, status := shareOfJob(j), OK
+	key, cost := q.keyOf(s, r.Line), r.Terms.Cost()
+	if how.Result == Unused {
+		cost = 0
+	} else if how.Cost != nil {
+		cost = max(*how.Cost, 0)
 	}
-	q.Due(now)
-	return OK
+	q.correct(j, r, cost)
+	if how.Result == Snooze && how.WholeKey {
+		q.snoozeKey(s.tenant, key, how.Delay)
+	}
+	if q.cancelled(j.Seq) {
+		q.usage.settle(q.at, s.level, key, &Settlement{}, cost)
+		q.decide(journal.Op{Kind: journal.Release, Seq: j.Seq, Line: r.Line})
+		q.freed(s)
+		return Cancelled
+	}
+	if how.Crashed {
+		q.crashed(s, r)
+	} else if j.Isolation == journal.Alone && how.Result != Unused && how.Result != Lost {
+		q.survived(s, key)
+	}
+	// A settlement that had to be repeated was in time at its agent, which enforces the limit itself.
+	if j.State == jobs.Revoking && !how.Again && how.Result != Unused && how.Result != TimedOut {
+		how.Result, how.Reason, status = TimedOut, "", Expired
+	}
+	q.usage.settle(q.at, s.level, key, &how, cost)
+	if how.Result == Ack {
+		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
+		q.freed(s)
+	} else {
+		q.giveBack(s, q.setback(r, how))
+	}
+	return status
+}
+
+// setback decides what becomes of a job whose delivery has ended without an ack.
+func (q *Queue) setback(r *journal.Running, how Settlement) journal.Op {
+	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
+	var delay time.Duration
+	switch how.Result {
+	case Nack:
+		delay, op.Final = q.delay(&how, r.Attempt), q.final(r.Attempt)
+	case Reject:
+		op.Final = Rejected
+	case Snooze:
+		delay = how.Delay
+		op.Attempt--
+		op.Past.Snoozes++
+	case Unused:
+		op.Attempt--
+	default: // Lost, TimedOut, or a result of a newer version
+		op.Final, how.Delay = q.final(r.Attempt), Backoff
+		if how.Result == TimedOut {
+			op.Why = cmp.Or(op.Why, "timeout: the attempt took longer than "+r.Terms.Timeout.String())
+		}
+		if how.Result == TimedOut || how.Crashed && r.Past.Losses >= suspectLosses {
+			delay = q.delay(&how, r.Attempt)
+		}
+	}
+	if delay > 0 {
+		op.Until = q.now.Add(delay)
+	}
+	op.Past.Isolation = q.isolationAfter(op.Attempt, op.Past)
+	return op
 }
 
 // late answers a settlement of a delivery that is over. A repeated request gets the answer of the first one; an app that settles
@@ -145,60 +200,43 @@ func share01(seq uint64, attempt int) float64 {
 	return float64((x^x>>31)>>11) / (1 << 53)
 }
 
-// giveBack ends a delivery, and returns its message to the queue. It drops one that has a newer version instead.
-func (q *Queue) giveBack(seq uint64, attempt int, until time.Time, why, final string) {
-	if q.state.Stale[seq] && final == "" {
-		q.finish(seq, journal.Replaced)
-		return
+// shortReason is how much of an error the journal keeps of a job that is tried again: very many can come back at once.
+const shortReason = 60
+
+// giveBack carries out a setback. It drops a job that has a newer version instead.
+func (q *Queue) giveBack(s *share, op journal.Op) {
+	if op.Final == "" {
+		if q.state.Stale[op.Seq] {
+			q.finish(op.Seq, journal.Replaced)
+			return
+		}
+		op.Why = strings.Clone(strings.ToValidUTF8(op.Why[:min(len(op.Why), shortReason)], ""))
 	}
-	if final == "" { // only a dead letter tells all of it, and many can come back at once
-		why = strings.ToValidUTF8(why[:min(len(why), 60)], "")
-	}
-	line, s := q.release(seq)
-	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: line, Attempt: attempt, Until: until, Why: why, Final: final})
-	b := q.state.Back[seq]
-	q.back(seq, &b)
-	q.freed(s)
+	q.decide(op)
+	q.changed(s)
 }
 
-// release takes a message out of the counts of those in flight.
-func (q *Queue) release(seq uint64) (line string, s *share) {
-	line = q.state.Out[seq].Line
-	s = q.lineOf(line).share
-	q.carry(s, -1)
-	return line, s
-}
-
-// freed looks again at a share that has less in flight.
-func (q *Queue) freed(s *share) {
-	switch {
-	case s.tenant.out == s.tenant.most-1: // it was at its limit
+// changed looks again at a share, and at all of its tenant's if that is no longer at its limit.
+func (q *Queue) changed(s *share) {
+	if q.recap(s.tenant) {
 		q.refreshTenant(s.tenant)
-	case !s.awake || q.serial:
+	} else {
 		q.refresh(s)
+	}
+}
+
+// freed is changed for a share that has one job less in flight and the same jobs waiting. If it is awake, no limit held it.
+func (q *Queue) freed(s *share) {
+	if s.awake {
+		q.census.mark(s.tenant)
+	} else {
+		q.changed(s)
 	}
 }
 
 // finish ends a message that is out, or came back.
 func (q *Queue) finish(seq uint64, why string) {
-	var s *share
-	op := journal.Op{Kind: journal.Done, Seq: seq, Why: why}
-	if _, out := q.state.Out[seq]; out {
-		op.Line, s = q.release(seq)
-	} else {
-		op.Line = q.state.Back[seq].Line
-		s = q.lineOf(op.Line).share
-		if i, ready := slices.BinarySearch(s.returned, seq); ready {
-			copy(s.returned[1:i+1], s.returned[:i]) // there can be very many behind it, and hardly any before
-			s.returned = s.returned[1:]
-			q.letGo(seq)
-		} else {
-			s.later--
-			if q.state.Back[seq].Final != "" {
-				s.final--
-			}
-		}
-	}
-	q.decide(op)
-	q.freed(s)
+	s := shareOfJob(q.jobs.Get(seq))
+	q.decideOn(q.reread(seq), journal.Op{Kind: journal.Done, Seq: seq, Line: q.subjectOf(seq), Why: why})
+	q.changed(s)
 }

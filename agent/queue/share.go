@@ -1,26 +1,12 @@
 package queue
 
 import (
+	"math"
 	"slices"
-	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
-	"github.com/fairlead/fairlead/config"
 )
-
-// tenant is a key over all levels.
-type tenant struct {
-	key    string
-	plan   config.Plan
-	most   int // messages in flight; 0: any number
-	pace   pace
-	bucket *bucket // nil without a pace
-	out    int     // in flight
-	shares []*share
-}
-
-// full reports whether the tenant has as many messages in flight as it may.
-func (t *tenant) full() bool { return t.most > 0 && t.out >= t.most }
 
 // share is a tenant in a level: shares take turns. In a queue without tenants, the whole level is one share.
 type share struct {
@@ -28,13 +14,28 @@ type share struct {
 	key      string
 	tenant   *tenant
 	lines    []*line
-	returned []uint64 // came back and can be handed out, ascending
-	later    int      // came back, and wait for their time
-	final    int      // of those, given up: nothing waits for them
-	out      int
-	awake    bool   // takes part
-	missing  bool   // is in the queue's list
-	order    uint64 // the sequence of its next message; as long as that is not known, the lowest that it can be
+	jobs     jobs.Group              // those that have left the backlog
+	inLane   [journal.Alone + 1]bool // see isolation
+	runnable int                     // see census
+	awake    bool                    // takes part
+	missing  bool                    // is in the queue's list
+	order    uint64                  // the sequence of its next message; as long as that is not known, the lowest that it can be
+}
+
+// returned is the oldest job that came back and can run beside any other; 0 if there is none.
+func (s *share) returned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
+
+// waiting is how many of a share's jobs could be handed out, as far as is known.
+func (s *share) waiting() (n int) {
+	for _, l := range s.lines {
+		n += l.waiting
+	}
+	return max(n, 0) + s.jobs.Count(jobs.Ready)
+}
+
+// waitingIn is the same for a level.
+func (q *Queue) waitingIn(level int) int {
+	return max(q.waitingAt(level, math.MaxInt), 0) + q.jobs.Level(level).Count(jobs.Ready)
 }
 
 // line holds the messages of one subject or, in a queue without tenants, of one class.
@@ -104,14 +105,16 @@ func (q *Queue) shareOf(level int, key string) *share {
 		q.tenants[key] = t
 	}
 	s := &share{level: level, key: key, tenant: t}
+	s.jobs.Level, s.jobs.Owner = level, s
 	t.shares = append(t.shares, s)
+	slices.SortFunc(t.shares, func(a, b *share) int { return a.level - b.level })
 	q.shares[k] = s
 	return s
 }
 
 // idle forgets a share that has nothing: a tenant costs nothing while it is idle.
 func (q *Queue) idle(s *share) {
-	if !q.keyed || s.awake || s.out > 0 || s.later > 0 || len(s.returned) > 0 {
+	if !q.keyed || s.awake || s.jobs.Len() > 0 {
 		return
 	}
 	for _, l := range s.lines {
@@ -124,6 +127,8 @@ func (q *Queue) idle(s *share) {
 		l.class.lines--
 	}
 	delete(q.shares, shareKey{s.level, s.key})
+	q.census.runnable[s.level] -= s.runnable
+	s.runnable = 0
 	t := s.tenant
 	t.shares = slices.DeleteFunc(t.shares, func(o *share) bool { return o == s })
 	if len(t.shares) == 0 {
@@ -140,7 +145,10 @@ func (q *Queue) refresh(s *share) {
 			}
 		}
 	}
-	ready := q.ready(s)
+	q.census.mark(s.tenant)
+	open := q.open(s)
+	q.refreshLanes(s, open)
+	ready := open && q.ready(s)
 	switch {
 	case ready:
 		q.wake(s)
@@ -159,14 +167,21 @@ func (q *Queue) refreshTenant(t *tenant) {
 	}
 }
 
+// open reports whether the limits of a share and its tenant allow a start.
+func (q *Queue) open(s *share) bool {
+	t := s.tenant
+	if q.keyed && (q.pauses[s.key] || t.capped || q.early(t) || t.quarantined && runningAlone(&s.jobs.Counts) > 0) {
+		return false
+	}
+	return !q.serial || s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) == 0
+}
+
+// ready reports whether an open share has a job for an ordinary turn.
 func (q *Queue) ready(s *share) bool {
-	if q.keyed && (q.pauses[s.key] || s.tenant.full() || q.early(s.tenant)) {
+	if (q.serial || s.tenant.quarantined) && isolatedReady(&s.jobs.Counts) > 0 {
 		return false
 	}
-	if q.serial && (s.out > 0 || s.later > s.final) {
-		return false
-	}
-	if len(s.returned) > 0 {
+	if s.returned() != 0 {
 		return true
 	}
 	for _, l := range s.lines {
@@ -184,30 +199,26 @@ func (q *Queue) wake(s *share) {
 	} else if l != nil {
 		order = l.seen() + 1
 	} else {
-		order = s.returned[0]
+		order = s.returned()
 	}
-	if len(s.returned) > 0 && !s.missing {
+	if s.returned() != 0 && !s.missing {
 		s.missing = true
 		q.missing = append(q.missing, s)
 	}
-	q.sched.Wake(s.level, s.key, order)
 	s.order, s.awake = order, true
+	q.sched.wake(q.elapsed(), s)
 }
 
 func (q *Queue) sleep(s *share) {
 	s.awake = false
-	q.sched.Sleep(s.level, s.key)
+	q.sched.sleep(s)
 }
 
 // first returns the message that a share would give now, or, when that has to be read, its line; neither when the first one came
 // back before and is to be read again.
 func (q *Queue) first(s *share) (*Message, *line) {
-	if len(s.returned) > 0 {
-		m := q.fetched[s.returned[0]]
-		if m == unread {
-			m = nil
-		}
-		return m, nil
+	if seq := s.returned(); seq != 0 {
+		return q.reread(seq), nil
 	}
 	var best *line
 	var at uint64
@@ -229,46 +240,4 @@ func (q *Queue) first(s *share) (*Message, *line) {
 		return nil, best
 	}
 	return best.read[best.head], best
-}
-
-// back notes that a message came back.
-func (q *Queue) back(seq uint64, b *journal.Returned) {
-	s := q.lineOf(b.Line).share
-	s.later++
-	if b.Final != "" {
-		s.final++
-		q.givenUp = append(q.givenUp, seq)
-		return
-	}
-	q.later.add(b.Until, seq)
-}
-
-// Due tells the queue what time it is: messages whose time to be tried again has come can be handed out from now on, and those of
-// tenants whose rate allows more. It returns when to call it next; the zero time is never.
-func (q *Queue) Due(now time.Time) time.Time {
-	if now.After(q.now) {
-		q.now = now
-	}
-	var due []uint64
-	for seq, ok := q.later.take(now); ok; seq, ok = q.later.take(now) {
-		due = append(due, seq)
-	}
-	slices.Sort(due) // very many can be due at once: then each goes to the end of its list
-	for _, seq := range due {
-		b, back := q.state.Back[seq]
-		if !back || b.Final != "" || b.Until.After(now) {
-			continue // it went another way meanwhile
-		}
-		s := q.lineOf(b.Line).share
-		if i, there := slices.BinarySearch(s.returned, seq); !there {
-			s.later--
-			s.returned = slices.Insert(s.returned, i, seq)
-			q.refresh(s)
-		}
-	}
-	next, refill := q.later.next(), q.refill()
-	if next.IsZero() || !refill.IsZero() && refill.Before(next) {
-		next = refill
-	}
-	return next
 }

@@ -418,7 +418,7 @@ func TestRetry(t *testing.T) {
 			t.Errorf("attempt %d waits %v", attempt+1, until)
 		}
 		s.now = s.now.Add(until - 1)
-		if s.q.Due(s.now); len(s.q.shares[shareKey{0, ""}].returned) > 0 {
+		if s.q.Due(s.now); s.q.isReady(m.Seq) {
 			t.Error("too soon")
 		}
 		s.now = s.now.Add(1)
@@ -624,7 +624,7 @@ func TestCancel(t *testing.T) {
 		t.Error("it is cancelled twice")
 	}
 	s.restart()
-	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: 1, Take: 1}}}); fmt.Sprint(r) != "[{1 1 true false false false}]" {
+	if r := s.q.Beat(s.now, &Beat{Boot: "b", Open: 2, Held: []Holding{{Seq: 1, Take: 1}}}); fmt.Sprint(r) != "[{1 1 true false false true}]" {
 		t.Errorf("its agent is told %v", r)
 	}
 	for _, r := range []Result{Ack, Nack, Ack} {

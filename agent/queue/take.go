@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/fairshare"
 )
@@ -23,38 +24,95 @@ type Taken struct {
 // Take hands out up to n messages. It gives fewer when there are no more, or when the next one is still being read: then
 // [Queue.Reads] has something to read.
 func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (taken []Taken) {
-	q.Due(now)
-	if q.paused {
-		return nil
-	}
-	if _, heard := q.heard[to.Boot]; !heard { // it was given up while its take waited
-		q.heard[to.Boot] = now
-	}
-	for len(taken) < n && q.room() {
-		s, m := q.next(now)
-		if m == nil {
+	t := Taker{Delivery: to, Fence: fence}
+	for len(taken) < n {
+		got, ok := q.Next(now, &t)
+		if !ok {
 			break
 		}
-		attempt := q.state.Back[m.Seq].Attempt + 1
-		key := s.key
-		if !q.keyed {
-			key = AddressOf(&q.def, m.Line).Key
-		}
-		taken = append(taken, Taken{Message: m, Level: s.level, Key: key, Attempt: attempt, MaxAttempts: q.def.Retry.MaxAttempts, TimeLimit: cmp.Or(m.Timeout, q.def.Timeout)})
-		q.decide(journal.Op{Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to, Attempt: attempt, Fence: fence, Plain: m.ID == ""})
-		q.carry(s, 1)
-		q.started(s.tenant)
-		if s.tenant.full() || q.early(s.tenant) {
-			q.refreshTenant(s.tenant)
-		} else {
-			q.refresh(s)
+		if taken = append(taken, got); got.Isolation != journal.Shared {
+			break
 		}
 	}
 	return taken
 }
 
+// Next hands out one message. It returns false when there is none for this taker, or when the next one is still being read; see
+// [Queue.HasWorkFor]. The take must end after an isolated job.
+func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
+	q.advance(now)
+	if q.paused || !q.room() {
+		return Taken{}, false
+	}
+	if _, heard := q.heard[t.Boot]; !heard { // it was given up while its take waited
+		q.heard[t.Boot] = now
+	}
+	s, m, degree := q.choose(t.Accepts)
+	if t.Accepts != AcceptsAlone {
+		q.considerDrain(t.Boot)
+	}
+	if m == nil {
+		return Taken{}, false
+	}
+	t.Accepts = AcceptsShared
+	q.noteStart(m.Seq, degree, t.Boot)
+	return q.start(s, m, t), true
+}
+
+// choose returns the share whose turn it is, its message if that was read, and the message's isolation.
+func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
+	for {
+		if s, m, degree := q.peekIsolated(accepts); s != nil {
+			return s, m, degree
+		}
+		s, m := q.peek(q.now)
+		if s == nil {
+			return q.peekIsolated(accepts) // they may have yielded to work that was not there
+		}
+		if m == nil || !q.putOff(s, m) {
+			return s, m, journal.Shared
+		}
+	}
+}
+
+// start hands out the next message of a share, and charges for it.
+func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
+	b, cost := q.state.Back[m.Seq], m.DeclaredCost()
+	got := Taken{
+		Message: m, Level: s.level, Key: q.keyOf(s, m.Line), Attempt: b.Attempt + 1, MaxAttempts: q.def.Retry.MaxAttempts,
+		Snoozes: int(b.Past.Snoozes), TimeLimit: cmp.Or(m.Timeout, q.def.Timeout), Isolation: b.Past.Isolation,
+	}
+	age := max(q.at.Sub(journal.InstantOf(m.Stored)), 0)
+	wait := age
+	if b.From.Boot != "" {
+		wait = q.at.Sub(q.jobs.Get(m.Seq).Since)
+	}
+	q.usage.start(q.at, s.level, got.Key, wait, age)
+
+	weight := fairshare.Free // in the order of arrival
+	if q.def.FairShare.Enabled {
+		weight = q.weightOf(m, s.tenant)
+	}
+	ticket := q.sched.start(q.elapsed(), s, weight, cost)
+	q.remove(s, m)
+	q.decideOn(m, journal.Op{
+		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
+		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1},
+	})
+	if ticket != (fairshare.Ticket{}) {
+		q.jobs.Get(m.Seq).Ticket = ticket
+	}
+	q.pay(s.tenant, cost)
+	if q.recap(s.tenant) || q.early(s.tenant) {
+		q.refreshTenant(s.tenant)
+	} else {
+		q.refresh(s)
+	}
+	return got
+}
+
 // room reports whether the queue's limits allow one more message in flight.
-func (q *Queue) room() bool { return !q.crowded() && !q.bucket.opens(q.pace).After(q.now) }
+func (q *Queue) room() bool { return !q.crowded() && q.opens <= q.at }
 
 // crowded reports whether as many messages are in flight as may be.
 func (q *Queue) crowded() bool {
@@ -62,45 +120,35 @@ func (q *Queue) crowded() bool {
 	if q.def.SingleActiveConsumer {
 		most = 1
 	}
-	return most > 0 && len(q.state.Out) >= most
+	return most > 0 && q.jobs.InFlight() >= most
 }
 
 // Tight reports whether a limit on messages in flight may hold something back, so that a settlement makes room for it.
-func (q *Queue) Tight() bool { return q.full > 0 || q.crowded() }
+func (q *Queue) Tight() bool {
+	return q.full > 0 || q.crowded() || q.reserved(q.def.Levels-1) || isolatedReady(&q.jobs.Counts) > 0
+}
 
 // HasWork reports whether a take would find something now, or soon, when it was read.
-func (q *Queue) HasWork(now time.Time) bool {
-	q.Due(now)
+func (q *Queue) HasWork(now time.Time) bool { return q.HasWorkFor(now, AcceptsAlone) }
+
+// HasWorkFor is HasWork for a take that may not accept all isolated jobs.
+func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
+	q.advance(now)
 	if q.paused || !q.room() {
 		return false
 	}
-	s, _ := q.peek(now)
+	s, _, _ := q.choose(accepts)
 	return s != nil
-}
-
-// next takes the next message out of the window, and charges its share. It returns nil if there is none, or if it was not read yet.
-func (q *Queue) next(now time.Time) (*share, *Message) {
-	s, m := q.peek(now)
-	if m == nil {
-		return nil, nil
-	}
-	weight := fairshare.Free // in the order of arrival
-	if q.def.FairShare.Enabled {
-		weight = q.weightOf(m, s.tenant)
-	}
-	q.sched.Serve(weight)
-	q.remove(s, m)
-	return s, m
 }
 
 // peek returns the share whose turn it is, and its message if that was read. Messages that have expired are finished on the way.
 func (q *Queue) peek(now time.Time) (*share, *Message) {
 	for {
-		level, key, ok := q.sched.Next()
+		level, ok := q.nextLevel()
 		if !ok {
 			return nil, nil
 		}
-		s := q.shares[shareKey{level, key}]
+		s := q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
 		m, l := q.first(s)
 		switch {
 		case m != nil && !m.Expires.IsZero() && !m.Expires.After(now):
@@ -114,8 +162,8 @@ func (q *Queue) peek(now time.Time) (*share, *Message) {
 		case l != nil:
 			q.want(l)
 			return s, nil
-		case len(s.returned) > 0:
-			q.needed = s
+		case s.returned() != 0:
+			q.needed[journal.Shared] = s.returned()
 			return s, nil
 		default:
 			q.refresh(s) // it was believed to have something
@@ -125,20 +173,18 @@ func (q *Queue) peek(now time.Time) (*share, *Message) {
 
 // discard finishes the first message of a share, which nobody has.
 func (q *Queue) discard(s *share, m *Message, why string) {
-	if len(s.returned) > 0 {
+	if s.returned() != 0 {
 		q.finish(m.Seq, why)
 		return
 	}
 	q.remove(s, m)
-	q.decide(journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
+	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
 	q.refresh(s)
 }
 
-// remove takes the first message of a share out of the window.
+// remove takes the first message of a share out of the window, unless it came back.
 func (q *Queue) remove(s *share, m *Message) {
-	if len(s.returned) > 0 {
-		s.returned = s.returned[1:]
-		q.letGo(m.Seq)
+	if s.jobs.Count(jobs.Ready) > 0 && q.isReady(m.Seq) {
 		return
 	}
 	_, l := q.first(s)

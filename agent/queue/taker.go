@@ -26,3 +26,10 @@ const (
 	AskAgain        // ask as soon as a session accepts more, even after a dry answer
 	Drain           // likewise, and give one session no new jobs until it holds none
 )
+
+// Taker is a take that is being served.
+type Taker struct {
+	journal.Delivery
+	Fence   uint64
+	Accepts Accepts // becomes AcceptsShared with the first job
+}

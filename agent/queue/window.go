@@ -147,6 +147,7 @@ func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	}
 	q.known = seq
 	l.count(1)
+	q.census.mark(l.share.tenant)
 	if q.Waits(seq) { // a read can be faster than the notice
 		l.class.ledger.Announce(seq)
 	}
@@ -187,46 +188,6 @@ func (q *Queue) Reads() (reads []Read) {
 		}
 	}
 	return q.readLines(reads)
-}
-
-// readAgain reads the next messages of each share that came back, as long as there is room: very many can come back at once.
-func (q *Queue) readAgain() (reads []Read) {
-	read := func(s *share, most int) {
-		for _, seq := range s.returned[:min(len(s.returned), most)] {
-			if q.fetched[seq] == nil {
-				q.fetch(seq, unread)
-				reads = append(reads, Read{From: seq, Max: 1})
-			}
-		}
-	}
-	if q.needed != nil {
-		read(q.needed, 1)
-		q.needed = nil
-	}
-	for len(q.missing) > 0 && len(q.fetched) < windowMessages && q.size < windowBytes {
-		s := q.missing[0]
-		q.missing, s.missing = q.missing[1:], false
-		read(s, min(q.portion(), firstRead))
-	}
-	return reads
-}
-
-// unread stands for a message that came back and is being read: perhaps a large one.
-var unread = &Message{Size: windowBytes / firstRead}
-
-// fetch keeps a message that came back.
-func (q *Queue) fetch(seq uint64, m *Message) {
-	q.letGo(seq)
-	q.fetched[seq] = m
-	q.size += m.Size
-}
-
-// letGo forgets it.
-func (q *Queue) letGo(seq uint64) {
-	if m := q.fetched[seq]; m != nil {
-		q.size -= m.Size
-		delete(q.fetched, seq)
-	}
 }
 
 // readClass reads on in the order of arrival.
@@ -417,23 +378,6 @@ func (q *Queue) gotLine(r Read, messages []*Message, complete bool) {
 		l.cursor = max(l.cursor, r.upTo)
 	}
 	q.refresh(l.share)
-}
-
-// gotOne takes a message that came back.
-func (q *Queue) gotOne(seq uint64, messages []*Message, complete bool) {
-	b, back := q.state.Back[seq]
-	switch {
-	case !back || b.Final != "":
-		q.letGo(seq)
-	case len(messages) > 0:
-		q.fetch(seq, messages[0])
-		q.refresh(q.lineOf(b.Line).share)
-	case complete: // somebody removed it
-		q.finish(seq, journal.Purged)
-	default:
-		q.letGo(seq)
-		q.refresh(q.lineOf(b.Line).share)
-	}
 }
 
 // keep puts a message that was read behind those of its line.

@@ -1,0 +1,176 @@
+package queue
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// accounts tracks changes to the journal's ledger. The ledger changes at once, but an account is written only once for each batch of
+// decisions, however many jobs it paid for.
+type accounts struct {
+	changed      map[string]bool // tenants
+	queueChanged bool
+	stretch      journal.Instant // the oldest stretch of starts that has changed; 0: none
+	snoozed      journal.Instant // when the last snooze of a key ends
+	expiries     timers[string]  // one for each tenant in the ledger
+}
+
+// openAccounts takes over the ledger of the previous leader.
+func (q *Queue) openAccounts() {
+	q.accounts.changed = map[string]bool{}
+	for _, key := range slices.Sorted(maps.Keys(q.state.Ledger.Tenants)) {
+		a := q.accountOf(key)
+		q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
+		q.accounts.expiries.add(q.timeOf(a.Expires), key)
+	}
+}
+
+// closeAccounts drops the accounts that say nothing any more. That needs no operation: the next leader drops them too.
+func (q *Queue) closeAccounts() {
+	for key, ok := q.accounts.expiries.take(q.now); ok; key, ok = q.accounts.expiries.take(q.now) {
+		if expires := q.state.Ledger.Tenants[key].Expires; expires > q.at {
+			q.accounts.expiries.add(q.timeOf(expires), key)
+		} else {
+			delete(q.state.Ledger.Tenants, key)
+		}
+	}
+}
+
+// writeAccounts appends an operation for each account that has changed.
+func (q *Queue) writeAccounts() {
+	a, ledger := &q.accounts, &q.state.Ledger
+	if a.queueChanged {
+		from := len(ledger.Starts)
+		for a.stretch != 0 && from > 0 && ledger.Starts[from-1].First >= a.stretch {
+			from--
+		}
+		usage := &journal.Usage{Account: ledger.Queue, Queue: true, Starts: slices.Clone(ledger.Starts[from:])}
+		q.ops = append(q.ops, journal.Op{Kind: journal.Use, Usage: usage})
+		a.queueChanged, a.stretch = false, 0
+	}
+	if len(a.changed) == 0 {
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(a.changed)) {
+		q.ops = append(q.ops, journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: ledger.Tenants[key]}})
+	}
+	a.changed = map[string]bool{}
+}
+
+func (q *Queue) accountOf(key string) journal.Account { return q.state.Ledger.Tenants[key] }
+
+// save stores the account of a key that is scheduled under a tenant. The caller refreshes the tenant.
+func (q *Queue) save(t *tenant, key string, a journal.Account) {
+	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refills(&a, a.Spent), a.Crashed.Add(crashMemory))
+	if _, known := q.state.Ledger.Tenants[key]; !known {
+		q.accounts.expiries.add(q.timeOf(a.Expires), key)
+	}
+	q.state.Ledger.Use(key, &journal.Usage{Account: a})
+	q.accounts.changed[key] = true
+	q.reckon(t)
+}
+
+// reckon derives from a tenant's account when it may start a job, and sets a timer for the next change.
+func (q *Queue) reckon(t *tenant) {
+	if !q.keyed {
+		return
+	}
+	a := q.accountOf(t.key)
+	t.opens = max(t.pace.opens(&a), budget(t.plan.CostRate).opens(&a), a.Snoozed)
+	t.quarantined = q.quarantines(&a)
+	next := t.opens
+	if next <= q.at && t.quarantined {
+		next = a.Crashed.Add(crashMemory)
+	}
+	if next > q.at && (t.reminder <= q.at || next < t.reminder) {
+		t.reminder = next
+		q.refills.add(q.timeOf(next), t)
+	}
+}
+
+// early reports whether a tenant has to wait for its rate, its budget or the end of a snooze.
+func (q *Queue) early(t *tenant) bool { return t.opens > q.at }
+
+// reckonQueue derives from the queue's account when it may start a job.
+func (q *Queue) reckonQueue() {
+	q.opens = max(q.rateOpens(), budget(q.def.Limits.CostRate).opens(&q.state.Ledger.Queue))
+}
+
+func (q *Queue) rateOpens() journal.Instant {
+	return max(q.pace.opens(&q.state.Ledger.Queue), q.ceiling.opens(q.state.Ledger.Starts))
+}
+
+// followLimits applies the definition's limits to what the queue has spent.
+func (q *Queue) followLimits() {
+	q.pace, q.ceiling = limitsOf(&q.def.Limits)
+	if q.pace.follow(&q.state.Ledger.Queue, q.at) {
+		q.accounts.queueChanged = true
+	}
+	q.reckonQueue()
+}
+
+// followPlan applies a tenant's plan to what it has spent.
+func (q *Queue) followPlan(t *tenant) {
+	t.pace = paceOf(t.plan.Rate, t.plan.Burst)
+	a := q.accountOf(t.key)
+	if t.pace.follow(&a, q.at) || budget(t.plan.CostRate).refills(&a, a.Spent) > a.Expires {
+		q.save(t, t.key, a)
+	}
+	q.reckon(t)
+}
+
+// pay charges the start of a job to the rates and budgets.
+func (q *Queue) pay(t *tenant, cost int64) {
+	ledger := &q.state.Ledger
+	if q.ceiling.most > 0 {
+		stretch := q.ceiling.start(ledger.Starts, q.at)
+		ledger.Use("", &journal.Usage{Account: ledger.Queue, Queue: true, Starts: []journal.Starts{stretch}})
+		if q.accounts.stretch == 0 {
+			q.accounts.stretch = stretch.First
+		}
+	}
+	q.pace.start(&ledger.Queue, q.at)
+	q.spend(t, t.pace, cost)
+}
+
+// spend charges a cost to the budgets, and takes a token of a pace from the tenant's bucket.
+func (q *Queue) spend(t *tenant, p pace, cost int64) {
+	if b := budget(q.def.Limits.CostRate); b.Cost > 0 || q.pace.every > 0 {
+		b.spend(&q.state.Ledger.Queue, q.at, cost)
+		q.accounts.queueChanged = true
+		q.reckonQueue()
+	}
+	if b := budget(t.plan.CostRate); b.Cost > 0 || p.every > 0 {
+		a := q.accountOf(t.key)
+		p.start(&a, q.at)
+		b.spend(&a, q.at, cost)
+		q.save(t, t.key, a)
+	}
+}
+
+// correct replaces the declared cost of a job that still has its slot with the actual one.
+func (q *Queue) correct(j *jobs.Job, r *journal.Running, actual int64) {
+	declared, s := r.Terms.Cost(), shareOfJob(j)
+	if actual == declared {
+		return
+	}
+	q.sched.correct(j, declared, actual)
+	q.spend(s.tenant, pace{}, actual-declared)
+	q.refreshTenant(s.tenant)
+}
+
+// snoozeKey keeps all jobs of a key from starting for a while. It never shortens a snooze.
+func (q *Queue) snoozeKey(t *tenant, key string, delay time.Duration) {
+	a := q.accountOf(key)
+	a.Snoozed = max(a.Snoozed, q.at.Add(delay))
+	q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
+	q.save(t, key, a)
+	q.refreshTenant(t)
+	if !q.keyed {
+		q.census.noteSnooze(key)
+	}
+}

@@ -1,0 +1,267 @@
+package queue
+
+import (
+	"maps"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/priority"
+)
+
+// A job that runs alone costs a whole worker. These bound that cost while other jobs wait.
+const (
+	// One job runs alone for every agentsPerLane agents that have jobs, and at least one. A job stops counting after laneTime, so that
+	// one that hangs does not block the others for ever.
+	agentsPerLane = 4
+	laneTime      = time.Minute
+	// A stint of draining and running alone ends with a crash, or with the first job that ends after stintTime. Other jobs then have the
+	// workers restFactor times as long, within bounds.
+	stintTime  = 5 * time.Second
+	restFactor = 2
+	minRest    = time.Second
+	maxRest    = 10 * time.Minute
+	// An agent has firstPatience to drain a session, and twice as long after each failure, up to maxDoublings times.
+	firstPatience = 15 * time.Second
+	maxDoublings  = 12
+)
+
+// isolated lists the degrees that need a fitting session, the strictest first: an empty session is the rarer one.
+var isolated = [...]journal.Isolation{journal.Alone, journal.Suspect}
+
+// isolation schedules the jobs that only some sessions can take. They wait in lanes of their own, in which tenants take turns, so that
+// they never block a take that cannot have them.
+type isolation struct {
+	lanes  [journal.Alone + 1]*priority.Queue // by degree; none for Shared
+	alone  map[uint64]journal.Instant         // jobs that run alone, and since when
+	passed int                                // starts since the last isolated one, for the starvation guard
+
+	stint  journal.Instant // when the current one began; 0: there is none
+	owed   time.Duration   // a rest that begins with the next shared start: until then the worker may be restarting
+	rested journal.Instant // when the rest ends
+
+	draining string            // the run of an agent that is asked to drain a session; "": none
+	drains   map[string]*drain // by run
+}
+
+// drain is the latest request to a run of an agent, unless that has succeeded.
+type drain struct {
+	since    journal.Instant
+	failures int
+	blockers int // jobs that outlasted it
+}
+
+func (d *drain) patience() time.Duration { return firstPatience << min(d.failures, maxDoublings) }
+
+func (i *isolation) reset(levels int) {
+	for _, degree := range isolated {
+		i.lanes[degree] = priority.New(levels, 0)
+	}
+	if i.alone == nil {
+		i.alone, i.drains = map[uint64]journal.Instant{}, map[string]*drain{}
+	}
+}
+
+func isolatedReady(c *jobs.Counts) int {
+	return c.Count(jobs.Ready) - c.CountOf(jobs.Ready, journal.Shared)
+}
+
+func runningAlone(c *jobs.Counts) int {
+	return c.CountOf(jobs.Running, journal.Alone) + c.CountOf(jobs.Revoking, journal.Alone)
+}
+
+// refreshLanes tells the lanes whether a share has isolated jobs that may start. open says that no limit holds the share.
+func (q *Queue) refreshLanes(s *share, open bool) {
+	for _, degree := range isolated {
+		seq := s.jobs.NextReady(degree, 0)
+		in := open && seq != 0
+		if in {
+			q.isolation.lanes[degree].Wake(s.level, s.key, seq)
+		} else if s.inLane[degree] {
+			q.isolation.lanes[degree].Sleep(s.level, s.key)
+		}
+		s.inLane[degree] = in
+	}
+}
+
+// laneTurn returns the share whose isolated job of a degree goes before all shared jobs; nil if there is none.
+func (q *Queue) laneTurn(degree journal.Isolation) *share {
+	if q.jobs.CountOf(jobs.Ready, degree) == 0 {
+		return nil
+	}
+	i := &q.isolation
+	level, key, ok := i.lanes[degree].Next()
+	if !ok || q.reserved(level) {
+		return nil
+	}
+	if other, contested := q.nextLevel(); contested {
+		guard := q.def.StarvationGuard
+		if other < level && (guard == 0 || i.passed < guard) {
+			return nil
+		}
+		if degree == journal.Alone && (i.owed > 0 || !q.mayIsolate()) {
+			return nil
+		}
+	}
+	return q.shares[shareKey{level, key}]
+}
+
+// mayIsolate reports whether one more worker may be taken from other jobs.
+func (q *Queue) mayIsolate() bool {
+	return q.isolation.rested <= q.at && len(q.isolation.alone) < max(q.jobs.Holders()/agentsPerLane, 1)
+}
+
+// peekIsolated is peek for the lanes.
+func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolation) {
+	for n := 0; n < len(isolated); n++ {
+		degree := isolated[n]
+		s := q.laneTurn(degree)
+		if s == nil || !accepts.Allows(degree) {
+			continue
+		}
+		seq := s.jobs.NextReady(degree, 0)
+		m := q.reread(seq)
+		switch {
+		case m == nil:
+			q.needed[degree] = seq
+			return s, nil, degree
+		case !m.Expires.IsZero() && !m.Expires.After(q.now):
+			q.finish(seq, journal.Expired)
+		case !q.putOff(s, m):
+			return s, m, degree
+		}
+		n = -1 // the lanes have changed
+	}
+	return nil, nil, journal.Shared
+}
+
+// putOff sets aside the next message of a share if it must not start as it is: it needs more isolation than it has, or its key is snoozed
+// in a queue that cannot skip tenants. That is no attempt.
+func (q *Queue) putOff(s *share, m *Message) bool {
+	if q.state.Ledger.Queue.Crashed == 0 && (q.keyed || len(q.state.Ledger.Tenants) == 0) {
+		return false
+	}
+	a, b := q.accountOf(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
+	op := journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: m.ID == ""}
+	op.Past.Isolation = max(b.Past.Isolation, q.isolationAfter(b.Attempt, b.Past))
+	// Where tenants are not told apart, nothing else keeps a whole backlog from being set aside.
+	if q.quarantines(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < returnedAhead) {
+		op.Past.Isolation = journal.Alone
+	}
+	if a.Snoozed > q.at {
+		op.Until = q.timeOf(a.Snoozed)
+	} else if op.Past == b.Past {
+		return false
+	}
+	q.remove(s, m)
+	q.decideOn(m, op)
+	q.refresh(s)
+	return true
+}
+
+// noteStart counts a start of any degree at a run of an agent.
+func (q *Queue) noteStart(seq uint64, degree journal.Isolation, boot string) {
+	i := &q.isolation
+	if degree == journal.Shared {
+		if i.passed++; i.owed > 0 {
+			i.rested, i.owed = q.at.Add(i.owed), 0
+		}
+		return
+	}
+	i.passed = 0
+	i.lanes[degree].Serve(fairshare.One)
+	if degree == journal.Alone {
+		i.alone[seq], i.draining = q.at, ""
+		delete(i.drains, boot)
+		q.beginStint()
+	}
+}
+
+// leftAlone notes the end of a delivery that ran alone.
+func (q *Queue) leftAlone(seq uint64) {
+	i := &q.isolation
+	delete(i.alone, seq)
+	if i.stint != 0 && (q.at.Sub(i.stint) >= stintTime || q.jobs.CountOf(jobs.Ready, journal.Alone) == 0) {
+		q.endStint()
+	}
+}
+
+func (q *Queue) beginStint() {
+	if q.isolation.stint == 0 {
+		q.isolation.stint = q.at
+	}
+}
+
+func (q *Queue) endStint() {
+	i := &q.isolation
+	i.owed = minRest
+	if i.stint != 0 {
+		i.owed = min(max(restFactor*q.at.Sub(i.stint), minRest), maxRest)
+	}
+	i.stint, i.rested = 0, q.at.Add(i.owed)
+}
+
+// considerDrain chooses a run of an agent to drain a session, if it has just asked for work and could not take the job whose turn it is.
+func (q *Queue) considerDrain(boot string) {
+	i := &q.isolation
+	if i.draining != "" || q.laneTurn(journal.Alone) == nil || !q.mayIsolate() {
+		return
+	}
+	d := i.drains[boot]
+	if d == nil {
+		d = &drain{}
+		i.drains[boot] = d
+	}
+	if d.blockers == 0 {
+		i.draining, d.since = boot, q.at
+		q.beginStint()
+	}
+}
+
+// Advise returns what a run of an agent should do about isolated jobs that wait.
+func (q *Queue) Advise(now time.Time, boot string) Advice {
+	q.advance(now)
+	switch {
+	case q.paused || isolatedReady(&q.jobs.Counts) == 0:
+		return NoAdvice
+	case boot == q.isolation.draining && q.laneTurn(journal.Alone) != nil:
+		return Drain
+	}
+	return AskAgain
+}
+
+// reviewIsolation runs once a second. It ends a drain that is of no use or takes too long. That agent is not asked again until one of
+// the jobs that were in the way has ended, so a hung job idles its worker only once.
+func (q *Queue) reviewIsolation() {
+	i := &q.isolation
+	maps.DeleteFunc(i.alone, func(_ uint64, since journal.Instant) bool { return q.at.Sub(since) >= laneTime })
+	for boot, d := range i.drains { // each by itself
+		if _, alive := q.heard[boot]; !alive {
+			delete(i.drains, boot)
+		} else if d.blockers > 0 && q.heldSince(boot, d.since) < d.blockers {
+			d.blockers = 0
+		}
+	}
+	_, _, waits := i.lanes[journal.Alone].Next()
+	switch d := i.drains[i.draining]; {
+	case i.draining == "":
+	case d == nil || !waits:
+		i.draining, i.stint = "", 0
+	case q.at.Sub(d.since) >= d.patience():
+		d.failures++
+		d.blockers = q.heldSince(i.draining, d.since)
+		i.draining = ""
+		q.endStint()
+	}
+}
+
+// heldSince counts the jobs that a run of an agent has had since a time or longer.
+func (q *Queue) heldSince(boot string, since journal.Instant) (n int) {
+	for seq := range q.jobs.HeldBy(boot) {
+		if q.jobs.Get(seq).Since <= since {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,120 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/priority"
+)
+
+// scheduler chooses among the shares that are awake: first the level, then the tenant, by turns, cost or time. Every now is the time
+// since the leader began.
+type scheduler struct {
+	levels *priority.Levels
+	turns  []fairshare.Picker     // by level; nil when time is shared
+	times  []fairshare.TimePicker // by level; nil otherwise
+	byCost bool
+}
+
+func newScheduler(def *config.Queue) *scheduler {
+	c := &scheduler{levels: priority.NewLevels(def.Levels, def.StarvationGuard)}
+	if def.FairShare.Enabled && def.FairShare.By == config.ShareByTime {
+		c.times = make([]fairshare.TimePicker, def.Levels)
+		return c
+	}
+	c.turns = make([]fairshare.Picker, def.Levels)
+	c.byCost = def.FairShare.Enabled && def.FairShare.By == config.ShareByCost
+	return c
+}
+
+func (c *scheduler) wake(now time.Duration, s *share) {
+	if c.times != nil {
+		c.times[s.level].Wake(now, s.key, s.order)
+		return
+	}
+	c.turns[s.level].Wake(s.key, s.order)
+}
+
+func (c *scheduler) sleep(s *share) {
+	if c.times != nil {
+		c.times[s.level].Sleep(s.key)
+		return
+	}
+	c.turns[s.level].Sleep(s.key)
+}
+
+func (c *scheduler) hasWork(level int) bool {
+	if c.times != nil {
+		return c.times[level].Waiting() > 0
+	}
+	_, ok := c.turns[level].Next()
+	return ok
+}
+
+// next returns the tenant whose turn it is in a level that has work.
+func (c *scheduler) next(now time.Duration, level int) (key string) {
+	if c.times != nil {
+		key, _ = c.times[level].Next(now)
+	} else {
+		key, _ = c.turns[level].Next()
+	}
+	return key
+}
+
+// start charges a share for a job.
+func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost int64) fairshare.Ticket {
+	c.levels.Serve(s.level, c.hasWork)
+	switch {
+	case c.times != nil:
+		return c.times[s.level].Start(now, s.key, w)
+	case c.byCost:
+		return c.turns[s.level].ChargeCost(s.key, w, cost)
+	}
+	c.turns[s.level].Charge(s.key, w)
+	return fairshare.Ticket{}
+}
+
+// resume counts a job that was started under an earlier leader or definition.
+func (c *scheduler) resume(now time.Duration, s *share, w fairshare.Weight) {
+	if c.times != nil {
+		c.times[s.level].Start(now, s.key, w)
+	}
+}
+
+// end notes that a job has freed its slot.
+func (c *scheduler) end(now time.Duration, j *jobs.Job, held time.Duration) {
+	if s := shareOfJob(j); c.times != nil {
+		c.times[s.level].End(now, s.key, j.Ticket, held)
+	}
+}
+
+func (c *scheduler) correct(j *jobs.Job, declared, actual int64) {
+	if s := shareOfJob(j); c.byCost {
+		c.turns[s.level].Correct(s.key, j.Ticket, declared, actual)
+	}
+}
+
+// nextLevel returns the level whose turn it is, as far as the headroom allows.
+func (q *Queue) nextLevel() (level int, ok bool) {
+	level, ok = q.sched.levels.Next(q.sched.hasWork)
+	if ok && q.reserved(level) {
+		return 0, q.sched.hasWork(0)
+	}
+	return level, ok
+}
+
+// reserved reports whether the free slots are all headroom, which a level may not use.
+func (q *Queue) reserved(level int) bool {
+	limits := &q.def.Limits
+	if level == 0 || limits.Headroom == 0 {
+		return false
+	}
+	used := q.jobs.InFlight()
+	if q.def.StarvationGuard > 0 && q.sched.hasWork(0) {
+		// A flood at level 0 never leaves the headroom free. Its jobs count as using it, or the guard could never act.
+		used -= q.jobs.Level(0).InFlight()
+	}
+	return used >= limits.InFlight-limits.Headroom
+}

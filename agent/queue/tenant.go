@@ -1,0 +1,56 @@
+package queue
+
+import (
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+)
+
+// tenant is a key over all levels. It exists while it has jobs; what has to outlast that is in its account.
+type tenant struct {
+	key    string
+	plan   config.Plan
+	most   int // messages in flight; 0: any number
+	pace   pace
+	shares []*share // by ascending level
+
+	opens       journal.Instant // no job starts before; see reckon
+	reminder    journal.Instant // of its earliest timer
+	quarantined bool            // its jobs run alone, one at a time in each level
+	capped      bool            // it has as many jobs in flight as it may; see recap
+
+	marked    bool // see census
+	standings [rankings]standing
+}
+
+// sum adds up a count over the tenant's levels.
+func (t *tenant) sum(count func(*jobs.Counts) int) (n int) {
+	for _, s := range t.shares {
+		n += count(&s.jobs.Counts)
+	}
+	return n
+}
+
+func (t *tenant) inFlight() int { return t.sum((*jobs.Counts).InFlight) }
+
+// waiting is how many jobs of a tenant could be handed out, as far as is known.
+func (t *tenant) waiting() (n int) {
+	for _, s := range t.shares {
+		n += s.waiting()
+	}
+	return n
+}
+
+// recap compares what a tenant has in flight with its limit, and reports whether the limit has begun or ceased to bind.
+func (q *Queue) recap(t *tenant) bool {
+	capped := t.most > 0 && t.inFlight() >= t.most
+	if capped == t.capped {
+		return false
+	}
+	if t.capped = capped; capped {
+		q.full++
+	} else {
+		q.full--
+	}
+	return true
+}
