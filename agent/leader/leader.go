@@ -52,6 +52,7 @@ type leader struct {
 // taking is a take that is being served.
 type taking struct {
 	Take
+	taker queue.Taker
 	boot  string
 	near  bool
 	until time.Time // it waits for a message to be heard of
@@ -62,8 +63,9 @@ type taking struct {
 
 // waiter is a member that wants to know when there is work.
 type waiter struct {
-	boot string
-	work func()
+	boot    string
+	work    func()
+	accepts queue.Accepts
 }
 
 // stop ends the term: another one leads, or nobody can.
@@ -214,6 +216,7 @@ func (l *leader) take(r *Request, reply func(*Answer), work func()) {
 	l.waking = false
 	l.waiters = slices.DeleteFunc(l.waiters, func(w waiter) bool { return w.boot == r.Boot })
 	t := &taking{Take: *r.Take, boot: r.Boot, near: r.Near, reply: reply, work: work}
+	t.taker = queue.Taker{Delivery: journal.Delivery{Boot: r.Boot, Take: t.No}, Fence: t.Fence, Accepts: t.Accepts}
 	if t.After > l.q.Known() {
 		t.until = now.Add(unheardWait)
 		l.w.After(unheardWait, l.pump)
@@ -239,20 +242,8 @@ func (l *leader) pump() {
 		if t.After > l.q.Known() && now.Before(t.until) {
 			break // the member has stored something that is yet to be heard of
 		}
-		size := 0
-		for i := range t.got {
-			size += t.got[i].Size
-		}
-		for len(t.got) < t.Max && (t.near || size < farBytes) {
-			got := l.q.Take(now, journal.Delivery{Boot: t.boot, Take: t.No}, t.Fence, 1)
-			if len(got) == 0 {
-				break
-			}
-			t.got = append(t.got, got[0])
-			size += got[0].Size
-		}
-		dry := len(t.got) < t.Max && (t.near || size < farBytes)
-		if dry && l.q.HasWork(now) {
+		dry := !l.fill(t, now)
+		if dry && l.q.HasWorkFor(now, t.taker.Accepts) {
 			break // the next one is being read
 		}
 		if t.Sure && len(t.got) == 0 {
@@ -270,6 +261,26 @@ func (l *leader) pump() {
 	l.due(now)
 }
 
+// fill adds messages to a take, and reports whether it is full. An isolated job fills it.
+func (l *leader) fill(t *taking, now time.Time) bool {
+	size := 0
+	for i := range t.got {
+		size += t.got[i].Size
+	}
+	for len(t.got) < t.Max && (t.near || size < farBytes) {
+		got, ok := l.q.Next(now, &t.taker)
+		if !ok {
+			return false
+		}
+		t.got = append(t.got, got)
+		if got.Isolation != journal.Shared {
+			break
+		}
+		size += got.Size
+	}
+	return true
+}
+
 // makeSure has a take wait until the leader has heard of all that the stream holds now.
 func (l *leader) makeSure(t *taking, now time.Time) {
 	t.Sure, t.After, t.until = false, math.MaxUint64, now.Add(unheardWait)
@@ -282,10 +293,10 @@ func (l *leader) makeSure(t *taking, now time.Time) {
 
 // serve answers a take once the journal has its messages.
 func (l *leader) serve(t *taking, dry bool) {
-	a := Answer{Tight: l.q.Tight()}
+	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(l.w.Now(), t.boot)}
 	if dry {
 		a.State = Dry
-		l.waiters = append(l.waiters, waiter{t.boot, t.work})
+		l.waiters = append(l.waiters, waiter{t.boot, t.work, t.Accepts})
 	}
 	reply := func() {
 		l.complete(t, func() {
@@ -308,8 +319,16 @@ func (l *leader) wake() {
 	if l.waking || len(l.waiters) == 0 || len(l.takes) > 0 || !l.q.HasWork(l.w.Now()) {
 		return
 	}
-	first := l.waiters[0]
-	l.waiters = slices.Delete(l.waiters, 0, 1)
+	weakest := queue.AcceptsShared // that gets a job
+	for weakest > queue.AcceptsAlone && !l.q.HasWorkFor(l.w.Now(), weakest) {
+		weakest--
+	}
+	i := slices.IndexFunc(l.waiters, func(w waiter) bool { return w.accepts <= weakest })
+	if i < 0 {
+		return // the answers to their beats tell them
+	}
+	first := l.waiters[i]
+	l.waiters = slices.Delete(l.waiters, i, i+1)
 	l.waking = true
 	first.work()
 	l.w.After(wakeNext, func() {
@@ -326,7 +345,7 @@ func (l *leader) beat(r *Request, reply func(*Answer)) {
 	if now.Sub(l.pulsed) >= l.m.o.Beat/2 { // of many agents, not each needs a look at all tenants
 		l.pulse, l.pulsed = l.q.Pulse(now), now
 	}
-	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: l.pulse}
+	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: l.pulse, Advice: l.q.Advise(now, r.Boot)}
 	if len(revoked) > 0 {
 		l.refuse()
 	}
