@@ -1,10 +1,12 @@
 package jsonfield
 
 import (
+	"bytes"
 	"errors"
-	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // ErrTooLong says that the field's value has more bytes than were allowed.
@@ -17,15 +19,16 @@ func Find(text []byte, path string, most int) (string, error) {
 	if Deeper(text, MaxDepth) { // first, because validation recurses
 		return "", ErrTooDeep
 	}
+	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark))
 	if !gjson.ValidBytes(text) {
-		return "", nil
-	}
-	value := gjson.ParseBytes(text)
-	for name := range strings.SplitSeq(path, ".") {
-		if !value.IsObject() {
+		if text = withoutNonFinite(text); !gjson.ValidBytes(text) {
 			return "", nil
 		}
-		value = value.Get(gjson.Escape(name))
+	}
+	root := gjson.ParseBytes(text)
+	value := member(root, path)
+	if !value.Exists() { // literal names come first: one may well begin with $
+		value = element(root, path)
 	}
 	if value.Type == gjson.Null || value.Type == gjson.JSON {
 		return "", nil

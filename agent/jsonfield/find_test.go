@@ -23,7 +23,15 @@ func TestFind(t *testing.T) {
 		{`{"tenant":""}`, "tenant", ""},
 		{`{"tenant":{}}`, "tenant", ""},
 		{`{"tenant":["a"]}`, "tenant", ""},
-		{`{"tenant":["a"]}`, "tenant.0", ""},
+		{`{"tenant":["a"]}`, "tenant.0", "a"},
+		{`{"tenant":{"id":"acme"}}`, "$.tenant.id", "acme"},
+		{`{"tenant":{"id":"acme"}}`, ".tenant.id", "acme"},
+		{`{"a/b":[{"id":7}]}`, "/a~1b/0/id", "7"},
+		{`{"a.b":[{"id":7}]}`, "$['a.b'][0].id", "7"},
+		{`{"$":{"id":1},"id":2}`, "$.id", "1"},
+		{`{"id":2}`, "$id", ""},
+		{`{"a":[NaN,-Infinity,Infinity,-1],"tenant":"\"NaN"}`, "tenant", `"NaN`},
+		{`{"tenant":NaN}`, "tenant", ""},
 		{`{"tenant":"acme"}`, "tenant.id", ""},
 		{`{"other":"acme"}`, "tenant", ""},
 		{`{"other":{"tenant":"no"},"list":[{"tenant":"no"}],"tenant":"yes"}`, "tenant", "yes"},
@@ -54,7 +62,7 @@ func TestFind(t *testing.T) {
 		{`{"tenant":"a\x"}`, "tenant", ""},
 		{"{\"tenant\":\"a\nb\"}", "tenant", ""},
 		{`{"tenant":`, "tenant", ""},
-		{"\ufeff" + `{"tenant":"acme"}`, "tenant", ""},
+		{"\ufeff" + `{"tenant":"acme"}`, "tenant", "acme"},
 		// Whoever stores it has to look whether it can be.
 		{"{\"tenant\":\"\xff\"}", "tenant", "\xff"},
 	} {
@@ -106,6 +114,9 @@ func FuzzFind(f *testing.F) {
 			return
 		}
 		want := oracle(text, strings.Split(path, "."))
+		if want == "" && (strings.ContainsAny(path, `$/[]'"0123456789`) || strings.Contains("."+path+".", "..")) {
+			return // another tool's notation, which the oracle does not know
+		}
 		if len(want) > 128 {
 			if err == nil {
 				t.Fatalf("%q, want too long", got)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 const (
@@ -33,6 +34,9 @@ type batch struct {
 	*exchange
 	room  *semaphore.Weighted // for bytes under way
 	lines chan *line          // written by read, read by answer
+
+	begun bool // a line was read
+	array bool // the first one opened a JSON array
 }
 
 // batch stores the lines of the body, and answers them in order, while it reads on.
@@ -42,6 +46,9 @@ type batch struct {
 func (x *exchange) batch() (any, error) {
 	if err := x.mayPublish(); err != nil {
 		return nil, err
+	}
+	if _, foreign := x.unpackBody(); foreign != "" {
+		x.throttled.Warn("a batch has a Content-Encoding other than gzip or deflate, and is read as plain text", "queue", x.queue.Name)
 	}
 	if err := x.rc.EnableFullDuplex(); err != nil {
 		return nil, err
@@ -113,11 +120,17 @@ func (b *batch) publish(l *line) {
 		b.bodies.Release(l.held)
 		close(l.done)
 	}
+	b.array = b.array || !b.begun && parse.OpensArray(l.text)
+	b.begun = true
+	if b.array { // else its last element, which has no comma, would be stored alone
+		l.err = badRequest("the batch cannot be read: %v", parse.ErrArray)
+	}
 	if l.err != nil {
 		stored(broker.Receipt{}, l.err)
 	} else if p, err := parseLine(b.queue, l.text, b.payloadLimit()); err != nil {
 		stored(broker.Receipt{}, err)
 	} else {
+		b.noteMissingKey(&p)
 		b.Agent.PublishAsync(b.queue.Name, p, stored)
 	}
 }

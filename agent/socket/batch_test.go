@@ -54,7 +54,7 @@ func TestBatchLines(t *testing.T) {
 		{`{"data":"x","priority":"none"}`, nil, api.CodeBadRequest},
 		{`{"data":"x","plan":"none"}`, nil, api.CodeBadRequest},
 		{`{"data":"x","weight":0}`, nil, api.CodeInvalidWeight},
-		{`{"data":"x","weight":1e2}`, nil, api.CodeInvalidWeight},
+		{`{"data":"x","weight":1e4}`, nil, api.CodeInvalidWeight},
 		{`{"data":"x","key":"` + strings.Repeat("a", 129) + `"}`, nil, api.CodeInvalidKey},
 		{`{"data":"x","headers":{"Nats-Msg-Id":"1"}}`, nil, api.CodeInvalidHeader},
 		{`{"data":"x","headers":{"a b":"1"}}`, nil, api.CodeInvalidHeader},

@@ -123,7 +123,7 @@ func TestControlsThatAreRefused(t *testing.T) {
 		{"PUT", weight, `{"weight":-1}`, 400, api.CodeInvalidWeight},
 		{"PUT", weight, `{"weight":1000.001}`, 400, api.CodeInvalidWeight},
 		{"PUT", weight, `{"weight":0.0001}`, 400, api.CodeInvalidWeight},
-		{"PUT", weight, `{"weight":1e2}`, 400, api.CodeInvalidWeight},
+		{"PUT", weight, `{"weight":1e4}`, 400, api.CodeInvalidWeight},
 		{"PUT", weight + "?x=1", `{"weight":1}`, 400, api.CodeBadRequest},
 	} {
 		r.reads = nil

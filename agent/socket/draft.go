@@ -2,12 +2,9 @@ package socket
 
 import (
 	"cmp"
-	"errors"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -20,9 +17,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/jsonfield"
-	"github.com/fairlead/fairlead/agent/payload"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // Bounds of a message's fields.
@@ -61,17 +57,13 @@ func (d *draft) set(name, value string) (err error) {
 	case "fairlead-key":
 		d.Key, err = value, checkKey(value)
 	case "fairlead-plan":
-		d.Plan, err = value, checkPlan(d.queue, value)
+		d.Plan, err = parsePlan(d.queue, value)
 	case "fairlead-weight":
 		d.Weight, err = parseWeight(value)
 	case "fairlead-id":
 		d.ID, err = value, checkText("id", value, maxID)
 	case "fairlead-replace":
-		if d.Replace = value != "false"; d.Replace && value != "true" {
-			if d.Within, err = time.ParseDuration(value); err != nil || d.Within <= 0 {
-				err = badRequest("replace %.32q: use true, or a duration with a unit, such as 5m, after which the first one is delivered at the latest", value)
-			}
-		}
+		d.Replace, d.Within, err = parseReplace(value)
 	case "fairlead-cost":
 		if d.Cost, err = headers.ParseCost(value); err != nil {
 			err = badRequest("%v", err)
@@ -87,9 +79,7 @@ func (d *draft) set(name, value string) (err error) {
 	case "fairlead-ttl":
 		d.ttl = value
 	case "fairlead-compress":
-		if d.Compress = value == payload.Encoding; !d.Compress {
-			err = badRequest("compression %.32q: only %s is known", value, payload.Encoding)
-		}
+		d.Compress, err = parseCompress(value)
 	case "content-type":
 		d.ContentType, err = value, checkText(name, value, maxValue)
 	case "traceparent", "tracestate":
@@ -166,19 +156,19 @@ func (d *draft) schedule(now time.Time) error {
 	case d.delay != "" && d.at != "":
 		return badRequest("a delay and a time are given: use one of them")
 	case d.delay != "":
-		if wait, err = time.ParseDuration(d.delay); err != nil || wait < 0 || wait > maxDelay {
-			return badRequest("delay %.32q: use a duration with a unit, such as 30s, from 0s to 8760h (a year)", d.delay)
+		if wait, err = parse.Duration(d.delay); err != nil || wait < 0 || wait > maxDelay {
+			return badRequest("delay %.32q: %suse a duration with a unit, such as 30s, from 0s to 8760h (a year)", d.delay, parse.Cause(err))
 		}
 		d.At = now.Add(wait)
 	case d.at != "":
-		if d.At, err = time.Parse(time.RFC3339, d.at); err != nil || d.At.After(now.Add(maxDelay)) {
-			return badRequest("time %.64q: use one within a year, in the form of RFC 3339, such as 2026-11-29T12:00:00Z", d.at)
+		if d.At, err = parse.Time(d.at); err != nil || d.At.After(now.Add(maxDelay)) {
+			return badRequest("time %.64q: %suse one within a year, in the form of RFC 3339, such as 2026-11-29T12:00:00Z", d.at, parse.Cause(err))
 		}
 		wait = d.At.Sub(now)
 	}
 	if d.ttl != "" {
-		if d.TTL, err = time.ParseDuration(d.ttl); err != nil || d.TTL <= 0 || d.TTL > maxTTL {
-			return badRequest("TTL %.32q: use a duration with a unit, such as 30s, above 0s and up to 87600h (ten years)", d.ttl)
+		if d.TTL, err = parse.Duration(d.ttl); err != nil || d.TTL <= 0 || d.TTL > maxTTL {
+			return badRequest("TTL %.32q: %suse a duration with a unit, such as 30s, above 0s and up to 87600h (ten years)", d.ttl, parse.Cause(err))
 		}
 	}
 	if d.Replace && d.ID == "" {
@@ -222,38 +212,6 @@ func checkKey(key string) error {
 		return refuse(api.CodeInvalidKey, "%s", strings.TrimPrefix(err.Error(), "broker: "))
 	}
 	return nil
-}
-
-// checkPlan returns an error if the queue does not have a plan.
-func checkPlan(q *config.Queue, name string) error {
-	if _, ok := q.Plans[name]; !ok {
-		plans := cmp.Or(strings.Join(slices.Sorted(maps.Keys(q.Plans)), ", "), "it has none")
-		return badRequest("plan %.64q: use one of the plans of queue %s: %s", name, q.Name, plans)
-	}
-	return nil
-}
-
-func parseWeight(text string) (fairshare.Weight, error) {
-	w, ok := fairshare.ParseWeight(text)
-	if !ok {
-		return 0, refuse(api.CodeInvalidWeight, "weight %.32q: use a number above 0, at most 1000, with at most three decimals, such as 2.5", text)
-	}
-	return w, nil
-}
-
-// parseLevel reads a level's number or name; nil: none is given.
-func parseLevel(q *config.Queue, text string) (*int, error) {
-	if text == "" {
-		return nil, nil
-	}
-	if n, ok := q.LevelByName(text); ok {
-		return &n, nil
-	}
-	if _, err := strconv.Atoi(text); errors.Is(err, strconv.ErrSyntax) {
-		names := cmp.Or(strings.Join(q.LevelNames, ", "), "it has none")
-		return nil, badRequest("priority %.32q: use a number from 0 (the highest) to %d, or one of the names of queue %s: %s", text, q.Levels-1, q.Name, names)
-	}
-	return nil, refuse(api.CodePriority, "priority %.32q: queue %s has the levels 0 (the highest) to %d", text, q.Name, q.Levels-1)
 }
 
 func invalidHeader(format string, args ...any) *api.Error {

@@ -1,8 +1,11 @@
 package socket
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -10,49 +13,88 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// parseLine reads one line of a batch.
-func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication, err error) {
-	if !utf8.Valid(text) {
-		return p, badRequest("the line is not valid UTF-8: put other data into data_base64")
-	}
-	var m api.BatchMessage
-	if err := decode(text, &m); err != nil {
-		return p, badRequest("the line is not a message: %s", err.Error())
-	}
-	priority, err := scalar("priority", m.Priority)
-	if err != nil {
-		return p, err
-	}
-	weight, err := scalar("weight", m.Weight)
-	if err != nil {
-		return p, err
-	}
-	cost, err := scalar("cost", m.Cost)
-	if err != nil {
-		return p, err
-	}
-	d := newDraft(q)
-	for _, member := range [][2]string{
-		{"fairlead-priority", priority}, {"fairlead-key", m.Key}, {"fairlead-plan", m.Plan}, {"fairlead-weight", weight}, {"fairlead-id", m.ID},
-		{"fairlead-replace", strings.Trim(string(m.Replace), `"`)},
-		{"fairlead-cost", cost}, {"fairlead-timeout", m.Timeout},
-		{"fairlead-delay", m.Delay}, {"fairlead-at", m.At}, {"fairlead-ttl", m.TTL}, {"content-type", m.ContentType},
+// lineMembers is an api.BatchMessage as programs write it: a member may be a number, or null for "not given".
+type lineMembers struct {
+	Data        json.RawMessage `json:"data"`
+	Priority    json.RawMessage `json:"priority"`
+	Key         json.RawMessage `json:"key"`
+	Plan        json.RawMessage `json:"plan"`
+	Weight      json.RawMessage `json:"weight"`
+	ID          json.RawMessage `json:"id"`
+	Replace     json.RawMessage `json:"replace"`
+	Delay       json.RawMessage `json:"delay"`
+	At          json.RawMessage `json:"at"`
+	TTL         json.RawMessage `json:"ttl"`
+	Cost        json.RawMessage `json:"cost"`
+	Timeout     json.RawMessage `json:"timeout"`
+	Compress    json.RawMessage `json:"compress"`
+	Traceparent json.RawMessage `json:"traceparent"`
+	Tracestate  json.RawMessage `json:"tracestate"`
+
+	DataBase64     *string                    `json:"data_base64"`
+	ContentType    string                     `json:"content_type"`
+	HyphenatedType string                     `json:"content-type"`
+	Headers        map[string]json.RawMessage `json:"headers"`
+}
+
+// readMembers takes everything but the payload, by the rules of the header of the same name.
+func (d *draft) readMembers(m *lineMembers) error {
+	for _, member := range []struct {
+		header string
+		value  json.RawMessage
+	}{
+		{"fairlead-priority", m.Priority}, {"fairlead-key", m.Key}, {"fairlead-plan", m.Plan}, {"fairlead-weight", m.Weight}, {"fairlead-id", m.ID},
+		{"fairlead-delay", m.Delay}, {"fairlead-at", m.At}, {"fairlead-ttl", m.TTL}, {"fairlead-cost", m.Cost}, {"fairlead-timeout", m.Timeout},
+		{"fairlead-replace", quoteBool(m.Replace)}, {"fairlead-compress", quoteBool(m.Compress)}, {"traceparent", m.Traceparent}, {"tracestate", m.Tracestate},
 	} {
-		if err := d.set(member[0], member[1]); err != nil {
-			return p, err
+		value, err := scalar(strings.TrimPrefix(member.header, "fairlead-"), member.value)
+		if err == nil {
+			err = d.set(member.header, value)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	for name, value := range m.Headers {
-		if name = strings.ToLower(name); name == "traceparent" || name == "tracestate" {
+	for name, raw := range m.Headers {
+		value, err := scalar("headers."+name, quoteBool(raw))
+		switch name = strings.ToLower(name); {
+		case err != nil, string(raw) == "null":
+		case name == "traceparent", name == "tracestate", name == "content-type":
 			err = d.set(name, value)
-		} else {
+		default:
 			err = d.header(name, value)
 		}
 		if err != nil {
-			return p, err
+			return err
 		}
+	}
+	return d.set("content-type", cmp.Or(m.ContentType, m.HyphenatedType))
+}
+
+// quoteBool makes true and false strings, and leaves other values alone.
+func quoteBool(raw json.RawMessage) json.RawMessage {
+	if string(raw) == "true" || string(raw) == "false" {
+		return strconv.AppendQuote(nil, string(raw))
+	}
+	return raw
+}
+
+// parseLine reads one line of a batch.
+func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication, err error) {
+	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark)) // in any line, since files get concatenated
+	var m lineMembers
+	if !utf8.Valid(text) {
+		return p, badRequest("the line is not valid UTF-8: %s", cmp.Or(wideHint(text), "save the file as UTF-8, and put binary data into data_base64"))
+	}
+	if err := decode(text, &m); err != nil {
+		return p, badRequest("the line is not a message: %s", cmp.Or(wideHint(text), lineHint(text, err)))
+	}
+	d := newDraft(q)
+	if err := d.readMembers(&m); err != nil {
+		return p, err
 	}
 	if err := d.readData(&m); err != nil {
 		return p, err
@@ -68,23 +110,32 @@ func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication,
 
 // scalar reads a number or a string as text; absent, null and "" are "".
 func scalar(field string, raw json.RawMessage) (text string, err error) {
-	if len(raw) > 0 && (raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9') {
-		return string(raw), nil
-	}
-	if len(raw) > 0 && json.Unmarshal(raw, &text) != nil {
-		return "", badRequest("%s: use a number or a string", field)
+	if text, err = parse.Key(raw); err != nil {
+		return "", badRequest("%.64s: use a number or a string", field)
 	}
 	return text, nil
 }
 
+// decodeBase64 takes both alphabets, with or without padding.
+func decodeBase64(text string) ([]byte, error) {
+	encoding := base64.StdEncoding
+	if strings.ContainsAny(text, "-_") {
+		encoding = base64.URLEncoding
+	}
+	if !strings.Contains(text, "=") {
+		encoding = encoding.WithPadding(base64.NoPadding)
+	}
+	return encoding.DecodeString(text)
+}
+
 // readData takes the payload: a string as its bytes, other JSON as its text.
-func (d *draft) readData(m *api.BatchMessage) (err error) {
+func (d *draft) readData(m *lineMembers) (err error) {
 	switch {
 	case len(m.Data) == 0 || string(m.Data) == "null":
 		if m.DataBase64 == nil {
 			return badRequest(`data is missing: an empty payload is "data":""`)
 		}
-		if d.Data, err = base64.StdEncoding.DecodeString(*m.DataBase64); err != nil {
+		if d.Data, err = decodeBase64(*m.DataBase64); err != nil {
 			return badRequest("data_base64 is not standard base64: %.100s", err.Error())
 		}
 	case m.DataBase64 != nil:

@@ -3,9 +3,10 @@ package socket
 import (
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // The bounds of parameters.
@@ -47,22 +48,22 @@ func (p *parameters) read(query string, names []string) error {
 
 // integer returns a number from lowest to highest; absent or empty, it is fallback.
 func (p *parameters) integer(name string, lowest, highest, fallback int) int {
-	return bounded(p, name, strconv.Atoi, "a number", lowest, highest, fallback)
+	return int(bounded(p, name, parse.Int, "a number", int64(lowest), int64(highest), int64(fallback)))
 }
 
 // duration returns a duration from lowest to highest; absent or empty, it is fallback.
 func (p *parameters) duration(name string, lowest, highest, fallback time.Duration) time.Duration {
-	return bounded(p, name, time.ParseDuration, "a duration with a unit, such as 30s,", lowest, highest, fallback)
+	return bounded(p, name, parse.Duration, "a duration with a unit, such as 30s,", lowest, highest, fallback)
 }
 
-func bounded[T int | time.Duration](p *parameters, name string, parse func(string) (T, error), kind string, lowest, highest, fallback T) T {
+func bounded[T int64 | time.Duration](p *parameters, name string, read func(string) (T, error), kind string, lowest, highest, fallback T) T {
 	text := p.Get(name)
 	if text == "" {
 		return fallback
 	}
-	v, err := parse(text)
+	v, err := read(text)
 	if p.wrong == nil && (err != nil || v < lowest || v > highest) {
-		p.wrong = badRequest("%s=%.64q: use %s from %v to %v", name, text, kind, lowest, highest)
+		p.wrong = badRequest("%s=%.64q: %suse %s from %v to %v", name, text, parse.Cause(err), kind, lowest, highest)
 	}
 	return v
 }

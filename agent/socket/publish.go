@@ -40,6 +40,9 @@ func (x *exchange) publish() (any, error) {
 	if err := d.readHeaders(x.r.Header); err != nil {
 		return nil, err
 	}
+	if err := x.readEncoding(d); err != nil {
+		return nil, err
+	}
 	x.compress = d.Compress
 	limit := x.payloadLimit()
 	data, err := x.body(limit, func() *api.Error { return payloadTooLarge(x.queue, limit) })
@@ -50,6 +53,7 @@ func (x *exchange) publish() (any, error) {
 	if err := d.findKey(x.r.Header); err != nil {
 		return nil, err
 	}
+	x.noteMissingKey(&d.Publication)
 	// The message is here as a whole: a client that leaves now does not take it back.
 	receipt, err := x.Agent.Publish(x.base, x.queue.Name, d.Publication)
 	if err != nil {

@@ -77,7 +77,7 @@ func TestPublishRefusals(t *testing.T) {
 		{api.HeaderPriority, "99999999999999999999", 400, api.CodePriority},
 		{api.HeaderPriority, "urgent", 400, api.CodeBadRequest},
 		{api.HeaderPriority, "1.5", 400, api.CodeBadRequest},
-		{api.HeaderPlan, "Premium", 400, api.CodeBadRequest},
+		{api.HeaderPlan, "gold", 400, api.CodeBadRequest},
 		{api.HeaderWeight, "0", 400, api.CodeInvalidWeight},
 		{api.HeaderWeight, "-1", 400, api.CodeInvalidWeight},
 		{api.HeaderWeight, "NaN", 400, api.CodeInvalidWeight},
@@ -87,8 +87,8 @@ func TestPublishRefusals(t *testing.T) {
 		{api.HeaderWeight, "abc", 400, api.CodeInvalidWeight},
 		{api.HeaderWeight, "1000.001", 400, api.CodeInvalidWeight},
 		{api.HeaderWeight, "0.0001", 400, api.CodeInvalidWeight},
-		{api.HeaderWeight, "1.", 400, api.CodeInvalidWeight},
-		{api.HeaderWeight, ".5", 400, api.CodeInvalidWeight},
+		{api.HeaderWeight, "1.2.3", 400, api.CodeInvalidWeight},
+		{api.HeaderWeight, "0,5", 400, api.CodeInvalidWeight},
 		{api.HeaderWeight, "1,5", 400, api.CodeInvalidWeight},
 		{api.HeaderKey, "%", 400, api.CodeInvalidKey},
 		{api.HeaderKey, "%zz", 400, api.CodeInvalidKey},
@@ -110,7 +110,7 @@ func TestPublishRefusals(t *testing.T) {
 		{"Fairlead-Delay", "5", 400, api.CodeBadRequest},
 		{"Fairlead-Delay", "-5s", 400, api.CodeBadRequest},
 		{"Fairlead-Delay", "8760h1s", 400, api.CodeBadRequest},
-		{"Fairlead-Delay", "1d", 400, api.CodeBadRequest},
+		{"Fairlead-Delay", "1y", 400, api.CodeBadRequest},
 		{"Fairlead-At", "tomorrow", 400, api.CodeBadRequest},
 		{"Fairlead-At", "2926-11-29T12:00:00Z", 400, api.CodeBadRequest},
 		{"Fairlead-At", "2026-11-29 12:00:00", 400, api.CodeBadRequest},
@@ -119,7 +119,7 @@ func TestPublishRefusals(t *testing.T) {
 		{"Fairlead-Ttl", "-1s", 400, api.CodeBadRequest},
 		{"Fairlead-Ttl", "87601h", 400, api.CodeBadRequest},
 		{"Fairlead-Compress", "zstd", 400, api.CodeBadRequest},
-		{"Fairlead-Compress", "GZIP", 400, api.CodeBadRequest},
+		{"Fairlead-Compress", "zip", 400, api.CodeBadRequest},
 	} {
 		t.Run(fmt.Sprintf("%s %.20s", c.header, c.value), func(t *testing.T) {
 			wantError(t, r.call("POST", ordersPath, "x", c.header, c.value), c.status, c.code)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 )
 
 // Server answers on one socket. Its methods are safe for several goroutines.
@@ -21,6 +22,8 @@ type Server struct {
 	http     *http.Server
 	bodies   *semaphore.Weighted // bytes of bodies in memory
 	work     sync.WaitGroup      // connections, and whatever else was started
+
+	throttled *logthrottle.Log // for what can happen with every message
 
 	stopping  context.Context // ends when Stop begins: for those who wait
 	beginStop context.CancelFunc
@@ -40,6 +43,7 @@ func New(l *Listener, o Options) *Server {
 		o.limits = &standard
 	}
 	s := &Server{Options: o, listener: l, bodies: semaphore.NewWeighted(o.limits.allBodyBytes), conns: make(map[*conn]struct{})}
+	s.throttled = logthrottle.New(o.Logger)
 	s.stopping, s.beginStop = context.WithCancel(context.Background())
 	s.base, s.abandon = context.WithCancel(context.Background())
 	s.http = &http.Server{

@@ -39,7 +39,7 @@ func TestTiming(t *testing.T) {
 		{draft{at: "2027-11-29T12:00:01Z"}, 0, 0, 0, "within a year"},
 		{draft{at: "2026-11-29T12:00:01Z", delay: "1s"}, 0, 0, 0, "one of them"},
 		{draft{ttl: "0s"}, 0, 0, 0, "above 0s"},
-		{draft{ttl: "1d"}, 0, 0, 0, "unit"},
+		{draft{ttl: "1y"}, 0, 0, 0, "unit"},
 		{draft{delay: "1h", ttl: "1h"}, 0, 0, 0, "expire before it is due"},
 		{draft{delay: "1h"}, time.Hour, 0, 0, "expire before it is due"},
 	} {

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // ErrFile says that a file that the agent signs in with cannot be used: it is not there, it does not hold what it should, or it is secret and
@@ -40,10 +41,10 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		}
 	}
 	if cfg.Creds != "" {
-		opts = append(opts, nats.UserCredentials(cfg.Creds))
+		opts = append(opts, withCreds(rereading(cfg.Creds, secrets["nats.creds"])))
 	}
 	if cfg.NKey != "" {
-		opt, err := nats.NkeyOptionFromSeed(cfg.NKey)
+		opt, err := withSeed(secrets["nats.nkey"])
 		if err != nil {
 			return nil, fmt.Errorf("%w: nats.nkey: %s holds no seed of a user", ErrFile, cfg.NKey)
 		}
@@ -57,12 +58,7 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		opts = append(opts, nats.TokenHandler(rereading(cfg.TokenFile, secrets["nats.token_file"])))
 	}
 	if t := cfg.TLS; t != nil {
-		if t.CA != "" {
-			opts = append(opts, nats.RootCAs(t.CA))
-		}
-		if t.Cert != "" {
-			opts = append(opts, nats.ClientCert(t.Cert, t.Key))
-		}
+		opts = append(opts, certificates(t)...)
 		opts = append(opts, nats.Secure())
 		if t.HandshakeFirst {
 			opts = append(opts, nats.TLSHandshakeFirst())
@@ -110,7 +106,7 @@ func readSecret(path string) (string, error) {
 	case runtime.GOOS != "windows" && info.Mode().Perm()&forbiddenBits != 0:
 		return "", fmt.Errorf("%s has mode %04o, so that others can get at it: chmod 0400 (in a pod: defaultMode 0400 on the secret's volume, or 0440 with fsGroup)", path, info.Mode().Perm())
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return "", err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/payload"
 	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // Names of headers.
@@ -67,9 +68,8 @@ func Read(h nats.Header) Fields {
 			readOrigin(value, set)
 		case isServers(name):
 		case strings.EqualFold(name, Weight):
-			var usable bool
-			f.Weight, usable = fairshare.ParseWeight(value)
-			f.Unusable = !usable
+			weight, err := parse.Weight(value)
+			f.Weight, f.Unusable = weight, err != nil
 		case strings.EqualFold(name, Cost):
 			f.Cost, f.BadCost = ParseCost(value)
 		case strings.EqualFold(name, Timeout):
@@ -82,7 +82,9 @@ func Read(h nats.Header) Fields {
 			set(strings.ToLower(name), value)
 		case strings.EqualFold(name, Delayed):
 			f.Delayed = value
-		case hasPrefixFold(name, ownPrefix):
+		case applicationName(name) != "":
+			set(applicationName(name), value)
+		case hasPrefixFold(name, ownPrefix): // see Unheeded
 		case strings.EqualFold(name, ContentType):
 			f.ContentType = value
 		case strings.EqualFold(name, encoding) && strings.EqualFold(strings.TrimSpace(value), payload.Encoding):
@@ -156,7 +158,10 @@ func SetExpiry(h nats.Header, at, now time.Time) {
 
 // ParseExpiry reads the value of [Expires]. One that cannot be read is never.
 func ParseExpiry(value string) time.Time {
-	at, err := time.Parse(time.RFC3339, value)
+	if value == "" {
+		return time.Time{}
+	}
+	at, err := parse.Time(value)
 	if err != nil {
 		return time.Time{}
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -14,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // maxPayload is the largest payload that any queue may take, in bytes.
@@ -33,7 +36,7 @@ func (a *app) publishCommand() *cobra.Command {
 		Short: "Store a message, or a file of them",
 		Long: `Store DATA, or what stdin has, as one message, and print what the agent answered as JSON. Or store a file of messages:
 NDJSON, a line each: {"data":"text"} or {"data_base64":"…"}, with optional priority, key, plan, weight, id, replace, delay,
-at, ttl, content_type and headers. Then it prints how many were stored, tells on stderr which lines failed and why, and exits with 1
+at, ttl, compress, content_type and headers. Then it prints how many were stored, tells on stderr which lines failed and why, and exits with 1
 if any did.`,
 		Example: `  fairlead publish orders --priority high --key acme '{"order":17}'
   fairlead publish orders --id order-17 --header tenant-region=eu < order.json
@@ -78,14 +81,18 @@ if any did.`,
 func (a *app) publishOne(ctx context.Context, c *client.Client, args []string, f *publishFlags) error {
 	m := f.message
 	if f.at != "" {
-		at, err := time.Parse(time.RFC3339, f.at)
+		at, err := parse.Time(f.at)
 		if err != nil {
-			return usagef("--at %s: write a time such as 2026-11-29T12:00:00Z", quote(f.at))
+			return usagef("--at %s: %w", quote(f.at), err)
 		}
 		m.At = at
 	}
 	for _, h := range f.headers {
 		name, value, ok := strings.Cut(h, "=")
+		if strings.Contains(name, ":") { // as curl has it
+			name, value, ok = strings.Cut(h, ":")
+			value = strings.TrimSpace(value)
+		}
 		if !ok || name == "" {
 			return usagef("--header %s: write NAME=VALUE", quote(h))
 		}
@@ -139,7 +146,12 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 	}
 	bar := a.progress(size, "publishing", progressbar.OptionShowBytes(true))
 	var sum batchSummary
-	err := c.PublishBatch(ctx, queue, io.TeeReader(in, bar), func(l client.BatchLine) error {
+	lines, err := batchLines(io.TeeReader(in, bar))
+	if err != nil {
+		_ = bar.Finish()
+		return fmt.Errorf("--batch %s: %w", quote(path), err)
+	}
+	err = c.PublishBatch(ctx, queue, lines, func(l client.BatchLine) error {
 		switch {
 		case l.Result.Error != nil:
 			sum.Failed++
@@ -160,6 +172,19 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 		err = errReported
 	}
 	return err
+}
+
+// batchLines returns a file as UTF-8. It refuses a JSON array once, where the agent would refuse each of its lines.
+func batchLines(file io.Reader) (io.Reader, error) {
+	in := bufio.NewReader(textfile.Reader(file))
+	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	head, _ := in.Peek(in.Buffered())
+	if first, _, _ := bytes.Cut(bytes.TrimSpace(head), []byte("\n")); parse.OpensArray(first) {
+		return nil, parse.ErrArray
+	}
+	return in, nil
 }
 
 // progress returns a bar on stderr if that is a terminal, else one that shows nothing. total is -1 when it is not known.

@@ -1,0 +1,76 @@
+package credentials
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// The options of nats.go that take paths read the files byte for byte, and fail on a byte order mark. These take the decoded text.
+
+// withCreds signs in with the JWT and the seed of a credentials file.
+func withCreds(text func() string) nats.Option {
+	jwt := func() (string, error) { return nkeys.ParseDecoratedJWT([]byte(text() + "\n")) }
+	return nats.UserJWT(jwt, func(nonce []byte) ([]byte, error) {
+		pair, err := nkeys.ParseDecoratedNKey([]byte(text() + "\n"))
+		if err != nil {
+			return nil, fmt.Errorf("nats.creds: %w", err)
+		}
+		defer pair.Wipe()
+		return pair.Sign(nonce)
+	})
+}
+
+// withSeed signs in with a user's NKey.
+func withSeed(text string) (nats.Option, error) {
+	pair, err := nkeys.ParseDecoratedUserNKey([]byte(text + "\n"))
+	if err != nil {
+		return nil, err
+	}
+	public, err := pair.PublicKey()
+	return nats.Nkey(public, pair.Sign), err
+}
+
+// certificates reads the PEM files anew for each connection attempt.
+func certificates(t *config.TLS) (opts []nats.Option) {
+	var own nats.TLSCertHandler
+	var roots nats.RootCAsHandler
+	if t.Cert != "" {
+		own = func() (tls.Certificate, error) { return readKeyPair(t.Cert, t.Key) }
+	}
+	if t.CA != "" {
+		roots = func() (*x509.CertPool, error) { return readRoots(t.CA) }
+	}
+	if own != nil || roots != nil {
+		opts = append(opts, nats.ClientTLSConfig(own, roots))
+	}
+	return opts
+}
+
+func readKeyPair(certPath, keyPath string) (tls.Certificate, error) {
+	cert, certErr := textfile.Read(certPath)
+	key, keyErr := textfile.Read(keyPath)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+func readRoots(path string) (*x509.CertPool, error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("failed to parse %s: it holds no certificate in PEM form", path)
+	}
+	return pool, nil
+}

@@ -1,0 +1,75 @@
+package headers
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// Lifetime is a TTL as publishers write it on the socket. From a plain NATS publisher it counts from when the message was stored.
+const Lifetime = api.HeaderTTL
+
+// ErrUnknown says that a header begins with Fairlead- and is none of ours.
+var ErrUnknown = errors.New("there is no such header: check its spelling")
+
+var (
+	errSocketOnly = errors.New("it works only on the agent's socket: publish there")
+	errInSubject  = errors.New("the subject decides level and key: publish to PREFIX.q.QUEUE.LEVEL.KEY")
+	errCompress   = errors.New("compress the payload yourself, and set Content-Encoding: gzip")
+)
+
+// ParseLifetime reads the value of [Lifetime]. After an error it returns 0.
+func ParseLifetime(value string) (time.Duration, error) {
+	ttl, err := parse.Duration(value)
+	if err == nil && ttl <= 0 {
+		return 0, parse.ErrRange
+	}
+	return ttl, err
+}
+
+// applicationName returns x-name for Fairlead-Header-X-Name. It returns "" for other headers, and for names that no publisher may give.
+func applicationName(name string) string {
+	if !hasPrefixFold(name, api.HeaderPrefix) {
+		return ""
+	}
+	name = name[len(api.HeaderPrefix):]
+	if isServers(name) || IsOwn(name) || strings.EqualFold(name, ContentType) || strings.EqualFold(name, encoding) {
+		return ""
+	}
+	return strings.ToLower(name)
+}
+
+// IsOwn reports whether a header begins with Fairlead-.
+func IsOwn(name string) bool { return hasPrefixFold(name, ownPrefix) }
+
+// Unheeded says why a Fairlead-* header of a stored message has no effect, or returns nil if it has one.
+// Agents check headers before they store them, but nothing checks those of plain NATS publishers.
+func Unheeded(name, value string) (err error) {
+	is := func(known string) bool { return strings.EqualFold(name, known) }
+	switch {
+	case is(ID), is(Plan), is(size), is(Delayed), hasPrefixFold(name, originPrefix), applicationName(name) != "":
+	case is(Weight):
+		_, err = parse.Weight(value)
+	case is(Expires):
+		_, err = parse.Time(value)
+	case is(Lifetime):
+		_, err = ParseLifetime(value)
+	case is(Cost):
+		_, err = ParseCost(value)
+	case is(Timeout):
+		_, err = ParseTimeout(value)
+	case is(Replace) && strings.HasPrefix(value, "{"): // an agent's record
+	case is(Replace), is(api.HeaderDelay), is(api.HeaderAt):
+		err = errSocketOnly
+	case is(api.HeaderPriority), is(api.HeaderKey):
+		err = errInSubject
+	case is(api.HeaderCompress):
+		err = errCompress
+	default:
+		err = ErrUnknown
+	}
+	return err
+}

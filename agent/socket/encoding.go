@@ -1,0 +1,71 @@
+package socket
+
+import (
+	"compress/gzip"
+	"compress/zlib"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+)
+
+// unpackBody makes a compressed body read as the original, so that all limits apply to what it expands to.
+// It returns whether it did, or else the name of an encoding that the agent cannot undo.
+func (x *exchange) unpackBody() (unpacked bool, foreign string) {
+	encoding := strings.ToLower(strings.Join(x.r.Header["Content-Encoding"], ", "))
+	if encoding == "" || encoding == "identity" || x.r.Body == http.NoBody {
+		return false, ""
+	}
+	if encoding != "gzip" && encoding != "x-gzip" && encoding != "deflate" {
+		return false, encoding
+	}
+	request := *x.r // the HTTP server goes on using the original
+	request.Body = &packedBody{ReadCloser: x.r.Body, encoding: encoding}
+	request.ContentLength = -1
+	x.r = &request
+	return true, ""
+}
+
+// packedBody expands a body while it is read.
+type packedBody struct {
+	io.ReadCloser
+	encoding string
+	plain    io.Reader // nil before the first Read, which has a deadline
+	err      error     // of opening it
+}
+
+// Read implements io.Reader.
+func (p *packedBody) Read(b []byte) (n int, err error) {
+	switch {
+	case p.plain != nil || p.err != nil:
+	case p.encoding == "deflate":
+		p.plain, p.err = zlib.NewReader(p.ReadCloser)
+	default:
+		p.plain, p.err = gzip.NewReader(p.ReadCloser)
+	}
+	if err = p.err; err == nil {
+		n, err = p.plain.Read(b)
+	}
+	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, err
+	}
+	return n, fmt.Errorf("it is not the %s that Content-Encoding announces: %s", p.encoding, err.Error())
+}
+
+// readEncoding deals with the Content-Encoding of a publish. A payload that arrives compressed is stored so.
+// An unknown encoding goes to the worker with its header, as it does from a NATS publisher.
+func (x *exchange) readEncoding(d *draft) error {
+	unpacked, foreign := x.unpackBody()
+	d.Compress = d.Compress || unpacked
+	if foreign == "" {
+		return nil
+	}
+	if err := checkText("content-encoding", foreign, maxValue); err != nil {
+		return err
+	}
+	d.keep("content-encoding", foreign)
+	x.throttled.Warn("a message has a Content-Encoding other than gzip or deflate: its worker gets the encoded bytes and the header", "queue", x.queue.Name, "encoding", foreign)
+	return nil
+}

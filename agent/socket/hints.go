@@ -1,0 +1,49 @@
+package socket
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// wideHint recognises UTF-16 by the zero byte beside the line's first character.
+func wideHint(line []byte) string {
+	const start = 4 // a byte order mark and one character
+	if bytes.IndexByte(line[:min(len(line), start)], 0) < 0 {
+		return ""
+	}
+	return "it looks like UTF-16: save the file as UTF-8"
+}
+
+// lineHint adds the usual cause to an error of the JSON decoder.
+func lineHint(line []byte, err error) string {
+	said := err.Error()
+	met := func(characters string) bool {
+		rest, ok := strings.CutPrefix(said, "invalid character '")
+		return ok && strings.ContainsAny(rest[:1], characters) && strings.Contains(rest, "looking for beginning")
+	}
+	switch {
+	case bytes.HasPrefix(line, []byte("[")):
+		return parse.ErrArray.Error()
+	case strings.HasPrefix(said, "unknown field"):
+		return said + `: the payload goes into "data"`
+	case met(`\TFNI`):
+		return said + ": JSON has double quotes, true, false and null, and no NaN or Infinity"
+	case met("#/"):
+		return said + ": JSON has no comments"
+	case !bytes.HasPrefix(line, []byte("{")), !bytes.HasSuffix(line, []byte("}")), strings.Contains(said, "follows its end"):
+		return said + `: write one whole message a line, such as {"data":"text"}, with a line feed and no comma after it`
+	}
+	return said
+}
+
+// noteMissingKey warns of a message in which key_from found nothing: a wrong path would otherwise switch fair share off unnoticed.
+func (x *exchange) noteMissingKey(p *broker.Publication) {
+	if from := x.queue.FairShare.KeyFrom; from != nil && p.Key == "" {
+		x.throttled.Warn("fair_share.key_from of queue "+x.queue.Name+" found no key in a message, which is stored without one",
+			"queue", x.queue.Name, "looked_for", cmp.Or(from.Header, from.JSON))
+	}
+}

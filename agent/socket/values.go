@@ -1,0 +1,75 @@
+package socket
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/payload"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// parsePlan returns a plan's name as the queue spells it.
+func parsePlan(q *config.Queue, name string) (string, error) {
+	if _, ok := q.Plans[name]; ok {
+		return name, nil
+	}
+	plans := slices.Sorted(maps.Keys(q.Plans))
+	i, err := parse.Name(name, plans)
+	if err != nil {
+		return "", badRequest("plan %.64q: %suse one of the plans of queue %s: %s", name, parse.Cause(err), q.Name, cmp.Or(strings.Join(plans, ", "), "it has none"))
+	}
+	return plans[i], nil
+}
+
+func parseWeight(text string) (fairshare.Weight, error) {
+	w, err := parse.Weight(text)
+	if err != nil {
+		return 0, refuse(api.CodeInvalidWeight, "weight %.32q: %suse a number above 0, at most 1000, with at most three decimals, such as 2.5", text, parse.Cause(err))
+	}
+	return w, nil
+}
+
+// parseLevel reads a level's number or name; nil: none is given.
+func parseLevel(q *config.Queue, text string) (*int, error) {
+	if text == "" {
+		return nil, nil
+	}
+	n, err := parse.Level(text, q.Levels, q.LevelNames)
+	switch {
+	case errors.Is(err, parse.ErrRange):
+		return nil, refuse(api.CodePriority, "priority %.32q: queue %s has the levels 0 (the highest) to %d", text, q.Name, q.Levels-1)
+	case err != nil:
+		names := cmp.Or(strings.Join(q.LevelNames, ", "), "it has none")
+		return nil, badRequest("priority %.32q: %suse a number from 0 (the highest) to %d, or one of the names of queue %s: %s", text, parse.Cause(err), q.Levels-1, q.Name, names)
+	}
+	return &n, nil
+}
+
+func parseReplace(text string) (replace bool, within time.Duration, err error) {
+	if replace, err = parse.Bool(text); err == nil {
+		return replace, 0, nil
+	}
+	if within, err = parse.Duration(text); err != nil || within <= 0 {
+		return false, 0, badRequest("replace %.32q: %suse true, or a duration with a unit, such as 5m, after which the first one is delivered at the latest", text, parse.Cause(err))
+	}
+	return true, within, nil
+}
+
+// parseCompress reports whether a message asks to be compressed. If not, the queue decides.
+func parseCompress(text string) (bool, error) {
+	if strings.EqualFold(strings.TrimSpace(text), payload.Encoding) {
+		return true, nil
+	}
+	on, err := parse.Bool(text)
+	if err != nil {
+		return false, badRequest("compression %.32q: only %s is known", text, payload.Encoding)
+	}
+	return on, nil
+}

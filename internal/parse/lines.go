@@ -1,0 +1,20 @@
+package parse
+
+import (
+	"bytes"
+	"errors"
+)
+
+// ByteOrderMark is what some programs put in front of UTF-8 text.
+const ByteOrderMark = "\ufeff"
+
+// ErrArray says that a JSON array was given in place of JSON lines.
+var ErrArray = errors.New("it is a JSON array: write one message a line, for instance with jq -c '.[]'")
+
+// OpensArray reports whether a line begins a JSON array of objects that continues on the next.
+func OpensArray(line []byte) bool {
+	line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte(ByteOrderMark)))
+	rest, opens := bytes.CutPrefix(line, []byte("["))
+	rest = bytes.TrimSpace(rest)
+	return opens && (len(rest) == 0 || rest[0] == '{' && rest[len(rest)-1] != ']')
+}
