@@ -165,12 +165,12 @@ func TestARingKeepsWhatItEvicts(t *testing.T) {
 	}
 }
 
-// A message so big that its dead letter does not fit keeps its short record; and one for which even that is too much stays.
+// A message becomes a dead letter however little room it leaves for the record.
 func TestABigMessageDies(t *testing.T) {
 	// A server that takes less than others, so that the largest message is handled at once on a slow machine too.
 	r := newOutside(t, func(o *server.Options) { o.MaxPayload = 128 << 10 }).rig(givesUp)
 	room := int(r.MaxPayload())
-	for _, spare := range []int{700, 300} { // what the server's limit leaves beside the payload
+	for _, spare := range []int{700, 300, 20} { // what the server's limit leaves beside the payload
 		seq := r.raw("p0.a", strings.Repeat("x", room-spare))
 		r.settle(r.take(1)[0], queue.Reject, strings.Repeat("e", 1000))
 		if d := r.deadLetterOf(seq); d.Size != int64(room-spare) {
@@ -178,10 +178,6 @@ func TestABigMessageDies(t *testing.T) {
 		}
 		r.finished()
 	}
-	r.raw("p0.a", strings.Repeat("x", room-20))
-	r.told(queue.Unavailable, r.take(1)[0], queue.Reject, "boom")
-	until(t, "it is noticed", func() bool { return r.counters.DeadFailed.Load() > 0 })
-	until(t, "it alone is stored", func() bool { return r.stored() == 1 })
 }
 
 // What a raw publisher writes cannot pass for a record, nor get into the server's controls.

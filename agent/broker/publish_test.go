@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
@@ -269,9 +271,7 @@ func TestAWriteIsRepeatedInsideTheDedupWindow(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, func(q *config.Queue) { q.DedupWindow = tt.window })
 			for _, stream := range []string{r.names.Stream(r.q.Name), r.names.DelayStream(r.q.Name)} {
-				if err := r.wire.JS.DeleteStream(within(t), stream); err != nil {
-					t.Fatal(err)
-				}
+				r.editStream(stream, func(c *jetstream.StreamConfig) { c.NoAck, c.RePublish = true, nil })
 			}
 			silent, err := r.wire.NC.SubscribeSync("fl.>") // takes, and does not answer
 			if err != nil {

@@ -24,6 +24,10 @@ type Bucket interface {
 	Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error)
 	// Delete removes a record.
 	Delete(ctx context.Context, key string) error
+	// SkipSiblings stops watching the other agents' heartbeats, given this one's key; "" watches them again.
+	SkipSiblings(key string)
+	// MaxValue returns the size of the largest value, in bytes.
+	MaxValue() int
 }
 
 // The keys of records: an agent's id follows, or a queue's name. Both are valid in a key.

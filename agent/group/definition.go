@@ -14,7 +14,8 @@ import (
 type definitionRecord struct {
 	Revision   int64           `json:"revision"`
 	Hash       string          `json:"hash"`
-	Definition json.RawMessage `json:"definition"`
+	Definition json.RawMessage `json:"definition,omitempty"`
+	Parts      *parts          `json:"parts,omitempty"` // instead of a definition that is too large
 	SetBy      string          `json:"set_by"`
 }
 
@@ -23,11 +24,15 @@ type definition struct {
 	record uint64 // the record's revision, for compare-and-set
 	stamp  stamp  // as its author wrote it
 	setBy  string
+	parts  *parts       // nil if the record has it all
 	queue  config.Queue // usable only without a problem
 	// hash is that of queue by this version. It differs from the author's when the author's version knows other
 	// settings; two files that say the same must not look different for that.
 	hash    string
 	problem string // why this version cannot use it, or ""
+
+	comparedWith stamp // see differencesFrom
+	differences  string
 }
 
 func writeDefinition(q config.Queue, agent string) []byte {
@@ -45,6 +50,10 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 		return d
 	}
 	d.stamp, d.setBy = stamp{r.Revision, r.Hash}, cmp.Or(r.SetBy, d.setBy)
+	if r.Parts != nil {
+		d.parts, d.problem = r.Parts, partsMissing
+		return d
+	}
 	if len(r.Definition) == 0 {
 		d.problem = "its record has no definition"
 		return d

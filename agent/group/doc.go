@@ -25,6 +25,19 @@
 // predecessor has crashed. If another run goes on writing under the id, then the one that was born later (by the revision
 // of its first heartbeat) gives way, and its owner is told.
 //
+// # The relay
+//
+// If every agent watched every heartbeat, NATS would send the square of the fleet. So in a fleet of more than four, one agent, the relay,
+// writes a digest each interval and at each change: the heartbeats that changed, went stale or were deleted, and a checksum of all live
+// ones. It holds that record by compare-and-set, and names two standbys that take over when it leaves or falls silent.
+//
+//	watching all ──a digest has this agent's checksum──> following: own heartbeat and digest only
+//	      ^                                                   │
+//	      └──none has for three intervals; named a standby; a definition to replace
+//
+// The checksum turns any missed change into a return to watching. Agents of older versions keep watching all heartbeats, and theirs are
+// relayed like any other.
+//
 // # Definitions
 //
 // The record def.<queue> has the definition in force. Agents can have different files:
@@ -60,6 +73,7 @@
 //   - For a moment after a change, agents can have different definitions.
 //   - Liveness is an opinion: an agent that is paused or cut off for longer than stale_after counts as gone although it
 //     may come back, and its definition may be replaced meanwhile; a higher revision then wins again.
+//   - When the relay dies, followers hear of changes up to two intervals late; when the standbys die with it, up to four.
 //   - While the bucket cannot be used, nobody is seen to come or go.
 //   - Agents of different versions can hash one file differently; the older then warns of the newer. An agent whose version
 //     cannot use the definition in force runs another one than its peers.

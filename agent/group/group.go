@@ -53,7 +53,7 @@ type Capsule struct {
 type Peer struct {
 	Agent string
 	Capsule
-	Age time.Duration // how long ago its record changed, by this agent's clock
+	Age time.Duration // how long ago its record changed, or the relay vouched for it, by this agent's clock
 }
 
 // Group is this agent's place among the others. All methods can be called from several goroutines.
@@ -80,7 +80,7 @@ type Group struct {
 
 	own       []ownQueue
 	capsules  []Capsule
-	edition   int    // of own: raised by each reload
+	edition   int    // raised by each reload, and when the watch widens
 	wrote     bool   // there may be a heartbeat
 	born      uint64 // revision of the first stored heartbeat
 	foreign   bool   // the record under this agent's id is another one's, or a predecessor's
@@ -88,8 +88,10 @@ type Group struct {
 
 	peers   map[string]*peer       // by record
 	inForce map[string]*definition // by queue, also of queues that this agent does not have
-	known   bool                   // everything was seen at least once
-	decided bool                   // the definitions in force were known once
+	parts   map[string][]byte      // of large definitions, by record
+	relay   relay
+	known   bool // everything was seen at least once
+	decided bool // the definitions in force were known once
 
 	usableAt time.Time // when the bucket was last known to work for this agent
 	lastErr  error     // why it did not last time; nil: it did
@@ -102,7 +104,8 @@ func New(b Bucket, cfg Config) *Group {
 	g := &Group{
 		bucket: b, cfg: cfg, log: cfg.Logger, key: heartbeatPrefix + cfg.Agent, replaces: replaces,
 		heartbeatDue: due(), notifyDue: due(), ready: make(chan struct{}),
-		peers: map[string]*peer{}, inForce: map[string]*definition{},
+		peers: map[string]*peer{}, inForce: map[string]*definition{}, parts: map[string][]byte{},
+		relay: relay{due: due(), changes: map[string]*change{}},
 	}
 	g.answerStart = sync.OnceFunc(func() { close(g.ready) })
 	for _, c := range cfg.Capsules {
@@ -110,6 +113,8 @@ func New(b Bucket, cfg Config) *Group {
 	}
 	g.Reload(cfg.Definitions)
 	b.Subscribe(heartbeatPrefix, g.recordChanged)
+	b.Subscribe(digestKey, g.digestChanged)
+	b.Subscribe(partPrefix, g.partChanged)
 	b.Subscribe(definitionPrefix, g.recordChanged)
 	return g
 }
@@ -124,6 +129,7 @@ func (g *Group) Start(ctx context.Context) error {
 		running, g.end = context.WithCancel(context.Background())
 		g.usableAt = time.Now()
 		g.work.Go(func() { g.runHeartbeats(running) })
+		g.work.Go(func() { g.runRelay(running) })
 		g.work.Go(func() { g.runNotifications(running) })
 	}
 	g.mu.Unlock()
@@ -265,13 +271,13 @@ func (g *Group) runNotifications(ctx context.Context) {
 	}
 	for sleep(ctx, g.notifyDue, time.Hour) {
 		var queues []string
-		for _, q := range g.Definitions() {
-			if hash := q.Hash(); told[q.Name] != hash {
+		g.mu.Lock()
+		for _, q := range g.own {
+			if hash := g.hashInUseLocked(q); told[q.Name] != hash {
 				told[q.Name] = hash
 				queues = append(queues, q.Name)
 			}
 		}
-		g.mu.Lock()
 		for _, queue := range queues {
 			if d := g.inForce[queue]; d != nil {
 				g.log.Info("the definition of a queue has changed", "queue", queue, "revision", d.stamp.Revision, "set_by", d.setBy)
@@ -298,7 +304,7 @@ func (g *Group) Reload(defs []config.Queue) {
 	defer g.mu.Unlock()
 	g.own = nil
 	for _, q := range defs {
-		g.own = append(g.own, ownQueue{q, stampOf(q)})
+		g.own = append(g.own, ownQueue{q, stampOf(q), sync.OnceValue(func() []byte { return writeDefinition(q, g.cfg.Agent) })})
 	}
 	g.edition++
 	loop.Signal(g.heartbeatDue)
@@ -328,6 +334,9 @@ func (g *Group) bucketUsed(ctx context.Context, err error) {
 		g.log.Info("the coordination bucket can be used again")
 	}
 	g.usableAt = now
+	if long && g.relay.following {
+		g.relay.agreed = now
+	}
 	for _, p := range g.peers { // each by itself
 		if long {
 			p.changed = now.Add(-max(now.Sub(p.changed)-silence, 0))

@@ -23,6 +23,7 @@ type heartbeat struct {
 	Capsules    []Capsule        `json:"capsules"`
 	Definitions map[string]stamp `json:"definitions"`
 	IntervalMS  int64            `json:"interval_ms"`
+	Relays      bool             `json:"relays,omitempty"` // it can take over as the relay
 }
 
 // stamp identifies a definition.
@@ -60,7 +61,7 @@ func (g *Group) runHeartbeats(ctx context.Context) {
 		}
 		h := heartbeat{
 			Agent: g.cfg.Agent, Boot: g.cfg.Boot, Born: g.born, Capsules: g.capsules, Definitions: map[string]stamp{},
-			IntervalMS: g.cfg.Interval.Milliseconds(),
+			IntervalMS: g.cfg.Interval.Milliseconds(), Relays: true,
 		}
 		for _, o := range g.own {
 			h.Definitions[o.Name] = o.stamp
@@ -95,21 +96,41 @@ func (g *Group) recordChanged(e bucket.Entry) {
 	switch {
 	case e.Key == g.key:
 		g.ownRecordLocked(e)
-		return
 	case isDefinition:
 		if delete(g.inForce, queue); !e.Deleted {
-			g.inForce[queue] = readDefinition(queue, e.Value, e.Revision)
+			g.inForce[queue] = g.assembleLocked(queue, readDefinition(queue, e.Value, e.Revision))
 		}
+		g.changedLocked()
 	default:
-		old := g.peers[e.Key]
-		if delete(g.peers, e.Key); !e.Deleted {
-			now := &peer{beat: readHeartbeat(e.Value), changed: time.Now(), live: true}
-			g.peers[e.Key] = now
-			if old != nil && old.live && old.beat.same(now.beat) {
-				return
-			}
+		g.peerChangedLocked(e)
+	}
+}
+
+// peerChangedLocked takes another agent's heartbeat, watched or relayed.
+func (g *Group) peerChangedLocked(e bucket.Entry) {
+	old, checksum := g.peers[e.Key], checksumOf(e)
+	if old != nil && !e.Deleted {
+		if old.revision == e.Revision && (!old.live || old.checksum == checksum) {
+			return // known from a digest
+		}
+		if old.live && old.checksum == checksum {
+			old.changed, old.revision = time.Now(), e.Revision
+			return
 		}
 	}
+	g.noteLocked(changeOf(e))
+	if delete(g.peers, e.Key); !e.Deleted {
+		now := &peer{beat: readHeartbeat(e.Value), changed: time.Now(), live: true, revision: e.Revision, checksum: checksum}
+		g.peers[e.Key] = now
+		if old != nil && old.live && old.beat.same(now.beat) {
+			return
+		}
+	}
+	g.changedLocked()
+}
+
+// changedLocked acts on a change of the peers or of the definitions in force.
+func (g *Group) changedLocked() {
 	if len(g.replacementsLocked()) > 0 {
 		loop.Signal(g.heartbeatDue) // a review follows it
 	}
@@ -119,6 +140,10 @@ func (g *Group) recordChanged(e bucket.Entry) {
 // ownRecordLocked takes a record under this agent's own id: its own, one that a crashed predecessor left, or one of another agent
 // that wrongly has the same id.
 func (g *Group) ownRecordLocked(e bucket.Entry) {
+	if checksum := checksumOf(e); checksum != g.relay.ownChecksum {
+		g.relay.ownChecksum = checksum
+		g.noteLocked(changeOf(e))
+	}
 	h := readHeartbeat(e.Value)
 	g.foreign = !e.Deleted && h.Boot != g.cfg.Boot
 	switch {

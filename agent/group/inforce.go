@@ -13,14 +13,17 @@ import (
 // ownQueue is a queue as this agent's file has it.
 type ownQueue struct {
 	config.Queue
-	stamp stamp
+	stamp  stamp
+	record func() []byte // that puts it in force; made once
 }
 
 // peer is another agent, as its last heartbeat described it.
 type peer struct {
-	beat    heartbeat
-	changed time.Time // when its record last did, by this agent's clock
-	live    bool
+	beat     heartbeat
+	changed  time.Time // when its record last did, by this agent's clock
+	live     bool
+	revision uint64 // of its record
+	checksum uint64
 }
 
 // staleLocked is when a peer counts as gone if nothing more is heard of it. One that says itself that it writes less often has longer.
@@ -42,13 +45,20 @@ func (g *Group) review(ctx context.Context, began time.Time, edition int) error 
 		g.mu.Unlock()
 		return nil // another heartbeat is to come
 	}
+	loop.Signal(g.relay.due)
+	if g.relay.following { // the relay says who is gone
+		g.mu.Unlock()
+		return g.dropUnusedParts(ctx)
+	}
+	g.relay.seesAll = true
 	if !g.known {
 		g.known = true
 		loop.Signal(g.notifyDue)
 	}
-	for _, p := range g.peers { // each by itself
+	for key, p := range g.peers { // each by itself
 		if p.live && !began.Before(g.staleLocked(p)) {
 			p.live = false
+			g.noteLocked(change{Key: key, Revision: p.revision, Stale: true})
 			loop.Signal(g.notifyDue)
 		}
 	}
@@ -66,12 +76,12 @@ func (g *Group) review(ctx context.Context, began time.Time, edition int) error 
 	if len(replacements) > 0 {
 		return g.review(ctx, began, edition)
 	}
-	return nil
+	return g.dropUnusedParts(ctx)
 }
 
 // replacement is a definition that is to be put in force, and the revision of the record that this was decided on.
 type replacement struct {
-	queue  config.Queue
+	queue  ownQueue
 	record uint64
 }
 
@@ -80,7 +90,7 @@ func (g *Group) replacementsLocked() (list []replacement) {
 	for _, o := range g.own {
 		d := g.inForce[o.Name]
 		if d == nil {
-			list = append(list, replacement{o.Queue, 0})
+			list = append(list, replacement{o, 0})
 			continue
 		}
 		carried, outranked := false, false
@@ -90,7 +100,7 @@ func (g *Group) replacementsLocked() (list []replacement) {
 			outranked = outranked || p.live && s.Revision > o.Revision
 		}
 		if g.replaces(o.stamp, d, carried, outranked) {
-			list = append(list, replacement{o.Queue, d.record})
+			list = append(list, replacement{o, d.record})
 		}
 	}
 	return list
@@ -106,7 +116,10 @@ func replaces(own stamp, d *definition, carried, outranked bool) bool {
 // replace puts a definition in force, if the record is still the one that was decided on. Whatever comes of it, the next look shows
 // what is in force.
 func (g *Group) replace(ctx context.Context, r replacement) error {
-	_, err := g.bucket.Swap(ctx, definitionPrefix+r.queue.Name, writeDefinition(r.queue, g.cfg.Agent), r.record)
+	record, err := g.recordOf(ctx, r)
+	if err == nil {
+		_, err = g.bucket.Swap(ctx, definitionPrefix+r.queue.Name, record, r.record)
+	}
 	if !errors.Is(err, bucket.ErrConflict) { // another agent was faster, or an earlier write of this one was carried out after all
 		g.bucketUsed(ctx, err)
 	}
@@ -115,8 +128,24 @@ func (g *Group) replace(ctx context.Context, r replacement) error {
 
 // inUseLocked is the definition that holds here of a queue of this agent's file.
 func (g *Group) inUseLocked(o ownQueue) config.Queue {
-	if d := g.inForce[o.Name]; g.known && d != nil && d.problem == "" && !d.same(o.stamp) {
+	if d := g.followedLocked(o); d != nil {
 		return d.queue
 	}
 	return o.Queue
+}
+
+// hashInUseLocked is the hash of that definition.
+func (g *Group) hashInUseLocked(o ownQueue) string {
+	if d := g.followedLocked(o); d != nil {
+		return d.hash
+	}
+	return o.stamp.Hash
+}
+
+// followedLocked returns the definition that holds here instead of the file's, or nil.
+func (g *Group) followedLocked(o ownQueue) *definition {
+	if d := g.inForce[o.Name]; g.known && d != nil && d.problem == "" && !d.same(o.stamp) {
+		return d
+	}
+	return nil
 }

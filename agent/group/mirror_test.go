@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -56,6 +58,8 @@ type Mirror struct {
 	moved  chan struct{} // closed when seen grows
 	silent bool
 	cut    bool
+	only   string // the one heartbeat that is watched; "": all
+	sent   int    // records that the watch has brought
 }
 
 type subscription struct {
@@ -93,6 +97,21 @@ func (m *Mirror) Subscribe(prefix string, f func(bucket.Entry)) {
 		if strings.HasPrefix(key, prefix) {
 			f(e)
 		}
+	}
+}
+
+// MaxValue is that of a small server.
+func (m *Mirror) MaxValue() int { return 8 << 10 }
+
+// SkipSiblings is as in the real bucket: a new watch begins, with what is stored.
+func (m *Mirror) SkipSiblings(key string) {
+	m.store.mu.Lock()
+	defer m.store.mu.Unlock()
+	m.mu.Lock()
+	m.only, m.queue, m.seen = key, nil, 0
+	m.mu.Unlock()
+	for _, e := range slices.SortedFunc(maps.Values(m.store.entries), func(a, b bucket.Entry) int { return int(a.Revision) - int(b.Revision) }) {
+		m.watched(e)
 	}
 }
 
@@ -188,7 +207,10 @@ func (m *Mirror) carryOut(ctx context.Context, op Op, e bucket.Entry, expected *
 func (m *Mirror) watched(e bucket.Entry) {
 	lag := m.o.Lag()
 	m.mu.Lock()
-	m.queue = append(m.queue, delivery{e, time.Now().Add(lag)})
+	if m.only == "" || e.Key == m.only || !strings.HasPrefix(e.Key, heartbeatPrefix) {
+		m.sent++
+		m.queue = append(m.queue, delivery{e, time.Now().Add(lag)})
+	}
 	m.mu.Unlock()
 	time.AfterFunc(lag, m.deliver)
 }

@@ -40,7 +40,7 @@ func (g *Group) differencesLocked() (all []string) {
 				"file or this agent's version changes", d, d.problem)
 		case !d.same(o.stamp) && !soon: // a lone agent's edit is in force in a moment
 			say("this agent follows %s: its own file (revision %d) differs in: %s; to put it in force, raise its revision above %d",
-				d, o.Revision, list(differences(o.Queue, d.queue)), d.stamp.Revision)
+				d, o.Revision, d.differencesFrom(o), d.stamp.Revision)
 		}
 		var others []string
 		for _, p := range g.peers { // sorted below
@@ -60,6 +60,14 @@ func (g *Group) differencesLocked() (all []string) {
 	return all
 }
 
+// differencesFrom lists the settings in which a file differs. It remembers the answer, which is slow to find among many tenants.
+func (d *definition) differencesFrom(o ownQueue) string {
+	if d.comparedWith != o.stamp {
+		d.comparedWith, d.differences = o.stamp, list(differences(o.Queue, d.queue))
+	}
+	return d.differences
+}
+
 // String names the definition in warnings.
 func (d *definition) String() string {
 	return fmt.Sprintf("revision %d set by %s", d.stamp.Revision, d.setBy)
@@ -72,10 +80,13 @@ func Record(queue string) string { return definitionPrefix + queue }
 // they are the same. It serves commands that look at a file without running an agent.
 func Compare(q config.Queue, record []byte) string {
 	d := readDefinition(q.Name, record, 0)
-	if d.same(stampOf(q)) {
+	if own := stampOf(q); d.same(own) || d.parts != nil && d.stamp == own {
 		return ""
 	}
 	inForce := fmt.Sprintf("queue %s: another definition is in force, %s", q.Name, d)
+	if d.parts != nil {
+		return inForce
+	}
 	if d.problem != "" {
 		return fmt.Sprintf("%s, and this version cannot use it (%s): an agent with this file keeps to the file", inForce, d.problem)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -53,6 +54,13 @@ type Bucket struct {
 	subs    []subscription
 	seen    uint64        // the newest revision that the watch has shown since it was opened
 	moved   chan struct{} // closed when seen grows
+
+	scope    scope
+	families map[string]bool // first tokens of the keys in use
+
+	everLoaded   bool
+	failure      error // of the last watch, until one has caught up
+	failingSince time.Time
 }
 
 type subscription struct {
@@ -64,7 +72,7 @@ type subscription struct {
 // it is started.
 func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 	b := &Bucket{
-		w: w, log: log.Named("bucket"), name: name,
+		w: w, log: log.Named("bucket"), name: name, families: map[string]bool{"schedule": true}, // read without a subscription
 		entries: map[string]Entry{}, moved: make(chan struct{}), restart: make(chan struct{}, 1), loaded: make(chan struct{}),
 	}
 	b.load = sync.OnceFunc(func() { close(b.loaded) })
@@ -77,6 +85,7 @@ func New(w *wire.Wire, name string, log hclog.Logger) *Bucket {
 func (b *Bucket) Subscribe(prefix string, f func(Entry)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.includeLocked(prefix)
 	b.subs = append(b.subs, subscription{prefix, f})
 	for _, e := range b.listLocked(prefix) { // records are independent of each other
 		f(e)
@@ -159,6 +168,9 @@ func (b *Bucket) run() {
 	for try := 0; b.ctx.Err() == nil; try++ {
 		began := time.Now()
 		err := b.watch()
+		if err != nil {
+			b.failed(err)
+		}
 		if err != nil && b.ctx.Err() == nil && (try < 3 || try%20 == 0) {
 			b.log.Warn("the coordination bucket cannot be watched; trying again", "bucket", b.name, "error", err)
 		}
@@ -181,7 +193,10 @@ func (b *Bucket) watch() error {
 	if err != nil {
 		return wire.Translate(err)
 	}
-	w, err := kv.WatchAll(ctx)
+	b.mu.Lock()
+	watched, filters := b.scope, b.scope.filters(b.families)
+	b.mu.Unlock()
+	w, err := kv.WatchFiltered(ctx, filters)
 	if err != nil {
 		return wire.Translate(err)
 	}
@@ -198,13 +213,13 @@ func (b *Bucket) watch() error {
 			case !ok:
 				return errors.New("the watch has ended")
 			case u == nil:
-				b.complete(snapshot)
+				b.complete(snapshot, watched)
 				snapshot = nil
 			default:
 				if snapshot != nil {
 					snapshot[u.Key()] = true
 				}
-				b.apply(Entry{Key: u.Key(), Value: u.Value(), Revision: u.Revision(), Deleted: u.Operation() != jetstream.KeyValuePut})
+				b.apply(Entry{Key: u.Key(), Value: u.Value(), Revision: u.Revision(), Deleted: u.Operation() != jetstream.KeyValuePut}, watched)
 			}
 		case <-b.restart:
 			return nil
@@ -215,7 +230,7 @@ func (b *Bucket) watch() error {
 }
 
 // apply takes over one record.
-func (b *Bucket) apply(e Entry) {
+func (b *Bucket) apply(e Entry, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := b.entries[e.Key]
@@ -228,7 +243,7 @@ func (b *Bucket) apply(e Entry) {
 	if gone := before.Revision == 0 || before.Deleted; !known && !(gone && e.Deleted) {
 		b.tellLocked(e)
 	}
-	if e.Revision > b.seen {
+	if e.Revision > b.seen && watched == b.scope {
 		b.seen = e.Revision
 		close(b.moved)
 		b.moved = make(chan struct{})
@@ -244,17 +259,18 @@ func (b *Bucket) tellLocked(e Entry) {
 }
 
 // complete ends a snapshot: what is not in it was deleted while nobody watched, or the whole bucket was made anew.
-func (b *Bucket) complete(snapshot map[string]bool) {
+func (b *Bucket) complete(snapshot map[string]bool, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key, e := range b.entries {
-		if snapshot == nil || snapshot[key] {
+		if snapshot == nil || snapshot[key] || !watched.covers(key) {
 			continue
 		}
 		if delete(b.entries, key); !e.Deleted {
 			b.tellLocked(Entry{Key: key, Revision: e.Revision, Deleted: true})
 		}
 	}
+	b.everLoaded, b.failure = true, nil
 	b.load()
 }
 
@@ -294,6 +310,12 @@ func (b *Bucket) Swap(ctx context.Context, key string, value []byte, revision ui
 	return b.write(ctx, key, value, wire.ExpectLast(revision))
 }
 
+// MaxValue returns the size of the largest value that a record can have, in bytes.
+func (b *Bucket) MaxValue() int {
+	const headerRoom = 512
+	return int(min(b.w.MaxPayload(), math.MaxInt32)) - headerRoom
+}
+
 // Delete removes a record.
 func (b *Bucket) Delete(ctx context.Context, key string) error {
 	_, err := b.write(ctx, key, nil, nats.Header{"KV-Operation": {"DEL"}, headers.TTL: {markAge.String()}})
@@ -304,6 +326,7 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Header) (uint64, error) {
 	m := &nats.Msg{Subject: "$KV." + b.name + "." + key, Header: h, Data: value}
 	b.mu.Lock()
+	b.includeLocked(key)
 	before := b.seen
 	b.mu.Unlock()
 	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { b.w.Write(m, done) })

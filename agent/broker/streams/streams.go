@@ -77,6 +77,9 @@ func (s *Streams) look(ctx context.Context, q config.Queue) error {
 
 // EnsureJournal makes the stream of a queue's journal, or brings it to what the definition says.
 func (s *Streams) EnsureJournal(ctx context.Context, q config.Queue) error {
+	if err := s.CheckDomains(ctx, []config.Queue{q}); err != nil {
+		return err
+	}
 	return s.ensure(ctx, s.journal(q))
 }
 

@@ -1,0 +1,154 @@
+package group
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/bucket"
+	"github.com/fairlead/fairlead/agent/loop"
+)
+
+const (
+	// digestKey is the record in which the relay tells the others about heartbeats.
+	digestKey = "peers"
+	// repeats is in how many digests a change appears. The bucket keeps only the last, so a slow watch can miss one.
+	repeats = 3
+	// digestBytes bounds the changes in one digest.
+	digestBytes = 32 << 10
+	// changeOverhead is about what a change takes besides its key and value.
+	changeOverhead = 64
+)
+
+// digest is the relay's view of the fleet. In an idle fleet it has no changes, and its size is constant.
+type digest struct {
+	Relay      string   `json:"relay"`    // the key of its heartbeat
+	Standbys   []string `json:"standbys"` // those of the agents that keep watching, to take over
+	IntervalMS int64    `json:"interval_ms"`
+	Checksum   uint64   `json:"checksum,string"` // of all live heartbeats
+	Changes    []change `json:"changes,omitempty"`
+}
+
+func (d digest) interval() time.Duration {
+	return time.Duration(min(d.IntervalMS, longestInterval.Milliseconds())) * time.Millisecond
+}
+
+// change is a heartbeat that has new content, has gone stale or was deleted.
+type change struct {
+	Key      string `json:"key"`
+	Revision uint64 `json:"revision"`
+	Value    []byte `json:"value,omitempty"`
+	Stale    bool   `json:"stale,omitempty"`
+	Deleted  bool   `json:"deleted,omitempty"`
+
+	seen time.Time
+	sent int
+}
+
+// checksumOf covers a heartbeat's bytes, so that versions that know different fields agree on it.
+func checksumOf(e bucket.Entry) uint64 {
+	if e.Deleted {
+		return 0
+	}
+	sum := sha256.Sum256(append([]byte(e.Key), e.Value...))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// fleetLocked returns the number of live agents, this one included, and the checksum of their heartbeats.
+func (g *Group) fleetLocked() (size int, checksum uint64) {
+	size, checksum = 1, g.relay.ownChecksum
+	for _, p := range g.peers { // neither depends on the order
+		if p.live {
+			size++
+			checksum ^= p.checksum
+		}
+	}
+	return size, checksum
+}
+
+// noteLocked keeps a change that this agent has seen for itself, in case it is or becomes the relay.
+func (g *Group) noteLocked(c change) {
+	if g.relay.seesAll {
+		c.seen = time.Now()
+		g.relay.changes[c.Key] = &c
+	}
+	loop.Signal(g.relay.due)
+}
+
+func changeOf(e bucket.Entry) change {
+	return change{Key: e.Key, Revision: e.Revision, Value: e.Value, Deleted: e.Deleted}
+}
+
+// composeLocked returns the next digest. The changes that were sent least come first.
+func (g *Group) composeLocked() []byte {
+	d := digest{Relay: g.key, IntervalMS: g.cfg.Interval.Milliseconds()}
+	_, d.Checksum = g.fleetLocked()
+	for _, key := range slices.Concat(g.relay.last.Standbys, slices.Sorted(maps.Keys(g.peers))) {
+		if p := g.peers[key]; len(d.Standbys) < standbys && p != nil && p.live && p.beat.Relays && !slices.Contains(d.Standbys, key) {
+			d.Standbys = append(d.Standbys, key)
+		}
+	}
+	bytes := 0
+	for _, c := range slices.SortedFunc(maps.Values(g.relay.changes), func(a, b *change) int {
+		return cmp.Or(cmp.Compare(a.sent, b.sent), cmp.Compare(a.Revision, b.Revision))
+	}) {
+		if bytes > digestBytes {
+			loop.Signal(g.relay.due)
+			break
+		}
+		bytes += len(c.Key) + len(c.Value) + changeOverhead
+		d.Changes = append(d.Changes, *c)
+		c.sent++
+	}
+	value, _ := json.Marshal(d) // cannot fail: strings, bytes and numbers
+	return value
+}
+
+// digestChanged takes the digest from the bucket's goroutine.
+func (g *Group) digestChanged(e bucket.Entry) {
+	if e.Key != digestKey {
+		return
+	}
+	var d digest
+	if e.Deleted {
+		e.Revision = 0
+	} else if json.Unmarshal(e.Value, &d) != nil {
+		d = digest{} // it has no relay, so somebody takes over
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := &g.relay
+	r.last, r.revision, r.heard = d, e.Revision, time.Now()
+	loop.Signal(r.due)
+	if r.following {
+		for _, c := range d.Changes {
+			g.applyLocked(c)
+		}
+	}
+	if _, checksum := g.fleetLocked(); checksum != d.Checksum {
+		return
+	}
+	r.agreed = r.heard
+	for _, p := range g.peers { // each by itself
+		if p.live && r.following {
+			p.changed = r.heard
+		}
+	}
+}
+
+// applyLocked takes a relayed change, unless this agent knows something newer.
+func (g *Group) applyLocked(c change) {
+	p := g.peers[c.Key]
+	switch {
+	case c.Key == g.key, p != nil && p.revision > c.Revision, p == nil && c.Deleted:
+	case !c.Stale:
+		g.peerChangedLocked(bucket.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, Deleted: c.Deleted})
+	case p != nil && p.live:
+		p.live, p.revision = false, c.Revision
+		g.changedLocked()
+	}
+}
