@@ -59,7 +59,7 @@ func collect(ctx context.Context, sub *nats.Subscription, most int) (list []*Sto
 		meta, notMessage := m.Metadata()
 		switch {
 		case notMessage != nil: // the status that ends the pull
-			return list, nil
+			err = fmt.Errorf("the consumer answered %s %s", m.Header.Get("Status"), m.Header.Get("Description"))
 		case meta.Sequence.Consumer != uint64(len(list))+1:
 			err = errors.New("a message was lost on the way")
 		default:

@@ -17,9 +17,14 @@ type StreamInfo struct {
 	Limit  int       `json:"limit"`
 	Now    time.Time `json:"ts"` // by the server's clock, which also dates messages
 	Config struct {
-		Replicas int    `json:"num_replicas"`
-		FirstSeq uint64 `json:"first_seq"`
+		Replicas    int    `json:"num_replicas"`
+		FirstSeq    uint64 `json:"first_seq"`
+		AllowDirect bool   `json:"allow_direct"`
 	} `json:"config"`
+	Cluster *struct {
+		Name   string `json:"name"`
+		Leader string `json:"leader"`
+	} `json:"cluster"`
 	State struct {
 		Messages uint64            `json:"messages"`
 		Bytes    uint64            `json:"bytes"`
@@ -83,5 +88,6 @@ func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*St
 	if err != nil {
 		return nil, fmt.Errorf("broker: subjects of %s: %w", stream, err)
 	}
+	w.noteLocation(stream, &info)
 	return &info, nil
 }

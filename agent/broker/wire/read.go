@@ -31,9 +31,21 @@ type Look struct {
 
 const noMessage = 10037 // JetStream's answer when there is no such message
 
-// Read looks at one message. It asks the stream's leader: a replica may still show what was deleted. It returns nil when
-// there is no such message. It has the time that the largest message may take which the server allows; see [Wait].
+// Read looks at one message. It returns nil when there is none, for which it takes no mirror's or lagging replica's word. It is safe
+// across a leaf node's link; only there may it show a message that was deleted a moment ago.
 func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error) {
+	at, err := w.locate(ctx, stream)
+	switch {
+	case err != nil:
+		return nil, err
+	case at.remote:
+		return w.readRemote(ctx, stream, l, at)
+	}
+	return w.readAtLeader(ctx, stream, l)
+}
+
+// readAtLeader asks the stream's leader. It has the time that the largest message may take which the server allows; see [Wait].
+func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored, error) {
 	var r struct {
 		Message *struct {
 			Subject string    `json:"subject"`

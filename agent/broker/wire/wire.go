@@ -44,6 +44,8 @@ type Wire struct {
 	deleting chan struct{} // holds one for each delete under way
 	wanted   func(rights.Direction, string) rights.Permission
 
+	locations locations
+
 	mu      sync.Mutex
 	denials []denial            // what the server has refused this identity
 	asked   map[*asked]struct{} // calls that end when they are refused

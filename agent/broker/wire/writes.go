@@ -40,6 +40,7 @@ func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 		done(PubAck{}, err)
 		return
 	}
+	w.SawSize(m.Size())
 	w.Writes.Do(m, func(answer *nats.Msg, err error) {
 		var ack PubAck
 		if err == nil {

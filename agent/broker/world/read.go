@@ -61,7 +61,16 @@ func (w *World) begin(x *reading) {
 		go w.follow(c, id, x.Read)
 		return
 	}
-	x.timer = time.AfterFunc(readWait, func() { w.readOver(id, false, wire.ErrOutcomeUnknown) })
+	if !w.Wire.DirectSafe(w.Names.Stream(w.name)) {
+		delete(w.open, id)
+		w.mu.Unlock()
+		go w.readByConsumer(x)
+		return
+	}
+	x.timer = time.AfterFunc(readWait, func() {
+		w.Wire.DistrustDirect()
+		w.readOver(id, false, wire.ErrOutcomeUnknown)
+	})
 	w.mu.Unlock()
 	w.readBySequence(id, x.Read)
 }

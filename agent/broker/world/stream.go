@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -21,10 +22,12 @@ import (
 
 // message converts a stored message into one of the queue, with the stored one as its content.
 func (w *World) message(s *wire.Stored) *queue.Message {
+	header := headerSize(s.Header)
 	q := &queue.Message{
 		Seq: s.Seq, Stored: s.Time, Line: strings.TrimPrefix(s.Subject, w.Names.SubjectPrefix(w.name)),
-		Size: len(s.Data) + 512, Content: &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data},
+		Size: len(s.Data) + max(512, header), Content: &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data},
 	}
+	w.Wire.SawSize(header + payloadSize(s))
 	q.Replaces = replacement(q.Line, q.Seq, s.Header)
 	for name, values := range s.Header {
 		if len(values) == 0 {
@@ -45,6 +48,25 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 		q.Expires = s.Time.Add(ttl) // of a raw publisher, or from before the queue had a TTL
 	}
 	return q
+}
+
+// headerSize is about how many bytes headers take.
+func headerSize(h nats.Header) (n int) {
+	for name, values := range h {
+		for _, value := range values {
+			n += len(name) + len(": \r\n") + len(value)
+		}
+	}
+	return n
+}
+
+// payloadSize is the size of a message's payload, which a notice only names.
+func payloadSize(s *wire.Stored) int {
+	if len(s.Data) > 0 {
+		return len(s.Data)
+	}
+	n, _ := strconv.Atoi(lastOf(s.Header["Nats-Msg-Size"]))
+	return n
 }
 
 // replacement returns what a message is to replace; nil when it is nothing.

@@ -26,6 +26,7 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 	}
 	path := command.Flags().String("config", "", "the file")
 	setup := command.Flags().Bool("setup", false, "of the identity of \"fairlead setup\"")
+	leaf := command.Flags().Bool("leaf", false, "the agent reaches JetStream through a leaf node or a gateway; nats.domain implies it")
 	format := addOutputFlag(command, "conf", "json")
 	command.RunE = func(*cobra.Command, []string) error {
 		cfg, err := a.loadConfig(*path)
@@ -34,6 +35,9 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 		}
 		n := names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket)
 		list := rights.OfAgent(n, cfg.Queues)
+		if *leaf || cfg.NATS.Domain != "" {
+			list = append(list, rights.BehindLeaf(n, cfg.Queues)...)
+		}
 		if *setup {
 			list = rights.OfSetup(n, cfg.Queues)
 		} else if !cfg.Coordination.Lead {

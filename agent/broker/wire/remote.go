@@ -1,0 +1,162 @@
+package wire
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// A leaf node closes its link when a message on it exceeds max_payload, and JetStream's own answers are no exception.
+// STREAM.MSG.GET encodes a message in base64, a third larger. A direct read adds a few headers. Only a consumer adds nothing, and it
+// costs the most. So a stream outside this agent's cluster is read directly, and through consumers when there are signs of messages
+// that leave no room for those headers.
+const (
+	// directHeaders is more than a direct read adds to a message, subject included, in bytes.
+	directHeaders = 4 << 10
+	// largePart: messages that average more than one such part of max_payload are a sign.
+	largePart = 8
+	// cautionAge is how long a sign counts.
+	cautionAge = 10 * time.Minute
+	// localAge and remoteAge are how long a stream's description is relied on.
+	localAge  = 10 * time.Minute
+	remoteAge = 5 * time.Second
+)
+
+// location says where a stream is, as seen from one server.
+type location struct {
+	server   string
+	until    time.Time
+	remote   bool // it holds users' messages, and the way to it may cross a leaf node's link
+	large    bool // its messages are, on average
+	replicas int
+}
+
+type locations struct {
+	mu       sync.Mutex
+	byStream map[string]location
+	caution  time.Time // until when remote streams are not read directly
+}
+
+// noteLocation learns from a stream's description.
+func (w *Wire) noteLocation(stream string, info *StreamInfo) {
+	nc := w.NC.Current()
+	at := location{server: nc.ConnectedServerName(), until: time.Now().Add(localAge), replicas: info.Config.Replicas}
+	c := info.Cluster
+	local := c == nil || c.Leader == at.server || c.Name != "" && c.Name == nc.ConnectedClusterName()
+	if !local && info.Config.AllowDirect { // the journal and the bucket do not, and their writers leave room for base64
+		at.remote, at.until = true, time.Now().Add(remoteAge)
+		at.large = info.State.Bytes/max(info.State.Messages, 1) > uint64(w.MaxPayload()/largePart)
+	}
+	w.locations.mu.Lock()
+	defer w.locations.mu.Unlock()
+	if w.locations.byStream == nil {
+		w.locations.byStream = map[string]location{}
+	}
+	w.locations.byStream[stream] = at
+}
+
+func (w *Wire) lastLocation(stream string) location {
+	w.locations.mu.Lock()
+	defer w.locations.mu.Unlock()
+	return w.locations.byStream[stream]
+}
+
+// locate returns where a stream is. It fails only on silence: a refusal is left for the read to report.
+func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
+	if at := w.lastLocation(stream); at.server == w.NC.ConnectedServerName() && time.Now().Before(at.until) {
+		return at, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, AnswerWait)
+	defer cancel()
+	if _, err := w.Info(ctx, stream, "", 0); err != nil && ctx.Err() != nil {
+		return location{}, err
+	}
+	return w.lastLocation(stream), nil
+}
+
+// SawSize tells the wire of a stored message of so many bytes, headers included.
+func (w *Wire) SawSize(bytes int) {
+	if bytes > directHeaders && int64(bytes) > w.MaxPayload()-directHeaders {
+		w.DistrustDirect()
+	}
+}
+
+// DistrustDirect has remote streams read through consumers for a while. Call it when a direct read stays unanswered: its answer
+// may have closed the link, and would do so again.
+func (w *Wire) DistrustDirect() {
+	w.locations.mu.Lock()
+	defer w.locations.mu.Unlock()
+	w.locations.caution = time.Now().Add(cautionAge)
+}
+
+// DirectSafe reports whether a stream may be read directly, as far as is known. It does not block.
+func (w *Wire) DirectSafe(stream string) bool {
+	w.locations.mu.Lock()
+	defer w.locations.mu.Unlock()
+	at := w.locations.byStream[stream]
+	return !at.remote || !at.large && time.Now().After(w.locations.caution)
+}
+
+// readRemote reads one message of a remote stream. It asks the stream's leader only to confirm that there is none, or when NATS
+// allows no other way.
+func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
+	ctx, cancel := context.WithTimeout(ctx, AnswerWait+Wait(w.NC.MaxPayload()))
+	defer cancel()
+	direct := w.DirectSafe(stream)
+	if direct {
+		if m := w.readDirect(ctx, stream, l); m != nil {
+			return m, nil
+		}
+	}
+	list, err := w.Consume(ctx, stream, l, 1, 0)
+	refused := errors.As(err, new(*APIError)) || errors.As(err, new(*NotPermittedError))
+	switch {
+	case len(list) > 0:
+		return list[0], nil
+	case err == nil && at.replicas == 1, err != nil && !refused:
+		return nil, err
+	case refused && !direct:
+		if m := w.readDirect(ctx, stream, l); m != nil {
+			return m, nil
+		}
+	}
+	return w.readAtLeader(ctx, stream, l)
+}
+
+// readDirect returns a message if a replica of the stream itself, not a mirror, answers with one. nil proves nothing.
+func (w *Wire) readDirect(ctx context.Context, stream string, l Look) *Stored {
+	limited, cancel := context.WithTimeout(ctx, Wait(w.NC.MaxPayload()))
+	defer cancel()
+	body, _ := json.Marshal(l) // cannot fail: a number, strings and a time
+	ask := &nats.Msg{Subject: "$JS.API.DIRECT.GET." + stream, Data: body}
+	m, err := Permitted(limited, w, ask.Subject, func(ctx context.Context) (*nats.Msg, error) { return w.NC.RequestMsgWithContext(ctx, ask) })
+	if errors.Is(err, context.DeadlineExceeded) {
+		w.DistrustDirect()
+	}
+	if err != nil || takeLast(m.Header, "Nats-Stream") != stream {
+		return nil
+	}
+	s := &Stored{Subject: takeLast(m.Header, "Nats-Subject"), Header: m.Header, Data: m.Data}
+	s.Seq, _ = strconv.ParseUint(takeLast(m.Header, "Nats-Sequence"), 10, 64)
+	s.Time, _ = time.Parse(time.RFC3339Nano, takeLast(m.Header, "Nats-Time-Stamp"))
+	return s
+}
+
+// takeLast removes and returns the value that the server has added behind the publisher's.
+func takeLast(h nats.Header, name string) string {
+	values := h[name]
+	switch len(values) {
+	case 0:
+		return ""
+	case 1:
+		delete(h, name)
+	default:
+		h[name] = values[:len(values)-1]
+	}
+	return values[len(values)-1]
+}
