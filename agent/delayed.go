@@ -18,7 +18,11 @@ import (
 func (a *Agent) moveDue() {
 	recurring := schedules.Publisher{Bucket: a.client.Bucket(), Warn: logthrottle.New(a.log).Warn}
 	recurring.Publish = func(ctx context.Context, queue string, s config.Schedule, id string) error { // as if an app did
-		_, err := engine{a}.Publish(ctx, queue, broker.Publication{Level: -1, Key: s.Key, ID: id, Data: []byte(s.Data)})
+		p := broker.Publication{Level: -1, Key: s.Key, ID: id, Data: []byte(s.Data), Timeout: s.Timeout}
+		if s.Cost > 0 {
+			p.Cost = &s.Cost
+		}
+		_, err := engine{a}.Publish(ctx, queue, p)
 		return err
 	}
 	for name, seat := range a.roster.Load().seats { // each by itself

@@ -273,6 +273,10 @@ type Schedule struct {
 	Key string `yaml:"key" as:"tenant"`
 	// The payload. Put JSON in quotes. Absent: empty.
 	Data string `yaml:"data" as:"data"`
+	// What each job will use, such as tokens. Absent: 1.
+	Cost int64 `yaml:"cost" range:"1 1000000000"`
+	// Time limit for one attempt of each job. Absent: the queue's timeout.
+	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
 }
 
 // cronParser reads crontabs as cron does, and remembers what it has read.

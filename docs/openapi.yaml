@@ -10,7 +10,7 @@ info:
     operation says in x-fairlead-sockets on which it is. The host in a URL does not matter.
 
     An error is {"error":{"code","message"}}. Besides the answers that are listed, any call can be answered 403 forbidden (the
-    connection's user and group are not in listen.allow_uids or listen.allow_gids), 500 internal (a bug) and 503 overloaded
+    connection's user and group are not on the list of who may connect, publish or pull), 500 internal (a bug) and 503 overloaded
     (too many connections or large requests at once); a call that does not exist 404 not_found, one with another method 405
     method_not_allowed. What is no HTTP, and a head that is too large, is answered in plain text.
 
@@ -44,6 +44,8 @@ paths:
         - {$ref: "#/components/parameters/Delay"}
         - {$ref: "#/components/parameters/At"}
         - {$ref: "#/components/parameters/TTL"}
+        - {$ref: "#/components/parameters/Cost"}
+        - {$ref: "#/components/parameters/Timeout"}
         - {$ref: "#/components/parameters/Compress"}
         - {$ref: "#/components/parameters/ContentType"}
         - {$ref: "#/components/parameters/Traceparent"}
@@ -89,7 +91,10 @@ paths:
       responses:
         "200":
           description: "messages, and before them the settlements of the body that failed, if there are any"
-          headers: {Fairlead-State: {$ref: "#/components/headers/State"}}
+          headers:
+            Fairlead-State: {$ref: "#/components/headers/State"}
+            Fairlead-Concurrency: {schema: {type: integer}, required: true, description: "the capsule's, which all its workers share"}
+            Fairlead-Limited: {schema: {enum: [concurrency]}, required: false, description: "workers have free handlers, and the capsule has no free slot"}
           content:
             application/x-ndjson: {schema: {anyOf: [{$ref: "#/components/schemas/Delivery"}, {$ref: "#/components/schemas/SettleFailed"}]}}
             application/vnd.fairlead.frames: {schema: {type: string, format: binary, description: "frames of u32 length of the rest, u32 length of the metadata, metadata as a line of the other form without data, payload; big-endian"}}
@@ -122,6 +127,12 @@ paths:
             Fairlead-Key: {schema: {type: string}, required: true, description: "percent-encoded"}
             Fairlead-Seq: {schema: {type: integer}, required: true}
             Fairlead-Attempt: {schema: {type: integer}, required: true}
+            Fairlead-Max-Attempts: {schema: {type: integer}, required: true}
+            Fairlead-Snoozes: {schema: {type: integer}, required: true}
+            Fairlead-Cost: {schema: {type: integer}, required: true}
+            Fairlead-Timeout: {schema: {type: string}, required: false}
+            Fairlead-Concurrency: {schema: {type: integer}, required: true}
+            Fairlead-Limited: {schema: {enum: [concurrency]}, required: false}
             Fairlead-Fence: {schema: {type: integer}, required: true}
             Fairlead-Id: {schema: {type: string}, required: false}
             traceparent: {schema: {type: string}, required: false}
@@ -153,6 +164,9 @@ paths:
       tags: [take]
       x-fairlead-sockets: [app]
       summary: "Settle one delivery, for shells: done, remove the message"
+      parameters:
+        - {$ref: "#/components/parameters/UsedCost"}
+        - {$ref: "#/components/parameters/Output"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -169,6 +183,25 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/NackDelay"}
         - {$ref: "#/components/parameters/Reason"}
+        - {$ref: "#/components/parameters/UsedCost"}
+      responses:
+        "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownToken"}
+        "409": {$ref: "#/components/responses/NotSettled"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/messages/{token}/snooze:
+    parameters: [{$ref: "#/components/parameters/Token"}]
+    post:
+      operationId: snooze
+      tags: [take]
+      x-fairlead-sockets: [app]
+      summary: "Settle one delivery, for shells: try it later, without using an attempt"
+      parameters:
+        - {$ref: "#/components/parameters/SnoozeDelay"}
+        - {$ref: "#/components/parameters/Scope"}
+        - {$ref: "#/components/parameters/Reason"}
+        - {$ref: "#/components/parameters/UsedCost"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -184,6 +217,7 @@ paths:
       summary: "Settle one delivery, for shells: give up on it, to the dead letters"
       parameters:
         - {$ref: "#/components/parameters/Reason"}
+        - {$ref: "#/components/parameters/UsedCost"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -199,6 +233,7 @@ paths:
       summary: "Settle one delivery, for shells: still on it, move the deadline"
       parameters:
         - {$ref: "#/components/parameters/Lease"}
+        - {$ref: "#/components/parameters/Progress"}
       responses:
         "204": {description: "ok", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -568,6 +603,8 @@ components:
     Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 8760h", schema: {$ref: "#/components/schemas/Duration"}}
     At: {name: Fairlead-At, in: header, description: "deliver not before this time, within a year; not with Fairlead-Delay", schema: {type: string, format: date-time}}
     TTL: {name: Fairlead-TTL, in: header, description: "drop it if it is not delivered within this long from now, above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
+    Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, minimum: 0, maximum: 1000000000, default: 1}}
+    Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one attempt, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
     Compress: {name: Fairlead-Compress, in: header, description: store this one compressed, schema: {enum: [gzip]}}
     ContentType: {name: Content-Type, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
     Traceparent: {name: traceparent, in: header, description: kept and handed to the consumer, schema: {type: string, maxLength: 1024}}
@@ -577,8 +614,13 @@ components:
     Lease: {name: lease, in: query, description: "how long a delivery may take until it is settled or extended, 10ms to 24h. Default: the capsule's, for extend the delivery's own", schema: {$ref: "#/components/schemas/Duration"}}
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
+    SnoozeDelay: {name: delay, in: query, required: true, description: at most 8760h, schema: {$ref: "#/components/schemas/Duration"}}
+    Scope: {name: scope, in: query, description: key holds back all jobs of the tenant, schema: {enum: [job, key], default: job}}
+    UsedCost: {name: cost, in: query, description: what the attempt really used, schema: {type: integer, minimum: 0, maximum: 1000000000}}
+    Output: {name: output, in: query, description: "JSON text, kept if the queue has a history", schema: {type: string}}
+    Progress: {name: progress, in: query, description: JSON text, schema: {type: string, maxLength: 1024}}
     NackDelay: {name: delay, in: query, description: "at most 8760h; 0s is at once. Default: the queue's backoff", schema: {$ref: "#/components/schemas/Duration"}}
-    Reason: {name: reason, in: query, description: kept with a dead letter; cut at 1 KiB, schema: {type: string}}
+    Reason: {name: reason, in: query, description: kept with a dead letter; cut at 4 KiB, schema: {type: string}}
     Keys: {name: keys, in: query, description: "how many tenants to show, the largest first", schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
     PeekMax: {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 10}}
     PeekPriority: {name: priority, in: query, description: of this level only, schema: {$ref: "#/components/schemas/Level"}}
@@ -672,6 +714,8 @@ components:
         ttl: {$ref: "#/components/schemas/Duration"}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
+        cost: {type: [integer, string], minimum: 0, maximum: 1000000000, description: "what the job will use. Default: 1"}
+        timeout: {$ref: "#/components/schemas/Duration"}
     BatchResult:
       type: object
       description: either what was stored, or the error of this line
@@ -685,7 +729,7 @@ components:
     # Take and settle
     Delivery:
       type: object
-      required: [token, queue, priority, key, seq, attempt, enqueued_at, deadline, fence, headers]
+      required: [token, queue, priority, key, seq, attempt, enqueued_at, deadline, fence, cost, max_attempts, snoozes, headers]
       properties:
         token: {type: string, description: names this delivery; settle with it}
         queue: {type: string}
@@ -701,16 +745,24 @@ components:
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string, description: the payload when it is valid UTF-8}
         data_base64: {$ref: "#/components/schemas/Base64"}
+        cost: {type: integer, description: as the publisher declared it}
+        max_attempts: {type: integer, description: "0: no limit"}
+        snoozes: {type: integer, description: how often it was returned without using an attempt}
+        timeout_at: {type: string, format: date-time, description: "when this attempt is revoked, however often it is extended"}
     Settlement:
       type: object
       additionalProperties: false
       required: [token, result]
       properties:
         token: {type: string}
-        result: {description: "ack: done. nack: try again. reject: to the dead letters. extend: still on it", enum: [ack, nack, reject, extend]}
-        delay: {$ref: "#/components/schemas/Duration", description: "of nack. Default: the queue's backoff"}
-        reason: {type: string, description: of nack and reject}
+        result: {description: "ack: done. nack: try again. reject: to the dead letters. snooze: try later without using an attempt. extend: still on it", enum: [ack, nack, reject, snooze, extend]}
+        delay: {$ref: "#/components/schemas/Duration", description: "required for snooze, optional for nack. Default: the queue's backoff"}
+        reason: {type: string, description: "of nack, reject and snooze"}
         lease: {$ref: "#/components/schemas/Duration", description: "of extend. Default: the delivery's own"}
+        scope: {description: "of snooze. key holds back all jobs of the tenant", enum: [job, key]}
+        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
+        output: {description: "of ack: any JSON value, kept if the queue has a history"}
+        progress: {description: "of extend: any JSON value of up to 1 KiB"}
     SettleResult:
       type: object
       required: [token, status]
@@ -733,7 +785,7 @@ components:
         session: {type: string, description: name it in pulls}
         event: {description: "clients ignore events that they do not know", enum: [ping, revoked, draining]}
         token: {type: string, description: "of revoked: the delivery that is not this app's any more"}
-        reason: {description: of revoked, enum: [expired, lease_lost]}
+        reason: {description: of revoked, enum: [expired, lease_lost, cancelled, timeout]}
 
     # Read
     AgentStatus:
@@ -750,6 +802,7 @@ components:
         capsules: {type: array, items: {$ref: "#/components/schemas/CapsuleStatus"}}
         peers: {type: array, items: {$ref: "#/components/schemas/Peer"}}
         warnings: {type: array, items: {type: string}}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why queues cannot serve}
     BrokerStatus:
       type: object
       required: [connected, embedded, reconnects]
@@ -774,6 +827,7 @@ components:
         delivered: {type: integer}
         takes: {type: integer, description: requests for messages to the leaders of queues}
         empty_takes: {type: integer, description: those that brought nothing}
+        limited: {type: boolean, description: workers have free handlers that concurrency keeps idle}
     CapsuleQueue:
       type: object
       required: [name, backs_off]
@@ -835,6 +889,8 @@ components:
         as_of: {type: string, format: date-time, description: older than the overview when the queue could not be looked at since}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
         warnings: {type: array, items: {type: string}}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
+        unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
     LevelOverview:
       type: object
       required: [priority, waiting, in_flight, delayed, oldest_age_seconds, delivered_per_second]
@@ -888,6 +944,8 @@ components:
         bytes: {type: integer}
         paused: {type: boolean}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: "what waits because of a limit: the main reason"}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
+        unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
     QueueList:
       type: object
       required: [queues]
@@ -915,6 +973,8 @@ components:
         leader: {type: string, description: "the agent that decides for the queue, and knows these numbers"}
         schedules: {type: array, items: {$ref: "#/components/schemas/Upcoming"}}
         warnings: {type: array, items: {type: string}}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
+        unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
     Upcoming:
       type: object
       required: [name, next]
@@ -937,10 +997,19 @@ components:
       properties:
         key: {type: string, description: "the tenant whose limit it is; absent: that of the queue"}
         waiting: {type: integer}
-        because: {enum: [in_flight, rate]}
+        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation]}
         limit: {type: integer, description: "how many may be in flight, or start"}
-        per: {description: of a rate, enum: [second, minute, hour]}
+        per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}
+        until: {type: string, format: date-time, description: of a snooze}
+    Problem:
+      type: object
+      required: [queue, reason, message, since]
+      properties:
+        queue: {type: string}
+        reason: {type: string, description: "a short name, such as no_leader"}
+        message: {type: string, description: "the cause, and what to do about it"}
+        since: {type: string, format: date-time}
     KeyStat:
       type: object
       required: [key, waiting, in_flight, weight, weight_from]
