@@ -50,7 +50,8 @@ type Delays struct {
 	// Warn logs what can happen often.
 	Warn func(text string, args ...any)
 
-	gates sync.Map // queue -> *gate
+	gates   sync.Map // queue -> *gate
+	tallies sync.Map // queue -> *tally
 }
 
 // Store stores a message for a queue among the delayed ones, until its time has come, and calls done once with its handle. That of a
@@ -137,19 +138,6 @@ func (d *Delays) List(ctx context.Context, q config.Queue, most int) (*api.Delay
 		list.Delayed = append(list.Delayed, shown)
 	}
 	return list, nil
-}
-
-// Counts counts the delayed messages of a queue by the level that they would be served at now.
-func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
-	counts := make([]uint64, q.Levels)
-	all, _, err := d.under(ctx, q.Name, ">")
-	if errors.Is(err, wire.ErrStreamMissing) {
-		return counts, nil // then there are none
-	}
-	for _, one := range all {
-		counts[levelOf(q, one)]++
-	}
-	return counts, err
 }
 
 // under lists the delayed messages of a queue whose subjects match a filter, the earliest first. It also returns the server's time.

@@ -20,6 +20,7 @@
 //   - A delayed message enters its queue once, and not before its time, also when agents or the server die in between.
 //   - A message that does not fit under the limits of the delay stream is refused, and displaces no other.
 //   - One that was cancelled does not enter it.
+//   - Due messages enter by level. Where the queue keeps tenants apart, those of a level take turns.
 //   - In a full queue it waits, and holds up nobody for whom there is room.
 //
 // # Non-guarantees

@@ -1,9 +1,11 @@
 package delays
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -24,6 +26,10 @@ const (
 	pauseFull = 20 * time.Millisecond
 	// pauseEach is added to it for each message that was found, so that many that wait for room cost the server little.
 	pauseEach = 20 * time.Microsecond
+	// slice is how long the mover works on one list at least, and sliceFactor how many times as long as it took to get the list. Then it
+	// lists again, so that what has fallen due meanwhile need not wait behind a flood.
+	slice       = 100 * time.Millisecond
+	sliceFactor = 4
 	// atATime is how many messages are moved at the same time.
 	atATime = 64
 	// overdue is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
@@ -55,6 +61,9 @@ func (d *Delays) Move(ctx context.Context, queue string, definition func() (conf
 		if !ok {
 			m = &mover{Delays: d, queue: queue}
 		}
+		if m.more {
+			continue
+		}
 		wait := pause
 		if m.full {
 			wait = pauseFull
@@ -70,46 +79,66 @@ func (d *Delays) Move(ctx context.Context, queue string, definition func() (conf
 // mover moves the due messages of a queue. Another agent may have done so before.
 type mover struct {
 	*Delays
-	queue  string
-	listed int             // how many messages the last look has found
-	full   bool            // the queue had no room for them
-	copies map[string]bool // handles of messages that are in the queue already
-	from   time.Time       // since when copies has them; zero while JetStream would know
-	large  map[string]bool // handles of messages that do not fit into the queue; looked at again with what is forgotten
-	look   time.Time       // when to look for that
+	queue    string
+	listed   int  // how many messages the last look has found
+	full     bool // the queue had no room for them
+	more     bool // the last list was left unfinished
+	turns    turns
+	stranded []names.Delayed // overdue ones of that list, which the next one would lack
+	copies   map[string]bool // handles of messages that are in the queue already
+	from     time.Time       // since when copies has them; zero while JetStream would know
+	large    map[string]bool // handles of messages that do not fit into the queue; looked at again with what is forgotten
+	look     time.Time       // when to look for that
 }
 
-// moveAll moves the due messages in order, as far as the queue has room. If the queue refuses one, those of other tenants and levels
-// still have their turn.
+// moveAll moves due messages in their turns, as far as the queue has room and for one slice of time. If the queue refuses one, those of
+// other tenants and levels still have their turn.
 func (m *mover) moveAll(ctx context.Context, def config.Queue) error {
-	m.full = false
+	m.full, m.more = false, false
+	began := time.Now()
 	due, err := m.due(ctx)
 	if err != nil || len(due) == 0 {
 		return err
 	}
-	if err := m.findCopies(ctx, def, due[0].At); err != nil {
+	oldest := due[0].At
+	due = m.turns.order(def, due)
+	length := max(slice, sliceFactor*time.Since(began))
+	if err := m.findCopies(ctx, def, oldest); err != nil {
 		return err
 	}
+	end, before := time.Now().Add(length), m.turns.clock
 	refused := map[string]bool{}
-	for most := 1; len(due) > 0 && !m.full; most = atATime { // the first one tells whether there is room
+	for most := 1; len(due) > 0 && !m.full && !m.more; most = atATime { // the first one tells whether there is room
 		var now []names.Delayed
 		for len(due) > 0 && len(now) < most {
-			if next := due[0]; !refused[next.Class+next.Token] && !m.large[next.Handle] {
+			if next := due[0]; !refused[next.Class+"."+next.Token] && !m.large[next.Handle] {
 				now = append(now, next)
 			}
 			due = due[1:]
 		}
-		for i, err := range m.move(ctx, def, now) {
-			switch limit := new(wire.FullError); {
-			case errors.As(err, &limit):
-				refused[now[i].Class+now[i].Token] = true
-				m.full = m.full || limit.Reason != wire.FullKey && limit.Reason != wire.FullLower // those say nothing of the others
-			case errors.Is(err, wire.ErrTooLarge):
-				m.large[now[i].Handle] = true
-				m.Warn("a delayed message is larger than the server takes; it waits", "queue", m.queue, "error", err)
-			case err != nil && !errors.Is(err, errEarly):
-				return err
-			}
+		if err := m.moveBatch(ctx, def, now, refused); err != nil {
+			return err
+		}
+		m.more = most > 1 && !m.full && m.turns.clock > before && (len(due) == 0 || time.Now().After(end))
+	}
+	m.stranded = slices.DeleteFunc(due, func(d names.Delayed) bool { return d.Due })
+	return nil
+}
+
+// moveBatch moves messages together, and notes the lines that the queue has refused.
+func (m *mover) moveBatch(ctx context.Context, def config.Queue, batch []names.Delayed, refused map[string]bool) error {
+	for i, err := range m.move(ctx, def, batch) {
+		switch limit := new(wire.FullError); {
+		case err == nil:
+			m.turns.entered(def, batch[i])
+		case errors.As(err, &limit):
+			refused[batch[i].Class+"."+batch[i].Token] = true
+			m.full = m.full || limit.Reason != wire.FullKey && limit.Reason != wire.FullLower // those say nothing of the others
+		case errors.Is(err, wire.ErrTooLarge):
+			m.large[batch[i].Handle] = true
+			m.Warn("a delayed message is larger than the server takes; it waits", "queue", m.queue, "error", err)
+		case !errors.Is(err, errEarly):
+			return err
 		}
 	}
 	return nil
@@ -123,7 +152,8 @@ func (m *mover) due(ctx context.Context) ([]names.Delayed, error) {
 	due, _, err := m.under(ctx, m.queue, names.DueToken+".>")
 	m.listed = len(due)
 	if err != nil || began.Before(m.look) {
-		return due, err
+		slices.SortFunc(m.stranded, func(a, b names.Delayed) int { return cmp.Compare(a.Handle, b.Handle) })
+		return append(m.stranded, due...), err
 	}
 	began = time.Now()
 	all, now, err := m.under(ctx, m.queue, names.ScheduledToken+".>")
