@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"unicode/utf8"
@@ -104,7 +105,7 @@ func newEncoder(s *State) *Encoder {
 	e := &Encoder{state: s, out: map[uint64]Running{}, back: map[uint64]Returned{}}
 	e.open(s.smallFields())
 	newest := maps.Clone(s.Newest)
-	maps.DeleteFunc(newest, func(_ string, n Newest) bool { return n.Seq > 0 && s.Finished.Has(n.Seq) }) // nothing is left to replace
+	maps.DeleteFunc(newest, func(_ string, n Newest) bool { return n.Seq > 0 && s.Finished.Has(n.Seq) && !s.IDs.Withdrawn.Has(n.Seq) }) // nothing is left to replace
 	e.steps = []step{
 		list(e, `,"out":[`, ']', keysOf(s.Out), func(seq uint64) { e.value(outBodyOf(seq, original(e.out, s.Out, seq))) }),
 		list(e, `,"back":[`, ']', keysOf(s.Back), func(seq uint64) { e.value(backBodyOf(seq, original(e.back, s.Back, seq))) }),
@@ -115,8 +116,18 @@ func newEncoder(s *State) *Encoder {
 	if !s.Ledger.IsZero() {
 		e.ledger(s.Ledger)
 	}
+	if ids := s.IDs.Clone(); !ids.IsZero() {
+		e.ids(ids)
+	}
 	e.steps = append(e.steps, e.literal("}"))
 	return e
+}
+
+func (e *Encoder) ids(ids IDs) {
+	words := func(open string, bits Bits) step {
+		return list(e, open, '}', keysOf(bits), func(word uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, bits[word]) })
+	}
+	e.steps = append(e.steps, e.literal(`,"ids":{"v":1`), words(`,"withdrawn":{`, ids.Withdrawn), words(`,"superseded":{`, ids.Superseded), e.literal("}"))
 }
 
 func (e *Encoder) ledger(l Ledger) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
 )
 
 // simServer is JetStream with a queue's stream and its journal.
@@ -169,7 +170,7 @@ func (v *simServer) read(r queue.Read) (list []*queue.Message, complete bool) {
 	}
 	complete = true
 	for _, m := range v.msgs {
-		if m.seq < r.From || r.Filter == "" && m.seq != r.From || !journal.Covers(r.Filter, m.line) {
+		if m.seq < r.From || r.Filter == "" && m.seq != r.From || !journal.Covers(r.Filter, m.line) && !config.SubjectsMeet(r.Filter, m.line) {
 			continue
 		}
 		switch {
