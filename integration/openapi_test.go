@@ -189,6 +189,8 @@ func (c *caller) taking(a *agent) {
 	c.call(409, "POST", pull+"?session=none", "")
 	c.call(413, "POST", "/v1/settle", "["+strings.Repeat(" ", 5<<20))
 	c.call(201, "POST", "/v1/queues/orders/messages", "bad too")
+	c.call(204, "POST", "/v1/messages/"+c.tokens(c.call(200, "POST", pull+"?wait=5s", ""))[0]+"/snooze?delay=0s&scope=key&cost=7", "")
+	c.call(400, "POST", "/v1/messages/nobody's/snooze", "")
 	c.call(204, "POST", "/v1/messages/"+c.tokens(c.call(200, "POST", pull+"?wait=5s", ""))[0]+"/reject", "")
 
 	next := "/v1/capsules/primary/next"

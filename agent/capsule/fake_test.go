@@ -68,6 +68,14 @@ func (s *seat) take(t leader.Take) (taken []queue.Taken, state leader.State) {
 	return taken, leader.Dry
 }
 
+// ack settles these jobs.
+func (r *rig) ack(list ...*broker.Message) {
+	for _, m := range list {
+		r.set(m.Queue, func(s *seat) { s.table.Settled(m.Seq, journal.Delivery{}) })
+		r.Capsule.Released(m.Queue, 1, queue.Ack)
+	}
+}
+
 // Released settles the n oldest jobs that apps have of a queue.
 func (r *rig) Released(name string, n int, how queue.Result) {
 	r.set(name, func(s *seat) {

@@ -132,7 +132,7 @@ func TestCreditIsNeverExceeded(t *testing.T) {
 							mu.Lock()
 							out--
 							mu.Unlock()
-							r.Released(m.Queue, 1, queue.Ack)
+							r.ack(m)
 						}
 						r.giveAgain()
 						if done {

@@ -182,7 +182,7 @@ func (m *model) written(rt *rapid.T) {
 	m.b.Written([]Delivery{d.d})
 	d.writing, d.written = false, !m.leaving
 	if d.orphaned() {
-		m.back([]modelReturn{m.lose(d)})
+		m.back([]modelReturn{m.crash(d)})
 	}
 }
 
@@ -218,7 +218,7 @@ func (m *model) settle(rt *rapid.T) {
 		case d.orphaned():
 			d.written = !m.leaving
 			a.want = api.StatusExpired
-			backs = append(backs, m.lose(d))
+			backs = append(backs, m.crash(d))
 		case d.state == "settled":
 			a.want = api.StatusAlreadySettled
 		case d.state == "expired":
@@ -361,7 +361,7 @@ func (m *model) end(rt *rapid.T) {
 				d.deadline = latest
 			}
 		default:
-			rs = append(rs, m.lose(d))
+			rs = append(rs, m.crash(d))
 		}
 	}
 	m.back(rs)
@@ -376,7 +376,6 @@ func (m *model) returnAll(rt *rapid.T) {
 	var rs []modelReturn
 	for _, d := range m.all {
 		if d.state == "live" {
-			d.written = false
 			rs = append(rs, m.lose(d))
 		}
 	}
@@ -421,4 +420,11 @@ func (m *model) check(rt *rapid.T) {
 	if s := m.b.Stats(); s.Live != isLive {
 		rt.Fatalf("%d live, want %d", s.Live, isLive)
 	}
+}
+
+// crash loses a delivery with its session.
+func (m *model) crash(d *modelDelivery) modelReturn {
+	r := m.lose(d)
+	r.how.Crashed = d.written
+	return r
 }

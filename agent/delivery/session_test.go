@@ -83,7 +83,7 @@ func TestWhatALossCounts(t *testing.T) {
 		{"expired after the answer", true, func(*Book, *Session, []Delivery) { time.Sleep(time.Minute) }, queue.Lost},
 		{"expired before the answer", false, func(*Book, *Session, []Delivery) { time.Sleep(time.Minute) }, queue.Unused},
 		{"answer not written", false, func(b *Book, _ *Session, d []Delivery) { b.Unwritten(d) }, queue.Unused},
-		{"drained after the answer", true, func(b *Book, _ *Session, _ []Delivery) { b.ReturnAll() }, queue.Unused},
+		{"drained after the answer", true, func(b *Book, _ *Session, _ []Delivery) { b.ReturnAll() }, queue.Lost},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fakeBroker{}

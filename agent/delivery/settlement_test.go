@@ -22,8 +22,8 @@ func TestRead(t *testing.T) {
 		{api.Settlement{Token: "t", Result: "extend"}, ""},
 		{api.Settlement{Token: "t", Result: "extend", Lease: "24h"}, ""},
 		{api.Settlement{Result: "ack"}, "token is missing"},
-		{api.Settlement{Token: "t"}, "use ack, nack, reject or extend"},
-		{api.Settlement{Token: "t", Result: "ACK"}, "use ack, nack, reject or extend"},
+		{api.Settlement{Token: "t"}, "use ack, nack, reject, snooze or extend"},
+		{api.Settlement{Token: "t", Result: "ACK"}, "use ack, nack, reject, snooze or extend"},
 		{api.Settlement{Token: "t", Result: "nack", Delay: "5"}, "such as 5s"},
 		{api.Settlement{Token: "t", Result: "nack", Delay: "-1s"}, "from 0s"},
 		{api.Settlement{Token: "t", Result: "nack", Delay: "9000h"}, "to 8760h"},
@@ -31,6 +31,17 @@ func TestRead(t *testing.T) {
 		{api.Settlement{Token: "t", Result: "nack", Lease: "5s"}, "lease goes with extend"},
 		{api.Settlement{Token: "t", Result: "extend", Lease: "1ms"}, "from 10ms"},
 		{api.Settlement{Token: "t", Result: "extend", Lease: "25h"}, "to 24h"},
+		{api.Settlement{Token: "t", Result: "snooze", Delay: "30s", Scope: "key", Cost: new(int64(0))}, ""},
+		{api.Settlement{Token: "t", Result: "snooze"}, "delay is missing"},
+		{api.Settlement{Token: "t", Result: "snooze", Delay: "1s", Scope: "queue"}, `scope "queue"`},
+		{api.Settlement{Token: "t", Result: "nack", Scope: "key"}, "scope goes with snooze"},
+		{api.Settlement{Token: "t", Result: "ack", Cost: new(int64(-1))}, "cost -1"},
+		{api.Settlement{Token: "t", Result: "ack", Cost: new(int64(api.MaxCost + 1))}, "to 1000000000"},
+		{api.Settlement{Token: "t", Result: "extend", Cost: new(int64(1))}, "cost goes with"},
+		{api.Settlement{Token: "t", Result: "ack", Output: `{"a":1}`, Progress: "null"}, ""},
+		{api.Settlement{Token: "t", Result: "ack", Output: "{"}, "output is not JSON"},
+		{api.Settlement{Token: "t", Result: "nack", Output: "1"}, "output goes with ack"},
+		{api.Settlement{Token: "t", Result: "extend", Progress: api.JSON(strings.Repeat("1", 1025))}, "progress has 1025 bytes"},
 	} {
 		_, err := Read([]api.Settlement{{Token: "x", Result: "ack"}, c.s})
 		if c.want == "" {

@@ -36,6 +36,10 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 		switch {
 		case strings.EqualFold(name, headers.Weight):
 			q.Weight, _ = fairshare.ParseWeight(values[0])
+		case strings.EqualFold(name, headers.Cost):
+			q.Cost, _ = headers.ParseCost(values[0]) // the agent that delivers it warns
+		case strings.EqualFold(name, headers.Timeout):
+			q.Timeout, _ = headers.ParseTimeout(values[0])
 		case strings.EqualFold(name, headers.Plan):
 			q.Plan = values[0]
 		case strings.EqualFold(name, headers.ID):

@@ -90,7 +90,7 @@ strict priority levels, inside each a fair share between tenants.`,
 	root.SetHelpCommand(helpCommand(root))
 	root.AddCommand(
 		a.runCommand(), a.validateCommand(), a.permissionsCommand(), a.setupCommand(), a.demoCommand(),
-		a.publishCommand(), a.pullCommand(), a.workCommand(),
+		a.publishCommand(), a.pullCommand(), a.snoozeCommand(), a.workCommand(),
 		a.statusCommand(), a.topCommand(), a.dashboardCommand(), a.queuesCommand(), a.peekCommand(), a.delayedCommand(), a.deadCommand(),
 		a.pauseCommand(), a.resumeCommand(), a.weightCommand(), a.purgeCommand(), a.cancelCommand(),
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),

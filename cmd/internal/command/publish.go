@@ -3,6 +3,7 @@ package command
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/internal/parse"
 	"github.com/fairlead/fairlead/internal/textfile"
@@ -28,6 +30,7 @@ type publishFlags struct {
 	at      string
 	headers []string
 	batch   string
+	cost    string
 }
 
 func (a *app) publishCommand() *cobra.Command {
@@ -36,7 +39,7 @@ func (a *app) publishCommand() *cobra.Command {
 		Short: "Store a message, or a file of them",
 		Long: `Store DATA, or what stdin has, as one message, and print what the agent answered as JSON. Or store a file of messages:
 NDJSON, a line each: {"data":"text"} or {"data_base64":"…"}, with optional priority, key, plan, weight, id, replace, delay,
-at, ttl, compress, content_type and headers. Then it prints how many were stored, tells on stderr which lines failed and why, and exits with 1
+at, ttl, cost, timeout, compress, content_type and headers. Then it prints how many were stored, tells on stderr which lines failed and why, and exits with 1
 if any did.`,
 		Example: `  fairlead publish orders --priority high --key acme '{"order":17}'
   fairlead publish orders --id order-17 --header tenant-region=eu < order.json
@@ -57,12 +60,14 @@ if any did.`,
 	addSpanFlag(command, &f.message.Delay, "delay", 0, "deliver not before this long from now")
 	flags.StringVar(&f.at, "at", "", "deliver not before this time (RFC 3339)")
 	addSpanFlag(command, &f.message.TTL, "ttl", time.Millisecond, "drop it if it is not delivered within this long from now")
+	flags.StringVar(&f.cost, "cost", "", "what the job will use, such as tokens: a whole number (default 1)")
+	addSpanFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit of one attempt (default: the queue's)")
 	flags.StringVar(&f.message.Compress, "compress", "", "gzip: compress this one, whatever the queue says")
 	flags.StringVar(&f.message.ContentType, "content-type", "", "content type, handed to the consumer")
 	flags.StringArrayVar(&f.headers, "header", nil, "application header NAME=VALUE, handed to the consumer; can be repeated")
 	flags.StringVar(&f.batch, "batch", "", "file of messages (NDJSON), or - for stdin")
 	command.MarkFlagsMutuallyExclusive("delay", "at")
-	for _, name := range []string{"priority", "key", "plan", "weight", "id", "replace", "delay", "at", "ttl", "compress", "content-type", "header"} {
+	for _, name := range []string{"priority", "key", "plan", "weight", "id", "replace", "delay", "at", "ttl", "cost", "timeout", "compress", "content-type", "header"} {
 		command.MarkFlagsMutuallyExclusive("batch", name) // each line carries its own
 	}
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
@@ -80,6 +85,13 @@ if any did.`,
 // publishOne stores one message.
 func (a *app) publishOne(ctx context.Context, c *client.Client, args []string, f *publishFlags) error {
 	m := f.message
+	if f.cost != "" {
+		cost, err := headers.ParseCost(f.cost)
+		if err != nil {
+			return usagef("--%v", err)
+		}
+		m.Cost = cmp.Or(*cost, client.ZeroCost)
+	}
 	if f.at != "" {
 		at, err := parse.Time(f.at)
 		if err != nil {

@@ -1,0 +1,103 @@
+package capsule
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/inflight"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// pullFor pulls in a session, for a second at most.
+func (r *rig) pullFor(w *inflight.Worker, most int) []*broker.Message {
+	r.t.Helper()
+	got, err := r.Pull(r.t.Context(), Request{Max: most, Wait: time.Second, Worker: w})
+	if err != nil {
+		r.t.Error(err)
+	}
+	return got
+}
+
+func TestASessionHoldsOneSuspect(t *testing.T) {
+	play(t, 10, []string{"a", "b"}, func(r *rig) {
+		var one, two inflight.Worker
+		for _, name := range []string{"a", "b"} {
+			r.set(name, func(s *seat) { s.isolation = map[uint64]journal.Isolation{1: journal.Suspect} })
+			r.publish(name, 1, 2)
+		}
+		r.want("the first session", r.pullFor(&one, 10), "a1 a2 b2 ")
+		r.want("the first session again", r.pullFor(&one, 10), "")
+		r.want("the second session", r.pullFor(&two, 10), "b1 ")
+	})
+}
+
+func TestOneSessionIsEmptiedForAJobThatRunsAlone(t *testing.T) {
+	play(t, 10, []string{"a", "b"}, func(r *rig) {
+		var one, two inflight.Worker
+		r.publish("a", 1, 2)
+		first := r.pullFor(&one, 1)
+		r.pullFor(&two, 1)
+		r.set("a", func(s *seat) { s.isolation = map[uint64]journal.Isolation{3: journal.Alone} })
+		r.Advise("a", queue.Drain)
+		r.publish("a", 3, 4)
+		r.publish("b", 1)
+		r.want("the session that is emptied", r.pullFor(&one, 5), "")
+		r.want("the other session", r.pullFor(&two, 1), "a4 ")
+		r.ack(first...)
+		alone := r.pullFor(&one, 5)
+		r.want("the empty session", alone, "a3 ")
+		r.Advise("a", queue.NoAdvice)
+		r.want("beside the job that runs alone", r.pullFor(&one, 5), "")
+		r.ack(alone...)
+		r.want("after it", r.pullFor(&one, 5), "b1 ")
+		if back := r.returned(); len(back) > 0 {
+			t.Errorf("taken in vain: %v", back)
+		}
+	})
+}
+
+func TestAFloodedAppGivesUpTheLease(t *testing.T) {
+	play(t, 1, []string{"a", "single"}, func(r *rig) {
+		r.SetTenure("single", tenure(1))
+		const job = 30 * time.Millisecond
+		for seq := range uint64(100) {
+			r.publish("a", seq+1)
+		}
+		for i := range 100 {
+			got := r.pull(1, time.Minute)
+			time.Sleep(job)
+			r.ack(got...)
+			synctest.Wait()
+			if flooded := time.Duration(i+1) * job; r.wanted("single") != (flooded <= elsewhere) {
+				t.Fatalf("after a flood of %v the lease is wanted: %v", flooded, r.wanted("single"))
+			}
+		}
+		r.pull(1, job)
+		if !r.wanted("single") {
+			t.Error("the lease is not wanted after the flood")
+		}
+	})
+}
+
+func TestLimitedOnlyWhileHandlersAreIdle(t *testing.T) {
+	play(t, 2, []string{"a"}, func(r *rig) {
+		r.publish("a", 1, 2, 3)
+		got := r.pull(2, time.Second)
+		time.Sleep(time.Minute)
+		if r.Status().Limited {
+			t.Error("limited with as many handlers as slots")
+		}
+		r.pull(1, time.Second)
+		if !r.Limited() {
+			t.Error("not limited although a third handler waited")
+		}
+		r.ack(got...)
+		time.Sleep(2 * demandMemory)
+		if r.Status().Limited {
+			t.Error("still limited")
+		}
+	})
+}

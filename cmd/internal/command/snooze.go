@@ -1,0 +1,43 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+func (a *app) snoozeCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "snooze TOKEN --delay DURATION",
+		Short: "Return a pulled job for later, without using an attempt",
+		Long: `Return the job with this TOKEN to its queue for --delay, without using an attempt. With --scope key, no job of its tenant
+starts in that queue until then: use that when a provider answers 429.`,
+		Example: `  fairlead snooze "$(fairlead pull default | jq -r .token)" --delay 30s --scope key`,
+		Args:    cobra.ExactArgs(1),
+	}
+	var delay time.Duration
+	s := api.Settlement{Result: api.Snooze}
+	addSpanFlag(command, &delay, "delay", 0, "how long the job waits")
+	command.Flags().StringVar(&s.Scope, "scope", api.ScopeJob, "what waits: the job, or its whole key")
+	command.Flags().StringVar(&s.Reason, "reason", "", "why it waits")
+	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+		if !command.Flags().Changed("delay") {
+			return usagef("say how long the job waits, for instance --delay 30s")
+		}
+		s.Token, s.Delay = args[0], delay.String()
+		results, err := c.Settle(ctx, []api.Settlement{s})
+		if err != nil {
+			return err
+		}
+		if status := results[0].Status; status != api.StatusOK {
+			return fmt.Errorf("the snooze was not confirmed: the agent answered %s", status)
+		}
+		return nil
+	})
+	return command
+}

@@ -1,0 +1,64 @@
+package integration
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// superviseKillable runs a worker process that the jobs of tenant killer kill, and restarts it until ctx ends.
+func superviseKillable(ctx context.Context, a *agent) {
+	const handler = `if [ "$FAIRLEAD_KEY" = killer ]; then kill -9 $PPID; else sleep 0.05; fi`
+	for ctx.Err() == nil {
+		worker := exec.CommandContext(ctx, fairlead, "work", "jobs", "--concurrency", "10", "--", "sh", "-c", handler)
+		worker.Env = environment(a.env()...)
+		_ = worker.Run() // it is killed
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func TestOnlyTheJobsThatKillTheirWorkerDie(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct{ attempts, workers int }{{3, 2}, {3, 1}, {5, 1}, {5, 4}} {
+		t.Run(fmt.Sprintf("%d attempts, %d workers", c.attempts, c.workers), func(t *testing.T) {
+			if i > 0 {
+				slow(t)
+			}
+			t.Parallel()
+			const killers, tenants = 20, 10
+			p, a := twoAgents(t, fmt.Sprintf("retry: {max_attempts: %d, backoff: [100ms]}", c.attempts))
+			a.batch("jobs", notes(killers, "k", note{Key: "killer"})...)
+			for tenant := range tenants {
+				a.batch("jobs", notes(20, "m", note{Key: fmt.Sprint("healthy", tenant)})...)
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			var workers sync.WaitGroup
+			defer workers.Wait()
+			defer stop()
+			for w := range c.workers {
+				at := p.at(p.leader() + 1 + w)
+				workers.Go(func() { superviseKillable(ctx, at) })
+			}
+			eventually(t, "all jobs have ended", 4*patience, func() bool {
+				time.Sleep(100 * time.Millisecond)
+				q := a.queue("jobs")
+				return q.Waiting+q.InFlight+q.Delayed == 0
+			})
+			var list api.DeadList
+			if err := json.Unmarshal([]byte(a.must("dead", "list", "jobs", "-o", "json")), &list); err != nil {
+				t.Fatal(err)
+			}
+			equal(t, "dead letters", list.Total, killers)
+			for _, d := range list.Dead {
+				equal(t, "the tenant of a dead letter", d.Key, "killer")
+				equal(t, "its attempts", d.Attempts, c.attempts)
+			}
+		})
+	}
+}
