@@ -29,9 +29,21 @@ const (
 	entryTries = 64
 )
 
+// entryRules is the part of a definition that the entrance needs. Each message under way has a copy.
+type entryRules struct {
+	name        string
+	dedupWindow time.Duration
+	maxBytes    int64
+	ring        bool
+}
+
+func rulesOf(q *config.Queue) entryRules {
+	return entryRules{name: q.Name, dedupWindow: q.DedupWindow, maxBytes: q.Limits.MaxBytes, ring: q.Limits.Overflow == config.OverflowRing}
+}
+
 // newcomer is a message that is to get into a queue.
 type newcomer struct {
-	queue config.Queue
+	queue entryRules
 	line  string // its subject behind the queue's prefix
 	msg   *nats.Msg
 	done  func(wire.PubAck, error)
@@ -54,7 +66,7 @@ func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error
 	if !ok {
 		have, _ = c.entrances.LoadOrStore(q.Name, &entrance{c: c})
 	}
-	e, n := have.(*entrance), &newcomer{queue: q, line: strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name)), msg: m, done: done}
+	e, n := have.(*entrance), &newcomer{queue: rulesOf(&q), line: strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name)), msg: m, done: done}
 	if !e.lineUp(n, false) {
 		e.store(n, func(refused bool) {
 			if refused {
@@ -148,16 +160,16 @@ func (e *entrance) admitEach(batch []*newcomer) {
 
 // askForRoom has the leader make room for n messages like the first one. It returns nil when there is no answer.
 func (e *entrance) askForRoom(first *newcomer, n int) *leader.Answer {
-	r := leader.Room{Newcomer: queue.Newcomer{Line: first.line, Messages: n}, Evict: first.queue.Limits.Overflow == config.OverflowRing}
+	r := leader.Room{Newcomer: queue.Newcomer{Line: first.line, Messages: n}, Evict: first.queue.ring}
 	switch first.full.Reason {
 	case wire.FullBytes:
 		r.Messages, r.Bytes = 0, int(first.size())
-		r.Evict = r.Evict && first.queue.Limits.MaxBytes > 0 // under a limit of unknown size the message may never fit
+		r.Evict = r.Evict && first.queue.maxBytes > 0 // under a limit of unknown size the message may never fit
 	case wire.FullKey:
 		r.SameLine = true
 	}
 	answer := make(chan *leader.Answer, 1)
-	e.c.Room(first.queue.Name, r, func(a *leader.Answer) { answer <- a })
+	e.c.Room(first.queue.name, r, func(a *leader.Answer) { answer <- a })
 	return <-answer
 }
 
@@ -180,8 +192,8 @@ func (e *entrance) storeAll(batch []*newcomer) (left []*newcomer) {
 
 // store stores a message. refused is true if it would get in if there was room; otherwise its publisher has been answered.
 func (e *entrance) store(n *newcomer, then func(refused bool)) {
-	e.c.wire.Store(n.msg, n.queue.DedupWindow, func(ack wire.PubAck, err error) {
-		limit := n.queue.Limits.MaxBytes // the stream can have one although the definition has none
+	e.c.wire.Store(n.msg, n.queue.dedupWindow, func(ack wire.PubAck, err error) {
+		limit := n.queue.maxBytes // the stream can have one although the definition has none
 		refused := errors.As(err, &n.full) && e.c.Room != nil && (n.full.Reason != wire.FullBytes || limit <= 0 || n.size() <= limit)
 		if !refused {
 			n.done(ack, err)

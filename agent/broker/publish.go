@@ -98,10 +98,11 @@ func (c *Client) mayCome(queue string) bool {
 
 // store stores a message in its queue, or, when it is to come later, among the delayed ones.
 func (c *Client) store(q config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
+	name := q.Name // the callbacks must not move the whole definition to the heap
 	if at.After(now) {
 		c.Delays.Store(q, m, at, func(handle string, level int, duplicate bool, err error) {
 			if err != nil {
-				c.refused(q.Name, err)
+				c.refused(name, err)
 				done(Receipt{}, err)
 				return
 			}
@@ -112,7 +113,7 @@ func (c *Client) store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	level := c.levelOf(q, m.Subject)
 	c.enter(q, m, func(ack wire.PubAck, err error) {
 		if err != nil {
-			c.refused(q.Name, err)
+			c.refused(name, err)
 			done(Receipt{}, err)
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -23,7 +24,7 @@ const (
 	// escapeExtra is how much longer a \u escape is than the two bytes that a line may use for each byte of payload.
 	escapeExtra = 4
 	// batchLines and batchBytes are how much of a batch is under way. One line is always let through.
-	batchLines = 256
+	batchLines = 1024
 	batchBytes = 8 << 20
 	// batchAnswers is how many lines are read ahead of a client that does not read their answers: many first write a whole batch.
 	batchAnswers = 1 << 16
@@ -109,7 +110,7 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 // publish stores one line's message.
 func (b *batch) publish(l *line) {
 	if q, ok := b.Agent.Definition(b.queue.Name); ok { // a batch can go on for days
-		b.queue = &q
+		*b.queue = q
 	}
 	stored := func(receipt broker.Receipt, err error) {
 		if l.receipt = receipt; err != nil {
@@ -157,6 +158,8 @@ func (b *batch) answer(gone func()) (err error) {
 		}
 		if l.err != nil {
 			err = encoder.Encode(api.ErrorBody{Error: l.err})
+		} else if l.receipt.Seq > 0 && !l.receipt.Duplicate { // the usual answer, without reflection
+			_, err = out.Write(append(strconv.AppendUint(append(out.AvailableBuffer(), `{"seq":`...), l.receipt.Seq, 10), `,"duplicate":false}`+"\n"...))
 		} else {
 			err = encoder.Encode(api.BatchResult{Seq: l.receipt.Seq, Delayed: l.receipt.Delayed, Duplicate: l.receipt.Duplicate})
 		}

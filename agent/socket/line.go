@@ -50,6 +50,9 @@ func (d *draft) readMembers(m *lineMembers) error {
 		{"fairlead-delay", m.Delay}, {"fairlead-at", m.At}, {"fairlead-ttl", m.TTL}, {"fairlead-cost", m.Cost}, {"fairlead-timeout", m.Timeout},
 		{"fairlead-replace", quoteBool(m.Replace)}, {"fairlead-compress", quoteBool(m.Compress)}, {"traceparent", m.Traceparent}, {"tracestate", m.Tracestate},
 	} {
+		if len(member.value) == 0 {
+			continue
+		}
 		value, err := scalar(strings.TrimPrefix(member.header, "fairlead-"), member.value)
 		if err == nil {
 			err = d.set(member.header, value)
@@ -85,11 +88,11 @@ func quoteBool(raw json.RawMessage) json.RawMessage {
 // parseLine reads one line of a batch.
 func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication, err error) {
 	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark)) // in any line, since files get concatenated
-	var m lineMembers
 	if !utf8.Valid(text) {
 		return p, badRequest("the line is not valid UTF-8: %s", cmp.Or(wideHint(text), "save the file as UTF-8, and put binary data into data_base64"))
 	}
-	if err := decode(text, &m); err != nil {
+	m, err := decodeLine(text)
+	if err != nil {
 		return p, badRequest("the line is not a message: %s", cmp.Or(wideHint(text), lineHint(text, err)))
 	}
 	d := newDraft(q)
@@ -110,6 +113,9 @@ func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication,
 
 // scalar reads a number or a string as text; absent, null and "" are "".
 func scalar(field string, raw json.RawMessage) (text string, err error) {
+	if plain, ok := unescaped(raw); ok {
+		return string(plain), nil
+	}
 	if text, err = parse.Key(raw); err != nil {
 		return "", badRequest("%.64s: use a number or a string", field)
 	}
@@ -141,6 +147,10 @@ func (d *draft) readData(m *lineMembers) (err error) {
 	case m.DataBase64 != nil:
 		return badRequest("data and data_base64 are given: use one of them")
 	case m.Data[0] == '"':
+		if plain, ok := unescaped(m.Data); ok {
+			d.Data = plain
+			return nil
+		}
 		text := ""
 		err = json.Unmarshal(m.Data, &text)
 		d.Data = []byte(text)

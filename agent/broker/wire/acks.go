@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -18,6 +19,9 @@ type PubAck struct {
 
 // ParseAck reads JetStream's answer to a write. What cannot be read leaves the outcome unknown.
 func ParseAck(answer *nats.Msg) (PubAck, error) {
+	if seq, ok := plainAck(answer.Data); ok {
+		return PubAck{Sequence: seq}, nil
+	}
 	var ack PubAck
 	if err := json.Unmarshal(answer.Data, &ack); err != nil {
 		return ack, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
@@ -26,6 +30,17 @@ func ParseAck(answer *nats.Msg) (PubAck, error) {
 		return ack, refusal(ack)
 	}
 	return ack, nil
+}
+
+// plainAck reads the usual answer, {"stream":"…","seq":17}. An error comes before the stream, and all else behind the sequence.
+func plainAck(data []byte) (seq uint64, ok bool) {
+	head, tail, _ := bytes.Cut(data, []byte(`","seq":`))
+	digits, closed := bytes.CutSuffix(tail, []byte("}"))
+	if !closed || !bytes.HasPrefix(head, []byte(`{"stream":"`)) {
+		return 0, false
+	}
+	seq, err := strconv.ParseUint(string(digits), 10, 64)
+	return seq, err == nil && seq > 0
 }
 
 // refusal translates JetStream's reason for not storing a message. All limits share one code; only the words differ.

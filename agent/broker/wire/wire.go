@@ -18,7 +18,7 @@ const (
 	// queue among all clients, and drops the whole queue when it overflows.
 	deletesInFlight = 64
 	// publishesInFlight bounds stored-but-not-confirmed publishes.
-	publishesInFlight = 1024
+	publishesInFlight = 4096
 	// AnswerWait is how long one try of a small request may take.
 	AnswerWait = 2 * time.Second
 	// MarkerAge is how long the bucket keeps the marker of a deleted or expired record.
@@ -38,7 +38,7 @@ func Wait(bytes int64) time.Duration {
 type Wire struct {
 	NC *Conn
 	JS JetStream
-	// Writes is for what is stored, and for acknowledgements that are confirmed: 1,024 at a time.
+	// Writes is for what is stored, and for acknowledgements that are confirmed: 4,096 at a time.
 	Writes *Requester
 
 	deleting chan struct{} // holds one for each delete under way

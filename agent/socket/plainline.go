@@ -1,0 +1,72 @@
+package socket
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/tidwall/gjson"
+)
+
+// plainLineBytes bounds the lines that readPlain takes. gjson validates by recursion, and a line this short cannot nest deeper than
+// encoding/json allows.
+const plainLineBytes = 16 << 10
+
+// readPlain reads the usual line at a fraction of encoding/json's cost; the members then share the line's memory. It returns false for
+// all other lines, so that encoding/json alone decides what is an error.
+func (m *lineMembers) readPlain(text []byte) bool {
+	if len(text) == 0 || len(text) > plainLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
+		return false
+	}
+	plain := true
+	gjson.ParseBytes(text).ForEach(func(name, value gjson.Result) bool {
+		member := m.plainMember(name.Str)
+		if plain = member != nil; plain {
+			*member = text[value.Index : value.Index+len(value.Raw)]
+		}
+		return plain
+	})
+	return plain
+}
+
+func (m *lineMembers) plainMember(name string) *json.RawMessage {
+	switch name {
+	case "data":
+		return &m.Data
+	case "priority":
+		return &m.Priority
+	case "key":
+		return &m.Key
+	case "id":
+		return &m.ID
+	case "plan":
+		return &m.Plan
+	case "weight":
+		return &m.Weight
+	case "cost":
+		return &m.Cost
+	case "delay":
+		return &m.Delay
+	case "ttl":
+		return &m.TTL
+	}
+	return nil
+}
+
+// decodeLine reads the members of a line that is valid UTF-8.
+func decodeLine(text []byte) (lineMembers, error) {
+	var plain lineMembers
+	if plain.readPlain(text) {
+		return plain, nil
+	}
+	var m lineMembers
+	err := decode(text, &m)
+	return m, err
+}
+
+// unescaped returns the content of a valid JSON value, if that is a string without escapes.
+func unescaped(raw json.RawMessage) ([]byte, bool) {
+	if len(raw) == 0 || raw[0] != '"' || bytes.IndexByte(raw, '\\') >= 0 {
+		return nil, false
+	}
+	return raw[1 : len(raw)-1], true
+}
