@@ -9,6 +9,7 @@ import (
 
 // cleaner removes finished messages from the stream, afterwards and together.
 type cleaner struct {
+	reader
 	cleaning bool
 	again    bool // as soon as the present removal is over
 	cut      *journal.Op
@@ -26,6 +27,7 @@ const (
 // tidy removes finished messages from the stream, twice a second.
 func (l *leader) tidy() {
 	if l.stopped {
+		l.share.update(nil, false)
 		return
 	}
 	l.w.After(l.m.o.Beat/2, l.tidy)
@@ -38,10 +40,11 @@ func (l *leader) tidy() {
 
 // sweepStream chooses finished messages, writes their removal into the journal, and then removes them. all is for a stream at its limit.
 func (l *leader) sweepStream(all bool) {
-	if l.cleaning {
+	if l.cleaning || l.listing {
 		l.again = l.again || all
 		return
 	}
+	all, l.again = all || l.again, false
 	litter := queue.Litter{Some: l.m.o.Litter, Most: mostLitter}
 	if n := l.ends.Messages; n > 0 {
 		litter.Most = int(min(mostLitter, mostLitterBytes/max(l.ends.Bytes/n, 1)))
@@ -56,9 +59,7 @@ func (l *leader) sweepStream(all bool) {
 		l.clean(op, func() {
 			l.cleaning = false
 			if l.again || more {
-				all := l.again
-				l.again = false
-				l.sweepStream(all)
+				l.sweepStream(false)
 				return
 			}
 			l.cleaned()

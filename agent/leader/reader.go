@@ -10,6 +10,17 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
+// reader is the leader's state for listing and reading the stream.
+type reader struct {
+	share     readShare
+	relisting bool // a listing has failed, and the next try is scheduled
+	resuming  bool // see resume
+	miscount  int  // see miscounted
+}
+
+// recountEvery bounds how often the stream is listed because somebody else has removed messages from it.
+const recountEvery = 5 * time.Second
+
 // Stored implements Server.
 func (l *leader) Stored(m *queue.Message) {
 	l.tracked().Stored(m)
@@ -25,8 +36,10 @@ func (l *leader) stored(m *queue.Message) {
 		return
 	}
 	if known := l.q.Known(); m.Seq > known+1 {
-		l.list() // some were not heard of
-		l.noted = append(l.noted, m)
+		if !l.relisting {
+			l.list() // some were not heard of
+			l.noted = append(l.noted, m)
+		}
 		return
 	}
 	l.warnOf(m.Line)
@@ -51,46 +64,85 @@ func (l *leader) warnOf(subject string) {
 		"subject", subject, "level", a.Level, "key", a.Key)
 }
 
-// list lists the waiting messages anew.
+const (
+	// listStep is how many subjects of a listing are taken in before other events get their turn.
+	listStep = 4096
+	// A listing looks so often, so far apart, whether the removal under way has ended. If it has not, the counts are too high
+	// until look notices.
+	removalPolls = 100
+	removalPoll  = 5 * time.Millisecond
+)
+
+// list lists the waiting messages anew. Nothing is handed out or removed meanwhile.
 func (l *leader) list() {
 	if l.listing {
 		return
 	}
 	l.listing, l.listed = true, l.w.Now()
+	l.askForListing(removalPolls)
+}
+
+func (l *leader) askForListing(polls int) {
+	if l.cleaning && polls > 0 {
+		l.w.After(removalPoll, l.unless(func() { l.askForListing(polls - 1) }))
+		return
+	}
 	l.w.List(func(list *Listing, err error) {
-		if l.stopped {
-			return
-		}
-		l.listing = false
-		if errors.Is(err, ErrNoStream) {
+		switch {
+		case l.stopped:
+		case errors.Is(err, ErrNoStream):
 			l.stop("the queue's stream does not exist")
-			return
-		}
-		if errors.Is(err, ErrForbidden) {
+		case errors.Is(err, ErrForbidden):
 			l.giveUp(err.Error())
-			return
+		case err != nil:
+			l.listingFailed()
+		default:
+			l.takeListing(list, slices.Sorted(maps.Keys(list.Lines)), 0)
 		}
-		if err != nil {
-			l.w.After(l.m.pause(), l.unless(l.list))
-			return
-		}
-		l.q.Forget()
-		for _, line := range slices.Sorted(maps.Keys(list.Lines)) {
-			l.warnOf(line)
-			l.q.Listed(line, list.Lines[line], list.Last)
-		}
-		l.q.Begin(l.w.Now(), list.First, list.Last)
-		l.ends = list.Ends
-		noted := l.noted
-		l.noted = nil
-		for _, m := range noted {
-			l.stored(m)
-		}
-		if !l.ready && !l.listing {
-			l.start()
-		}
-		l.pump()
 	})
+}
+
+// listingFailed tries again after a pause. The last listing serves meanwhile; without one, nothing is handed out, because
+// new messages would overtake those that are not known.
+func (l *leader) listingFailed() {
+	l.noted = nil // the next listing has them
+	if !l.ready || !l.q.HasListing() {
+		l.w.After(l.m.pause(), l.unless(func() { l.askForListing(removalPolls) }))
+		return
+	}
+	l.listing, l.relisting = false, true
+	l.w.After(l.m.pause(), l.unless(func() {
+		l.relisting = false
+		l.list()
+	}))
+	l.pump()
+}
+
+// takeListing takes in a listing from one of its subjects on.
+func (l *leader) takeListing(list *Listing, subjects []string, from int) {
+	if from != l.q.ListedSoFar() { // a new definition has discarded them
+		from = 0
+	}
+	end := min(from+listStep, len(subjects))
+	for _, subject := range subjects[from:end] {
+		l.warnOf(subject)
+		l.q.Listed(subject, list.Lines[subject], list.Last)
+	}
+	if end < len(subjects) {
+		l.w.After(0, l.unless(func() { l.takeListing(list, subjects, end) }))
+		return
+	}
+	l.q.Begin(l.w.Now(), list.First, list.Last)
+	l.listing, l.ends = false, list.Ends
+	noted := l.noted
+	l.noted = nil
+	for _, m := range noted {
+		l.stored(m)
+	}
+	if !l.ready && !l.listing {
+		l.start()
+	}
+	l.pump()
 }
 
 // start serves from now on.
@@ -110,6 +162,8 @@ func (l *leader) start() {
 
 // read has messages read that will be needed soon.
 func (l *leader) read() {
+	l.q.LimitReadAhead(l.share.update(nil, l.q.ReadsAhead()))
+	defer l.resume()
 	for _, r := range l.q.Reads() {
 		if l.early(r) {
 			continue
@@ -134,6 +188,28 @@ func (l *leader) read() {
 			l.pump()
 		})
 	}
+}
+
+// resume pumps again, behind the events that have arrived, if the queue has stopped early.
+func (l *leader) resume() {
+	if !l.q.Yielded() || l.resuming {
+		return
+	}
+	l.resuming = true
+	l.w.After(0, func() {
+		l.resuming = false
+		l.pump()
+	})
+}
+
+// miscounted reports whether two looks in a row have found the same difference between the stream and the leader's count.
+func (l *leader) miscounted(ends Ends) bool {
+	before := l.miscount
+	l.miscount = 0
+	if !l.cleaning && ends.Last == l.q.Known() {
+		l.miscount = int(ends.Messages) - l.q.Size()
+	}
+	return l.miscount != 0 && l.miscount == before
 }
 
 // saw notes a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.
@@ -206,6 +282,8 @@ func (l *leader) look() {
 			l.unheard = 0
 			l.list()
 		case ends.First > l.q.State().Finished.Floor() && l.w.Now().Sub(l.listed) > time.Minute: // others have removed messages that waited
+			l.list()
+		case l.miscounted(ends) && l.w.Now().Sub(l.listed) > recountEvery:
 			l.list()
 		case ends.Last > l.q.Known() && l.unheard == 0: // it may be on its way
 			l.unheard = ends.Last

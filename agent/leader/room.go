@@ -32,7 +32,7 @@ type roomFor struct {
 
 // makeRoom removes finished messages or, if there are none, evicts waiting ones.
 func (l *leader) makeRoom() {
-	for len(l.rooms) > 0 && !l.cleaning && !l.evicting {
+	for len(l.rooms) > 0 && !l.cleaning && !l.evicting && !l.listing {
 		if l.q.State().Remains.Len() > 0 {
 			rooms := l.rooms
 			l.rooms = nil

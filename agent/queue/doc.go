@@ -18,8 +18,8 @@
 // # Reading ahead
 //
 // Only a window of the messages is in memory; of the others it is known that they are there ([Queue.Listed], [Queue.Stored]).
-// [Queue.Reads] says what to read next and [Queue.Got] takes what was read. Nothing is owned by being read. A level is read in
-// the order of arrival; what a large backlog hides is read line by line. A share whose turn comes while its message is still
+// [Queue.Reads] says what to read next and [Queue.Got] takes what was read. Nothing is owned by being read. Package backlog
+// chooses the reads and bounds their memory. A share whose turn comes while its message is still
 // being read keeps its turn: nobody is served before it.
 //
 // # Decisions

@@ -1,9 +1,12 @@
 package queue
 
 import (
+	"iter"
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/backlog"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -31,51 +34,79 @@ const (
 // above it. A returned message waits like any other, also during its backoff. Nothing is decided.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	q.Due(now)
-	own := AddressOf(&q.def, n.Line)
-	var victims []*Message
-	bytes, above := 0, false
-	for level := q.def.Levels - 1; level >= 0; level-- {
-		next, returned := map[*line]int{}, q.returnedAt(level, n)
-		for len(victims) < n.Messages || bytes < n.Bytes {
-			l, m := q.oldestAfter(level, next, n)
-			if l == nil && len(returned) == 0 {
-				break
-			}
-			if level < own.Level {
-				above = true
-				break
-			}
-			switch {
-			case len(returned) > 0 && (l == nil || m != nil && returned[0] < m.Seq || m == nil && returned[0] <= l.seen()):
-				m, returned = q.returnedVictim(returned[0], n), returned[1:]
-			case m == nil:
-				q.want(l)
-			default:
-				next[l]++
-			}
-			if m == nil {
-				return nil, Unread
-			}
-			victims, bytes = append(victims, m), bytes+m.Size
-		}
+	e := eviction{Newcomer: n, level: AddressOf(&q.def, n.Line).Level}
+	verdict := AllInHand
+	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {
+		verdict = q.evictAt(level, &e)
 	}
-	switch {
-	case len(victims) >= n.Messages && bytes >= n.Bytes:
-		for _, m := range victims {
-			q.letGo(m.Seq)
-		}
-		return victims, Victims
-	case above:
-		return nil, Ranked
+	if verdict != Unread {
+		q.backlog.Unpin()
 	}
-	return nil, AllInHand
+	if verdict != Victims {
+		return nil, verdict
+	}
+	return e.victims, verdict
 }
 
-// returnedAt lists the returned messages of a level that could make room for a newcomer, the oldest first.
-func (q *Queue) returnedAt(level int, n Newcomer) (seqs []uint64) {
-	for seq, b := range q.state.Back { // sorted below
-		if b.Final == "" && q.lineOf(b.Line).share.level == level && (!n.SameLine || b.Line == n.Line) {
-			seqs = append(seqs, seq)
+// eviction is a search for victims.
+type eviction struct {
+	Newcomer
+	level   int // the newcomer's
+	victims []*Message
+	freed   int // bytes
+}
+
+// evictAt adds the victims of one level, merging fresh and returned messages by age. AllInHand means that the level has no more.
+func (q *Queue) evictAt(level int, e *eviction) Verdict {
+	var only *backlog.Line
+	returned := q.jobs.Returned(level)
+	if e.SameLine {
+		only = q.backlog.Line(e.Line)
+		if only == nil || level != e.level {
+			return AllInHand
+		}
+		returned = slices.Values(q.returnedOf(only, e.Messages))
+	}
+	fresh := q.backlog.Walk(level, only)
+	nextReturned, stop := iter.Pull(returned)
+	defer stop()
+	back, isBack := nextReturned()
+	for len(e.victims) < e.Messages || e.freed < e.Bytes {
+		var m *Message
+		switch item, seq, isFresh := fresh.Peek(); {
+		case !isFresh && !isBack:
+			return AllInHand
+		case level < e.level:
+			return Ranked
+		case isBack && (!isFresh || back <= seq):
+			m = q.returnedVictim(back, e.Newcomer)
+			back, isBack = nextReturned()
+		case item == nil:
+			fresh.Fetch()
+		default:
+			m = messageOf(item)
+			fresh.Next()
+		}
+		if m == nil {
+			return Unread
+		}
+		e.victims = append(e.victims, m)
+		e.freed += m.Size
+	}
+	return Victims
+}
+
+// returnedOf lists at least the n oldest returned messages of a line, if it has so many.
+func (q *Queue) returnedOf(l *backlog.Line, n int) (seqs []uint64) {
+	for _, state := range []jobs.State{jobs.Ready, jobs.BackingOff} {
+		end := len(seqs) + n
+		for seq := range shareOfLine(l).jobs.Ascend(state, 0) {
+			if len(seqs) == end {
+				break
+			}
+			if q.subjectOf(seq) == l.Name {
+				seqs = append(seqs, seq)
+			}
 		}
 	}
 	slices.Sort(seqs)
@@ -91,44 +122,16 @@ func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
 	if n.Bytes == 0 {
 		return &Message{Seq: seq, Line: line}
 	}
-	q.lineOf(line).class.sizing = seq
+	q.sizing = seq
 	return nil
 }
 
 // giveUpReturned gives up a returned message, which keeps its attempts and its last error.
 func (q *Queue) giveUpReturned(seq uint64, why string) {
 	b := q.state.Back[seq]
-	s := q.lineOf(b.Line).share
+	s := shareOfLine(q.lineOf(b.Line))
 	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Final: why, Plain: b.Plain})
 	q.refresh(s)
-}
-
-// oldestAfter returns the line with the oldest waiting message of a level, behind those that were chosen already, and the message if it
-// was read.
-func (q *Queue) oldestAfter(level int, next map[*line]int, n Newcomer) (first *line, m *Message) {
-	var at uint64
-	for _, l := range q.lines { // the least of all; of equal bounds any will do
-		if l.share.level != level || n.SameLine && l.name != n.Line {
-			continue
-		}
-		i := l.head + next[l]
-		for i < len(l.read) && q.swept && !q.Waits(l.read[i].Seq) {
-			i++
-			next[l]++
-		}
-		bound, found := uint64(0), (*Message)(nil)
-		if i < len(l.read) {
-			bound, found = l.read[i].Seq, l.read[i]
-		} else if l.unread() {
-			bound = l.seen() + 1
-		} else {
-			continue
-		}
-		if first == nil || bound < at || bound == at && l.name < first.name {
-			first, at, m = l, bound, found
-		}
-	}
-	return first, m
 }
 
 // DeadLetter gives up a message that waits, for instance because it is evicted and dead letters are kept of those.
@@ -140,8 +143,8 @@ func (q *Queue) DeadLetter(m *Message, why string) {
 		return
 	}
 	l := q.lineOf(m.Line)
-	l.count(-1)
-	q.swept = q.buffered > 0
+	q.left(l, m)
+	q.swept = max(q.swept, m.Seq)
 	q.decideOn(m, journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Final: why, Plain: m.ID == ""})
-	q.refresh(l.share)
+	q.refresh(shareOfLine(l))
 }

@@ -31,10 +31,10 @@ func (q *Queue) Remove(m *Message, why string) bool {
 		return false
 	}
 	l := q.lineOf(m.Line)
-	l.count(-1)
-	q.swept = q.buffered > 0
+	q.left(l, m)
+	q.swept = max(q.swept, m.Seq)
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
-	q.refresh(l.share)
+	q.refresh(shareOfLine(l))
 	return true
 }
 

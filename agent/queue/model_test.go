@@ -247,7 +247,6 @@ func TestAgainstAnOracle(t *testing.T) {
 					o.q.Define(o.def)
 					o.list()
 				case 4: // some notices were lost
-					o.q.Forget()
 					o.list()
 				case 5:
 					o.weight = float64(rapid.IntRange(0, 3).Draw(t, "weight"))
@@ -308,13 +307,13 @@ func TestAgainstAnOracle(t *testing.T) {
 			}
 		}
 		o.next(1) // what was believed to be there is looked for
-		for _, c := range o.q.classes {
-			if c.waiting != 0 {
-				t.Fatalf("%s: %d are counted as waiting, and none is", c.filter, c.waiting)
+		for _, c := range o.q.backlog.Classes() {
+			if c.Waiting() != 0 {
+				t.Fatalf("%s: %d are counted as waiting, and none is", c.Filter, c.Waiting())
 			}
 		}
-		if o.q.buffered != 0 || o.q.bytes != 0 || o.def.KeysApart() && len(o.q.shares)+len(o.q.tenants)+len(o.q.lines) > 0 {
-			t.Fatalf("left in memory: %s", fmt.Sprint(o.q.buffered, o.q.bytes, len(o.q.shares), len(o.q.tenants), len(o.q.lines)))
+		if o.q.waiting.odd != 0 || len(o.q.waiting.bySubject) > 0 || o.q.backlog.Bytes() != 0 || o.def.KeysApart() && len(o.q.shares)+len(o.q.tenants)+o.q.backlog.Lines() > 0 {
+			t.Fatalf("left in memory: %s", fmt.Sprint(o.q.waiting, o.q.backlog.Bytes(), len(o.q.shares), len(o.q.tenants), o.q.backlog.Lines()))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 )
 
@@ -90,21 +91,10 @@ func (q *Queue) Numbers(now time.Time, stored map[string]int, keys int) *Numbers
 
 // Oldest returns when the first waiting message of a level was stored, or which read tells that.
 func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
-	var first *line // nil: the first message came back
+	var first *backlog.Line // nil: the first message came back
 	least := cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64)
-	for _, l := range q.lines { // the least of all; no two are equal but for bounds, of which any will do
-		if l.share.level != level {
-			continue
-		}
-		bound := uint64(0)
-		if l.buffered() > 0 {
-			bound = l.read[l.head].Seq
-		} else if l.unread() {
-			bound = l.seen() + 1
-		} else {
-			continue
-		}
-		if bound < least || bound == least && first != nil && l.name < first.name {
+	for _, c := range q.backlog.Classes() {
+		if l, bound := c.First(); c.Level == level && l != nil && bound < least {
 			first, least = l, bound
 		}
 	}
@@ -113,27 +103,26 @@ func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
 		return at, r, true
 	case first == nil:
 		return at, Read{From: least, Max: 1}, false
-	case first.buffered() > 0:
-		return first.read[first.head].Stored, r, true
+	case first.Buffered() > 0:
+		return messageOf(first.Head()).Stored, r, true
 	}
-	return at, Read{Filter: first.class.filter, From: least, Max: 1}, false
+	return at, Read{Filter: first.Class.Filter, From: least, Max: 1}, false
 }
 
 // Unfinished returns the reads that find the unfinished messages of a level. With a key they find those of that tenant, and others where
 // tenants are not told apart.
 func (q *Queue) Unfinished(level int, key *string) (reads []Read) {
-	oldest := q.oldest()
 	if key != nil && q.keyed {
 		if s := q.shares[shareKey{level, *key}]; s != nil {
 			for _, l := range s.lines {
-				reads = append(reads, Read{Filter: l.name, From: oldest[l.class.filter]})
+				reads = append(reads, Read{Filter: l.Name, From: q.oldest(l.Class)})
 			}
 		}
 		return reads
 	}
-	for _, c := range q.classes {
-		if c.level == level {
-			reads = append(reads, Read{Filter: c.filter, From: oldest[c.filter]})
+	for _, c := range q.backlog.Classes() {
+		if c.Level == level {
+			reads = append(reads, Read{Filter: c.Filter, From: q.oldest(c)})
 		}
 	}
 	return reads

@@ -12,11 +12,15 @@ func (q *Queue) learn(line string, seq uint64, plan string) {
 		return
 	}
 	key := AddressOf(&q.def, line).Key
-	if had := q.state.Plans[key]; had.Plan == plan || had.Seq >= seq {
+	// Notices come in order, reads do not. A plan that is named again has to be recorded again while a message between the two may
+	// still turn up with another plan.
+	had := q.state.Plans[key]
+	noticed := had.Seq > q.backlog.ListedTo() && seq <= q.Known()+1
+	if had.Seq >= seq || had.Plan == plan && noticed {
 		return
 	}
 	q.decide(journal.Op{Kind: journal.Plan, Seq: seq, Line: key, Why: plan})
-	if t := q.tenants[key]; t != nil {
+	if t := q.tenants[key]; t != nil && had.Plan != plan {
 		q.provide(t)
 		q.again(key)
 	}

@@ -212,7 +212,7 @@ func TestManyComeBackAtOnce(t *testing.T) {
 		}
 		s.now, s.reads = s.now.Add(time.Minute), 0
 		for _, m := range s.messages {
-			m.Size = windowBytes / 100
+			m.Size = returnedBytes / 100
 		}
 		for seq := uint64(1); seq <= all; seq++ {
 			got := s.next(1)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -29,9 +30,12 @@ type Queue struct {
 	census    census
 	usage     meters
 
-	classes []*class // in the order in which they were first seen
-	byClass map[string]*class
-	lines   map[string]*line // by subject, where tenants are told apart
+	backlog *backlog.Backlog
+	waiting subjectCounts
+	listing subjectCounts // replaces waiting when the listing under way is complete
+	swept   uint64        // messages in memory up to it may have been removed
+	yielded bool          // see Yielded
+
 	shares  map[shareKey]*share
 	tenants map[string]*tenant
 	full    int // tenants that have as many messages in flight as they may
@@ -46,21 +50,18 @@ type Queue struct {
 	accounts accounts
 	refills  timers[*tenant] // tenants that have to wait, and until when
 
-	listed   bool           // what waits is known
-	look     int            // how much litter there has to be for a look at it
-	peak     int            // the most messages that were unfinished at a time since the last removal of a level
-	marks    []journal.Mark // how far the stream had come at past times
-	known    uint64         // the newest message that is stored, as far as is known
-	buffered int            // messages in memory
-	bytes    int            // their size
-	usual    int            // that of one, on average of the last ones
-	swept    bool           // some of them may be finished
-	hungry   []*line
-	missing  []*share                  // that have messages which came back, and are to be read again when there is room
-	needed   [journal.Alone + 1]uint64 // by isolation: such a message whose turn it is
-	fetched  map[uint64]*Message       // messages that came back, and were read again, or are unread
-	size     int                       // theirs
-	givenUp  []uint64                  // given up, and not yet fetched by GivenUp
+	look   int            // how much litter there has to be for a look at it
+	peak   int            // the most messages that were unfinished at a time since the last removal of a level
+	marks  []journal.Mark // how far the stream had come at past times
+	purges []journal.Op   // chosen, and not yet decided
+
+	sizing  uint64                    // a returned message that an eviction needs the size of
+	usual   int                       // the size of the last returned message that was read
+	missing []*share                  // that have messages which came back, and are to be read again when there is room
+	needed  [journal.Alone + 1]uint64 // by isolation: such a message whose turn it is
+	fetched map[uint64]*Message       // messages that came back, and were read again, or are unread
+	size    int                       // theirs
+	givenUp []uint64                  // given up, and not yet fetched by GivenUp
 
 	heard   map[string]time.Time        // when each agent's run was heard last
 	paused  bool                        // the whole queue
@@ -78,7 +79,7 @@ type shareKey struct {
 func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 	q := &Queue{state: state, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
 	q.at = q.origin
-	q.jobs = jobs.New(state, func(subject string) *jobs.Group { return &q.lineOf(subject).share.jobs }, q.instant)
+	q.jobs = jobs.New(state, func(subject string) *jobs.Group { return &shareOfLine(q.lineOf(subject)).jobs }, q.instant)
 	q.openAccounts()
 	q.Define(def)
 	for j := range q.inFlight() {
@@ -104,10 +105,13 @@ func (q *Queue) Define(def config.Queue) {
 
 // Forget forgets all waiting messages, as if nothing had been read or listed. The state of the others stays.
 func (q *Queue) Forget() {
-	q.listed = false
-	q.classes, q.byClass, q.lines = nil, map[string]*class{}, map[string]*line{}
+	var known uint64
+	if q.backlog != nil {
+		known = q.Known()
+	}
+	q.backlog = backlog.New(host{q}, q.keyed, known)
+	q.waiting, q.listing = subjectCounts{}, subjectCounts{}
 	q.shares, q.tenants, q.full = map[shareKey]*share{}, map[string]*tenant{}, 0
-	q.buffered, q.bytes, q.swept, q.hungry = 0, 0, false, nil
 	q.fetched, q.missing, q.size = map[uint64]*Message{}, nil, 0
 	q.loadJobs()
 }

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"cmp"
+
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
@@ -10,6 +12,7 @@ const (
 	returnedMessages = 4096    // in memory or being read
 	returnedBytes    = 8 << 20 // their size
 	returnedAhead    = 64      // of one share
+	returnedGuess    = 1 << 20 // the size of one, until one has been read
 )
 
 // unread stands for a message that came back and is being read: perhaps a large one.
@@ -29,10 +32,17 @@ func (q *Queue) readAgain() (reads []Read) {
 			q.needed[i] = 0
 		}
 	}
-	for len(q.missing) > 0 && len(q.fetched) < returnedMessages && q.size < returnedBytes {
+	if q.sizing != 0 && q.fetched[q.sizing] == nil {
+		q.fetch(q.sizing, unread)
+		reads = append(reads, Read{From: q.sizing, Max: 1})
+	}
+	q.sizing = 0
+	limit := min(returnedBytes, q.backlog.Limit())
+	most := min(returnedMessages, limit/cmp.Or(q.usual, returnedGuess))
+	for len(q.missing) > 0 && len(q.fetched) < most && q.size < limit {
 		s := q.missing[0]
 		q.missing, s.missing = q.missing[1:], false
-		left := min(max(returnedMessages/max(len(q.shares), 1), 1), returnedAhead)
+		left := min(max(most/max(len(q.shares), 1), 1), returnedAhead)
 		for seq := s.returned(); seq != 0 && left > 0; seq = s.jobs.NextReady(journal.Shared, seq) {
 			read(seq)
 			left--
@@ -78,6 +88,7 @@ func (q *Queue) gotOne(seq uint64, messages []*Message, complete bool) {
 		return
 	case len(messages) > 0:
 		q.fetch(seq, messages[0])
+		q.usual = messages[0].Size
 	case complete: // somebody removed it
 		q.finish(seq, journal.Purged)
 		return

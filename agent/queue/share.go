@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"math"
 	"slices"
 
+	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
@@ -13,7 +13,7 @@ type share struct {
 	level    int
 	key      string
 	tenant   *tenant
-	lines    []*line
+	lines    []*backlog.Line
 	jobs     jobs.Group              // those that have left the backlog
 	inLane   [journal.Alone + 1]bool // see isolation
 	runnable int                     // see census
@@ -28,69 +28,14 @@ func (s *share) returned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
 // waiting is how many of a share's jobs could be handed out, as far as is known.
 func (s *share) waiting() (n int) {
 	for _, l := range s.lines {
-		n += l.waiting
+		n += l.Waiting()
 	}
 	return max(n, 0) + s.jobs.Count(jobs.Ready)
 }
 
 // waitingIn is the same for a level.
 func (q *Queue) waitingIn(level int) int {
-	return max(q.waitingAt(level, math.MaxInt), 0) + q.jobs.Level(level).Count(jobs.Ready)
-}
-
-// line holds the messages of one subject or, in a queue without tenants, of one class.
-type line struct {
-	name  string
-	class *class
-	share *share
-	read  []*Message // waiting, ascending; those before head have gone
-	head  int
-	// cursor: every message up to it was read. dropped: the class was read up to there, and what the line has between the two was
-	// passed over. last: there may be unread messages up to it.
-	cursor, dropped, last uint64
-	waiting               int  // stored, and in nobody's hands: neither out, nor back, nor finished
-	reading, hungry       bool // a read of the line alone is under way; it is in the queue's list of hungry ones
-}
-
-func (l *line) buffered() int { return len(l.read) - l.head }
-
-// seen is up to where every message of the line was read.
-func (l *line) seen() uint64 {
-	if l.dropped > l.cursor {
-		return l.cursor
-	}
-	return max(l.cursor, l.class.pos-1)
-}
-
-func (l *line) unread() bool { return l.last > l.seen() }
-
-// lineOf returns the line of a subject, and makes it if there is none.
-func (q *Queue) lineOf(subject string) *line {
-	if l := q.lines[subject]; l != nil {
-		return l
-	}
-	filter := classOf(&q.def, subject)
-	if !q.keyed {
-		if l := q.lines[filter]; l != nil {
-			return l
-		}
-	}
-	a := AddressOf(&q.def, subject)
-	c := q.byClass[filter]
-	if c == nil {
-		c = &class{filter: filter, level: a.Level, pos: 1}
-		q.byClass[filter] = c
-		q.classes = append(q.classes, c)
-	}
-	l := &line{name: subject, class: c}
-	if !q.keyed {
-		l.name, a.Key = filter, ""
-	}
-	q.lines[l.name] = l
-	l.share = q.shareOf(a.Level, a.Key)
-	l.share.lines = append(l.share.lines, l)
-	c.lines++
-	return l
+	return max(q.waitingAt(level), 0) + q.jobs.Level(level).Count(jobs.Ready)
 }
 
 func (q *Queue) shareOf(level int, key string) *share {
@@ -118,13 +63,12 @@ func (q *Queue) idle(s *share) {
 		return
 	}
 	for _, l := range s.lines {
-		if l.waiting > 0 || l.buffered() > 0 || l.unread() || l.reading {
+		if !l.Idle() {
 			return
 		}
 	}
 	for _, l := range s.lines {
-		delete(q.lines, l.name)
-		l.class.lines--
+		q.backlog.Drop(l)
 	}
 	delete(q.shares, shareKey{s.level, s.key})
 	q.census.runnable[s.level] -= s.runnable
@@ -138,13 +82,7 @@ func (q *Queue) idle(s *share) {
 
 // refresh tells the scheduler whether a share has work that may run now.
 func (q *Queue) refresh(s *share) {
-	if q.swept {
-		for _, l := range s.lines { // what was purged may come first
-			for l.buffered() > 0 && !q.Waits(l.read[l.head].Seq) {
-				q.pop(l)
-			}
-		}
-	}
+	q.sweep(s)
 	q.census.mark(s.tenant)
 	open := q.open(s)
 	q.refreshLanes(s, open)
@@ -185,7 +123,7 @@ func (q *Queue) ready(s *share) bool {
 		return true
 	}
 	for _, l := range s.lines {
-		if l.buffered() > 0 || l.unread() {
+		if l.Buffered() > 0 || l.Unread() {
 			return true
 		}
 	}
@@ -197,7 +135,7 @@ func (q *Queue) wake(s *share) {
 	if m, l := q.first(s); m != nil {
 		order = m.Seq
 	} else if l != nil {
-		order = l.seen() + 1
+		order = l.Seen() + 1
 	} else {
 		order = s.returned()
 	}
@@ -216,28 +154,19 @@ func (q *Queue) sleep(s *share) {
 
 // first returns the message that a share would give now, or, when that has to be read, its line; neither when the first one came
 // back before and is to be read again.
-func (q *Queue) first(s *share) (*Message, *line) {
+func (q *Queue) first(s *share) (*Message, *backlog.Line) {
 	if seq := s.returned(); seq != 0 {
 		return q.reread(seq), nil
 	}
-	var best *line
+	var best *backlog.Line
 	var at uint64
 	for _, l := range s.lines {
-		var bound uint64
-		switch {
-		case l.buffered() > 0:
-			bound = l.read[l.head].Seq
-		case l.unread():
-			bound = l.seen() + 1
-		default:
-			continue
-		}
-		if best == nil || bound < at {
+		if bound, ok := l.Bound(); ok && (best == nil || bound < at) {
 			best, at = l, bound
 		}
 	}
-	if best == nil || best.buffered() == 0 {
+	if best == nil || best.Buffered() == 0 {
 		return nil, best
 	}
-	return best.read[best.head], best
+	return messageOf(best.Head()), best
 }

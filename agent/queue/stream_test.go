@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
@@ -100,7 +101,7 @@ func (s *stream) list() {
 func (s *stream) fill() {
 	for try := 0; ; try++ {
 		reads := s.q.Reads()
-		if len(reads) == 0 {
+		if len(reads) == 0 && !s.q.Yielded() {
 			return
 		}
 		if try > 100_000 {
@@ -126,7 +127,7 @@ func (s *stream) answer(r Read) {
 			copied := *m
 			got = append(got, &copied)
 			size += m.Size
-			cut = s.largest > 0 && size >= s.largest
+			cut = s.largest > 0 && size >= s.largest || r.Bytes > 0 && size >= r.Bytes
 		}
 	}
 	s.read += len(got)
@@ -135,7 +136,7 @@ func (s *stream) answer(r Read) {
 		return
 	}
 	s.q.Got(r, got, len(got) < r.Max && !cut)
-	s.most = max(s.most, s.q.bytes)
+	s.most = max(s.most, s.q.backlog.Bytes())
 }
 
 // next takes up to n messages, reading what is missing.
@@ -144,28 +145,17 @@ func (s *stream) next(n int) (got []Taken) {
 		s.fill()
 		s.take++
 		got = append(got, s.q.Take(s.now, journal.Delivery{Boot: "b", Take: s.take}, s.q.state.Fence, n-len(got))...)
-		if len(got) == n || !s.q.HasWork(s.now) && len(s.q.Reads()) == 0 {
+		if len(got) == n {
 			return got
 		}
-		s.q.retry()
+		if before := s.reads; !s.q.HasWork(s.now) {
+			if s.fill(); s.reads == before {
+				return got
+			}
+		}
 	}
 	s.t.Fatal("there is work, and none is handed out")
 	return nil
-}
-
-// retry makes reads that Reads gave, and nobody answered, due again.
-func (q *Queue) retry() {
-	for _, c := range q.classes {
-		c.reading = false
-	}
-	for _, l := range q.lines {
-		l.reading = false
-	}
-	for seq, m := range q.fetched {
-		if m == unread {
-			q.Got(Read{From: seq}, nil, false)
-		}
-	}
 }
 
 func (s *stream) settle(m Taken, result Result, delay time.Duration) Status {
@@ -294,7 +284,7 @@ func TestWhale(t *testing.T) {
 		if small != 10 {
 			t.Errorf("%d of the small tenant's 10 are among the next 20", small)
 		}
-		if s.read > 3*windowMessages {
+		if s.read > 3*backlog.Window {
 			t.Errorf("%d messages were read for 20", s.read)
 		}
 		if n := len(strings.Fields(s.order(99_990, 64))); n != 99_990 {

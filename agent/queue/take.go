@@ -143,7 +143,7 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 
 // peek returns the share whose turn it is, and its message if that was read. Messages that have expired are finished on the way.
 func (q *Queue) peek(now time.Time) (*share, *Message) {
-	for {
+	for steps := 0; ; steps++ {
 		level, ok := q.nextLevel()
 		if !ok {
 			return nil, nil
@@ -151,16 +151,19 @@ func (q *Queue) peek(now time.Time) (*share, *Message) {
 		s := q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
 		m, l := q.first(s)
 		switch {
+		case steps == turnSteps:
+			q.yielded = true
+			return s, nil
 		case m != nil && !m.Expires.IsZero() && !m.Expires.After(now):
 			q.discard(s, m, journal.Expired)
 		case m != nil && m.Seq != s.order:
 			q.refresh(s) // now it is known where it stands among the others
 		case m != nil:
 			return s, m
-		case l != nil && s.order <= l.seen():
+		case l != nil && s.order <= l.Seen():
 			q.refresh(s) // its level was read on meanwhile, and what that brought comes first
 		case l != nil:
-			q.want(l)
+			q.backlog.Need(l)
 			return s, nil
 		case s.returned() != 0:
 			q.needed[journal.Shared] = s.returned()
@@ -188,8 +191,8 @@ func (q *Queue) remove(s *share, m *Message) {
 		return
 	}
 	_, l := q.first(s)
-	q.pop(l)
-	l.count(-1)
+	q.backlog.Pop(l)
+	q.left(l, m)
 }
 
 // weightOf returns the weight of a message: its operator's, the definition's, or its own.

@@ -88,7 +88,7 @@ func (w *World) drop(c *cursor) {
 func (w *World) follow(c *cursor, id uint64, r queue.Read) {
 	err := w.consume(c, r)
 	if err == nil {
-		body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, r.Max, readBytes)
+		body := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, r.Max, bytesOf(r))
 		err = w.Wire.NC.PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+w.Names.Stream(w.name)+"."+c.consumer, c.inbox+strconv.FormatUint(id, 36), body)
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -79,7 +80,7 @@ func (w *World) readBySequence(id uint64, r queue.Read) {
 	body := fmt.Sprintf(`{"seq":%d}`, r.From)
 	if r.Filter != "" {
 		filter, _ := json.Marshal(w.Names.SubjectPrefix(w.name) + r.Filter) // cannot fail: a string
-		body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s,"batch":%d,"max_bytes":%d}`, r.From, filter, r.Max, readBytes)
+		body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s,"batch":%d,"max_bytes":%d}`, r.From, filter, r.Max, bytesOf(r))
 		if r.Max == 1 { // a batch costs several times as much
 			body = fmt.Sprintf(`{"seq":%d,"next_by_subj":%s}`, r.From, filter)
 		}
@@ -113,6 +114,9 @@ func (w *World) readAnswered(text string, m *nats.Msg) {
 		}
 	}
 }
+
+// bytesOf is about how many bytes a read may bring.
+func bytesOf(r queue.Read) int { return cmp.Or(r.Bytes, readBytes) }
 
 func (x *reading) single() bool { return x.Filter == "" || x.Max == 1 }
 
@@ -176,7 +180,7 @@ func (w *World) avoidMirror(id uint64) {
 func (w *World) readByConsumer(x *reading) {
 	ctx, cancel := context.WithTimeout(context.Background(), readWait)
 	defer cancel()
-	list, err := w.Wire.Consume(ctx, w.Names.Stream(w.name), w.lookOf(x), x.Max-len(x.messages), readBytes)
+	list, err := w.Wire.Consume(ctx, w.Names.Stream(w.name), w.lookOf(x), x.Max-len(x.messages), bytesOf(x.Read))
 	if err != nil || len(list) == 0 {
 		w.confirm(x)
 		return
@@ -198,9 +202,10 @@ func (w *World) readOver(id uint64, ended bool, err error) {
 func (w *World) conclude(x *reading, ended bool, err error) {
 	size := 0
 	for _, m := range x.messages {
-		size += m.Size
+		size += m.Size + len(m.Line)
 	}
-	complete := ended && len(x.messages) < x.Max && size < readBytes/2
+	enough := len(x.messages) > 0 && (size >= bytesOf(x.Read)/2 || x.Last > 0 && x.next > x.Last)
+	complete := ended && len(x.messages) < x.Max && !enough
 	if x.cursor != nil || len(x.messages) == x.Max {
 		w.goOn(x)
 	}

@@ -11,12 +11,12 @@ const (
 	leastCompacted = 1024
 )
 
-// Ledger records which messages of one class the stream's leader says it holds. It is independent of reading ahead, so it can
+// ledger records which messages of one class the stream's leader says it holds. It is independent of reading ahead, so it can
 // tell when a read has skipped a message. The zero value is empty.
 //
 // It has three sources, none of which a mirror or a lagging replica can answer for: the count in the listing, the notice of each
 // message stored since, and searches at the stream's leader.
-type Ledger struct {
+type ledger struct {
 	listed   int    // messages up to listedTo that still wait; their sequences are unknown
 	listedTo uint64 // the end of the stream in the listing
 	searched uint64 // every waiting message below it has been found
@@ -27,11 +27,8 @@ type Ledger struct {
 // word has a bit for each of 64 sequences from base on.
 type word struct{ base, bits uint64 }
 
-// Open starts from a listing in which so many messages up to a sequence wait.
-func (g *Ledger) Open(waiting int, upTo uint64) { *g = Ledger{listed: waiting, listedTo: upTo} }
-
-// Announce records a message that was stored after the listing and after all others.
-func (g *Ledger) Announce(seq uint64) {
+// announce records a message that was stored after the listing and after all others.
+func (g *ledger) announce(seq uint64) {
 	base := seq - seq%wordBits
 	if n := len(g.words); n == 0 || g.words[n-1].base != base {
 		g.words = append(g.words, word{base: base})
@@ -39,8 +36,8 @@ func (g *Ledger) Announce(seq uint64) {
 	g.words[len(g.words)-1].bits |= 1 << (seq % wordBits)
 }
 
-// Left records that a message stopped waiting. Call it once for each.
-func (g *Ledger) Left(seq uint64) {
+// left records that a message stopped waiting. Call it once for each.
+func (g *ledger) left(seq uint64) {
 	if seq <= g.listedTo {
 		g.listed--
 		return
@@ -55,11 +52,11 @@ func (g *Ledger) Left(seq uint64) {
 	}
 }
 
-// Searched records that the stream's leader has shown every waiting message below a sequence.
-func (g *Ledger) Searched(below uint64) { g.searched = max(g.searched, below) }
+// search records that the stream's leader has shown every waiting message below a sequence.
+func (g *ledger) search(below uint64) { g.searched = max(g.searched, below) }
 
-// Clear returns the sequence, at most limit, below which the ledger accounts for every message.
-func (g *Ledger) Clear(limit uint64) uint64 {
+// cleared returns the sequence, at most limit, below which the ledger accounts for every message.
+func (g *ledger) cleared(limit uint64) uint64 {
 	if g.listed != 0 && g.searched <= g.listedTo {
 		return min(g.searched, limit)
 	}
@@ -76,6 +73,6 @@ func (g *Ledger) Clear(limit uint64) uint64 {
 	return limit
 }
 
-// Disputes reports whether the ledger contradicts a reader that believes that nothing waits below a sequence. A count cannot
+// disputes reports whether the ledger contradicts a reader that believes that nothing waits below a sequence. A count cannot
 // contradict it before it has passed the whole listing.
-func (g *Ledger) Disputes(below uint64) bool { return below > g.listedTo && g.Clear(below) < below }
+func (g *ledger) disputes(below uint64) bool { return below > g.listedTo && g.cleared(below) < below }

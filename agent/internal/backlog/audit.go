@@ -1,0 +1,75 @@
+package backlog
+
+// checkpoint is a line's own ledger, which costs no memory per message. When as many messages up to a sequence have left as were
+// counted there, none can have been skipped.
+type checkpoint struct {
+	cleared uint64 // no message of the line waits below it
+	upTo    uint64
+	owed    int // messages up to upTo that still wait
+}
+
+// Cleared returns the sequence below which the reads and the stream's leader agree that no message of a class waits.
+func (b *Backlog) Cleared(c *Class) uint64 { return c.ledger.cleared(b.Begin(c)) }
+
+// LineCleared is like [Backlog.Cleared] for one line. nil is a line that was dropped, which takes the same agreement.
+func (b *Backlog) LineCleared(l *Line) uint64 {
+	below := b.known + 1
+	if l == nil {
+		return below
+	}
+	if l.waiting != 0 {
+		below = l.due.cleared
+	}
+	if bound, ok := l.Bound(); ok {
+		below = min(below, bound)
+	}
+	return below
+}
+
+// Audit compares the reads with the ledgers. Where they differ, [Backlog.Reads] searches the range. Nothing below floor waits.
+func (b *Backlog) Audit(floor uint64) {
+	b.floor = floor
+	for _, c := range b.classes {
+		if begin := b.Begin(c); b.listed && c.ledger.disputes(begin) {
+			c.disputed = max(c.disputed, begin)
+		}
+	}
+}
+
+// search adds the next read of a class's disputed range.
+func (b *Backlog) search(reads []Read, c *Class) []Read {
+	if c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
+		return reads
+	}
+	from := b.nextWaiting(max(c.ledger.cleared(c.disputed), b.floor, 1), c.disputed)
+	c.ledger.search(min(from, c.disputed))
+	if from >= c.disputed {
+		c.disputed = 0
+		return reads
+	}
+	c.searching = true
+	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Sure: true, upTo: c.disputed - 1, class: c})
+}
+
+// gotSearch takes the answer of the stream's leader, and puts a skipped message in its place in the window.
+func (b *Backlog) gotSearch(r *Read, items []Item, complete bool) {
+	c := r.class
+	c.searching = false
+	switch {
+	case len(items) == 0 && !complete, c.ledger.searched < r.From: // failed, or a listing has started the ledger anew
+		return
+	case len(items) == 0 || items[0].Seq > r.upTo:
+		c.ledger.search(r.upTo + 1)
+		return
+	}
+	m := items[0]
+	c.ledger.search(m.Seq + 1)
+	if !b.host.Waits(m.Seq) {
+		return
+	}
+	l := b.host.LineOf(m.Subject)
+	l.found = max(l.found, m.Seq)
+	if at, there := l.position(m.Seq); !there {
+		b.keep(l, at, m)
+	}
+}

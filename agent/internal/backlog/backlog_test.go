@@ -1,0 +1,253 @@
+package backlog
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// rig is a stream and a host. The message with sequence n is stored[n-1]; subjects are "LEVEL.TENANT".
+type rig struct {
+	*Backlog
+	stored []Item
+	gone   map[uint64]bool
+	skips  func() bool // whether a read leaves a message out
+	open   []Read
+	read   int // messages
+	asked  int // calls of Waits
+}
+
+func newRig() *rig {
+	r := &rig{gone: map[uint64]bool{}, skips: func() bool { return false }}
+	r.Backlog = New(r, true, 0)
+	return r
+}
+
+func (r *rig) LineOf(subject string) *Line {
+	if l := r.Line(subject); l != nil {
+		return l
+	}
+	return r.Add(subject, subject[:2], int(subject[0]-'0'), nil)
+}
+
+func (r *rig) Waits(seq uint64) bool {
+	r.asked++
+	return !r.gone[seq]
+}
+
+func (r *rig) Changed(l *Line) {
+	if l.Idle() {
+		r.Drop(l)
+	}
+}
+
+func (r *rig) Recounted(*Line) {}
+
+func (r *rig) store(subject string, size int) {
+	r.stored = append(r.stored, Item{Seq: uint64(len(r.stored) + 1), Subject: subject, Size: size})
+}
+
+// notice delivers the next notice.
+func (r *rig) notice() {
+	if int(r.known) < len(r.stored) {
+		r.Stored(r.LineOf(r.stored[r.known].Subject), r.known+1)
+	}
+}
+
+func (r *rig) list() {
+	for _, m := range r.stored {
+		r.List(r.LineOf(m.Subject), 1, uint64(len(r.stored)))
+		if r.gone[m.Seq] {
+			r.List(r.LineOf(m.Subject), -1, 0)
+		}
+	}
+	r.Commit(1, uint64(len(r.stored)), nil)
+}
+
+func (r *rig) answer(i int) {
+	read := r.open[i]
+	r.open = slices.Delete(r.open, i, i+1)
+	var items []Item
+	bytes, complete := 0, true
+	for _, m := range r.stored[read.From-1:] {
+		if m.Subject != read.Filter && (read.line != nil || !strings.HasPrefix(m.Subject, read.Filter)) || !read.Sure && r.skips() {
+			continue
+		}
+		items = append(items, m)
+		bytes += m.Size
+		if len(items) == read.Max || bytes >= read.Bytes {
+			complete = false
+			break
+		}
+	}
+	r.read += len(items)
+	r.Got(&read, items, complete)
+}
+
+func (r *rig) fill() {
+	for {
+		r.open = append(r.open, r.Reads(2)...)
+		if len(r.open) > 0 {
+			r.answer(0)
+		} else if !r.More() {
+			return
+		}
+	}
+}
+
+// take pops a line's first message, or asks for it and returns 0.
+func (r *rig) take(subject string) uint64 {
+	l := r.LineOf(subject)
+	if l.Buffered() == 0 {
+		r.Need(l)
+		return 0
+	}
+	seq := l.Head().Seq
+	r.gone[seq] = true
+	r.Pop(l)
+	r.Left(l, seq)
+	r.Changed(l)
+	return seq
+}
+
+// oldest walks over the n oldest messages of a level.
+func (r *rig) oldest(level, n int) (seqs []uint64) {
+	defer r.Unpin()
+	for w := r.Walk(level, nil); len(seqs) < n; {
+		m, seq, ok := w.Peek()
+		switch {
+		case !ok:
+			return seqs
+		case m == nil:
+			w.Fetch()
+			r.fill()
+			w, seqs = r.Walk(level, nil), nil
+		default:
+			seqs = append(seqs, seq)
+			w.Next()
+		}
+	}
+	return seqs
+}
+
+// Notices lag, answers overtake each other, the window is tiny, and with odd seeds reads skip messages.
+func TestSimulation(t *testing.T) {
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
+	}
+}
+
+func simulate(t *testing.T, seed uint64) {
+	const all, largest = 250, 100_000
+	chance, honest := rand.New(rand.NewPCG(seed, 1)), seed%2 == 0
+	subject := func() string { return fmt.Sprint(chance.IntN(2), ".", max(chance.IntN(8)-4, 0)) }
+	r, newest := newRig(), map[string]uint64{}
+	r.skips = func() bool { return !honest && chance.IntN(20) == 0 }
+	r.SetLimit(largest << (seed / 2 % 6) / 2)
+	r.list()
+	for step := 0; len(r.gone) < all; step++ {
+		switch n := chance.IntN(100); {
+		case step > 1000*all:
+			t.Fatalf("%d of %d messages came", len(r.gone), all)
+		case n < 25 && len(r.stored) < all:
+			r.store(subject(), 1+chance.IntN(largest))
+		case n < 50:
+			r.notice()
+		case n < 65 && len(r.open) > 0:
+			r.answer(chance.IntN(len(r.open)))
+		case n < 95:
+			line := subject()
+			if seq := r.take(line); seq > 0 && honest {
+				if seq < newest[line] {
+					t.Fatalf("%d came after %d", seq, newest[line])
+				}
+				newest[line] = seq
+			}
+		case n == 95 && step < 4*all:
+			r.list()
+		default:
+			r.Audit(1)
+			r.checkCleared(t)
+		}
+		r.open = append(r.open, r.Reads(2)...)
+		if honest && r.bytes > r.limit*3/2+largest {
+			t.Fatalf("%d bytes are in memory, with a limit of %d", r.bytes, r.limit)
+		}
+	}
+	r.fill()
+	if r.Waiting() != 0 || r.bytes != 0 || r.reserved != 0 {
+		t.Errorf("left are %d messages, %d bytes, %d reserved", r.Waiting(), r.bytes, r.reserved)
+	}
+}
+
+func (r *rig) checkCleared(t *testing.T) {
+	for _, m := range r.stored[:r.known] {
+		if !r.gone[m.Seq] && m.Seq < max(r.Cleared(r.Class(m.Subject[:2])), r.LineCleared(r.Line(m.Subject))) {
+			t.Fatalf("message %d waits, and could be purged", m.Seq)
+		}
+	}
+}
+
+func TestEvictionDoesNotDependOnTheNumberOfTenants(t *testing.T) {
+	r := newRig()
+	for i := range 100_000 {
+		r.store(fmt.Sprint("1.", i), 600)
+	}
+	r.list()
+	if got := r.oldest(1, 64); len(got) != 64 || got[63] != 64 || r.read > Window {
+		t.Errorf("the oldest are %v, after reading %d", got, r.read)
+	}
+	r.asked = 0
+	if r.oldest(1, 64); r.asked != 64 {
+		t.Errorf("64 victims took a look at %d messages", r.asked)
+	}
+}
+
+func TestAWalkCanExceedTheWindow(t *testing.T) {
+	r := newRig()
+	for i := range 200 {
+		r.store(fmt.Sprint("1.", i%7), 1<<20)
+	}
+	r.list()
+	if got := r.oldest(1, 64); len(got) != 64 || got[63] != 64 {
+		t.Errorf("the oldest are %v", got)
+	}
+}
+
+func TestSettledMessagesAreNotRead(t *testing.T) {
+	const settled = 5 * stepSequences
+	r := newRig()
+	for seq := range uint64(settled + 1) {
+		r.store("0.a", 600)
+		r.gone[seq] = true
+	}
+	r.list()
+	r.take("0.a")
+	if reads := r.Reads(2); len(reads) > 0 || r.asked > stepSequences {
+		t.Errorf("one step looks at %d sequences, and reads %+v", r.asked, reads)
+	}
+	r.fill()
+	if got := r.take("0.a"); got != settled+1 || r.read != 1 {
+		t.Errorf("message %d came after %d were read", got, r.read)
+	}
+}
+
+func TestALineThatNeverEmptiesDoesNotGrow(t *testing.T) {
+	r := newRig()
+	r.list()
+	r.store("0.paused", 1)
+	r.store("0.a", 1)
+	r.notice()
+	r.notice()
+	for range 100_000 {
+		r.store("0.a", 1)
+		r.notice()
+		r.fill()
+		r.take("0.a")
+	}
+	if l := r.Line("0.a"); cap(l.items) > 8 || len(l.Class.ledger.words) > leastCompacted+1 {
+		t.Errorf("room for %d items, and %d words", cap(l.items), len(l.Class.ledger.words))
+	}
+}

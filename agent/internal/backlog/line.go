@@ -1,0 +1,141 @@
+package backlog
+
+import (
+	"container/heap"
+	"container/list"
+)
+
+// Class is all lines that name their level the same way.
+type Class struct {
+	Filter string
+	Level  int
+
+	lines    int
+	waiting  int
+	buffered int
+	bytes    int
+
+	pos      uint64 // every message before it was read or passed over
+	last     uint64 // there may be messages up to it
+	batch    int    // of the next read
+	reading  bool
+	urgent   bool // to be read even if the window is full
+	waste    int  // the cost of the latest reads, for as long as they were mostly passed over
+	wasteful bool // too much of it to read on
+	credit   int  // lines that the next attempt to skip ahead may visit
+
+	// A line with messages is in one of two heaps. The key of an anchored line, which has messages in memory or is behind, is
+	// its bound. The bound of a follower is the greater of its key and pos, so advancing pos touches no line.
+	anchored, followers lineHeap
+
+	ledger    ledger
+	disputed  uint64 // a read may have skipped messages below it; 0: none
+	searching bool
+}
+
+// Waiting returns the number of the class's waiting messages.
+func (c *Class) Waiting() int { return c.waiting }
+
+// Line is the waiting messages of one subject or, where tenants are not told apart, of one class.
+type Line struct {
+	Name  string
+	Class *Class
+	Owner any // the host's
+
+	items   []Item // in memory, ascending
+	bytes   int
+	cursor  uint64 // every message up to it was read
+	dropped uint64 // messages after cursor and up to it were passed over
+	last    uint64 // there may be messages up to it
+	found   uint64 // the newest message that a search has recovered
+	waiting int
+	listed  int // its count in the listing under way
+	due     checkpoint
+	reading bool
+
+	recent, hungry *list.Element // its places in the backlog's lists, or nil
+	heap           *lineHeap     // nil: in none
+	place          int           // in heap
+	key            uint64
+}
+
+// Waiting returns the number of the line's waiting messages, read or not.
+func (l *Line) Waiting() int { return l.waiting }
+
+// Buffered returns the number of its messages in memory.
+func (l *Line) Buffered() int { return len(l.items) }
+
+// Head returns the first message in memory. There must be one.
+func (l *Line) Head() *Item { return &l.items[0] }
+
+// Seen returns the sequence up to which every message of the line was read.
+func (l *Line) Seen() uint64 {
+	if l.behind() {
+		return l.cursor
+	}
+	return max(l.cursor, l.Class.pos-1)
+}
+
+// Unread reports whether the line may have messages that were not read.
+func (l *Line) Unread() bool { return l.last > l.Seen() }
+
+// Idle reports whether the line can be dropped.
+func (l *Line) Idle() bool {
+	return l.waiting <= 0 && l.listed == 0 && len(l.items) == 0 && !l.Unread() && !l.reading
+}
+
+func (l *Line) behind() bool { return l.dropped > l.cursor }
+
+// index moves the line to its place in its class's heaps. Call it after each change of its first item, cursor, dropped or last.
+func (l *Line) index() {
+	var in *lineHeap
+	key := l.cursor + 1
+	switch {
+	case len(l.items) > 0:
+		in, key = &l.Class.anchored, l.items[0].Seq
+	case !l.Unread():
+	case l.behind():
+		in = &l.Class.anchored
+	default:
+		in = &l.Class.followers
+	}
+	if in == l.heap {
+		if in != nil && key != l.key {
+			l.key = key
+			heap.Fix(in, l.place)
+		}
+		return
+	}
+	if l.heap != nil {
+		heap.Remove(l.heap, l.place)
+	}
+	l.heap, l.key = in, key
+	if in != nil {
+		heap.Push(in, l)
+	}
+}
+
+// lineHeap orders lines by key.
+type lineHeap []*Line
+
+func (h lineHeap) Len() int           { return len(h) }
+func (h lineHeap) Less(i, j int) bool { return h[i].key < h[j].key }
+
+func (h lineHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].place, h[j].place = i, j
+}
+
+func (h *lineHeap) Push(x any) {
+	l := x.(*Line)
+	l.place = len(*h)
+	*h = append(*h, l)
+}
+
+func (h *lineHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return l
+}
