@@ -40,6 +40,8 @@ type Options struct {
 	Version string
 	// NoSetup is for an agent whose identity may not create streams: they were made before, by Setup.
 	NoSetup bool
+	// CreateQueues is for development: a publish or a pull with an unknown name creates a queue and a capsule like those of [config.Dev].
+	CreateQueues bool
 	// Tracer gets the spans of messages; nil is none. It is stopped by whoever made it, after the agent.
 	Tracer *tracing.Tracer
 }
@@ -85,6 +87,8 @@ type Agent struct {
 
 	fatal context.Context         // until the agent cannot go on
 	die   context.CancelCauseFunc // says why
+
+	reloading sync.Mutex // orders changes of the roster with each other, and with the beginning of a drain
 
 	reviewing sync.Mutex
 	backOff   map[capsuleQueue]string // for whom a capsule backs off; none has no entry. Guarded by reviewing
@@ -169,7 +173,7 @@ func (a *Agent) start(ctx context.Context) error {
 	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
 	a.group.Notify(a.groupChanged)
 	a.loops.Go(a.defs.run)
-	a.moveDue()
+	a.moveDue(cfg.Queues)
 	a.loops.Go(a.watchProblems)
 	select {
 	case <-a.defs.ready:
@@ -242,6 +246,8 @@ func (a *Agent) Drain(ctx context.Context) error {
 
 // beginDrain stops taking.
 func (a *Agent) beginDrain() {
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
 	close(a.drainBegan)
 	for _, c := range a.roster.Load().capsules { // each by itself
 		c.Drain()

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ type definer struct {
 	ready     chan struct{}       // closed when every queue was put into effect once
 	changed   chan struct{}       // written when other definitions are in force, read by run
 	reachable chan struct{}       // written when NATS is there (again), read by until
-	effective map[string]string   // hash of the definition in effect, by queue
+	effective map[string]string   // hash of the definition in effect and how many capsules have it, by queue
 	bucket    config.Coordination // as the bucket was last set up
 }
 
@@ -120,7 +121,8 @@ func (d *definer) define(ctx context.Context) error {
 	}
 	var errs []error
 	for _, def := range defs {
-		hash := def.Hash()
+		readers := d.a.readers(def.Name)
+		hash := fmt.Sprint(def.Hash(), " ", len(readers)) // readers are only ever added
 		if d.effective[def.Name] == hash {
 			continue
 		}
@@ -129,7 +131,7 @@ func (d *definer) define(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		for _, cc := range d.a.readers(def.Name) {
+		for _, cc := range readers {
 			d.a.leases.define(def, cc)
 			d.a.capsule(cc.Name).Define(def)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // moveDue begins to bring into the queues that the agent leads what is due, delayed messages and those of schedules: also while it drains.
-func (a *Agent) moveDue() {
+func (a *Agent) moveDue(queues []config.Queue) {
 	recurring := schedules.Publisher{Bucket: a.client.Bucket(), Warn: logthrottle.New(a.log).Warn}
 	recurring.Publish = func(ctx context.Context, queue string, s config.Schedule, id string) error { // as if an app did
 		p := broker.Publication{Level: -1, Key: s.Key, ID: id, Data: []byte(s.Data), Timeout: s.Timeout}
@@ -25,7 +25,8 @@ func (a *Agent) moveDue() {
 		_, err := engine{a}.Publish(ctx, queue, p)
 		return err
 	}
-	for name, seat := range a.roster.Load().seats { // each by itself
+	for _, q := range queues {
+		name, seat := q.Name, a.seat(q.Name)
 		led := func() (config.Queue, bool) {
 			def, ok := a.applied.Load(name) // so its streams are there
 			if !ok || !seat.Position().Leads {

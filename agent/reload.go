@@ -6,26 +6,75 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
 )
 
-// Reload takes over a file while running: whole, or not at all. Queues' definitions can change (they come into force by
-// the rules of the group), and so can concurrency and lease of capsules and the drain timeout. An error wraps [ErrReload]
-// and names what needs a restart.
+// Reload applies a file to the running agent: whole, or not at all. It can add queues and capsules, add queues to a capsule,
+// and change definitions (they come into force by the rules of the group), most settings of capsules, and the drain timeout.
+// It waits a few seconds for new queues to serve; if NATS takes longer, the agent keeps trying and reports the problem.
+// An error wraps [ErrReload] and names what needs a restart.
 func (a *Agent) Reload(cfg *config.Config) error {
-	if fixed := needRestart(a.settings(), cfg); len(fixed) > 0 {
-		err := fmt.Errorf("%w: %s cannot change while the agent runs; restart it, or take the change back", ErrReload, strings.Join(fixed, ", "))
-		a.numbers.Reloaded(err)
+	a.reloading.Lock()
+	added, err := a.applyLocked(cfg)
+	a.reloading.Unlock()
+	a.numbers.Reloaded(err)
+	if err != nil {
 		return err
 	}
+	a.awaitQueues(a.background, texts(added, queueName)...)
+	a.log.Info("the file was taken over")
+	return nil
+}
+
+// applyLocked makes cfg the agent's settings, and returns the queues that are new. The roster grows first:
+// whoever learns a name from the settings or from the group relies on finding its seat or capsule.
+func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error) {
+	old := a.settings()
+	cfg, kept := keepOwnCapsules(old, cfg)
+	if fixed := needRestart(old, cfg); len(fixed) > 0 {
+		return nil, fmt.Errorf("%w: %s cannot change while the agent runs; restart it, or take the change back", ErrReload, strings.Join(fixed, ", "))
+	}
+	added = slices.DeleteFunc(slices.Clone(cfg.Queues), func(q config.Queue) bool { return a.seat(q.Name) != nil })
+	if closed(a.drainBegan) && (len(added) > 0 || len(cfg.Capsules) > len(old.Capsules)) {
+		return nil, fmt.Errorf("%w: the agent is draining, and adds no queues or capsules", ErrReload)
+	}
+	if err := a.grow(cfg); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrReload, err)
+	}
+	for _, q := range added {
+		a.numbers.AddQueue(q)
+		a.control(q.Name) // it may have been paused through another agent
+	}
+	a.moveDue(added)
+	a.group.SetCapsules(cfg.Capsules)
 	a.cfg.Store(cfg)
 	for _, c := range cfg.Capsules {
 		a.capsule(c.Name).SetConcurrency(c.Concurrency)
 	}
 	a.group.Reload(cfg.Queues)
-	a.numbers.Reloaded(nil)
-	a.log.Info("the file was taken over")
-	return nil
+	loop.Signal(a.defs.changed) // new capsules need the definitions of old queues, too
+	for _, name := range kept {
+		a.log.Warn("the file no longer has this capsule, which serves until the agent restarts: move its workers to the queue's new capsule", "capsule", name)
+	}
+	return added, nil
+}
+
+// keepOwnCapsules returns cfg with the capsules that queues had of their own until another capsule named them, and their names.
+// Workers may still pull from those. They admit nobody whom the new capsule shuts out.
+func keepOwnCapsules(old, cfg *config.Config) (_ *config.Config, kept []string) {
+	next, names := *cfg, texts(cfg.Capsules, capsuleName)
+	for _, own := range old.Capsules {
+		if !slices.Equal(own.Queues, []string{own.Name}) || slices.Contains(names, own.Name) {
+			continue
+		}
+		if i := slices.IndexFunc(cfg.Capsules, func(c config.Capsule) bool { return slices.Contains(c.Queues, own.Name) }); i >= 0 {
+			own.AllowUIDs, own.AllowGIDs = cfg.Capsules[i].AllowUIDs, cfg.Capsules[i].AllowGIDs
+			next.Capsules = append(slices.Clip(next.Capsules), own)
+			kept = append(kept, own.Name)
+		}
+	}
+	return &next, kept
 }
 
 // RefusedReload counts a file that could not be read or was not valid, so that Reload was not called.
@@ -47,39 +96,31 @@ func needRestart(old, new *config.Config) []string {
 	check("log", old.Log, new.Log)
 	check("metrics", old.Metrics, new.Metrics)
 	check("readiness", old.Readiness, new.Readiness)
-	for i := range min(len(old.Queues), len(new.Queues)) {
-		check("storage.type of queue "+new.Queues[i].Name, old.Queues[i].Storage.Type, new.Queues[i].Storage.Type)
+	keeps := func(what string, before, after []string) {
+		if gone := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return slices.Contains(after, name) }); len(gone) > 0 {
+			fixed = append(fixed, what+" (gone: "+strings.Join(gone, ", ")+")")
+		}
 	}
-	queue := func(q config.Queue) string { return q.Name }
-	check("the list of queues"+changedNames(texts(old.Queues, queue), texts(new.Queues, queue), ""), texts(old.Queues, queue), texts(new.Queues, queue))
-	name := func(c config.Capsule) string { return c.Name }
-	whole := func(c config.Capsule) string {
-		return fmt.Sprint(c.Name, c.Queues, c.ConsumerPriority, c.SingleActiveConsumer)
+	queues, capsules := texts(new.Queues, queueName), texts(new.Capsules, capsuleName)
+	keeps("the existing queues", texts(old.Queues, queueName), queues)
+	keeps("the existing capsules", texts(old.Capsules, capsuleName), capsules)
+	for _, q := range old.Queues {
+		if i := slices.Index(queues, q.Name); i >= 0 {
+			check("storage.type of queue "+q.Name, q.Storage.Type, new.Queues[i].Storage.Type)
+		}
 	}
-	check("the list of capsules and their queues"+changedNames(texts(old.Capsules, name), texts(new.Capsules, name), "a queue that no capsule names has one of its own name"),
-		texts(old.Capsules, whole), texts(new.Capsules, whole))
+	for _, c := range old.Capsules {
+		if i := slices.Index(capsules, c.Name); i >= 0 {
+			keeps("the existing queues of capsule "+c.Name, c.Queues, new.Capsules[i].Queues)
+			check("consumer_priority of capsule "+c.Name, c.ConsumerPriority, new.Capsules[i].ConsumerPriority)
+			check("single_active_consumer of capsule "+c.Name, c.SingleActiveConsumer, new.Capsules[i].SingleActiveConsumer)
+		}
+	}
 	return fixed
 }
 
-// changedNames lists the names that are new and those that are gone, with a hint; "" if there are none.
-func changedNames(old, new []string, hint string) string {
-	added := slices.DeleteFunc(slices.Clone(new), func(name string) bool { return slices.Contains(old, name) })
-	gone := slices.DeleteFunc(slices.Clone(old), func(name string) bool { return slices.Contains(new, name) })
-	var parts []string
-	if len(added) > 0 {
-		parts = append(parts, "new: "+strings.Join(added, ", "))
-	}
-	if len(gone) > 0 {
-		parts = append(parts, "gone: "+strings.Join(gone, ", "))
-	}
-	if len(parts) == 0 {
-		return ""
-	}
-	if hint != "" {
-		parts = append(parts, hint)
-	}
-	return " (" + strings.Join(parts, "; ") + ")"
-}
+func queueName(q config.Queue) string     { return q.Name }
+func capsuleName(c config.Capsule) string { return c.Name }
 
 // texts says one thing of each item.
 func texts[T any](list []T, of func(T) string) (all []string) {

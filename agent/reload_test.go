@@ -17,7 +17,7 @@ import (
 func TestReloadTakesOverWhatTheReferenceSays(t *testing.T) {
 	base := map[string]any{
 		"nats":   map[string]any{"url": "nats://a:4222", "user": "a", "password_file": "a", "tls": map[string]any{"ca": "a", "cert": "a", "key": "a"}},
-		"queues": []any{queueWith("name", "a"), map[string]any{"name": "b", "plans": map[string]any{"free": nil}}}, "capsules": []any{map[string]any{"name": "a", "queues": []any{"a"}}},
+		"queues": []any{queueWith("name", "a"), map[string]any{"name": "b", "plans": map[string]any{"free": nil}}}, "capsules": []any{map[string]any{"name": "main", "queues": []any{"a"}}},
 	}
 	other := changes()
 	page, err := os.ReadFile("../docs/configuration-reference.md")
@@ -44,7 +44,9 @@ func TestReloadTakesOverWhatTheReferenceSays(t *testing.T) {
 		if only, ok := value.(onlyThis); ok {
 			after = withSetting(withSetting(base, "nats", map[string]any{"url": "nats://a:4222"}), path, string(only))
 		}
-		refused := needRestart(parsed(t, path, before), parsed(t, path, after))
+		old := parsed(t, path, before)
+		next, _ := keepOwnCapsules(old, parsed(t, path, after))
+		refused := needRestart(old, next)
 		if (len(refused) == 0) != live {
 			t.Errorf("%s: the reference says live %v, and a change of it needs a restart because of %q", path, live, refused)
 		}
@@ -54,8 +56,8 @@ func TestReloadTakesOverWhatTheReferenceSays(t *testing.T) {
 	}
 }
 
-// A queue that is added brings a capsule with it: the refusal names both, by name.
-func TestReloadNamesWhatIsNew(t *testing.T) {
+// Queues and capsules can be added, but not removed.
+func TestReloadNamesWhatIsGone(t *testing.T) {
 	file := func(queues, capsules string) *config.Config {
 		c, _, err := config.Parse("f.yaml", []byte("nats: {url: nats://n}\nqueues: "+queues+"\ncapsules: "+capsules+"\n"), nil)
 		if err != nil {
@@ -63,7 +65,6 @@ func TestReloadNamesWhatIsNew(t *testing.T) {
 		}
 		return c
 	}
-	const own = "; a queue that no capsule names has one of its own name)"
 	one := file("[{name: a}]", "")
 	for name, c := range map[string]struct {
 		new  *config.Config
@@ -71,11 +72,14 @@ func TestReloadNamesWhatIsNew(t *testing.T) {
 	}{
 		"the same, written out": {file("[{name: a}]", "[{name: a, queues: [a]}]"), nil},
 		"another storage":       {file("[{name: a, storage: {type: memory}}]", ""), []string{"storage.type of queue a"}},
-		"a queue more":          {file("[{name: a}, {name: b}]", ""), []string{"the list of queues (new: b)", "the list of capsules and their queues (new: b" + own}},
-		"a capsule instead":     {file("[{name: a}]", "[{name: work, queues: [a]}]"), []string{"the list of capsules and their queues (new: work; gone: a" + own}},
-		"a queue more in one":   {file("[{name: a}, {name: b}]", "[{name: a, queues: [a, b]}]"), []string{"the list of queues (new: b)", "the list of capsules and their queues"}},
+		"a queue more":          {file("[{name: b, storage: {type: memory}}, {name: a}]", ""), nil},
+		"a capsule instead":     {file("[{name: a}]", "[{name: work, queues: [a]}]"), nil},
+		"a queue more in one":   {file("[{name: a}, {name: b}]", "[{name: a, queues: [a, b]}]"), nil},
+		"another queue":         {file("[{name: b}]", ""), []string{"the existing queues (gone: a)", "the existing capsules (gone: a)"}},
+		"a queue moved":         {file("[{name: a}, {name: b}]", "[{name: a, queues: [b]}, {name: c, queues: [a]}]"), []string{"the existing queues of capsule a (gone: a)"}},
 	} {
-		if got := needRestart(one, c.new); !slices.Equal(got, c.want) {
+		next, _ := keepOwnCapsules(one, c.new)
+		if got := needRestart(one, next); !slices.Equal(got, c.want) {
 			t.Errorf("%s:\n got %q\nwant %q", name, got, c.want)
 		}
 	}
@@ -90,6 +94,7 @@ func changes() map[string]any {
 		"agent.id": "other", "agent.drain_timeout": "7s", "agent.poll_interval": "7s",
 		"nats.url": "nats://b:4222", "nats.embedded.store_dir": "b", "nats.embedded.listen": "127.0.0.1:1", "nats.embedded.sync_interval": "7s",
 		"nats.prefix": "b", "nats.creds": onlyThis("b"), "nats.nkey": onlyThis("b"), "nats.user": "b", "nats.password_file": "b",
+		"nats.domain": "b", "nats.tls.handshake_first": true, "coordination.max_bytes": "7MiB",
 		"nats.token_file": onlyThis("b"), "nats.tls.ca": "b", "nats.tls.cert": "b", "nats.tls.key": "b",
 		"listen.socket": "/b", "listen.mode": "0600", "listen.admin_socket": "/b", "listen.probes_http": ":1", "listen.dashboard_http": "",
 		"listen.allow_uids": []any{7}, "listen.allow_gids": []any{7}, "listen.publish_uids": []any{7}, "listen.publish_gids": []any{7},

@@ -44,6 +44,8 @@ func (a *Agent) grow(cfg *config.Config) error {
 	for _, cc := range cfg.Capsules {
 		if next.capsules[cc.Name] == nil {
 			next.capsules[cc.Name] = a.newCapsule(cc, next.seats)
+		} else {
+			next.capsules[cc.Name].SetQueues(cc.Queues, func(queue string) capsule.Seat { return next.seats[queue] })
 		}
 		for _, queue := range cc.Queues {
 			next.readers[queue] = append(next.readers[queue], cc)

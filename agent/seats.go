@@ -44,7 +44,13 @@ func (a *Agent) joinQueues() error {
 // newSeat starts this agent's member of a queue. The member calls back at once, so possibly before the roster contains it.
 func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 	loop := loop.New()
-	w, err := a.client.NewWorld(q.Name, func() config.Queue { def, _ := a.group.Definition(q.Name); return def }, loop)
+	inForce := func() config.Queue {
+		if def, ok := a.group.Definition(q.Name); ok {
+			return def
+		}
+		return q // a reload makes the seat before it tells the group
+	}
+	w, err := a.client.NewWorld(q.Name, inForce, loop)
 	if err != nil {
 		loop.Close()
 		return nil, err

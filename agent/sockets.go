@@ -23,6 +23,9 @@ func (a *Agent) listen() (err error) {
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
 	o.MaxStored = func() int64 { return a.client.MaxPayload() } // there is a client by the time the socket serves
+	if a.o.CreateQueues {
+		o.Create = a.createQueue
+	}
 	a.app = socket.New(app, o)
 	admin, err := socket.Listen(l.AdminSocket, 0o600)
 	if err != nil {

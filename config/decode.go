@@ -50,6 +50,7 @@ type decoder struct {
 	file               string
 	lookup             func(string) (string, bool) // nil: a stored definition, without variables, and maybe with keys of newer versions
 	exists             func(path string) bool      // nil: the file system is not asked
+	dev                bool                        // for LoadDev
 	queue              *Queue                      // the one that is being read; nil while its levels are not known
 	budget             int                         // how many values may still come; only with aliases are there more than the file has bytes
 	problems, warnings []Problem
@@ -212,11 +213,11 @@ func (d *decoder) mapping(v value, at string, f field, into reflect.Value) {
 		for _, n := range f.init.Content {
 			newDecoder("", 0, nil).set(value{Node: *n}, "", f, part)
 		}
-		if p, ok := given[f.key]; ok {
+		if p, ok := given[f.key]; ok && !d.replaced(f) {
 			d.read(p.value, here, f, part)
 		}
 		want := f.Tag.Get("required")
-		d.check(want != "" && !d.isSet(here), here, "is missing: write %s", strings.ReplaceAll(want, "'", "`"))
+		d.check(want != "" && (!d.dev || here != "nats") && !d.isSet(here), here, "is missing: write %s", strings.ReplaceAll(want, "'", "`"))
 		if f.key == "priority_levels" && !d.sound(here) {
 			d.queue = nil // its levels are not known
 		}

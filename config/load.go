@@ -35,11 +35,17 @@ const maxFile = 1 << 20
 //
 // Load blocks as long as the file system does.
 func Load(path string) (*Config, []Problem, error) {
+	return load(path, false)
+}
+
+func load(path string, dev bool) (*Config, []Problem, error) {
 	data, err := readFile(path)
 	if err != nil {
 		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "cannot be read: " + err.Error()}}, err}
 	}
-	c, warnings, err := parseFile(path, data, os.LookupEnv, exists)
+	d := newDecoder(path, len(data), os.LookupEnv)
+	d.exists, d.dev = exists, dev
+	c, warnings, err := d.parse(data)
 	if err == nil && c.Agent.ID == "" {
 		c.Agent.ID, c.Agent.MadeUp = randomID(), true
 	}
@@ -50,7 +56,10 @@ func Load(path string) (*Config, []Problem, error) {
 // arguments: file only names the text in problems, lookup is asked for the
 // variables (nil: there are none), and an absent agent.id stays empty.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
-	return parseFile(file, data, lookup, nil)
+	if lookup == nil {
+		lookup = func(string) (string, bool) { return "", false }
+	}
+	return newDecoder(file, len(data), lookup).parse(data)
 }
 
 func exists(path string) bool {
@@ -58,12 +67,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func parseFile(file string, data []byte, lookup func(string) (string, bool), exists func(string) bool) (*Config, []Problem, error) {
-	if lookup == nil {
-		lookup = func(string) (string, bool) { return "", false }
-	}
-	d := newDecoder(file, len(data), lookup)
-	d.exists = exists
+func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 	c := new(Config)
 	if n := d.document(string(data)); n != nil {
 		d.read(n, "", root, reflect.ValueOf(c).Elem())

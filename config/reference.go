@@ -38,7 +38,7 @@ func collectMeanings(schema any, f field, meanings map[string]string) {
 // changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
 func changesLive(path string) bool {
 	switch path {
-	case "agent.drain_timeout", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
+	case "agent.drain_timeout", "capsules[].queues", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
 	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
 		return false
@@ -52,7 +52,7 @@ func referencePage(meanings map[string]string) []byte {
 
 Look up any key of the file. [Configuration](configuration.md) shows how to use them. (` + "`make docs`" + ` writes this page.)
 
-- *Live* keys change when you send SIGHUP. For all others, restart the agent.
+- *Live* keys change when you send SIGHUP, which also adds queues and capsules. To change other keys, or to remove a queue or a capsule, or a queue from its capsule, restart the agent.
 - ` + "`[]`" + ` stands for each item of a list, ` + "`*`" + ` for each name that you give.
 `)
 	root.visit(func(f field) {

@@ -14,7 +14,7 @@ import (
 
 // validate fills in what one setting takes from another, and checks what spans several.
 func (d *decoder) validate(c *Config) {
-	if d.isSet("nats") {
+	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
 	}
 	d.checkListen(&c.Listen)

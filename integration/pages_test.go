@@ -139,7 +139,7 @@ func pageEnvironment(t *testing.T, dir, natsURL string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return environment("PATH="+filepath.Dir(fairlead)+":"+os.Getenv("PATH"), "HOME="+dir, "POD_NAME=orders-7f9c", "NATS_URL="+natsURL, "REPOSITORY="+root,
+	return environment("PATH="+filepath.Dir(fairlead)+":"+os.Getenv("PATH"), "HOME="+dir, "TMPDIR="+dir, "POD_NAME=orders-7f9c", "NATS_URL="+natsURL, "REPOSITORY="+root,
 		"FAIRLEAD_SOCKET=unix://"+dir+"/run/agent.sock", "GOCACHE="+goVariable(t, "GOCACHE"), "GOMODCACHE="+goVariable(t, "GOMODCACHE"))
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -59,7 +60,8 @@ func start(t *testing.T, name string, cmd *exec.Cmd, extra ...string) *process {
 	p := &process{t: t, name: name, cmd: cmd, exited: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = &p.out, &p.errs
 	cmd.WaitDelay = 2 * time.Second
-	cmd.Env = environment(extra...)
+	// Dev agents are found through TMPDIR. Processes share one only where a test says so.
+	cmd.Env = environment(append([]string{"TMPDIR=" + folder(t)}, extra...)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -80,6 +82,7 @@ func environment(extra ...string) []string {
 			env = append(env, e)
 		}
 	}
+	env = append(env, "TMPDIR="+filepath.Dir(fairlead)) // so that no test finds a developer's dev agent
 	return append(env, extra...)
 }
 

@@ -66,15 +66,20 @@ func New(o Options) *Metrics {
 	m.costs, m.isolated = costs.counters(), isolated.counters()
 	m.waits, m.picks, m.works = wait.histograms(), picking.histograms(), working.histograms()
 	for _, q := range o.Queues {
-		m.published.WithLabelValues(q.Name, "stored")
-		o.Counters.ExpectQueue(q.Name, q.Levels)
-		for level := range q.Levels {
-			m.of(place{q.Name, level})
-		}
+		m.AddQueue(q)
 	}
 	m.reloads.WithLabelValues("applied")
 	m.reloads.WithLabelValues("refused")
 	return m
+}
+
+// AddQueue starts a queue's counters at zero, so that their first increase shows in a rate.
+func (m *Metrics) AddQueue(q config.Queue) {
+	m.published.WithLabelValues(q.Name, "stored")
+	m.o.Counters.ExpectQueue(q.Name, q.Levels)
+	for level := range q.Levels {
+		m.of(place{q.Name, level})
+	}
 }
 
 // Published counts a publish to a queue of the file: whoever publishes must not be able to make labels.

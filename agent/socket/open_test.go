@@ -152,10 +152,10 @@ func TestCompressIsPassedOn(t *testing.T) {
 	r := newRig(t)
 	r.call("POST", ordersPath, "x", api.HeaderCompress, "gzip")
 	r.call("POST", ordersPath, "x")
-	// The body's own encoding is the connection's business: it is stored as it came.
-	r.call("POST", ordersPath, "\x1f\x8bx", "Content-Encoding", "gzip")
+	// An encoding that the agent cannot undo goes to the worker, with its header.
+	r.call("POST", ordersPath, "\x1f\x8bx", "Content-Encoding", "br")
 	s := r.stored()
-	if len(s) != 3 || !s[0].Compress || s[1].Compress || s[2].Compress || string(s[2].Data) != "\x1f\x8bx" || len(s[2].Headers) != 0 {
+	if len(s) != 3 || !s[0].Compress || s[1].Compress || s[2].Compress || string(s[2].Data) != "\x1f\x8bx" || s[2].Headers["content-encoding"] != "br" {
 		t.Errorf("stored %+v", s)
 	}
 }

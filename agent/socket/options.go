@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -28,6 +29,8 @@ type Options struct {
 	Allow AllowList
 	// Publishers are those of them who may publish.
 	Publishers AllowList
+	// Create makes a queue and a capsule of one name, unless they exist, before a publish or a pull names them. It may be nil.
+	Create func(ctx context.Context, name string) error
 	// MaxStored returns the size of the largest message that NATS takes, or 0 while that is unknown. It may be nil.
 	MaxStored func() int64
 	Logger    hclog.Logger

@@ -65,11 +65,19 @@ var table = []route{
 	{method: "DELETE", path: "/v1/queues/{}/keys/{}/weight", faces: onAdmin, serve: (*exchange).unsetWeight},
 }
 
+// firstUses are the calls that may create their queue. Reads never do.
+var firstUses = []string{"/v1/queues/{}/messages", "/v1/queues/{}/batch", "/v1/capsules/{}/pull", "/v1/capsules/{}/next"}
+
 // call finds the route of a request, makes the checks that all routes share, and calls its handler.
 func (x *exchange) call() (any, error) {
 	route, err := x.find()
 	if err != nil {
 		return nil, err
+	}
+	if x.Create != nil && slices.Contains(firstUses, route.path) {
+		if err := x.Create(x.r.Context(), x.names[0]); err != nil {
+			return nil, err
+		}
 	}
 	if strings.HasPrefix(route.path, "/v1/queues/{}") {
 		q, ok := x.Agent.Definition(x.names[0])

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -9,7 +10,9 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/devagent"
 )
 
 // maxSocketPath is how long the path of a socket may be, see config.
@@ -18,7 +21,7 @@ const maxSocketPath = 107
 // trialFolder makes a temporary folder for sockets and data.
 func (a *app) trialFolder() (dir string, remove func(), err error) {
 	dir, err = os.MkdirTemp("", "fairlead-")
-	if err == nil && len(filepath.Join(dir, "agent.sock")) > maxSocketPath {
+	if err == nil && (!filepath.IsAbs(dir) || len(filepath.Join(dir, "agent.sock")) > maxSocketPath) {
 		_ = os.Remove(dir)
 		dir, err = os.MkdirTemp("/tmp", "fairlead-")
 	}
@@ -34,6 +37,7 @@ func (a *app) trialFolder() (dir string, remove func(), err error) {
 
 // trial holds the flags of a trial run.
 type trial struct {
+	file      string // "" is none
 	listen    string // host:port for NATS clients; "" is none
 	dashboard string // host:port; "" is none
 }
@@ -49,7 +53,7 @@ func trialDashboard() string {
 	return config.DefaultDashboardHTTP
 }
 
-// runDev runs an agent without a file until a signal, and leaves nothing behind.
+// runDev runs an agent on an embedded server until a signal, and leaves nothing behind.
 func (a *app) runDev(ctx context.Context, t trial) error {
 	if t.listen != "" {
 		if _, _, err := net.SplitHostPort(t.listen); err != nil {
@@ -61,48 +65,48 @@ func (a *app) runDev(ctx context.Context, t trial) error {
 		return err
 	}
 	defer remove()
-	cfg := config.Dev(dir)
-	cfg.NATS.Embedded.Listen, cfg.Listen.DashboardHTTP = t.listen, t.dashboard
-	cfg.Log = config.Log{Level: "warn", Format: "text"}
+	cfg, err := a.loadWith(t.loader(dir), t.file)
+	if err != nil {
+		return err
+	}
+	withdraw, hidden := devagent.Announce(cfg.Listen.Socket)
+	if hidden == nil {
+		defer withdraw()
+		hidden = a.shadowed()
+	}
+	onTerminal := isTerminal(a.errs)
 	r := runner{
-		app: a, cfg: cfg, log: a.logger(cfg.Log),
-		ready: func(running instance) error { return a.welcome(cfg, running.DashboardURL()) },
+		app: a, cfg: cfg, path: t.file, load: t.loader(dir), log: a.logger(cfg.Log),
+		hungUp: func() bool { return onTerminal && !isTerminal(a.errs) },
+		ready:  func(running instance) error { return a.welcome(cfg, t.file, running.DashboardURL(), hidden) },
 	}
 	return r.run(ctx)
 }
 
-// welcome prints the agent's socket, in a line that scripts read, and the commands to type next.
-func (a *app) welcome(cfg *config.Config, dashboard string) error {
-	address := "unix://" + cfg.Listen.Socket
-	socket, me := shellQuote(cfg.Listen.Socket), selfName()
-	var nats string
-	if listen := cfg.NATS.Embedded.Listen; listen != "" {
-		nats = fmt.Sprintf("  nats -s nats://%s pub fl.q.default.p0.acme 'from a plain NATS client'\n", listen)
+// loader makes the configuration of a trial run in dir, from a file or without one.
+func (t trial) loader(dir string) loader {
+	return func(path string) (cfg *config.Config, warnings []config.Problem, err error) {
+		if path == "" {
+			cfg = config.Dev(dir)
+			cfg.Log.Level = "warn"
+		} else if cfg, warnings, err = config.LoadDev(path, dir); err != nil {
+			return nil, warnings, err
+		}
+		cfg.NATS.Embedded.Listen, cfg.Listen.DashboardHTTP = t.listen, t.dashboard
+		cfg.Log.Format = "text"
+		return cfg, warnings, nil
 	}
-	if dashboard != "" {
-		dashboard = "\nIts dashboard is at " + dashboard
+}
+
+// shadowed says what commands and clients would use in place of a dev agent; nil if nothing.
+func (a *app) shadowed() error {
+	if address, _ := a.lookup("FAIRLEAD_SOCKET"); address != "" {
+		return errors.New("FAIRLEAD_SOCKET names another")
 	}
-	_, err := fmt.Fprintf(a.out, `FAIRLEAD_SOCKET=%[1]s
-
-Fairlead runs. Queue "default" has the levels high, medium and low and a fair share by key; capsule "default" reads it.
-Everything is in %[2]s, and gone after Ctrl-C.%[7]s
-
-In another terminal:
-
-  export FAIRLEAD_SOCKET=%[3]s
-  %[4]s publish default --priority low --key acme 'monthly report'
-  %[4]s publish default --priority high --key globex 'an order'
-  %[4]s queues default
-  %[4]s pull default --max 10 --ack
-  %[4]s work default --concurrency 4 -- sh -c 'cat; echo " for $FAIRLEAD_KEY"'
-%[6]s
-The same with curl:
-
-  curl --unix-socket %[5]s -H 'Fairlead-Key: acme' -d 'hello' http://localhost/v1/queues/default/messages
-  curl --unix-socket %[5]s -X POST 'http://localhost/v1/capsules/default/pull?max=10'
-  curl --unix-socket %[5]s -d '[{"token":"TOKEN","result":"ack"}]' http://localhost/v1/settle
-`, address, filepath.Dir(cfg.Listen.Socket), shellQuote(address), me, socket, nats, dashboard)
-	return err
+	if !defaultSocketMissing() {
+		return errors.New(client.DefaultSocket + " comes first")
+	}
+	return nil
 }
 
 // goRun matches where "go run" puts a binary: a temporary folder, or, since Go 1.24, the build cache.

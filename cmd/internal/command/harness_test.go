@@ -22,7 +22,19 @@ import (
 
 // A connection that net/http closes is waited for, by a goroutine of its own, for half a second.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
+	// With a temporary folder of their own, the tests neither find a developer's dev agent nor are found by its clients.
+	dir, err := os.MkdirTemp("", "")
+	if err == nil {
+		err = os.Setenv("TMPDIR", dir)
+	}
+	if err != nil {
+		panic(err)
+	}
+	exit := goleak.Cleanup(func(code int) {
+		_ = os.RemoveAll(dir)
+		os.Exit(code)
+	})
+	goleak.VerifyTestMain(m, exit, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
 // shell runs command lines in a test.

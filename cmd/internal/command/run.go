@@ -25,34 +25,38 @@ const stopTimeout = 10 * time.Second
 
 func (a *app) runCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "run --config FILE | --dev",
+		Use:   "run --config FILE | --dev [--config FILE]",
 		Short: "Run the agent",
 		Long: `Run the agent until SIGTERM or SIGINT. It then drains: it takes no more work, and apps may settle what they hold for
 drain_timeout. A second signal stops it at once. SIGHUP reloads the file.
 
 OTEL_EXPORTER_OTLP_ENDPOINT and the other variables of OpenTelemetry switch traces on.
 
-With --dev it needs no file: JetStream runs inside the agent in a temporary folder that is removed at the end, with a queue
-"default" (levels high, medium and low, fair share) and a capsule "default". It ends when its terminal is closed, too. Its
-dashboard is at http://127.0.0.1:9465/, or at a free port if that is taken; the start says which.`,
+With --dev it needs no file: JetStream runs inside the agent in a temporary folder that is removed at the end. Queues are
+created on first use, with the levels high, medium and low and fair share. Your commands and clients find the agent without
+a socket path. It ends when its terminal is closed, too. Its dashboard is at http://127.0.0.1:9465/, or at a free port if
+that is taken; the start says which.
+
+With --dev and --config it serves the queues and capsules of a production file in the same way. It never connects to the
+file's NATS server, and ignores its listen section, agent.id and replicas.`,
 		Example: `  fairlead run --dev
   fairlead run --dev --listen 127.0.0.1:4222     # and let NATS clients in
   fairlead run --dev --no-dashboard              # and open no port at all
+  fairlead run --dev --config fairlead.yaml      # a production file on the embedded server
   fairlead run --config fairlead.yaml
   fairlead run --config fairlead.yaml --no-setup`,
 		Args: cobra.NoArgs,
 	}
 	path := command.Flags().String("config", "", "the file")
-	dev := command.Flags().Bool("dev", false, "a trial run without a file, in a temporary folder")
+	dev := command.Flags().Bool("dev", false, "a trial run on an embedded server, in a temporary folder")
 	noSetup := command.Flags().Bool("no-setup", false, "make no streams and no bucket: \"fairlead setup\" did")
 	listen := command.Flags().String("listen", "", "with --dev: HOST:PORT for NATS clients")
 	noDashboard := command.Flags().Bool("no-dashboard", false, "with --dev: no dashboard")
-	command.MarkFlagsMutuallyExclusive("config", "dev")
 	command.MarkFlagsMutuallyExclusive("no-setup", "dev")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		switch {
 		case *dev:
-			t := trial{listen: *listen}
+			t := trial{file: *path, listen: *listen}
 			if !*noDashboard {
 				t.dashboard = trialDashboard()
 			}
@@ -68,7 +72,7 @@ dashboard is at http://127.0.0.1:9465/, or at a free port if that is taken; the 
 		if err != nil {
 			return err
 		}
-		r := runner{app: a, cfg: cfg, path: *path, log: a.logger(cfg.Log), noSetup: *noSetup}
+		r := runner{app: a, cfg: cfg, path: *path, load: config.Load, log: a.logger(cfg.Log), noSetup: *noSetup}
 		return r.run(command.Context())
 	}
 	return command
@@ -97,7 +101,9 @@ var errStopped = errors.New("stopped at once by a second signal, before everythi
 type runner struct {
 	app     *app
 	cfg     *config.Config // the one in use
-	path    string         // where to reload it from; "" in a trial run
+	path    string         // where to reload it from; "" in a trial run without a file, which creates queues on first use
+	load    loader
+	hungUp  func() bool // whether the terminal of a trial run is gone; may be nil
 	log     hclog.Logger
 	noSetup bool
 	ready   func(instance) error // called once it runs; may be nil
@@ -126,7 +132,7 @@ func (r *runner) run(ctx context.Context) error {
 		r.log.Warn("the service manager is not told how the agent is", "error", err)
 	}
 	defer r.notify.Close()
-	running := r.app.agents.new(r.cfg, agent.Options{Logger: r.log, Version: thisBuild().Version, NoSetup: r.noSetup, Tracer: tracer})
+	running := r.app.agents.new(r.cfg, agent.Options{Logger: r.log, Version: thisBuild().Version, NoSetup: r.noSetup, CreateQueues: r.path == "", Tracer: tracer})
 	signalled, err := r.start(ctx, running, signals)
 	switch {
 	case signalled && err != nil:
@@ -187,9 +193,11 @@ func (r *runner) start(ctx context.Context, running instance, signals <-chan os.
 	}
 }
 
-// asksToReload tells a wish to read the file again from one to end. A trial run has no file: there, SIGHUP says that its
+// asksToReload tells a wish to read the file again from one to end. In a trial run, SIGHUP can also say that its
 // terminal was closed.
-func (r *runner) asksToReload(s os.Signal) bool { return s == syscall.SIGHUP && r.path != "" }
+func (r *runner) asksToReload(s os.Signal) bool {
+	return s == syscall.SIGHUP && r.path != "" && (r.hungUp == nil || !r.hungUp())
+}
 
 // serving returns the agent's status line for the service manager.
 func (r *runner) serving() string {
@@ -218,7 +226,7 @@ func (r *runner) reload(running instance) {
 
 func (r *runner) takeOver(running instance) error {
 	log := r.log
-	cfg, warnings, err := config.Load(r.path)
+	cfg, warnings, err := r.load(r.path)
 	for _, w := range warnings {
 		log.Warn("configuration", "warning", w.String())
 	}

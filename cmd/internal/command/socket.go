@@ -13,15 +13,29 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/devagent"
 )
 
 // socket returns the path of an agent's socket. A bad address is a usage error.
 type socket func() (path string, err error)
 
-// addSocketFlag adds the choice of the app socket: --socket, else FAIRLEAD_SOCKET, else the default path.
+// addSocketFlag adds the choice of the app socket: --socket, else FAIRLEAD_SOCKET, else the default path, else a dev agent.
 func (a *app) addSocketFlag(command *cobra.Command) socket {
-	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+")")
-	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", client.DefaultSocket) }
+	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+", else your run --dev)")
+	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", foundSocket()) }
+}
+
+// foundSocket returns the default socket, or, if there is none, that of this user's dev agent.
+func foundSocket() string {
+	if path, ok := devagent.Find(); ok && defaultSocketMissing() {
+		return path
+	}
+	return client.DefaultSocket
+}
+
+func defaultSocketMissing() bool {
+	_, err := os.Stat(client.DefaultSocket)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // addAdminFlag adds the choice of the admin socket: --admin-socket, else FAIRLEAD_ADMIN_SOCKET, else admin.sock beside the app socket.

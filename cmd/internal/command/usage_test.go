@@ -135,7 +135,6 @@ func TestUsageErrors(t *testing.T) {
 		{"delayed cancel q", "requires at least 2 arg(s)"},
 		{"publish q --delay 1s --at 2026-01-01T00:00:00Z x", "[at delay]"},
 		{"run", "say which file"},
-		{"run --dev --config x", "[config dev]"},
 		{"run --dev --no-setup", "[dev no-setup]"},
 		{"run --config x --listen 127.0.0.1:4222", "--listen goes with --dev"},
 		{"run --dev --listen 4222", "write HOST:PORT"},

@@ -17,7 +17,14 @@ func (a *app) loadConfig(path string) (*config.Config, error) {
 	if path == "" {
 		return nil, usagef("say which file: --config FILE")
 	}
-	cfg, warnings, err := config.Load(path)
+	return a.loadWith(config.Load, path)
+}
+
+// loader reads a configuration, as config.Load does.
+type loader func(path string) (*config.Config, []config.Problem, error)
+
+func (a *app) loadWith(load loader, path string) (*config.Config, error) {
+	cfg, warnings, err := load(path)
 	if err != nil {
 		if !errors.As(err, new(*config.Invalid)) {
 			err = &exitError{code: exitConfig, err: err}

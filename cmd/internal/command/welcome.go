@@ -1,0 +1,60 @@
+package command
+
+import (
+	"bytes"
+	"path/filepath"
+	"text/template"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+const welcomeText = `FAIRLEAD_SOCKET=unix://{{.Socket}}
+
+{{if .File -}}
+Fairlead runs the queues of {{.File}} on an embedded server. The file's NATS server, sockets and replicas are not used.
+{{- else -}}
+Fairlead runs. Queues are created on first use, each with the levels high, medium and low and a fair share by key.
+{{- end}}
+Everything is in {{.Folder}}, and gone after Ctrl-C.
+{{- with .Dashboard}}
+Its dashboard is at {{.}}{{end}}
+
+{{with .Hidden -}}
+Commands and clients will not find this agent by themselves ({{.}}). Tell them:
+{{- else -}}
+Your commands and clients find this agent by themselves. Only where TMPDIR differs, tell them:
+{{- end}}
+
+  export FAIRLEAD_SOCKET={{quote (print "unix://" .Socket)}}
+
+In another terminal:
+
+  {{.Me}} publish {{.Queue}} {{if not .File}}--priority low {{end}}--key acme 'monthly report'
+  {{.Me}} publish {{.Queue}} {{if not .File}}--priority high {{end}}--key globex 'an order'
+  {{.Me}} queues {{.Queue}}
+  {{.Me}} pull {{.Capsule}} --max 10 --ack
+  {{.Me}} work {{.Capsule}} --concurrency 4 -- sh -c 'cat; echo " for $FAIRLEAD_KEY"'
+{{- if .NATS.Embedded.Listen}}
+  nats -s nats://{{.NATS.Embedded.Listen}} pub {{.NATS.Prefix}}.q.{{.Queue}}.p0.acme 'from a plain NATS client'{{end}}
+
+The same with curl:
+
+  curl --unix-socket {{quote .Socket}} -H 'Fairlead-Key: acme' -d 'hello' http://localhost/v1/queues/{{.Queue}}/messages
+  curl --unix-socket {{quote .Socket}} -X POST 'http://localhost/v1/capsules/{{.Capsule}}/pull?max=10'
+  curl --unix-socket {{quote .Socket}} -d '[{"token":"TOKEN","result":"ack"}]' http://localhost/v1/settle
+`
+
+// welcome prints the agent's socket, in a line that scripts read, and the commands to type next.
+// hidden says why clients will not find the agent by themselves; nil if they will.
+func (a *app) welcome(cfg *config.Config, file, dashboard string, hidden error) error {
+	page := template.Must(template.New("welcome").Funcs(template.FuncMap{"quote": shellQuote}).Parse(welcomeText))
+	var text bytes.Buffer // written at once, so that no script reads half a line
+	err := page.Execute(&text, map[string]any{
+		"Socket": cfg.Listen.Socket, "Folder": filepath.Dir(cfg.Listen.Socket), "File": file, "Dashboard": dashboard, "Hidden": hidden,
+		"Me": selfName(), "Queue": cfg.Capsules[0].Queues[0], "Capsule": cfg.Capsules[0].Name, "NATS": cfg.NATS,
+	})
+	if err == nil {
+		_, err = text.WriteTo(a.out)
+	}
+	return err
+}

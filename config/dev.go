@@ -1,0 +1,46 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// LoadDev reads a production file for a trial run in dir. Queues and capsules are
+// the file's, with one replica and open to every user of the socket. The server, the
+// sockets and the agent's id are those of [Dev]; what the file says of them is not
+// read, so their variables and secrets need not exist.
+func LoadDev(path, dir string) (*Config, []Problem, error) {
+	c, warnings, err := load(path, true)
+	if err != nil {
+		return nil, warnings, err
+	}
+	dev := Dev(dir)
+	c.NATS.Embedded, c.Listen = dev.NATS.Embedded, dev.Listen
+	return c, warnings, nil
+}
+
+// deployment lists the settings outside nats that only make sense where a file is deployed.
+var deployment = []string{"agent.id", "listen", "coordination.lead", "queues[].storage.replicas", "capsules[].allow_uids", "capsules[].allow_gids"}
+
+// replaced reports whether a trial run leaves a setting at its default.
+func (d *decoder) replaced(f field) bool {
+	return d.dev && (slices.Contains(deployment, f.path) || strings.HasPrefix(f.path, "nats.") && f.path != "nats.prefix")
+}
+
+// WithDevQueue returns a copy of c with one more queue and its capsule, both like
+// those of [Dev]. The name must not be in use.
+func (c *Config) WithDevQueue(name string) (*Config, error) {
+	if err := kinds["name"].text(name); err != nil {
+		return nil, err
+	}
+	if _, most, _ := root.at("queues").items(); len(c.Queues) >= most {
+		return nil, fmt.Errorf("an agent may have %d queues", most)
+	}
+	next, dev := *c, Dev("")
+	queue, capsule := dev.Queues[0], dev.Capsules[0]
+	queue.Name, capsule.Name, capsule.Queues = name, name, []string{name}
+	next.Queues = append(slices.Clip(c.Queues), queue)
+	next.Capsules = append(slices.Clip(c.Capsules), capsule)
+	return &next, nil
+}
