@@ -661,7 +661,7 @@ components:
   schemas:
     # Words and values
     Name: {type: string, pattern: "^[A-Za-z0-9_-]{1,48}$"}
-    Duration: {type: string, description: "with units: 250ms, 30s, 1h30m", pattern: "^([0-9]+(\\.[0-9]*)?(ns|us|µs|ms|s|m|h))+$"}
+    Duration: {type: string, description: "with units: 250ms, 30s, 1h30m, 7d; values.md has more spellings", pattern: "^([0-9]+(\\.[0-9]*)?(ns|us|µs|ms|s|m|h|d|w))+$"}
     Level: {description: "a level: its number, 0 the highest, or its name", anyOf: [{type: integer, minimum: 0, maximum: 99}, {type: string}]}
     WeightValue: {description: "above 0, at most 1000; three decimals count", anyOf: [{type: number, exclusiveMinimum: 0, maximum: 1000}, {type: string}]}
     Headers: {type: object, description: names in lower case, additionalProperties: {type: string}}
@@ -704,10 +704,11 @@ components:
         data: {description: "a string is the payload; other JSON is stored as its text, as application/json"}
         data_base64: {$ref: "#/components/schemas/Base64"}
         priority: {$ref: "#/components/schemas/Level"}
-        key: {type: string, description: not percent-encoded}
+        key: {type: [string, number], description: not percent-encoded; a number counts digit for digit}
+        compress: {type: string, enum: [gzip], description: store this one compressed}
         plan: {type: string, description: "the tenant's from now on, a name under the queue's plans"}
         weight: {$ref: "#/components/schemas/WeightValue"}
-        id: {type: string, maxLength: 256}
+        id: {type: [string, number], maxLength: 256}
         replace: {oneOf: [{type: boolean}, {$ref: "#/components/schemas/Duration"}], description: "with an id: take the place of the message of that id that waits"}
         delay: {$ref: "#/components/schemas/Duration"}
         at: {type: string, format: date-time}

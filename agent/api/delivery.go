@@ -146,7 +146,8 @@ type BatchMessage struct {
 	Delay       string            `json:"delay,omitempty"`
 	At          string            `json:"at,omitempty"`
 	TTL         string            `json:"ttl,omitempty"`
-	Cost        json.RawMessage   `json:"cost,omitempty"` // a whole number, or the number as a string
+	Compress    string            `json:"compress,omitempty"` // gzip
+	Cost        json.RawMessage   `json:"cost,omitempty"`     // a whole number, or the number as a string
 	Timeout     string            `json:"timeout,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
-	"github.com/fairlead/fairlead/fairshare"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // message converts a stored message into one of the queue, with the stored one as its content.
@@ -35,7 +35,7 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 		}
 		switch {
 		case strings.EqualFold(name, headers.Weight):
-			q.Weight, _ = fairshare.ParseWeight(values[0])
+			q.Weight, _ = parse.Weight(values[0])
 		case strings.EqualFold(name, headers.Cost):
 			q.Cost, _ = headers.ParseCost(values[0]) // the agent that delivers it warns
 		case strings.EqualFold(name, headers.Timeout):
@@ -48,7 +48,9 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 			q.Expires = headers.ParseExpiry(values[0])
 		}
 	}
-	if ttl := w.def().TTL; ttl > 0 && q.Expires.IsZero() {
+	def := w.def()
+	w.heedPlainPublisher(&def, q, s.Header)
+	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
 		q.Expires = s.Time.Add(ttl) // of a raw publisher, or from before the queue had a TTL
 	}
 	return q

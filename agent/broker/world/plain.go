@@ -1,0 +1,70 @@
+package world
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// heedPlainPublisher applies the Fairlead-* headers that an agent would have translated before storing
+// the message, and warns of each one that has no effect. The message is delivered either way.
+func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.Header) {
+	for name, values := range h {
+		if len(values) == 0 || !headers.IsOwn(name) {
+			continue
+		}
+		err := headers.Unheeded(name, values[0])
+		switch {
+		case err != nil:
+		case strings.EqualFold(name, headers.Lifetime):
+			ttl, _ := headers.ParseLifetime(values[0])
+			if end := m.Stored.Add(ttl); m.Expires.IsZero() || end.Before(m.Expires) {
+				m.Expires = end
+			}
+		case strings.EqualFold(name, headers.Plan):
+			m.Plan, err = planNamed(def, m.Plan)
+		}
+		if err == nil && len(values) > 1 {
+			err = errors.New("it is given more than once, and only the first value counts")
+		}
+		if err != nil {
+			w.warnOfHeader(m.Seq, name, values[0], err)
+		}
+	}
+	// Agents give every message a Nats-Msg-Id, and warn by themselves.
+	if def.FairShare.KeyFrom != nil && h.Get(headers.MsgID) == "" && queue.AddressOf(def, m.Line).Key == "" {
+		w.Log.Warn("fair_share.key_from of queue "+w.name+" does not apply to messages from NATS: put the key into the subject", "queue", w.name, "seq", m.Seq)
+	}
+}
+
+// planNamed returns a plan's name as the queue spells it. An unknown name is kept, for a definition that is yet to come.
+func planNamed(def *config.Queue, name string) (string, error) {
+	if _, ok := def.Plans[name]; ok {
+		return name, nil
+	}
+	plans := slices.Collect(maps.Keys(def.Plans))
+	i, err := parse.Name(name, plans)
+	if err != nil {
+		return name, errors.New("the queue has no such plan")
+	}
+	return plans[i], nil
+}
+
+// warnOfHeader logs once in a while for each queue and header. Names that publishers make up count as one, so they cannot flood the log.
+func (w *World) warnOfHeader(seq uint64, name, value string, why error) {
+	which := strings.ToLower(name)
+	if errors.Is(why, headers.ErrUnknown) || strings.Count(name, "-") > 1 {
+		which = "fairlead-*"
+	}
+	w.Log.Warn("a "+which+" header has no effect in queue "+w.name,
+		"queue", w.name, "seq", seq, "header", fmt.Sprintf("%.64s", name), "value", fmt.Sprintf("%.64s", value), "why", why.Error())
+}
