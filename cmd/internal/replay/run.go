@@ -1,0 +1,227 @@
+package replay
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Options describe the fleet and the queue.
+type Options struct {
+	Slots int     // handlers; at least 1
+	Load  float64 // arrivals are stretched or compressed until the trace needs this part of the slots' time; above 0
+	Share config.FairShare
+}
+
+// Result is what a replay measured, from the first arrival to the last.
+type Result struct {
+	// Misplaced is the part of worker time, from 0 to 1, that went to another tenant than under max-min fairness.
+	Misplaced float64
+	// P50 and P99 are waits of the light tenants' jobs. A tenant is light if it brings less work than the average one.
+	P50, P99 time.Duration
+}
+
+const (
+	// Shares are judged over each of so many windows, from so many samples in each.
+	windows = 50
+	samples = 50
+	// maxWork bounds the sum of all durations, in seconds, so that a replay fits the clock.
+	maxWork = 1e9
+)
+
+var (
+	epoch  = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+	worker = journal.Delivery{Boot: "replay", Take: 1}
+)
+
+type tenant struct {
+	light            bool
+	waiting, running int
+	since            time.Duration // up to when used is counted
+	used             float64       // seconds since the last sample
+	surplus          float64       // seconds over its due in this window
+}
+
+func (t *tenant) meter(now time.Duration) {
+	t.used += float64(t.running) * (now - t.since).Seconds()
+	t.since = now
+}
+
+// ending is a running job.
+type ending struct {
+	at  time.Duration
+	seq uint64
+}
+
+// run is one replay. A job's sequence is its position in the trace, from 1.
+type run struct {
+	*Trace
+	q       *queue.Queue
+	now     time.Duration
+	span    time.Duration
+	tenants []*tenant
+	stored  []*queue.Message
+	running []ending // the earliest first
+	waits   []time.Duration
+
+	worked, misplaced float64
+}
+
+// Run replays a trace that has at least one job.
+func Run(trace *Trace, o Options) (Result, error) {
+	r := &run{Trace: trace}
+	work, total := make([]float64, trace.Tenants), 0.0
+	for _, j := range trace.Jobs {
+		work[j.Tenant] += j.Duration
+		total += j.Duration
+	}
+	if total == 0 || total/min(o.Load, 1) > maxWork {
+		return Result{}, fmt.Errorf("replay: the durations add up to %g seconds: expected more than 0 and at most %g", total, maxWork*min(o.Load, 1))
+	}
+	for _, w := range work {
+		r.tenants = append(r.tenants, &tenant{light: w < total/float64(len(work))})
+	}
+	r.span = duration(total / o.Load / float64(o.Slots))
+	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch)
+	r.q.Begin(epoch, 1, 0)
+	for sample := 1; sample <= windows*samples; sample++ {
+		r.until(time.Duration(float64(r.span)*float64(sample)/(windows*samples)), o.Slots)
+		r.sample()
+		if sample%samples == 0 {
+			r.judge()
+		}
+	}
+	return r.result(), nil
+}
+
+func duration(seconds float64) time.Duration { return max(time.Duration(seconds*float64(time.Second)), time.Microsecond) }
+
+// nextArrival returns when the next job is published.
+func (r *run) nextArrival() time.Duration {
+	if len(r.stored) == len(r.Jobs) {
+		return math.MaxInt64
+	}
+	first, last := r.Jobs[0].Arrival, r.Jobs[len(r.Jobs)-1].Arrival
+	return time.Duration(float64(r.span) * (r.Jobs[len(r.stored)].Arrival - first) / cmp.Or(last-first, 1))
+}
+
+// until plays all arrivals and endings up to a time.
+func (r *run) until(end time.Duration, slots int) {
+	for {
+		next := r.nextArrival()
+		if len(r.running) > 0 {
+			next = min(next, r.running[0].at)
+		}
+		if r.now = min(next, end); next > end {
+			return
+		}
+		now := epoch.Add(r.now)
+		r.q.Due(now)
+		for r.nextArrival() == r.now {
+			r.publish(now)
+		}
+		for len(r.running) > 0 && r.running[0].at == r.now {
+			seq := r.running[0].seq
+			r.running = r.running[1:]
+			r.tenantOf(seq).running--
+			r.q.Settle(now, &queue.Settlement{Seq: seq, Delivery: worker, Result: queue.Ack})
+		}
+		for len(r.running) < slots && r.q.HasWork(now) {
+			r.read()
+			for _, job := range r.q.Take(now, worker, 0, slots-len(r.running)) {
+				r.start(job.Message)
+			}
+		}
+		r.q.Decided()
+	}
+}
+
+// tenantOf returns the tenant of a job, with its time counted.
+func (r *run) tenantOf(seq uint64) *tenant {
+	t := r.tenants[r.Jobs[seq-1].Tenant]
+	t.meter(r.now)
+	return t
+}
+
+func (r *run) publish(now time.Time) {
+	m := &queue.Message{Seq: uint64(len(r.stored) + 1), Stored: now, Line: "p0.t" + strconv.Itoa(r.Jobs[len(r.stored)].Tenant), Size: 1}
+	r.stored = append(r.stored, m)
+	r.tenantOf(m.Seq).waiting++
+	r.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: now}, "")
+}
+
+// read answers the queue's reads as a stream would.
+func (r *run) read() {
+	for _, read := range r.q.Reads() {
+		var found []*queue.Message
+		for i := int(read.From) - 1; i < len(r.stored) && len(found) < read.Max; i++ {
+			if journal.Covers(read.Filter, r.stored[i].Line) {
+				found = append(found, r.stored[i])
+			}
+		}
+		r.q.Got(read, found, len(found) < read.Max)
+	}
+}
+
+func (r *run) start(m *queue.Message) {
+	t := r.tenantOf(m.Seq)
+	t.waiting--
+	t.running++
+	r.waited(m)
+	e := ending{r.now + duration(r.Jobs[m.Seq-1].Duration), m.Seq}
+	i, _ := slices.BinarySearchFunc(r.running, e, func(a, b ending) int { return cmp.Compare(a.at, b.at) })
+	r.running = slices.Insert(r.running, i, e)
+}
+
+func (r *run) waited(m *queue.Message) {
+	if r.tenantOf(m.Seq).light {
+		r.waits = append(r.waits, r.now-m.Stored.Sub(epoch))
+	}
+}
+
+// sample divides the time used since the last sample equally, except that no tenant is due more than its jobs could have used.
+func (r *run) sample() {
+	pool := 0.0
+	for _, t := range r.tenants {
+		t.meter(r.now)
+		pool += t.used
+	}
+	r.worked += pool
+	interval := r.span.Seconds() / (windows * samples)
+	modestFirst := slices.SortedFunc(slices.Values(r.tenants), func(a, b *tenant) int { return a.waiting + a.running - b.waiting - b.running })
+	for i, t := range modestFirst {
+		due := min(pool/float64(len(modestFirst)-i), float64(t.waiting+t.running)*interval)
+		pool -= due
+		t.surplus += t.used - due
+		t.used = 0
+	}
+}
+
+// judge ends a window. One tenant's surplus is another's deficit, so each counts half.
+func (r *run) judge() {
+	for _, t := range r.tenants {
+		r.misplaced += math.Abs(t.surplus) / 2
+		t.surplus = 0
+	}
+}
+
+func (r *run) result() Result {
+	for _, m := range r.stored {
+		if r.q.Waits(m.Seq) { // it has waited at least this long
+			r.waited(m)
+		}
+	}
+	result := Result{Misplaced: r.misplaced / r.worked}
+	if n := len(r.waits); n > 0 {
+		slices.Sort(r.waits)
+		result.P50, result.P99 = r.waits[n/2], r.waits[n*99/100]
+	}
+	return result
+}
