@@ -101,7 +101,9 @@ func Run(trace *Trace, o Options) (Result, error) {
 	return r.result(), nil
 }
 
-func duration(seconds float64) time.Duration { return max(time.Duration(seconds*float64(time.Second)), time.Microsecond) }
+func duration(seconds float64) time.Duration {
+	return max(time.Duration(seconds*float64(time.Second)), time.Microsecond)
+}
 
 // nextArrival returns when the next job is published.
 func (r *run) nextArrival() time.Duration {
