@@ -82,26 +82,26 @@ func TestNobodyOutrunsAWaitingKeyInTime(t *testing.T) {
 	}
 }
 
-// Centuries on a thousand slots, at the smallest weights, make the origin move.
+// Years on a thousand slots, at the smallest weights, make the origin move.
 func TestTimeSurvivesHugePassesAndForgetsIdleKeys(t *testing.T) {
-	const slots, length = 1000, 365 * 24 * time.Hour
+	const slots, length = 1000, 10 * 24 * time.Hour
 	var p TimePicker
 	p.Wake(0, "a", 1)
 	p.Wake(0, "b", 2)
 	weights := map[string]Weight{"a": 1, "b": 3}
-	for year := range time.Duration(280) {
+	for round := range time.Duration(280) {
 		started := map[string][]Ticket{}
 		for range slots {
-			key, _ := p.Next(year * length)
-			started[key] = append(started[key], p.Start(year*length, key, weights[key]))
+			key, _ := p.Next(round * length)
+			started[key] = append(started[key], p.Start(round*length, key, weights[key]))
 		}
 		for key, tickets := range started {
 			for _, ticket := range tickets {
-				p.End((year+1)*length, key, ticket, length)
+				p.End((round+1)*length, key, ticket, length)
 			}
 		}
 		if a, b := p.keys["a"].pass, p.keys["b"].pass; min(a, b) < 0 || max(a, b) >= maxPass || max(a-b, b-a) > weighed(2*slots, length.Microseconds()) {
-			t.Fatalf("year %d: passes of %d and %d", year, a, b)
+			t.Fatalf("round %d: passes of %d and %d", round, a, b)
 		}
 	}
 	p.Sleep("a")

@@ -24,7 +24,7 @@ const (
 type shareRig struct {
 	t      *testing.T
 	server *natsServer
-	agents []*agent // the leader first
+	agents []*agent    // the leader first
 	hangs  atomic.Bool // the jobs of tenant a
 	ended  func(key string)
 

@@ -48,7 +48,7 @@ func TestTimeIsSharedByWeightAfterALiveChange(t *testing.T) {
 	}
 	f.publish(append(repeat(500, "p0.slow"), repeat(8000, "p0.quick")...)...)
 	slow := func(what string, least, most time.Duration) {
-		f.run(time.Second)
+		f.run(3 * time.Second)
 		clear(f.used)
 		f.run(5 * time.Second)
 		if got := 100 * f.used["slow"] / (f.used["slow"] + f.used["quick"]); got < least || got > most {
@@ -231,7 +231,7 @@ func TestLossesEscalate(t *testing.T) {
 		m := f.next(1)[0]
 		story += fmt.Sprint(f.now.Sub(start), ":", m.Isolation, " ")
 		f.say(m, Settlement{Result: Lost, Crashed: true})
-		if f.failover(); !f.q.HasWork(f.now) {
+		if f.failover(); !f.q.isReady(1) {
 			f.now = f.now.Add(time.Second)
 		}
 	}

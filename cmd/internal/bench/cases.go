@@ -16,6 +16,7 @@ type Case struct {
 	whale    int    // messages of one more tenant, stored before all others
 	single   bool   // one message a request; false: as package client does it
 	settings string // more of the queue's
+	by       string // what tenants share; "" is turns
 	agents   int    // that share the queue; 0 is 1
 	apart    bool   // the app's agent is not the one that leads the queue
 	replicas int    // of the streams; 0 is 1
@@ -25,6 +26,7 @@ type Case struct {
 var Cases = []Case{
 	{Name: "Work/plain", Shows: "a plain JetStream work queue", measure: (*bench).plain},
 	{Name: "Work/tenants=10", Shows: "an agent with 3 levels, and 10 tenants on each", measure: (*bench).queue, beside: "Work/plain", tenants: 10},
+	{Name: "Work/tenants=10/time", Shows: "the same, sharing worker time", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, by: "time"},
 	{Name: "Work/tenants=10/limits", Shows: "the same with limits that never bind", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
 		settings: "limits: {in_flight: 100000, rate: 1000000/s}, plans: {default: {in_flight: 100000, rate: 1000000/s}}"},
 	{Name: "Work/tenants=10/active", Shows: "the same with a single active consumer", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
@@ -33,6 +35,8 @@ var Cases = []Case{
 	{Name: "Work/tenants=10/agents=4", Shows: "the same with four agents, and 16 handlers at each", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, agents: 4},
 	{Name: "Work/tenants=1000", Shows: "3 levels, and 1,000 tenants on each", measure: (*bench).queue, beside: "Work/plain", tenants: 1000},
 	{Name: "Work/tenants=1000/whale", Shows: "1,000 tenants behind one with 100,000 messages", measure: (*bench).queue, beside: "Work/plain", tenants: 1000, whale: 100_000},
+	{Name: "Work/tenants=10000", Shows: "3 levels, and 10,000 tenants on each", measure: (*bench).queue, beside: "Work/plain", tenants: 10_000},
+	{Name: "Work/tenants=10000/time", Shows: "the same, sharing worker time", measure: (*bench).queue, beside: "Work/tenants=10000", tenants: 10_000, by: "time"},
 	{Name: "Work/replicas=3/plain", Shows: "a plain work queue that three servers store", measure: (*bench).plain, replicas: 3},
 	{Name: "Work/replicas=3/tenants=10", Shows: "an agent with a queue that three servers store", measure: (*bench).queue, beside: "Work/replicas=3/plain", tenants: 10, replicas: 3},
 	{Name: "Deliver/plain", Shows: "from publish to an idle handler of a plain work queue", measure: (*bench).deliverPlain},

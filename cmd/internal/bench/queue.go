@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ nats: {url: %q, prefix: %s}
 log: {level: error, format: text}
 listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: "", dashboard_http: ""}
 coordination: {bucket: %[2]s, lead: %[4]t}
-queues: [{name: default, priority_levels: 3, fair_share: true, storage: {replicas: %[5]d}, %[6]s}]
+queues: [{name: default, priority_levels: 3, fair_share: {by: %[7]s}, storage: {replicas: %[5]d}, %[6]s}]
 capsules: [{name: default, queues: [default], concurrency: 1024}]
 `
 
@@ -88,7 +89,7 @@ func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*cli
 		}
 		defer os.RemoveAll(dir)
 		path := filepath.Join(dir, "fairlead.yaml")
-		if err := os.WriteFile(path, fmt.Appendf(nil, file, s.url, prefix, dir, i == 0, c.replicas, c.settings), 0o600); err != nil {
+		if err := os.WriteFile(path, fmt.Appendf(nil, file, s.url, prefix, dir, i == 0, c.replicas, c.settings, cmp.Or(c.by, "turns")), 0o600); err != nil {
 			return fmt.Errorf("bench: %w", err)
 		}
 		stop, err := b.Start("run", "--config", path)

@@ -89,7 +89,7 @@ strict priority levels, inside each a fair share between tenants.`,
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpCommand(helpCommand(root))
 	root.AddCommand(
-		a.runCommand(), a.validateCommand(), a.permissionsCommand(), a.setupCommand(), a.demoCommand(),
+		a.runCommand(), a.validateCommand(), a.permissionsCommand(), a.setupCommand(), a.demoCommand(), a.replayCommand(),
 		a.publishCommand(), a.pullCommand(), a.snoozeCommand(), a.workCommand(),
 		a.statusCommand(), a.topCommand(), a.dashboardCommand(), a.queuesCommand(), a.peekCommand(), a.delayedCommand(), a.deadCommand(),
 		a.pauseCommand(), a.resumeCommand(), a.weightCommand(), a.purgeCommand(), a.cancelCommand(),

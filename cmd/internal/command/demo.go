@@ -21,8 +21,11 @@ func (a *app) demoCommand() *cobra.Command {
 worker over the app socket, and show what came in what order, and each tenant's share.
 
 With --weights two tenants share one level. The order is shown, and checked: it is exact if every window of it has exactly the
-proportion of the weights. If it is not, the exit code is 1.`,
+proportion of the weights. If it is not, the exit code is 1.
+
+With --time a tenant with slow jobs runs beside one with quick jobs, first sharing by turns and then by worker time.`,
 		Example: `  fairlead demo
+  fairlead demo --time
   fairlead demo --weights 3:1
   fairlead demo --weights 3:1 --pull 64 --messages 200`,
 		Args: cobra.NoArgs,
@@ -30,10 +33,15 @@ proportion of the weights. If it is not, the exit code is 1.`,
 	weights := command.Flags().String("weights", "", "two weights, such as 3:1")
 	pull := addNumberFlag(command, "pull", 8, 1000, "with --weights: how many messages the worker takes at a time")
 	messages := addNumberFlag(command, "messages", 48, 100_000, "with --weights: how many messages in all")
+	byTime := command.Flags().Bool("time", false, "compare sharing by turns with sharing by worker time")
+	command.MarkFlagsMutuallyExclusive("time", "weights")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if *weights == "" {
 			if command.Flags().Changed("pull") || command.Flags().Changed("messages") {
 				return usagef("--pull and --messages go with --weights")
+			}
+			if *byTime {
+				return a.demo(command.Context(), demoTime)
 			}
 			return a.demo(command.Context(), demo.Tour)
 		}
@@ -48,10 +56,23 @@ proportion of the weights. If it is not, the exit code is 1.`,
 	return command
 }
 
+// timedQueue names the demo's queue that shares by time, and its capsule.
+const timedQueue = "timed"
+
+func demoTime(ctx context.Context, byTurns *demo.Stage) error {
+	byTime := *byTurns
+	byTime.Queue, byTime.Capsule = timedQueue, timedQueue
+	return demo.Time(ctx, byTurns, &byTime)
+}
+
 // demo runs show on an agent of its own.
 func (a *app) demo(ctx context.Context, show func(context.Context, *demo.Stage) error) error {
 	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {
 		cfg := config.Dev(dir)
+		queue, capsule := cfg.Queues[0], cfg.Capsules[0]
+		queue.Name, queue.FairShare.By = timedQueue, config.ShareByTime
+		capsule.Name, capsule.Queues = timedQueue, []string{timedQueue}
+		cfg.Queues, cfg.Capsules = append(cfg.Queues, queue), append(cfg.Capsules, capsule)
 		stop, err := a.host(ctx, cfg)
 		if err != nil {
 			return err
