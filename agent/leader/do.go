@@ -57,7 +57,7 @@ func (l *leader) numbers(keys int, reply func(*Answer)) {
 		return
 	}
 	l.w.List(func(list *Listing, err error) {
-		if l.stopped || err != nil {
+		if l.stopped() || err != nil {
 			return // whoever asked does not wait for ever
 		}
 		if l.cleaning {
@@ -93,7 +93,7 @@ func (l *leader) numbers(keys int, reply func(*Answer)) {
 func (l *leader) readOne(seq uint64, then func(*queue.Message)) {
 	l.w.Read(queue.Read{From: seq, Max: 1}, func(m []*queue.Message, complete bool, err error) {
 		switch {
-		case l.stopped:
+		case l.stopped():
 		case err == nil && len(m) > 0:
 			then(m[0])
 		case err == nil && complete:

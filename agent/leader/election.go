@@ -2,186 +2,192 @@ package leader
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/fairlead/fairlead/agent/journal"
-	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/agent/internal/wal"
 )
 
-// unanswered is called when a request that was sent at a time got no answer. Only who was asked is replaced: whoever leads since is
-// asked first.
-func (m *Member) unanswered(sent time.Time) {
-	if m.electing || m.lead != nil || m.closed || m.o.Watch || !m.breaks(ruleStarting) && sent.Before(m.learned) {
+// election is a member's standing as a candidate.
+type election struct {
+	running   bool              // a campaign is scheduled or under way
+	tries     int               // own terms since another leader last answered
+	notBefore time.Time         // a chosen successor comes first
+	yielded   time.Time         // when this member last handed the queue over
+	holds     map[string]string // why it must not lead, by cause
+	failed    time.Time         // when it last gave up a term
+	logged    string            // the last reason why it could not
+}
+
+const (
+	// faster is why an agent does not lead that lost an election.
+	faster = "another agent was faster"
+	// mostTries bounds the doubling of the pause between terms.
+	mostTries = 5
+	// restoreBeats is how long a deleted journal is left alone, in case a restore follows.
+	restoreBeats = 3
+)
+
+func (m *Member) mayLead() bool { return !m.closed && !m.o.Watch && len(m.election.holds) == 0 }
+
+// Hold keeps the member from leading, and has it resign if it leads. why is a sentence for operators; "" lifts the hold of that cause.
+func (m *Member) Hold(cause, why string) {
+	holds := m.election.holds
+	switch {
+	case why != "":
+		holds[cause] = why
+		m.resign(func() {})
+	case holds[cause] != "":
+		delete(holds, cause)
+		m.election.tries = 0
+		m.failures.clear(leading)
+		m.sendBeat() // finds out whether anybody leads
+	}
+}
+
+// resign ends this member's term, if it has one, and tells those who wait for work.
+func (m *Member) resign(done func()) {
+	l := m.lead
+	if l == nil {
+		done()
 		return
 	}
-	m.name = ""
-	m.electing = true
-	wait := m.w.Chance(m.o.Beat / 10)
-	if m.tries > 0 && !m.breaks(ruleBackoff) {
-		wait += m.w.Chance(min(m.o.Patience<<m.tries, time.Minute))
-	}
-	m.w.After(wait, func() { m.campaign(sent) })
+	l.resign(func() {
+		l.wakeAll()
+		done()
+	})
 }
 
-// logCannotLead logs why this agent cannot lead although nobody else does. It does so once, until the reason changes.
-func (m *Member) logCannotLead(why string) {
-	if why != m.troubled && why != faster {
+// unanswered is called when a request that was sent at a time got no answer. Only the leader that was asked is replaced: a newer one
+// is asked first.
+func (m *Member) unanswered(sent time.Time) {
+	e, now := &m.election, m.w.Now()
+	m.lull.end(now)
+	if e.running || m.lead != nil || m.outdated(sent) {
+		return
+	}
+	m.name, m.reports.relayed = "", nil
+	if len(e.holds) > 0 && !m.o.Watch {
+		m.failures.note(leading, e.holds[slices.Min(slices.Collect(maps.Keys(e.holds)))], now)
+	}
+	if !m.mayLead() {
+		return
+	}
+	e.running = true
+	wait := m.w.Chance(m.o.Beat/10) + m.failures.backoff(now, m.o.Beat)
+	if e.tries > 0 && !m.breaks(ruleBackoff) {
+		wait += m.w.Chance(min(m.o.Patience<<e.tries, time.Minute))
+	}
+	m.w.After(max(wait, e.notBefore.Sub(now)), func() { m.campaign(sent) })
+}
+
+// outdated reports whether the member has learnt of another leader since it sent a request.
+func (m *Member) outdated(sent time.Time) bool {
+	return sent.Before(m.learned) && !m.breaks(ruleStarting)
+}
+
+// cannotLead reports why this agent cannot lead although nobody else does. It logs each reason once.
+func (m *Member) cannotLead(why string) {
+	if why == faster {
+		return
+	}
+	if why != m.election.logged {
 		m.log.Warn("this agent cannot lead the queue; trying again", "reason", why)
 	}
-	m.troubled = why
+	m.election.logged = why
+	m.failures.note(leading, why, m.w.Now())
 }
 
-// campaign tries to write the next record of the journal, which makes this agent the leader, unless it has learnt of another one since it
-// asked in vain.
+// campaign reads the journal's last record, to write the next one.
 func (m *Member) campaign(asked time.Time) {
 	if m.closed {
 		return
 	}
 	m.w.Last(func(data []byte, last uint64, err error) {
-		if m.closed || m.lead != nil || err != nil || !m.breaks(ruleStarting) && asked.Before(m.learned) {
-			m.electing = false
-			return
+		head, unreadable := wal.ReadHead(last, data)
+		m.election.running = false
+		switch {
+		case !m.mayLead() || m.lead != nil || m.outdated(asked):
+		case errors.Is(err, ErrNoStream):
+			m.missJournal()
+		case err != nil:
+			m.failures.note(leading, "the journal cannot be read: "+err.Error(), m.w.Now())
+		case unreadable != nil:
+			m.cannotLead(unreadable.Error())
+		case head.Term > m.term && !m.breaks(ruleStarting): // news: ask that one first
+			m.learn(head.Term)
+			m.abandon()
+		default:
+			m.stand(head)
 		}
-		term, from := int64(0), uint64(0)
-		if data != nil {
-			r, err := journal.Decode(data)
-			if err != nil {
-				m.electing = false
-				m.log.Error("this agent cannot lead the queue", "error", err)
-				return
-			}
-			if r.Term > m.term && !m.breaks(ruleStarting) { // news: ask that one first
-				m.electing = false
-				m.learn(r.Term)
-				return
-			}
-			term, from = r.Term, r.From
-			if r.Part != nil && r.Part.Of == 1 {
-				from = last // a whole state
-			}
-		}
-		l := &leader{m: m, w: m.w, term: max(m.w.Now().UnixMicro(), term+1, m.term+1)}
-		l.last, l.from = last, from
-		if !m.breaks(ruleCut) {
-			l.w = &pinned{World: m.w, l: l}
-		}
-		if m.breaks(ruleStarting) {
-			l.begin()
-			return
-		}
-		// From now on requests are answered: others need not campaign as well.
-		m.lead = l
-		m.w.Serve(l, func(err error) {
-			switch {
-			case l.stopped:
-			case err != nil:
-				l.stop("requests cannot be heard: " + err.Error())
-			default:
-				l.begin()
-			}
-		})
 	})
 }
 
-// recovery is how long a first try to recover may take, in units of Options.Patience; then others may try. It doubles each time.
-const recovery = 16
-
-// giveUp ends a term that leads to nothing. Others come first from now on.
-func (l *leader) giveUp(why string) {
-	l.m.tries = min(l.m.tries+1, 5)
-	l.stop(why)
-}
-
-// begin writes the first record of the term, and then recovers.
-func (l *leader) begin() {
-	l.w.After(recovery*l.m.o.Patience<<l.m.tries, l.unless(func() {
-		if !l.ready {
-			l.giveUp("it could not read what it needs in time")
-		}
-	}))
-	r := l.record()
-	r.Lead, r.Agent = true, l.m.o.Agent
-	l.append(r, func() {
-		l.m.tries = min(l.m.tries+1, 5)
-		l.m.term = l.term
-		if l.m.lead == nil { // only without the rule that it is set before
-			l.m.lead = l
-			l.w.Serve(l, func(error) {})
-		}
-		l.recover(l.from, nil, func(state *journal.State) {
-			l.since = l.m.o.Snapshot / 2 // a state before long, so that the next recovery is short
-			l.open(state, l.ends)
-		})
-	})
-}
-
-// recover reads the journal from a record on up to the last known one, and returns the state after it, checked against the stream.
-func (l *leader) recover(from uint64, have []journal.Entry, then func(*journal.State)) {
-	l.w.Records(from, l.last, func(records []Raw, err error) {
-		if l.stopped {
-			return
-		}
-		if errors.Is(err, ErrForbidden) {
-			l.giveUp(err.Error())
-			return
-		}
-		for _, raw := range records {
-			r, err := journal.Decode(raw.Data)
-			if err != nil {
-				l.stop(err.Error())
-				return
-			}
-			have = append(have, journal.Entry{Seq: raw.Seq, Record: r})
-			from = raw.Seq + 1
-		}
-		if from <= l.last {
-			pause := time.Duration(0)
-			if len(records) == 0 {
-				pause = l.m.pause()
-			}
-			l.w.After(pause, l.unless(func() { l.recover(from, have, then) }))
-			return
-		}
-		state, broken := journal.Replay(have)
-		if broken != nil {
-			l.stop(broken.Error())
-			return
-		}
-		if l.m.breaks(ruleCut) {
-			then(state)
-			return
-		}
-		(&inspection{l: l, state: state, then: then}).begin()
-	})
-}
-
-// open begins to decide.
-func (l *leader) open(state *journal.State, ends Ends) {
-	l.q = queue.New(l.m.o.Definition, state, l.w.Now())
-	l.track()
-	l.q.Control(l.m.controls)
-	l.deadLetters = l.q.GivenUp()
-	l.ends = ends
-	if l.cut != nil {
-		l.pending = append(l.pending, entry{ops: []journal.Op{*l.cut}})
+// missJournal makes a journal again that was deleted together with its leader. The first one is made with the queue's other streams.
+func (m *Member) missJournal() {
+	const missing = "the queue's journal does not exist: restore it, or run fairlead setup"
+	if m.term == 0 || m.failures.lasted(leading, m.w.Now()) < restoreBeats*m.o.Beat {
+		m.failures.note(leading, missing, m.w.Now())
+		return
 	}
-	// What the leader before was about to remove may still be there.
-	l.listing = true // so that what is stored meanwhile is only noted
-	list := func() { l.listing = false; l.list() }
-	l.clean(state.Cleaning, func() {
-		if ends.Last > state.Seen.Seq && len(state.Newest) > 0 {
-			l.hear(state.Seen, list)
-			return
+	m.cannotLead(missing)
+	m.election.running = true
+	m.w.MakeJournal(func(error) { m.election.running = false }) // the next campaign sees whether it worked
+}
+
+// newLeader returns a candidate for the term behind a head.
+func (m *Member) newLeader(head wal.Head) *leader {
+	l := &leader{m: m, w: m.w, term: max(m.w.Now().UnixMicro(), head.Term+1, m.term+1)}
+	l.recovery = recovery{head: head, records: wal.Recover(head.From)}
+	l.log = wal.New(wal.Config{
+		Boot: m.o.Boot, Term: l.term, Snapshot: m.o.Snapshot, Sync: m.o.Sync, MaxPayload: m.w.MaxPayload(),
+		Broken: wal.Rules{Resolve: m.breaks(ruleResolve), Spill: m.breaks(ruleRoom), Trim: m.breaks(ruleTrim)},
+	}, head)
+	return l
+}
+
+// stand begins a term. It answers requests from now on, so that others need not campaign as well.
+func (m *Member) stand(head wal.Head) {
+	m.election.running = true
+	l := m.newLeader(head)
+	l.w = observed{m.w, l}
+	if !m.breaks(ruleCut) {
+		l.w = &pinned{World: l.w, l: l}
+	}
+	if m.breaks(ruleStarting) {
+		l.begin()
+		return
+	}
+	m.lead = l
+	m.w.Serve(l, func(err error) {
+		switch {
+		case l.stopped():
+		case err != nil:
+			l.stop("requests cannot be heard: " + err.Error())
+		default:
+			l.begin()
 		}
-		list()
 	})
+}
+
+// elected notes that this member's own term has begun to serve.
+func (m *Member) elected() {
+	m.election.running = false
+	m.name = m.o.Agent
+	m.failures.clear(leading)
+	m.abandon()
+	m.leaderChanged()
+	m.greet()
 }
 
 // Reconnected tells the member that its connection was broken, and stands again. What a leader knows of the streams may be wrong
 // then: it recovers in a new term, or another one leads. The last term was not in vain: nobody else began one.
 func (m *Member) Reconnected() {
-	m.tries = 0
+	m.election.tries = 0
 	if m.lead != nil && !m.breaks(ruleCut) {
 		m.lead.stop("the connection to NATS was broken")
 	}
+	m.failures.clear(leading)
+	m.lull.end(m.w.Now())
 }

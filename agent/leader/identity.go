@@ -12,7 +12,6 @@ type inspection struct {
 	l     *leader
 	state *journal.State
 	found journal.Evidence
-	then  func(*journal.State)
 }
 
 // begin asks for the ends first: a message stored from now on is later than all that the journal has seen.
@@ -60,17 +59,16 @@ func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 
 func (i *inspection) conclude() {
 	cut, why := i.state.Bind(&i.found)
-	if cut != nil && i.l.cut == nil {
+	if cut != nil {
 		i.l.m.log.Error(string(why)+"; what is there now is taken for new", "from", max(cut.Seq, i.found.First))
 	}
-	i.l.cut = cut
-	i.then(i.state)
+	i.l.inspected(i.state, cut)
 }
 
 // failed reports whether the inspection cannot go on. It begins again if that may help.
 func (i *inspection) failed(err error) bool {
 	switch l := i.l; {
-	case l.stopped:
+	case l.stopped():
 	case err == nil:
 		return false
 	case errors.Is(err, ErrNoStream):

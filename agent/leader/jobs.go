@@ -83,10 +83,3 @@ func (d Do) Optional() Do {
 	d.Plan = new(string)
 	return d
 }
-
-// newLeader tells the agent that a leader has begun who knows nothing of its waiters.
-func (m *Member) newLeader() {
-	if m.o.NewLeader != nil {
-		m.o.NewLeader()
-	}
-}

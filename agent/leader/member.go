@@ -1,7 +1,8 @@
 package leader
 
 import (
-	"slices"
+	"maps"
+	"math"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -34,6 +35,15 @@ type Options struct {
 	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
 	Advised func(queue.Advice)
 
+	// Problem tells, once a beat, why the queue cannot be led or served; a message of "" ends that reason. nil is nobody.
+	Problem func(reason, message string)
+	// Holds are those in place from the start, by cause: see [Member.Hold].
+	Holds map[string]string
+	// Balance is shared by the members of one agent; nil keeps every queue where it was elected.
+	Balance *Balance
+	// ReadAhead is likewise shared; nil bounds each queue by itself.
+	ReadAhead *ReadAhead
+
 	// Times; the zero value means the default.
 	Beat     time.Duration // between beats. Defaults to 1 second.
 	Patience time.Duration // for an answer. Defaults to 2 seconds.
@@ -44,7 +54,8 @@ type Options struct {
 	// Litter is how many finished messages among unfinished ones are not worth being removed. Defaults to 10,000.
 	Litter int
 
-	broken rule // in tests: which rules of the protocol do not hold
+	aside  func(work, done func()) // see Member.aside
+	broken rule                    // in tests: which rules of the protocol do not hold
 }
 
 // Member is an agent's part in a queue. All methods are to be called on the goroutine of its World.
@@ -55,26 +66,28 @@ type Member struct {
 	lead    *leader // nil when another agent leads, or nobody
 	term    int64   // the newest that is known
 	learned time.Time
+	greeted int64       // the term whose leader was sent a beat
 	name    string      // who leads, as far as is known
 	pulse   queue.Pulse // as of the last beat
 
-	stored   uint64          // the newest message that this agent has stored
+	stored   uint64          // the newest message that this agent has stored since its last take
 	takes    uint64          // the number of the last one
-	open     map[uint64]bool // those that are not answered
+	open     map[uint64]bool // those that are not answered; true if they may be parked
 	held     inflight.Table
 	advice   queue.Advice        // the last one
 	progress map[uint64]Progress // not sent yet, by sequence
 	asked    []*question         // in the order of their deadlines
 	sweeping bool
-	outbox   []settling
-	flights  int  // requests with settlements under way
-	soon     bool // the outbox will be sent in a moment
+	outbox   outbox
+	lull     lull
+	distance time.Duration // the shortest round trip to this leader; 0: not measured
+	defined  int           // calls of Define
 	controls api.QueueControls
 	odd      map[string]bool // subjects that were warned of
 
-	electing bool
-	troubled string // why it could not lead
-	tries    int
+	election election
+	failures failures
+	reports  reports
 	closed   bool
 }
 
@@ -84,12 +97,6 @@ type question struct {
 	until time.Time
 	sent  time.Time
 	done  func(*Answer) // nil once it was called
-}
-
-// settling is one call of Settle.
-type settling struct {
-	list []queue.Settlement
-	done func([]queue.Status)
 }
 
 // NewMember makes a member, which begins to beat.
@@ -112,6 +119,8 @@ func NewMember(o Options) *Member {
 		o.Logger = hclog.NewNullLogger()
 	}
 	m := &Member{o: o, w: o.World, log: o.Logger, open: map[uint64]bool{}, odd: map[string]bool{}}
+	m.election.holds = map[string]string{}
+	maps.Copy(m.election.holds, o.Holds)
 	m.w.After(m.w.Chance(o.Beat/10), m.beat)
 	return m
 }
@@ -141,7 +150,7 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 			m.abandon()
 			return
 		}
-		m.heard(a)
+		m.heard(a, q.sent)
 		done(a)
 	}
 	if m.lead != nil {
@@ -152,29 +161,72 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	m.w.Ask(&r, answer, work)
 }
 
-// heard notes which agent leads.
-func (m *Member) heard(a *Answer) {
+// heard notes which agent leads, and how far away it is.
+func (m *Member) heard(a *Answer, sent time.Time) {
 	if a.Term > m.term {
+		if m.term > 0 { // later requests have reached the new leader too, and so have a new member's first ones
+			defer m.abandonBefore(sent)
+		}
 		m.learn(a.Term)
 	}
 	m.name = a.Leader
-	if m.lead == nil {
-		m.tries = 0
+	if m.lead != nil {
+		return
+	}
+	m.election.tries = 0
+	if a.State != Wait {
+		m.failures.clear(leading)
+		m.greet()
+	}
+	if took := m.w.Now().Sub(sent); m.distance == 0 || took < m.distance {
+		m.distance = took
+	}
+}
+
+// greet sends a serving leader its first beat without delay: the leader pushes revocations by way of the latest beat.
+func (m *Member) greet() {
+	if m.greeted != m.term {
+		m.greeted = m.term
+		m.w.Soon(m.sendBeat)
 	}
 }
 
 // learn notes a newer term.
 func (m *Member) learn(term int64) {
 	m.term, m.learned = term, m.w.Now()
-	m.abandon()
-	m.work() // this leader does not know who waits
-	m.newLeader()
+	m.leaderChanged()
+}
+
+// leaderChanged has everybody ask again: a new leader does not know who waits.
+func (m *Member) leaderChanged() {
+	m.distance = 0
+	m.work()
+	if m.o.NewLeader != nil {
+		m.o.NewLeader()
+	}
+}
+
+// aside runs a long computation beside the member's goroutine, if it has a [Seat], and then done on it.
+func (m *Member) aside(work, done func()) {
+	if m.o.aside != nil {
+		m.o.aside(work, done)
+		return
+	}
+	work()
+	done()
 }
 
 // abandon gives up all open requests, because the agent that was asked leads no more.
-func (m *Member) abandon() {
-	asked := m.asked
-	m.asked = nil
+func (m *Member) abandon() { m.abandonBefore(m.w.Now().Add(1)) }
+
+// abandonBefore gives up the open requests that were sent before a time.
+func (m *Member) abandonBefore(t time.Time) {
+	n := 0
+	for n < len(m.asked) && m.asked[n].sent.Before(t) {
+		n++
+	}
+	asked := m.asked[:n:n]
+	m.asked = m.asked[n:]
 	for _, q := range asked {
 		if done := q.done; done != nil {
 			q.done = nil
@@ -220,44 +272,6 @@ func (m *Member) sweep() {
 	}
 }
 
-// TakeResult is the result of a take.
-type TakeResult struct {
-	Taken []queue.Taken
-	Jobs  []inflight.Job // their slots, in the same order
-	No    uint64         // of the take, for tokens
-	Asked time.Time
-	State State // Dry also with messages, when there were no more; Wait also when nobody answered
-	Tight bool  // a settlement may make room for more
-}
-
-// Take asks for messages; t.No and t.After are set here. The answer comes at once. After Dry, Options.Work reports when there is work.
-func (m *Member) Take(t Take, done func(TakeResult)) {
-	m.takes++
-	no, sent := m.takes, m.w.Now()
-	m.open[no] = true
-	t.No, t.After = no, m.stored
-	m.ask(Request{Take: &t, Agent: m.o.Agent}, func(a *Answer) {
-		delete(m.open, no)
-		r := TakeResult{No: no, Asked: sent, State: Wait}
-		// What came late the leader may have given up: the next beat says that it is not here.
-		if a != nil && (len(a.Taken) == 0 || m.w.Now().Sub(sent) <= m.o.Definition.AckWait/2 || m.breaks(ruleTrust)) {
-			r.State, r.Taken, r.Tight = a.State, a.Taken, a.Tight
-			r.Jobs = m.held.Add(journal.Delivery{Boot: m.o.Boot, Take: no}, a.Taken)
-			m.advise(a.Advice)
-		}
-		done(r)
-	}, m.work)
-}
-
-// Stored notes that this agent has stored a message: whoever was told so finds it, also when the leader has not heard of it yet.
-func (m *Member) Stored(seq uint64) { m.stored = max(m.stored, seq) }
-
-func (m *Member) work() {
-	if !m.closed && m.o.Work != nil {
-		m.o.Work()
-	}
-}
-
 // advise passes on a change of the leader's advice.
 func (m *Member) advise(a queue.Advice) {
 	if a != m.advice && m.o.Advised != nil {
@@ -266,69 +280,11 @@ func (m *Member) advise(a queue.Advice) {
 	}
 }
 
-// MaxSettle bounds how many settlements one request to the leader has: with the longest reasons, they fit into one message of NATS.
-const MaxSettle = 512
-
-// Settle sends settlements to the leader, at most MaxSettle, and repeats them until there are answers. The list is the member's from now on.
-func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
-	for i := range list {
-		m.held.Settling(list[i].Seq, list[i].Delivery)
-	}
-	m.outbox = append(m.outbox, settling{list, done})
-	if !m.soon {
-		m.soon = true
-		m.w.Soon(func() { m.soon = false; m.flush() })
-	}
-}
-
-// maxFlights bounds how many requests with settlements are under way. What comes meanwhile goes together.
-const maxFlights = 4
-
-func (m *Member) flush() {
-	if len(m.outbox) == 0 || m.flights >= maxFlights && m.lead == nil || m.closed {
-		return
-	}
-	n, r := 1, Request{Settle: slices.Clip(m.outbox[0].list)}
-	for ; n < len(m.outbox) && len(r.Settle)+len(m.outbox[n].list) <= MaxSettle; n++ {
-		r.Settle = append(r.Settle, m.outbox[n].list...)
-	}
-	calls := m.outbox[:n]
-	m.outbox = append([]settling(nil), m.outbox[n:]...)
-	m.flights++
-	m.ask(r, func(a *Answer) {
-		m.flights--
-		if a == nil || a.State == Wait || len(a.Statuses) != len(r.Settle) {
-			for _, c := range calls {
-				for i := range c.list {
-					c.list[i].Again = true
-				}
-			}
-			m.outbox = append(calls, m.outbox...)
-			m.w.After(m.pause(), m.flush)
-			return
-		}
-		for i := range r.Settle {
-			m.held.Settled(r.Settle[i].Seq, r.Settle[i].Delivery)
-		}
-		answers := a.Statuses
-		for _, c := range calls {
-			c.done(answers[:len(c.list)])
-			answers = answers[len(c.list):]
-		}
-		m.flush()
-	}, nil)
-}
-
-// pause is how long to wait before asking again.
-func (m *Member) pause() time.Duration {
-	return m.o.Beat/100 + m.w.Chance(m.o.Beat/50)
-}
-
 // Adopt lets this agent speak for a delivery that was made by another run of an agent. The token stays good.
 func (m *Member) Adopt(seq uint64, token journal.Delivery, done func(queue.Status)) {
 	m.takes++
 	no := m.takes
-	m.open[no] = true // until there is an answer: the leader may have agreed, and only the answer was lost
+	m.open[no] = false // until there is an answer: the leader may have agreed, and only the answer was lost
 	m.adopt(&Adopt{Seq: seq, Token: token, No: no}, done)
 }
 
@@ -372,52 +328,14 @@ func (m *Member) Control(set api.QueueControls) {
 // Define changes the definition that is in force.
 func (m *Member) Define(def config.Queue) {
 	m.o.Definition = def
+	m.defined++
 	if m.lead != nil && m.lead.q != nil {
 		m.lead.define(def)
 	}
 }
 
-// beatHeld bounds how many messages a beat names: the server refuses what is larger than 1 MiB, and who gets no answer wants to lead.
-const beatHeld = 10_000
-
-// beat tells the leader once a second that this agent lives, and which messages its apps have.
-func (m *Member) beat() {
-	if m.closed {
-		return
-	}
-	m.w.After(m.o.Beat, m.beat)
-	b := &queue.Beat{Boot: m.o.Boot, Open: m.takes + 1}
-	for no := range m.open {
-		b.Open = min(b.Open, no)
-	}
-	if m.breaks(ruleOpen) {
-		b.Open = m.takes + 1
-	}
-	var all bool
-	if b.Held, all = m.held.Holdings(beatHeld); !all {
-		b.Open = 0 // so that none is taken for lost
-	}
-	m.ask(Request{Beat: b, Agent: m.o.Agent}, func(a *Answer) {
-		if a == nil || a.State == Wait {
-			m.advise(queue.NoAdvice)
-			return
-		}
-		m.advise(a.Advice)
-		if a.Pulse != nil {
-			m.pulse = *a.Pulse
-		}
-		revoked := m.held.Revoke(a.Revoked)
-		if len(revoked) > 0 && m.o.Revoked != nil {
-			m.o.Revoked(revoked)
-		}
-		if a.Work && !m.breaks(ruleSweep) {
-			m.work()
-		}
-	}, m.work)
-}
-
 // Leads reports whether this agent leads the queue.
-func (m *Member) Leads() bool { return m.lead != nil && m.lead.ready }
+func (m *Member) Leads() bool { return m.lead != nil && m.lead.ready() }
 
 // Leader returns the id of the agent that leads, as far as is known; "" when nobody does.
 func (m *Member) Leader() string { return m.name }
@@ -425,15 +343,11 @@ func (m *Member) Leader() string { return m.name }
 // Close ends the member. If it leads, another one can at once. What it still waits for is not answered any more. done is called
 // when the others know.
 func (m *Member) Close(done func()) {
-	m.flush() // what apps have said is not lost
+	m.flushUpTo(math.MaxInt) // what apps have said is not lost
+	m.Unpark()
 	m.closed = true
-	end := func() {
+	m.resign(func() {
 		m.abandon() // nobody waits for ever
 		done()
-	}
-	if m.lead == nil {
-		end()
-		return
-	}
-	m.lead.resign(end)
+	})
 }

@@ -50,7 +50,7 @@ func (l *leader) peek(p *Peek, level int, found []queue.Taken, reply func(*Answe
 func (l *leader) peekOn(p *Peek, r queue.Read, pages int, found []queue.Taken, done func([]queue.Taken)) {
 	r.Max = min(2*r.Max, peekPage)
 	l.w.Read(r, func(messages []*queue.Message, complete bool, err error) {
-		if l.stopped || err != nil {
+		if l.stopped() || err != nil {
 			return // whoever asked asks again
 		}
 		now := l.w.Now()

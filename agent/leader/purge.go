@@ -43,7 +43,7 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 		p.From = l.q.State().Finished.Floor()
 	}
 	l.w.Read(l.purgeRead(p), func(messages []*queue.Message, complete bool, err error) {
-		if l.stopped || err != nil {
+		if l.stopped() || err != nil {
 			return // whoever asked asks again
 		}
 		a := Answer{Until: p.Until}

@@ -12,6 +12,18 @@ import (
 
 // reader is the leader's state for listing and reading the stream.
 type reader struct {
+	ends    Ends
+	looking bool   // at the ends of the stream
+	unheard uint64 // the last message of the stream when it was looked at, if nothing had been heard of that
+	listing bool
+	listed  time.Time        // when the stream was, last
+	noted   []*queue.Message // stored meanwhile
+	newer   []replacing
+
+	newest  *queue.Message // that was heard of last; nil once it is read
+	reading *queue.Message // that can be handed out, but whose content is being read
+	whole   []func()       // wait for that
+
 	share     readShare
 	relisting bool // a listing has failed, and the next try is scheduled
 	resuming  bool // see resume
@@ -31,7 +43,7 @@ func (l *leader) Stored(m *queue.Message) {
 }
 
 func (l *leader) stored(m *queue.Message) {
-	if l.stopped || l.q == nil || l.listing {
+	if l.stopped() || l.q == nil || l.listing {
 		l.noted = append(l.noted, m)
 		return
 	}
@@ -45,7 +57,7 @@ func (l *leader) stored(m *queue.Message) {
 	l.warnOf(m.Line)
 	l.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: m.Stored}, m.Plan)
 	l.newest = m
-	if l.ready {
+	if l.ready() {
 		l.pump()
 	}
 }
@@ -89,7 +101,7 @@ func (l *leader) askForListing(polls int) {
 	}
 	l.w.List(func(list *Listing, err error) {
 		switch {
-		case l.stopped:
+		case l.stopped():
 		case errors.Is(err, ErrNoStream):
 			l.stop("the queue's stream does not exist")
 		case errors.Is(err, ErrForbidden):
@@ -106,7 +118,7 @@ func (l *leader) askForListing(polls int) {
 // new messages would overtake those that are not known.
 func (l *leader) listingFailed() {
 	l.noted = nil // the next listing has them
-	if !l.ready || !l.q.HasListing() {
+	if !l.ready() || !l.q.HasListing() {
 		l.w.After(l.m.pause(), l.unless(func() { l.askForListing(removalPolls) }))
 		return
 	}
@@ -139,30 +151,15 @@ func (l *leader) takeListing(list *Listing, subjects []string, from int) {
 	for _, m := range noted {
 		l.stored(m)
 	}
-	if !l.ready && !l.listing {
+	if !l.ready() && !l.listing {
 		l.start()
 	}
 	l.pump()
 }
 
-// start serves from now on.
-func (l *leader) start() {
-	l.ready, l.ticked = true, l.w.Now()
-	l.m.electing = false
-	l.m.name = l.m.o.Agent
-	l.m.abandon()
-	l.m.work()
-	l.m.newLeader()
-	l.m.log.Info("this agent leads the queue: it decides who works on what", "term", l.term, "stored", l.ends.Messages)
-	l.w.After(l.m.o.Beat, l.tick)
-	l.w.After(l.m.o.Beat/2, l.tidy)
-	l.checkLastRecord()
-	l.moveDeadLetters()
-}
-
 // read has messages read that will be needed soon.
 func (l *leader) read() {
-	l.q.LimitReadAhead(l.share.update(nil, l.q.ReadsAhead()))
+	l.q.LimitReadAhead(l.share.update(l.m.o.ReadAhead, l.q.ReadsAhead()))
 	defer l.resume()
 	for _, r := range l.q.Reads() {
 		if l.early(r) {
@@ -170,7 +167,7 @@ func (l *leader) read() {
 		}
 		q := l.q
 		l.w.Read(r, func(messages []*queue.Message, complete bool, err error) {
-			if l.stopped || l.q != q {
+			if l.stopped() || l.q != q {
 				return
 			}
 			if err != nil || len(messages) == 0 && !complete {
@@ -272,7 +269,7 @@ func (l *leader) look() {
 	l.w.Look(func(ends Ends, err error) {
 		l.looking = false
 		switch {
-		case l.stopped || l.listing:
+		case l.stopped() || l.listing:
 		case errors.Is(err, ErrNoStream):
 			l.stop("the queue's stream does not exist")
 		case err != nil || l.m.breaks(ruleSweep):

@@ -6,7 +6,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
-	"github.com/fairlead/fairlead/config"
 )
 
 // still is a world in which only a few things happen.
@@ -19,9 +18,6 @@ type still struct {
 	ends    Ends
 	soon    []func()
 	records []journal.Entry
-	largest int
-	trimmed uint64
-	last    uint64 // record
 }
 
 func (w *still) Now() time.Time { return time.Unix(1, 0) }
@@ -40,8 +36,9 @@ func (w *still) Read(_ queue.Read, done func([]*queue.Message, bool, error)) { d
 func TestTheListingComesAfterTheRemoval(t *testing.T) {
 	w, state := &still{}, journal.NewState()
 	state.Cleaning = journal.Op{Kind: journal.Clean, Seq: 5}
-	l := &leader{m: &Member{o: Options{Definition: config.Queue{Levels: 1}}}, w: w}
-	l.open(state, Ends{First: 1, Last: 9})
+	l := leaderOf(w, state)
+	l.ends = Ends{First: 1, Last: 9}
+	l.open(l.q)
 	l.stored(&queue.Message{Seq: 10, Line: "p0.a"})
 	if w.lists != 0 {
 		t.Error("it is listed before")
@@ -54,8 +51,7 @@ func TestTheListingComesAfterTheRemoval(t *testing.T) {
 // What a purge finishes is noted as seen: should the server lose it, other messages come in its place.
 func TestAPurgeSeesMessages(t *testing.T) {
 	w := &still{has: []*queue.Message{{Seq: 5, Line: "p0.a", Stored: time.Unix(1, 0)}}}
-	l := &leader{m: &Member{}, w: w, q: queue.New(config.Queue{Levels: 1}, journal.NewState(), w.Now())}
-	l.writing = true
+	l := leaderOf(w, journal.NewState())
 	l.purge(&Purge{Until: 9}, func(*Answer) {})
 	if s := l.q.State(); !s.Finished.Has(5) || s.Seen.Seq != 5 {
 		t.Errorf("finished: %t, seen: %+v", s.Finished.Has(5), s.Seen)
@@ -67,7 +63,7 @@ func TestNoTimerIsLong(t *testing.T) {
 	state := journal.NewState()
 	state.Back[1] = journal.Returned{Line: "p0.a", Until: time.Unix(1, 0).Add(time.Hour)}
 	w := &still{}
-	l := &leader{m: &Member{o: Options{Beat: time.Second}}, w: w, q: queue.New(config.Queue{Levels: 1}, state, w.Now())}
+	l := leaderOf(w, state)
 	if l.due(w.Now()); w.longest != time.Second {
 		t.Errorf("a timer runs for %v", w.longest)
 	}
@@ -77,7 +73,7 @@ func TestNoTimerIsLong(t *testing.T) {
 // the stream is full of messages, and that the oldest one is unfinished.
 func TestWhatOthersRemoveIsNoticed(t *testing.T) {
 	w := &still{ends: Ends{First: 6, Last: 9}}
-	l := &leader{m: &Member{}, w: w, q: queue.New(config.Queue{Levels: 1}, journal.NewState(), w.Now())}
+	l := leaderOf(w, journal.NewState())
 	l.q.Listed("p0.a", 5, 9)
 	l.q.Begin(w.Now(), 5, 9)
 	if l.look(); w.lists != 1 {
@@ -95,7 +91,8 @@ func TestAnotherMessageWithTheSameNumber(t *testing.T) {
 	for _, stored := range []int64{1, 2} {
 		w := &still{has: []*queue.Message{{Seq: 5, Stored: time.Unix(stored, 0), Content: "text"}}}
 		heard := &queue.Message{Seq: 5, Line: "p0.a", Stored: time.Unix(1, 0)}
-		l := &leader{m: &Member{}, w: w, q: queue.New(config.Queue{Levels: 1}, journal.NewState(), w.Now()), newest: heard}
+		l := leaderOf(w, journal.NewState())
+		l.newest = heard
 		if !l.early(queue.Read{Filter: "p0.>", From: 5, Max: 1}) {
 			t.Fatal("it is not read early")
 		}
@@ -108,7 +105,7 @@ func TestAnotherMessageWithTheSameNumber(t *testing.T) {
 // Nobody is told that there is nothing, or no room, before the leader has heard of all that the stream holds.
 func TestFirstEverythingIsHeardOf(t *testing.T) {
 	w, answered := &still{ends: Ends{First: 1, Last: 9}}, false
-	l := &leader{m: &Member{}, w: w, q: queue.New(config.Queue{Levels: 1}, journal.NewState(), w.Now()), ready: true}
+	l := leaderOf(w, journal.NewState())
 	l.take(&Request{Take: &Take{Max: 1, Sure: true}}, func(*Answer) { answered = true }, nil)
 	if l.pump(); answered || len(l.takes) != 1 || l.takes[0].After != 9 {
 		t.Errorf("a take is answered: %t", answered)
@@ -122,7 +119,7 @@ func TestFirstEverythingIsHeardOf(t *testing.T) {
 func TestFarAnswersAreBounded(t *testing.T) {
 	for near, want := range map[bool]int{true: 3, false: 2} {
 		w, got := &still{}, -1
-		l := &leader{m: &Member{}, w: w, q: queue.New(config.Queue{Levels: 1}, journal.NewState(), w.Now()), ready: true}
+		l := leaderOf(w, journal.NewState())
 		for seq := range uint64(3) {
 			w.has = append(w.has, &queue.Message{Seq: seq + 1, Line: "p0.a", Size: farBytes * 2 / 3, Content: "text"})
 		}
@@ -130,11 +127,7 @@ func TestFarAnswersAreBounded(t *testing.T) {
 		l.q.Begin(w.Now(), 1, 3)
 		l.take(&Request{Near: near, Take: &Take{Max: 3}}, func(a *Answer) { got = len(a.Taken) }, nil)
 		l.pump()
-		for len(w.soon) > 0 {
-			f := w.soon[0]
-			w.soon = w.soon[1:]
-			f()
-		}
+		w.settle()
 		if got != want {
 			t.Errorf("near %t: %d messages came, want %d", near, got, want)
 		}

@@ -35,7 +35,7 @@ const unheard = 1024
 // When they cannot be read, their publishers say it.
 func (l *leader) hear(seen journal.Mark, then func()) {
 	l.w.Read(queue.Read{Filter: ">", From: seen.Seq + 1, Max: unheard}, func(messages []*queue.Message, _ bool, _ error) {
-		if l.stopped {
+		if l.stopped() {
 			return
 		}
 		for _, m := range messages {

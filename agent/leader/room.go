@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -22,6 +21,12 @@ const (
 	Full         Refusal = "full"
 	LowerThanAll Refusal = "lower_than_all"
 )
+
+// evictor makes room for publishers that a limit has refused.
+type evictor struct {
+	rooms    []*roomFor
+	evicting bool
+}
 
 // roomFor is a newcomer that waits for room.
 type roomFor struct {
@@ -106,36 +111,4 @@ func (l *leader) evict(victims []*queue.Message, reply func(*Answer)) {
 		l.waiting = append(l.waiting, func() { reply(l.answer(Answer{})) })
 		l.sweepStream(true)
 	}})
-}
-
-// gone waits until messages are finished.
-type gone struct {
-	seqs   []uint64
-	then   func()
-	failed func() // one of them cannot be moved to the dead letters for now; nil: it waits on
-}
-
-// whenGone calls then when the journal says that all of these messages are finished.
-func (l *leader) whenGone(g *gone) {
-	for len(g.seqs) > 0 && l.q.State().Finished.Has(g.seqs[0]) { // it is called for each one of perhaps very many
-		g.seqs = g.seqs[1:]
-	}
-	if len(g.seqs) == 0 {
-		l.commit(g.then)
-		return
-	}
-	l.moves = append(l.moves, g)
-}
-
-// moved checks again the newcomers that wait until finished messages are gone. failed is a message that could not be moved; 0 is none.
-func (l *leader) moved(failed uint64) {
-	moves := l.moves
-	l.moves = nil
-	for _, g := range moves {
-		if g.failed != nil && slices.Contains(g.seqs, failed) {
-			g.failed()
-			continue
-		}
-		l.whenGone(g)
-	}
 }

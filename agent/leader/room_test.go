@@ -4,15 +4,13 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/journal"
-	"github.com/fairlead/fairlead/agent/queue"
-	"github.com/fairlead/fairlead/config"
 )
 
 // Very many messages can be given up at once. When one of them has become a dead letter, those that wait for others are not looked through.
 func TestWhoWaitsForManyIsCheap(t *testing.T) {
 	const each = 500
 	w := &still{}
-	l := &leader{m: &Member{}, w: w, q: queue.New(config.Queue{Levels: 1}, journal.NewState(), w.Now())}
+	l := leaderOf(w, journal.NewState())
 	over := 0
 	for first := range uint64(100) {
 		seqs := make([]uint64, each)
@@ -25,7 +23,7 @@ func TestWhoWaitsForManyIsCheap(t *testing.T) {
 		t.Errorf("it allocates %v times", allocated)
 	}
 	l.q.State().Finished.Raise(10*each + 1)
-	if l.moved(0); over != 10 || len(l.moves) != 90 {
-		t.Errorf("%d are over, and %d wait", over, len(l.moves))
+	if l.moved(0); over != 10 || len(l.dead.moves) != 90 {
+		t.Errorf("%d are over, and %d wait", over, len(l.dead.moves))
 	}
 }

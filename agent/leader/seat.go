@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/loop"
@@ -18,11 +19,18 @@ var ErrNoAnswer = errors.New("leader: no answer from the queue's leader")
 type Seat struct {
 	loop *loop.Loop
 	m    *Member
+	busy sync.WaitGroup // computations beside the loop
 }
 
 // Sit makes a member on a loop, which is the seat's from now on.
 func Sit(loop *loop.Loop, o Options) *Seat {
 	s := &Seat{loop: loop}
+	o.aside = func(work, done func()) {
+		s.busy.Go(func() {
+			work()
+			loop.Post(done)
+		})
+	}
 	made := make(chan struct{})
 	loop.Post(func() { s.m = NewMember(o); close(made) })
 	<-made
@@ -36,6 +44,9 @@ func (s *Seat) Post(f func(*Member)) bool { return s.loop.Post(func() { f(s.m) }
 func (s *Seat) Take(t Take, done func(TakeResult)) {
 	s.Post(func(m *Member) { m.Take(t, done) })
 }
+
+// Unpark is [Member.Unpark].
+func (s *Seat) Unpark() { s.Post((*Member).Unpark) }
 
 // Do asks the leader for something, and blocks until there is an answer, or ctx ends. Errors wrap [ErrNoAnswer].
 func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
@@ -56,15 +67,17 @@ func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
 
 // Position is what a member knows of its queue without asking.
 type Position struct {
-	Leader      string // the id of the agent that leads; "" when nobody does
-	Leads       bool   // it is this one
-	queue.Pulse        // as the leader said last: once a second
+	Leader      string    // the id of the agent that leads; "" when nobody does
+	Leads       bool      // it is this one
+	queue.Pulse           // as the leader said last: once a second
+	Problems    []Problem // why the queue cannot be led or served
+	Notice      string    // which feature waits for older agents; "": none
 }
 
 // Position returns what is known here now.
 func (s *Seat) Position() Position {
 	c := make(chan Position, 1)
-	if !s.Post(func(m *Member) { c <- Position{m.Leader(), m.Leads(), m.pulse} }) {
+	if !s.Post(func(m *Member) { c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.told, m.reports.notice} }) {
 		return Position{}
 	}
 	return <-c
@@ -80,6 +93,7 @@ func (s *Seat) Close() {
 		}
 	}
 	s.loop.Close()
+	s.busy.Wait()
 }
 
 // resignWait is how long the other members may take to hear of a resignation.

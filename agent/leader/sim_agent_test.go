@@ -211,7 +211,7 @@ func (a *simAgent) pull() {
 		switch {
 		case r.State == Wait:
 			a.after(a.s.between(10*ms, 30*ms), a.pull)
-		case len(r.Taken) > 0 && r.State != Dry, a.called:
+		case r.State == "", a.called:
 			a.pull()
 		}
 	})

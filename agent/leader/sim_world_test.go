@@ -115,6 +115,9 @@ func (a *simAgent) Chance(n time.Duration) time.Duration {
 	return time.Duration(a.s.r.Int63n(int64(max(n, 1))))
 }
 
+// MaxPayload implements World.
+func (a *simAgent) MaxPayload() int { return 1 << 20 }
+
 // Serve implements World.
 func (a *simAgent) Serve(l Server, done func(error)) {
 	a.serving = l

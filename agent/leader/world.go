@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -13,15 +14,19 @@ var (
 	// ErrNobody says that nobody leads: the request reached no one.
 	ErrNobody = errors.New("leader: nobody leads the queue")
 	// ErrRefused says that a record was not written because another one stands where it should, or may do so.
-	ErrRefused = errors.New("leader: the journal has another last record")
+	ErrRefused = wal.ErrRefused
 	// ErrBusy says that a record was not written, and can be sent again as it is.
-	ErrBusy = errors.New("leader: the journal is busy")
+	ErrBusy = wal.ErrBusy
 	// ErrNoRoom says that the store is full. Nothing was written.
-	ErrNoRoom = errors.New("leader: the store is full")
+	ErrNoRoom = wal.ErrNoRoom
+	// ErrAtLimit says that the journal's stream is at a limit of its own. Nothing was written.
+	ErrAtLimit = wal.ErrAtLimit
+	// ErrTooLarge says that a record exceeds the size of a message. Nothing was written.
+	ErrTooLarge = wal.ErrTooLarge
 	// ErrForbidden says that NATS does not let this agent do what a leader must.
-	ErrForbidden = errors.New("leader: not permitted")
+	ErrForbidden = wal.ErrForbidden
 	// ErrNoStream says that the queue's stream or its journal does not exist.
-	ErrNoStream = errors.New("leader: the stream does not exist")
+	ErrNoStream = wal.ErrNoStream
 )
 
 // World is everything outside of a member: the time, the network, JetStream. Its methods return at once. Each calls done once,
@@ -35,9 +40,11 @@ type World interface {
 	Soon(f func())
 	// Chance returns a random number in [0, n).
 	Chance(n time.Duration) time.Duration
+	// MaxPayload returns the size of the largest message that the server takes, in bytes.
+	MaxPayload() int
 
 	// Ask sends a request to whoever leads. done may never be called; the error is ErrNobody at once when there is nobody. After an
-	// answer that is dry, work is called whenever the leader says that there is work.
+	// answer that is dry, work is called whenever the leader says that there is work; after a beat, when it wants the next one early.
 	Ask(r *Request, done func(*Answer, error), work func())
 	// Serve begins to answer requests and to hear what is stored, or ends it. It calls done when the server knows of it.
 	Serve(l Server, done func(error))
@@ -48,7 +55,8 @@ type World interface {
 	Last(done func(record []byte, seq uint64, err error))
 	// Next returns the first record behind a sequence, as Last does.
 	Next(after uint64, done func(record []byte, seq uint64, err error))
-	// Records returns those from one sequence to another, in order. It may return fewer: then it is asked again.
+	// Records returns those from one sequence to another, in order. It skips those that are gone. It may return fewer, but none
+	// only with an error or when all are gone.
 	Records(from, to uint64, done func(records []Raw, err error))
 	// MakeJournal makes the journal if there is none.
 	MakeJournal(done func(error))
@@ -111,6 +119,12 @@ type Request struct {
 	Adopt  *Adopt             `json:"adopt,omitempty"`
 	Do     *Do                `json:"do,omitempty"`
 
+	Unpark bool `json:"unpark,omitempty"` // asks to answer the member's parked takes now
+
+	Peer  Peer          `json:"peer,omitzero"`    // with a beat
+	Park  time.Duration `json:"park,omitempty"`   // with a take: how long it may wait for a message
+	TopUp bool          `json:"top_up,omitempty"` // carries Take.TopUp
+
 	// Near is true when the member is in the leader's process: large answers cost nothing.
 	Near bool `json:"-"`
 }
@@ -125,6 +139,10 @@ type Take struct {
 	Sure bool
 	// Accepts says which isolated jobs the sessions behind the take can run.
 	Accepts queue.Accepts
+	// Park lets the take wait at a distant leader for up to a beat, which saves the next message two round trips. See [Member.Unpark].
+	Park bool
+	// TopUp says that the take fills a pull that already has messages, so it waits only briefly for a read.
+	TopUp bool
 }
 
 // Adopt asks to let a member speak for a delivery that another run of an agent made.
@@ -186,6 +204,15 @@ type Answer struct {
 	Next     uint64          `json:"next,omitempty"`    // where it goes on; 0: it has ended
 	Newest   *journal.Newest `json:"newest,omitempty"`
 	Replaced string          `json:"replaced,omitempty"` // the handle of a delayed message
+
+	// Modern is true, to a beat and a dry take, if the leader negotiates features and parks takes.
+	Modern   bool          `json:"modern,omitempty"`
+	Problems []Problem     `json:"problems,omitempty"` // to a beat, and with Wait
+	Notice   string        `json:"notice,omitempty"`   // to a beat: see Position
+	Succeed  bool          `json:"succeed,omitempty"`  // to a beat: the leader has resigned, and this member is to campaign
+	Parked   time.Duration `json:"parked,omitempty"`   // to a take: how long it was
+	// Undelivered, unless nil, is for the World to call if it is certain that the answer has reached nobody.
+	Undelivered func() `json:"-"`
 
 	Jobs      []byte           `json:"jobs,omitempty"`
 	Standings []queue.Standing `json:"standings,omitempty"`

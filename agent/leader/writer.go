@@ -4,414 +4,228 @@ import (
 	"errors"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// writer writes the journal: one record at a time, which takes along everything that was decided meanwhile.
+// writer feeds the queue's decisions to the log, and carries out the log's effects.
 type writer struct {
-	last    uint64 // the last record that is known to be this leader's
-	records uint64 // how many it has written, for their names
-	pending []entry
-	busy    []entry // in the record that is under way
-	writing bool
-	soon    bool      // what is pending will be written in a moment
-	forced  bool      // a record is to be written, although nothing was decided
-	proven  time.Time // when the last confirmed record was sent
-	timer   time.Time // when due looks next
-
-	from    uint64 // where recovery begins; see journal.Record
-	since   int    // bytes of records since the last state
-	count   int    // of those records
-	size    int    // bytes of that state
-	parts   [][]byte
-	part    int    // how many of them were written
-	fresh   bool   // a state is to be written soon
-	first   uint64 // the record with the first part
-	states  []kept // complete ones, the oldest first
-	sent    time.Time
-	silence func() // gives up waiting for the answer to the last record; nil when there is one
-	full    int    // how many times in a row there was no room for a record
-	scratch []byte
+	log       *wal.Log
+	onRelease barriers
+	onStore   barriers
+	flushing  bool      // a flush is scheduled
+	decided   time.Time // when the latest operation was
+	anchored  time.Time // when the log's anchor was looked for
 }
 
-// faster is why an agent does not lead that lost an election.
-const faster = "another agent was faster"
+// barriers are calls that wait for positions of the log, in ascending order.
+type barriers []barrier
 
-// entry holds decisions about messages that go into one journal record, and the call to make when JetStream has confirmed that.
-type entry struct {
-	ops     []journal.Op
-	size    int      // theirs
-	givenUp []uint64 // messages that were given up
-	then    func()
+type barrier struct {
+	at   wal.Ticket
+	then func()
 }
 
-// kept is a complete state that the journal has.
-type kept struct {
-	first uint64
-	at    time.Time
+// pop removes the first call if its position is reached.
+func (b *barriers) pop(reached wal.Ticket) func() {
+	list := *b
+	if len(list) == 0 || list[0].at > reached {
+		return nil
+	}
+	then := list[0].then
+	list[0], *b = barrier{}, list[1:]
+	return then
 }
-
-const (
-	// recordBytes bounds the operations of a record; more go into the next one. With a part of a state it has to fit into the 1 MiB that a server
-	// takes unless it is told otherwise.
-	recordBytes = 256 << 10
-	// partBytes is about how large the parts of states are.
-	partBytes = 256 << 10
-	// longRead is how many records a new leader should have to read at most: that takes time in which nobody is served.
-	longRead = 1000
-)
 
 // commit writes the queue's decisions into the journal, and calls then when the journal has them and all earlier ones.
 func (l *leader) commit(then func()) {
+	decided := l.collect()
+	switch {
+	case then == nil:
+	case l.log.Released() == l.log.Added() && len(l.onRelease) == 0, !decided && l.m.breaks(ruleBarrier):
+		then()
+	default:
+		l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
+	}
+	l.flushSoon()
+}
+
+// collect moves the queue's decisions to the log, and reports whether there were any.
+func (l *leader) collect() bool {
 	ops := l.q.Decided()
 	for i := range ops {
 		if o := &ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && l.m.o.Finished != nil {
 			l.m.o.Finished(o.Why, queue.AddressOf(l.q.Definition(), o.Line))
 		}
 	}
-	idle := len(l.pending) == 0 && !l.writing
-	switch {
-	case len(ops) > 0:
-		n, size := fit(ops)
-		for ; n < len(ops); n, size = fit(ops) {
-			l.pending = append(l.pending, entry{ops: ops[:n:n], size: size})
-			ops = ops[n:]
-		}
-		e := entry{ops, size, l.q.GivenUp(), then}
-		if l.m.breaks(ruleIntent) {
-			l.deadLetters, e.givenUp = append(l.deadLetters, e.givenUp...), nil
-		}
-		l.pending = append(l.pending, e)
-	case then == nil:
-		return
-	case idle && !l.forced || l.m.breaks(ruleBarrier):
-		then()
-		return
-	case len(l.pending) > 0 || l.forced:
-		l.pending = append(l.pending, entry{then: then})
-	default:
-		l.busy = append(l.busy, entry{then: then})
+	l.log.Add(ops...)
+	l.pushRevocations()
+	if len(ops) == 0 {
+		return false
 	}
-	l.writeSoon()
-}
-
-// fit returns how many of the operations have room in one record, at least one, and their size.
-func fit(ops []journal.Op) (n, size int) {
-	for ; n < len(ops); n++ {
-		more := ops[n].Size()
-		if n > 0 && size+more > recordBytes {
-			break
-		}
-		size += more
+	l.decided = l.w.Now()
+	if givenUp := l.q.GivenUp(); l.m.breaks(ruleIntent) {
+		l.dead.add(givenUp...)
+	} else if len(givenUp) > 0 {
+		l.onStore = append(l.onStore, barrier{l.log.Added(), func() { l.dead.add(givenUp...) }})
 	}
-	return n, size
+	return true
 }
-
-// prove forces a record, even an empty one: only a confirmed record shows that this leader still leads.
-func (l *leader) prove() { l.forced = true }
 
 // refuse forces a record before an app is told that it has lost a message. A leader that was replaced does not know what its
 // successor has handed out.
 func (l *leader) refuse() {
 	if !l.m.breaks(ruleRefusal) {
-		l.prove()
+		l.log.Force()
 	}
 }
 
-// writeSoon writes what is pending together with what is decided about everything else that has arrived: apps send their settlements and
-// ask for more at the same time.
-func (l *leader) writeSoon() {
-	if l.soon || l.writing {
+// flushSoon writes what is pending together with the decisions about everything else that has arrived: apps settle and ask for more
+// at the same time.
+func (l *leader) flushSoon() {
+	if !l.flushing && l.log.Due() {
+		l.flushing = true
+		l.w.Soon(l.flush)
+	}
+}
+
+func (l *leader) flush() {
+	l.flushing = false
+	if l.stopped() {
 		return
 	}
-	l.soon = true
-	l.w.Soon(func() { l.soon = false; l.write() })
-}
-
-func (l *leader) write() {
-	if l.writing || l.stopped || len(l.pending) == 0 && !l.forced && l.part == len(l.parts) {
-		return
-	}
-	l.writing, l.forced = true, false
-	n, ops, size := 0, 0, 0
-	for n < len(l.pending) && (n == 0 || size+l.pending[n].size <= recordBytes) {
-		ops, size = ops+len(l.pending[n].ops), size+l.pending[n].size
-		n++
-	}
-	l.busy = l.pending[:n:n]
-	l.pending = append([]entry(nil), l.pending[n:]...)
-	r := l.record()
-	r.Stream = l.q.State().Stream
-	r.Ops = make([]journal.Op, 0, ops)
-	for _, e := range l.busy {
-		r.Ops = append(r.Ops, e.ops...)
-	}
-	l.snapshot(r)
-	l.tracked().Before(func() { l.append(r, func() { l.written(r) }) })
-}
-
-func (l *leader) record() *journal.Record {
-	l.records++
-	return &journal.Record{Writing: journal.Writing{By: l.m.o.Boot, N: l.records}, Term: l.term, From: l.from, Seen: l.seen()}
-}
-
-func (l *leader) seen() journal.Mark {
-	if l.q == nil {
-		return journal.Mark{}
-	}
-	return l.q.State().Seen
-}
-
-// snapshot puts the next part of a state into a record. A new state begins when the records since the last one have outgrown it, and
-// nothing is decided that is not in this record.
-func (l *leader) snapshot(r *journal.Record) {
-	if l.part == len(l.parts) {
-		due := l.since >= l.size && (l.since >= l.m.o.Snapshot || l.count >= longRead)
-		if !due && !l.fresh || len(l.pending) > 0 || l.full > 0 {
-			return
-		}
-		l.parts, l.part, l.fresh = journal.Split(l.q.State().Encode(), partBytes), 0, false
-		l.since, l.count, l.size = 0, 0, 0
-		for _, p := range l.parts {
-			l.size += len(p)
-		}
-	}
-	r.Part = &journal.Part{Number: l.part + 1, Of: len(l.parts), Data: l.parts[l.part]}
-	if l.part > 0 {
-		r.Part.First = l.first
-	}
-}
-
-// written makes the calls that waited for a record, once that is confirmed.
-func (l *leader) written(r *journal.Record) {
-	l.full = 0
-	if p := r.Part; p != nil {
-		if p.Number == 1 {
-			l.first = l.last
-		}
-		if l.part++; p.Number == p.Of {
-			l.parts, l.part = nil, 0
-			l.from = l.first
-			l.trim()
-		}
-	}
-	l.writing = false
-	done := l.busy
-	l.busy = nil
-	for _, e := range done {
-		l.deadLetters = append(l.deadLetters, e.givenUp...)
-		if e.then != nil {
-			e.then()
-		}
-	}
-	l.moveDeadLetters()
-	l.writeSoon()
-}
-
-// trim removes the records that no recovery will need: those before the newest state that is surely on the server's disk, but for
-// the ones before it, which are a reserve: whoever wants to lead while the store is full gives them up.
-func (l *leader) trim() {
 	now := l.w.Now()
-	l.states = append(l.states, kept{l.first, now})
-	sure := -1
-	for i, s := range l.states {
-		if now.Sub(s.at) > 2*l.m.o.Sync || l.m.breaks(ruleTrim) {
-			sure = i
-		}
-	}
-	if sure--; sure > 0 {
-		l.states = l.states[sure:]
-		l.w.Trim(l.states[0].first, func(error) {})
+	l.collect()
+	l.requireFeatures(now)
+	l.log.Flush(now)
+	l.drive()
+}
+
+// drive carries out the log's effects.
+func (l *leader) drive() {
+	for e, ok := l.log.Next(); ok && !l.stopped(); e, ok = l.log.Next() {
+		l.perform(e)
 	}
 }
 
-// append writes one record, and calls then when the journal has it. It gives up only if another record has its place.
-func (l *leader) append(r *journal.Record, then func()) {
-	sent := l.w.Now()
-	l.scratch = r.Encode(l.scratch[:0])
-	if r.Part == nil {
-		l.since += len(l.scratch)
-		l.count++
+func (l *leader) perform(e wal.Effect) {
+	o := outcome{l, e.ID}
+	switch e.Kind {
+	case wal.Gate:
+		l.tracked().Before(o.proceed)
+	case wal.Append:
+		l.w.Append(e.Seq, e.Data, o.written)
+	case wal.ReadNext:
+		l.w.Next(e.Seq, o.read)
+	case wal.ReadLast:
+		l.w.Last(o.read)
+	case wal.Trim:
+		l.w.Trim(e.Seq, o.done)
+	case wal.Create:
+		l.w.MakeJournal(o.done)
+	case wal.Spill:
+		l.w.Remove(journal.Op{Kind: journal.Clean, Seqs: e.Seqs}, o.done)
+	case wal.Salvage:
+		l.salvage(o.done)
+	case wal.Pause:
+		l.w.After(l.pauseAfter(e.Err), o.proceed)
+	case wal.Advance:
+		l.advanced()
+	case wal.Warn:
+		l.m.log.Error(e.Err.Error())
+	case wal.Close:
+		l.logClosed(e.Err)
 	}
-	confirmed := func(seq uint64) {
-		l.last, l.proven = seq, sent
+}
+
+// outcome reports the result of one effect to the log.
+type outcome struct {
+	l  *leader
+	id uint64
+}
+
+func (o outcome) proceed()                      { o.read(nil, 0, nil) }
+func (o outcome) done(err error)                { o.read(nil, 0, err) }
+func (o outcome) written(seq uint64, err error) { o.read(nil, seq, err) }
+
+func (o outcome) read(data []byte, seq uint64, err error) {
+	if !o.l.stopped() {
+		o.l.log.Step(o.l.w.Now(), wal.Result{ID: o.id, Seq: seq, Data: data, Err: err})
+		o.l.drive()
+	}
+}
+
+// busyPause bounds the first pause after ErrBusy: replicas agree on a write within milliseconds.
+const busyPause = 2 * time.Millisecond
+
+// pauseAfter notes why a record is not stored, and returns the pause before the next try.
+func (l *leader) pauseAfter(err error) time.Duration {
+	l.observe(writingJournal, err)
+	switch {
+	case errors.Is(err, ErrBusy):
+		return l.w.Chance(busyPause) + l.failures.backoff(l.w.Now(), l.m.o.Beat)
+	case errors.Is(err, ErrNoRoom): // acks wait for the next try, and only they make room
+		return l.m.shortPause()
+	}
+	return l.m.pause()
+}
+
+// advanced makes the calls that waited for the log.
+func (l *leader) advanced() {
+	l.observe(writingJournal, l.log.Failure())
+	if l.phase == candidate {
+		l.won()
+		return
+	}
+	l.pass(&l.onStore, l.log.Stored())
+	l.pass(&l.onRelease, l.log.Released())
+	l.moveDeadLetters()
+	l.flushSoon()
+}
+
+func (l *leader) pass(b *barriers, reached wal.Ticket) {
+	for then := b.pop(reached); then != nil; then = b.pop(reached) {
 		then()
 	}
-	again := func() { l.append(r, then) }
-	answered := false
-	answer := func(seq uint64, err error) {
-		if answered {
-			return
-		}
-		answered, l.silence = true, nil
+}
+
+func (l *leader) logClosed(why error) {
+	switch {
+	case errors.Is(why, ErrForbidden):
+		l.giveUp(why.Error())
+	case errors.Is(why, wal.ErrDeposed) && !l.ready():
+		l.stop(faster)
+	default:
+		l.stop(why.Error())
+	}
+}
+
+const (
+	// idleAnchor is the number of beats between two looks for the anchor while the journal knows of no stored message.
+	idleAnchor = 10
+	// heavyAnchor is the size from which an idle leader writes a new anchor rather than keep reading the old one.
+	heavyAnchor = 4 * wal.AnchorBytes
+)
+
+// checkAnchor finds out whether somebody has purged the journal, while this leader can still write it again.
+func (l *leader) checkAnchor(now time.Time) {
+	anchor, s := l.log.Anchor(), l.q.State()
+	if anchor == 0 || len(s.Out)+len(s.Back)+s.Remains.Len() == 0 && now.Sub(l.anchored) < idleAnchor*l.m.o.Beat {
+		return
+	}
+	l.anchored = now
+	l.w.Next(anchor-1, func(data []byte, seq uint64, err error) {
 		switch {
-		case l.stopped:
-		case err == nil:
-			confirmed(seq)
-		case errors.Is(err, ErrBusy):
-			l.w.After(l.w.Chance(2*time.Millisecond), l.unless(again))
-		case errors.Is(err, ErrNoRoom):
-			l.noRoom(r, again)
 		case errors.Is(err, ErrNoStream):
-			l.lostJournal()
-		case errors.Is(err, ErrForbidden):
-			l.giveUp(err.Error())
-		case l.m.breaks(ruleResolve):
-			l.stop("a record was refused, or not answered")
-		default:
-			l.resolve(r, confirmed, again)
-		}
-	}
-	l.sent, l.silence = sent, func() { answer(0, errSlow) }
-	l.w.Append(l.last, l.scratch, answer)
-}
-
-var errSlow = errors.New("leader: no answer yet")
-
-// checkLastRecord looks for the last record by itself when there is no answer after a quarter of a beat. Members that wait for much longer
-// believe that nobody leads.
-func (l *leader) checkLastRecord() {
-	if l.stopped {
-		return
-	}
-	l.w.After(l.m.o.Beat/4, l.checkLastRecord)
-	if l.silence != nil && l.w.Now().Sub(l.sent) >= l.m.o.Beat/4 {
-		l.silence()
-	}
-}
-
-// unless calls f unless the leader has stopped.
-func (l *leader) unless(f func()) func() {
-	return func() {
-		if !l.stopped {
-			f()
-		}
-	}
-}
-
-// resolve finds out whether a record was stored, by reading the journal behind the last confirmed one.
-func (l *leader) resolve(r *journal.Record, confirmed func(uint64), again func()) {
-	l.w.Next(l.last, func(data []byte, seq uint64, err error) {
-		if l.stopped {
-			return
-		}
-		if errors.Is(err, ErrNoStream) {
-			l.lostJournal()
-			return
-		}
-		if err != nil {
-			l.w.After(l.m.pause(), l.unless(func() { l.resolve(r, confirmed, again) }))
-			return
-		}
-		if data == nil {
-			l.unwritten(again)
-			return
-		}
-		found, err := journal.Decode(data)
-		if err == nil && found.Writing == r.Writing {
-			confirmed(seq)
-			return
-		}
-		if l.ready {
-			l.stop("another agent has written the next record of the journal")
-		} else {
-			l.stop(faster)
-		}
-	})
-}
-
-// unwritten sends a record again that did not arrive, unless the server has lost the one before it.
-func (l *leader) unwritten(again func()) {
-	l.w.Last(func(_ []byte, last uint64, err error) {
-		switch {
-		case l.stopped:
-		case err == nil && last < l.last:
-			l.stop("the journal has lost its end")
+			l.log.Force() // the write finds out the rest
 		case err != nil:
-			l.w.After(l.m.pause(), l.unless(func() { l.unwritten(again) }))
-		default:
-			again()
+		case seq != anchor:
+			l.log.Missing(anchor)
+		case len(data) > heavyAnchor && now.Sub(l.decided) > idleAnchor*l.m.o.Beat && anchor == l.log.Anchor():
+			l.log.RequestSnapshot()
 		}
-	})
-}
-
-// fullTries is how many times a record is refused for want of room before the journal's reserve goes.
-const fullTries = 16
-
-// noRoom handles a full store. The record's place was right, so this agent still leads. What the record finishes is deleted,
-// which needs no room and makes some; everything is answered, and the record is written when it can be.
-func (l *leader) noRoom(r *journal.Record, again func()) {
-	if l.m.breaks(ruleRoom) {
-		l.w.After(5*time.Millisecond, l.unless(again))
-		return
-	}
-	if r.Lead { // who wants to lead uses what the journal has in reserve
-		l.reserve(l.unless(again))
-		return
-	}
-	if l.full++; l.full%fullTries == 0 && len(l.states) > 1 { // perhaps it is the journal that fills the store
-		l.states = l.states[len(l.states)-1:]
-		l.w.Trim(l.states[0].first, func(error) {})
-	}
-	l.busy, l.pending = append(l.busy, l.pending...), nil // also what did not fit into this record: it may be what makes room
-	var done []uint64
-	for _, e := range l.busy {
-		for i := range e.ops {
-			if e.ops[i].Kind == journal.Done {
-				done = append(done, e.ops[i].Seq)
-			}
-		}
-	}
-	l.w.Remove(journal.Op{Kind: journal.Clean, Seqs: done}, func(err error) {
-		if l.stopped {
-			return
-		}
-		if err != nil {
-			l.w.After(l.m.pause(), l.unless(again))
-			return
-		}
-		owed := make([]entry, 0, len(l.busy)+len(l.pending))
-		answered := l.busy
-		l.busy = nil
-		for _, e := range answered {
-			if e.ops != nil {
-				owed = append(owed, entry{e.ops, e.size, e.givenUp, nil})
-			}
-		}
-		l.pending = append(owed, l.pending...)
-		l.parts, l.part, l.fresh = nil, 0, l.fresh || r.Part != nil
-		for _, e := range answered {
-			if e.then != nil {
-				e.then()
-			}
-		}
-		l.w.After(l.m.pause(), func() {
-			l.pending, l.busy = append(l.busy, l.pending...), nil // what was decided meanwhile
-			l.writing = false
-			l.write()
-		})
-	})
-}
-
-// lostJournal makes a deleted journal again, and writes the leader's whole state into it.
-func (l *leader) lostJournal() {
-	if !l.ready {
-		l.stop("the journal does not exist")
-		return
-	}
-	l.m.log.Error("the queue's journal is gone; making it again with all that this leader knows")
-	l.w.MakeJournal(func(err error) {
-		if l.stopped {
-			return
-		}
-		if err != nil {
-			l.stop("the journal was deleted, and cannot be made again: " + err.Error())
-			return
-		}
-		l.last, l.from, l.states, l.parts, l.part, l.fresh = 0, 0, nil, nil, 0, true
-		l.pending, l.busy = append(l.busy, l.pending...), nil
-		l.writing, l.forced = false, true
-		l.write()
+		l.drive()
+		l.flushSoon()
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/nats-io/nats.go"
@@ -15,6 +17,10 @@ import (
 // Append implements leader.World.
 func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 	m := &nats.Msg{Subject: w.Names.JournalSubject(w.name), Data: append([]byte(nil), record...), Header: wire.ExpectLast(last)}
+	if !w.Wire.Fits(m) {
+		w.loop.Post(func() { done(0, leader.ErrTooLarge) })
+		return
+	}
 	w.Wire.Writes.Do(m, func(answer *nats.Msg, err error) {
 		var ack wire.PubAck
 		if err == nil {
@@ -26,14 +32,27 @@ func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 				err = leader.ErrRefused
 			case 10164:
 				err = leader.ErrBusy
-			case 10002, 10023, 10047, 10077:
+			case 10002, 10023, 10028, 10047:
 				err = leader.ErrNoRoom
+			case 10054:
+				err = leader.ErrTooLarge
+			case 10077:
+				err = storeRefusal(ack.Error.Description)
 			default:
 				err = errors.New(ack.Error.Description)
 			}
 		}
 		w.loop.Post(func() { done(ack.Sequence, streamError(err)) })
 	})
+}
+
+// storeRefusal tells the limits of a stream from a failing disk: only the description differs.
+func storeRefusal(description string) error {
+	kind := leader.ErrNoRoom
+	if strings.HasPrefix(description, "maximum ") {
+		kind = leader.ErrAtLimit
+	}
+	return fmt.Errorf("%w (%s)", kind, description)
 }
 
 // Last implements leader.World.
@@ -54,41 +73,43 @@ func record(s *wire.Stored, err error, done func([]byte, uint64, error)) {
 	done(s.Data, s.Seq, err)
 }
 
-// recordsAtATime is how many records are read at the same time.
-const recordsAtATime = 256
+// recordsAtATime is how many records are read at the same time. Each can have half a megabyte.
+const recordsAtATime = 64
 
 // Records implements leader.World.
 func (w *World) Records(from, to uint64, done func([]leader.Raw, error)) {
-	stream := w.Names.Journal(w.name)
-	if from == 0 {
-		w.Next(0, func(data []byte, seq uint64, err error) {
-			if err != nil || data == nil {
-				done(nil, err)
-				return
-			}
-			w.Records(seq, to, done)
-		})
-		return
+	var records []leader.Raw
+	w.background(func(err error) { done(records, streamError(err)) }, func(ctx context.Context) (err error) {
+		if from > 0 {
+			records, err = w.consecutive(ctx, from, to)
+		}
+		if len(records) > 0 || err != nil {
+			return err
+		}
+		s, err := w.Wire.Read(ctx, w.Names.Journal(w.name), wire.Look{Seq: max(from, 1), Filter: w.Names.JournalSubject(w.name)})
+		if s != nil && s.Seq <= to {
+			records = []leader.Raw{{Seq: s.Seq, Data: s.Data}}
+		}
+		return err
+	})
+}
+
+// consecutive reads records up to the first one that is missing.
+func (w *World) consecutive(ctx context.Context, from, to uint64) (records []leader.Raw, err error) {
+	list := make([]*wire.Stored, min(to-from+1, recordsAtATime))
+	errs := make([]error, len(list))
+	var open sync.WaitGroup
+	for i := range list {
+		open.Go(func() { list[i], errs[i] = w.Wire.Read(ctx, w.Names.Journal(w.name), wire.Look{Seq: from + uint64(i)}) })
 	}
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), readWait)
-		defer cancel()
-		list := make([]*wire.Stored, min(to-from+1, recordsAtATime))
-		errs := make([]error, len(list))
-		var open sync.WaitGroup
-		for i := range list {
-			open.Go(func() { list[i], errs[i] = w.Wire.Read(ctx, stream, wire.Look{Seq: from + uint64(i)}) })
+	open.Wait()
+	for i, s := range list {
+		if s == nil {
+			return records, errs[i]
 		}
-		open.Wait()
-		var records []leader.Raw
-		for i, s := range list {
-			if s == nil {
-				break
-			}
-			records = append(records, leader.Raw{Seq: from + uint64(i), Data: s.Data})
-		}
-		w.loop.Post(func() { done(records, streamError(errors.Join(errs...))) })
-	}()
+		records = append(records, leader.Raw{Seq: from + uint64(i), Data: s.Data})
+	}
+	return records, nil
 }
 
 // Trim implements leader.World.
@@ -101,7 +122,12 @@ func (w *World) Trim(before uint64, done func(error)) {
 
 // MakeJournal implements leader.World.
 func (w *World) MakeJournal(done func(error)) {
-	w.background(done, func(ctx context.Context) error { return w.Streams.EnsureJournal(ctx, w.def()) })
+	w.background(done, func(ctx context.Context) error {
+		if w.Streams.Fixed {
+			return errors.New("this agent runs with --no-setup: run fairlead setup")
+		}
+		return w.Streams.EnsureJournal(ctx, w.def())
+	})
 }
 
 // background runs a function that waits for the server, and then calls done on the member's goroutine.

@@ -39,14 +39,25 @@ func (w *World) say(p *packet, part func([]byte) []byte) {
 }
 
 func (w *World) send(p *packet) {
-	b := w.scratch[:0]
+	w.scratch = p.split(w.scratch[:0], w.MaxPayload(), func(data []byte) { w.publish(p, data) })
+	p.parts = nil
+}
+
+// split encodes the parts into messages of at most limit bytes. Only a part that is larger by itself exceeds it.
+func (p *packet) split(b []byte, limit int, send func([]byte)) []byte {
 	for i, part := range p.parts {
-		if b = part(b); len(b) >= fullPacket || i == len(p.parts)-1 {
-			_ = w.Wire.NC.PublishMsg(&nats.Msg{Subject: p.subject, Reply: p.reply, Data: b}) // who hears nothing asks again
+		before := len(b)
+		b = part(b)
+		if len(b) > limit && before > 0 {
+			send(b[:before])
+			b = append(b[:0], b[before:]...)
+		}
+		if len(b) >= fullPacket || i == len(p.parts)-1 {
+			send(b)
 			b = b[:0]
 		}
 	}
-	w.scratch, p.parts = b, nil
+	return b
 }
 
 func appendText[T ~string | ~[]byte](b []byte, text T) []byte {

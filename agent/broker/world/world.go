@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -51,6 +52,9 @@ type World struct {
 	// requests are those that are about to be sent.
 	requests packet
 	scratch  []byte
+	bounces  map[uint64]func() // see reply
+
+	fragments fragments
 
 	reads // of the stream
 
@@ -105,6 +109,12 @@ func (w *World) Soon(f func()) { w.loop.Soon(f) }
 // Chance implements leader.World.
 func (w *World) Chance(n time.Duration) time.Duration { return rand.N(max(n, 1)) }
 
+// usualPayload is the default max_payload of NATS. It stands in until a server has told its own.
+const usualPayload = 1 << 20
+
+// MaxPayload implements leader.World.
+func (w *World) MaxPayload() int { return int(cmp.Or(w.Wire.NC.MaxPayload(), usualPayload)) }
+
 // Ask implements leader.World.
 func (w *World) Ask(r *leader.Request, done func(*leader.Answer, error), work func()) {
 	a := &ask{at: time.Now(), done: done, work: work, kind: -1}
@@ -139,7 +149,11 @@ func (w *World) answered(m *nats.Msg) {
 		w.loop.Post(func() { w.nobody(last) })
 		return
 	}
-	answers, err := readPacket(m.Data, readAnswer)
+	data := w.fragments.join(m.Data, time.Now())
+	if data == nil {
+		return
+	}
+	answers, err := readPacket(data, readAnswer)
 	if err != nil {
 		w.Log.Warn("an answer of a queue's leader cannot be read", "queue", w.name, "error", err)
 		return
@@ -153,6 +167,10 @@ func (w *World) answered(m *nats.Msg) {
 
 // nobody tells the member that nobody leads. It gives up all that it has asked for by then.
 func (w *World) nobody(last uint64) {
+	if last&bounceBit != 0 {
+		w.bounced(last)
+		return
+	}
 	a := w.asks[last]
 	maps.DeleteFunc(w.asks, func(id uint64, a *ask) bool { return id <= last && a.done != nil })
 	if a != nil && a.done != nil {
@@ -166,7 +184,7 @@ func (w *World) answer(id uint64, answer *leader.Answer) {
 	switch {
 	case a == nil:
 	case answer == nil:
-		if a.done == nil {
+		if a.work != nil { // also ahead of its answer, which may wait for the journal
 			a.work()
 		}
 	case a.done != nil:
@@ -211,7 +229,7 @@ const drained = 500 * time.Millisecond
 
 func (w *World) hear(l leader.Server) error {
 	requests, err := w.Wire.NC.Listen(w.Names.Lead(w.name), func(m *nats.Msg) {
-		requests, err := readPacket(m.Data, readRequest)
+		requests, err := readPacket(w.fragments.join(m.Data, time.Now()), readRequest)
 		if err != nil {
 			w.Log.Warn("a request to a queue's leader cannot be read", "queue", w.name, "error", err)
 			return
@@ -222,9 +240,8 @@ func (w *World) hear(l leader.Server) error {
 				if r.said == nil {
 					continue
 				}
-				l.Handle(r.said, func(a *leader.Answer) {
-					w.say(answers, func(b []byte) []byte { return appendAnswer(b, r.id, a, int(w.Wire.MaxPayload()/4*3)) })
-				}, func() { w.say(answers, func(b []byte) []byte { return appendWork(b, r.id) }) })
+				work := func() { w.say(answers, func(b []byte) []byte { return appendWork(b, r.id) }) }
+				l.Handle(r.said, func(a *leader.Answer) { w.reply(answers, r.id, a) }, work)
 			}
 		})
 	})

@@ -123,6 +123,7 @@ func (l *Log) Features() journal.Features { return l.features }
 // Use changes the features. A snapshot follows: it holds what a new feature has not written so far, and it frees recovery from
 // records that required an old one.
 func (l *Log) Use(f journal.Features) {
+	l.features.Required = l.features.Required || f.Required // that alone needs none
 	if !f.Equal(l.features) {
 		l.features = f
 		l.RequestSnapshot()

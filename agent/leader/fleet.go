@@ -1,0 +1,124 @@
+package leader
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// Peer is what a member says about its agent in each beat. Older agents say nothing, which reads as "may lead, and knows no feature".
+type Peer struct {
+	Features []string `json:"features,omitempty"` // of the journal, that it understands
+	Watch    bool     `json:"watch,omitempty"`    // it never leads
+	Willing  bool     `json:"willing,omitempty"`  // it would take the queue over now
+	Leads    int      `json:"leads,omitempty"`    // how many queues it leads
+}
+
+// fleet is the members that a leader hears.
+type fleet struct {
+	peers  map[string]*peer // by boot
+	began  time.Time        // to hear them
+	notice string           // says which feature waits for older agents
+	needed time.Time        // when the queue last depended on a feature
+	pulse  *queue.Pulse     // shared by the answers to beats
+	pulsed time.Time
+}
+
+type peer struct {
+	Peer
+	heard time.Time
+	nudge func() // has it beat at once; nil when that was done since its last beat
+}
+
+// hear notes a beat, and reports whether it is that member's first.
+func (f *fleet) hear(boot string, p peer) (first bool) {
+	if f.peers == nil {
+		f.peers = map[string]*peer{}
+	}
+	first = f.peers[boot] == nil
+	f.peers[boot] = &p
+	return first
+}
+
+// listen counts everybody as heard, after the leader could hear nobody.
+func (f *fleet) listen(now time.Time) {
+	f.began = now
+	for _, p := range f.peers {
+		p.heard = now
+	}
+}
+
+// expire forgets the members that were last heard before a time, and returns them.
+func (f *fleet) expire(before time.Time) (boots []string) {
+	for boot, p := range f.peers {
+		if p.heard.Before(before) {
+			delete(f.peers, boot)
+			boots = append(boots, boot)
+		}
+	}
+	return boots
+}
+
+// lacking counts the members that may lead and do not understand a feature.
+func (f *fleet) lacking(feature string) (n int) {
+	for _, p := range f.peers {
+		if !p.Watch && !slices.Contains(p.Features, feature) {
+			n++
+		}
+	}
+	return n
+}
+
+// silentBeats is after how many missed beats a member no longer counts as part of the fleet.
+const silentBeats = 5
+
+func (l *leader) reviewFleet(now time.Time) {
+	for _, boot := range l.fleet.expire(now.Add(-silentBeats * l.m.o.Beat)) {
+		l.dropWaiter(boot) // should it come back, the answer to its beat says that there is work
+	}
+	l.negotiate(now)
+}
+
+func (l *leader) beat(r *Request, reply func(*Answer), nudge func()) {
+	now, f := l.w.Now(), &l.fleet
+	if f.hear(r.Boot, peer{r.Peer, now, nudge}) && !understandsAll(r.Peer) {
+		l.negotiate(now)
+	}
+	l.heard(now, r)
+	revoked := l.q.Beat(now, r.Beat)
+	if len(revoked) == 0 && l.handOver(r, reply) {
+		return
+	}
+	if now.Sub(f.pulsed) >= l.m.o.Beat/2 { // of many agents, not each needs a look at all tenants
+		f.pulse, f.pulsed = l.q.Pulse(now), now
+	}
+	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
+	a.Modern, a.Problems, a.Notice = true, l.problems(), f.notice
+	if len(revoked) > 0 {
+		l.refuse()
+	}
+	if len(r.Beat.Held) > 0 && now.Sub(l.log.Proven()) > l.q.Definition().AckWait/3 && !l.m.breaks(ruleProof) {
+		l.log.Force() // the member trusts this answer, so the leader must still be able to write
+	}
+	l.commit(func() { reply(l.answer(a)) })
+}
+
+// pushRevocations has the holders of revoked jobs beat at once. The answer to a beat names them, and waits for the journal, so a lost
+// or repeated nudge does no harm.
+func (l *leader) pushRevocations() {
+	for _, r := range l.q.Revocations() {
+		if p := l.fleet.peers[r.Boot]; p != nil && p.nudge != nil {
+			l.w.Soon(p.nudge)
+			p.nudge = nil
+		}
+	}
+}
+
+// heard notes that the sender of a request lives.
+func (l *leader) heard(now time.Time, r *Request) {
+	l.q.Heard(now, r.Boot)
+	if r.Agent != "" {
+		l.tracked().Heard(now, r.Boot, r.Agent)
+	}
+}

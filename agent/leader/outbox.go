@@ -1,0 +1,173 @@
+package leader
+
+import (
+	"encoding/base64"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// MaxSettle bounds how many settlements one request to the leader has.
+	MaxSettle = 512
+	// maxFlights bounds how many requests of a lane are under way. What comes meanwhile goes together.
+	maxFlights = 4
+	// settlementBytes bounds a settlement in a packet, without its texts; requestBytes bounds the rest of a request.
+	settlementBytes = 160
+	requestBytes    = 1024
+)
+
+// outbox holds a member's settlements until the leader has answered them. Each kind has a lane of its own, because the answer to a
+// failure may wait for its dead letter, and an ack must not wait with it.
+type outbox struct {
+	acks, rejects, others lane
+	soon                  bool // a flush is scheduled
+}
+
+type lane struct {
+	waiting []settling
+	flights int
+}
+
+// settling is one call of Settle, or a part of it that fits into a request.
+type settling struct {
+	list []queue.Settlement
+	size int
+	done func([]queue.Status)
+}
+
+func (o *outbox) laneOf(list []queue.Settlement) *lane {
+	switch {
+	case !slices.ContainsFunc(list, func(s queue.Settlement) bool { return s.Result != queue.Ack }):
+		return &o.acks
+	case list[0].Result == queue.Reject:
+		return &o.rejects
+	}
+	return &o.others
+}
+
+// next removes the calls that go into one request of at most room bytes.
+func (n *lane) next(room int) (calls []settling, list []queue.Settlement) {
+	list, room = slices.Clip(n.waiting[0].list), room-n.waiting[0].size
+	count := 1
+	for _, c := range n.waiting[1:] {
+		if c.size > room || len(list)+len(c.list) > MaxSettle {
+			break
+		}
+		list, room = append(list, c.list...), room-c.size
+		count++
+	}
+	calls, n.waiting = n.waiting[:count:count], n.waiting[count:]
+	if len(n.waiting) == 0 {
+		n.waiting = nil
+	}
+	return calls, list
+}
+
+// add queues a call, in as many parts as it takes.
+func (n *lane) add(list []queue.Settlement, room int, done func([]queue.Status)) {
+	size, fit := 0, 0
+	for fit < min(len(list), MaxSettle) {
+		more := shrinkTo(&list[fit], room)
+		if fit > 0 && size+more > room {
+			break
+		}
+		size += more
+		fit++
+	}
+	if fit == len(list) {
+		n.waiting = append(n.waiting, settling{list, size, done})
+		return
+	}
+	statuses, open := make([]queue.Status, len(list)), 2
+	part := func(into []queue.Status) func([]queue.Status) {
+		return func(answers []queue.Status) {
+			copy(into, answers)
+			open--
+			if open == 0 {
+				done(statuses)
+			}
+		}
+	}
+	n.waiting = append(n.waiting, settling{list[:fit], size, part(statuses[:fit])})
+	n.add(list[fit:], room, part(statuses[fit:]))
+}
+
+// shrinkTo drops an output that no request has room for, and returns the size of the settlement.
+func shrinkTo(s *queue.Settlement, room int) int {
+	size := settlementBytes + len(s.Boot) + len(s.By) + len(s.Reason)
+	output := base64.StdEncoding.EncodedLen(len(s.Output))
+	if output > 0 && size+output > room {
+		s.Output, s.OutputDropped = "", true
+		return size
+	}
+	return size + output
+}
+
+// Settle sends settlements to the leader, and repeats them until there are answers. The list is the member's from now on.
+func (m *Member) Settle(list []queue.Settlement, done func([]queue.Status)) {
+	for i := range list {
+		m.held.Settling(list[i].Seq, list[i].Delivery)
+	}
+	m.lull.end(m.w.Now())
+	m.outbox.laneOf(list).add(list, m.w.MaxPayload()-requestBytes, done)
+	if !m.outbox.soon {
+		m.outbox.soon = true
+		m.w.Soon(m.flush)
+	}
+}
+
+func (m *Member) flush() {
+	m.outbox.soon = false
+	m.flushUpTo(maxFlights)
+}
+
+// flushUpTo sends settlements until each lane has a number of requests under way.
+func (m *Member) flushUpTo(flights int) {
+	for _, n := range []*lane{&m.outbox.acks, &m.outbox.others, &m.outbox.rejects} {
+		most := flights
+		if m.Leads() && n == &m.outbox.acks { // a request costs nothing here
+			most = max(most, MaxSettle)
+		}
+		for len(n.waiting) > 0 && n.flights < most && !m.closed {
+			calls, list := n.next(m.w.MaxPayload() - requestBytes)
+			n.flights++
+			m.ask(Request{Settle: list}, func(a *Answer) { m.settled(n, calls, len(list), a) }, nil)
+		}
+	}
+}
+
+func (m *Member) settled(n *lane, calls []settling, count int, a *Answer) {
+	if a == nil || a.State == Wait || len(a.Statuses) != count {
+		m.resend(n, calls)
+		return
+	}
+	n.flights--
+	answers := a.Statuses
+	for _, c := range calls {
+		for i := range c.list {
+			m.held.Settled(c.list[i].Seq, c.list[i].Delivery)
+		}
+		c.done(answers[:len(c.list)])
+		answers = answers[len(c.list):]
+	}
+	m.flushUpTo(maxFlights)
+}
+
+// resend puts unanswered calls back at the front. Their request counts as under way for a pause, which paces the lane. They are cut
+// to size again, since the server's limit may have fallen.
+func (m *Member) resend(n *lane, calls []settling) {
+	later := n.waiting
+	n.waiting = nil
+	for _, c := range calls {
+		for i := range c.list {
+			c.list[i].Again = true
+		}
+		n.add(c.list, m.w.MaxPayload()-requestBytes, c.done)
+	}
+	n.waiting = append(n.waiting, later...)
+	m.w.After(m.pause(), func() {
+		n.flights--
+		m.flushUpTo(maxFlights)
+	})
+}

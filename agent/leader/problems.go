@@ -1,0 +1,208 @@
+package leader
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// Problem says why a queue cannot be led or served.
+type Problem struct {
+	Reason  string `json:"reason"` // a short name, for a metric's label
+	Message string `json:"message"`
+}
+
+// activity is something that a member or a leader repeats until it works.
+type activity uint8
+
+const (
+	leading activity = iota
+	writingJournal
+	readingJournal
+	lookingAtStream
+	listingStream
+	readingStream
+	cleaningStream
+	storingDead
+	activities
+)
+
+// problemOf has the reason of each activity's problem, and the beginning of its message.
+var problemOf = [activities]Problem{
+	leading:         {"cannot_lead", "this agent cannot lead the queue: "},
+	writingJournal:  {"journal_write", "the queue's journal cannot be written: "},
+	readingJournal:  {"journal_read", "the queue's journal cannot be read: "},
+	lookingAtStream: {"stream_info", "JetStream does not describe the queue's stream: "},
+	listingStream:   {"stream_list", "the queue's stream cannot be listed: "},
+	readingStream:   {"stream_read", "the queue's messages cannot be read: "},
+	cleaningStream:  {"stream_clean", "finished messages cannot be removed: "},
+	storingDead:     {"dead_letters", "dead letters cannot be stored: "},
+}
+
+var journalTooSmall = Problem{"journal_full", "the queue's journal is too small for a snapshot, so a change of leader would repeat work: raise its max_bytes"}
+
+// failures are the activities whose latest try has failed.
+type failures [activities]failure
+
+type failure struct {
+	why         string // "": none
+	first, last time.Time
+}
+
+const (
+	// graceBeats is how long an activity fails before that is a problem.
+	graceBeats = 2
+	// forgetAfter ends a failure that nothing has repeated. It exceeds the longest pause between two elections.
+	forgetAfter = 70 * time.Second
+	// backoffShare is the part of a failure's age that a retry waits.
+	backoffShare = 16
+)
+
+func (f *failures) note(a activity, why string, now time.Time) {
+	if !f[a].current(now) {
+		f[a].first = now
+	}
+	f[a].why, f[a].last = why, now
+}
+
+func (f *failures) clear(a activity) { f[a] = failure{} }
+
+func (f *failure) current(now time.Time) bool { return f.why != "" && now.Sub(f.last) < forgetAfter }
+
+// lasted returns the time between the first and the latest of an activity's failures in a row.
+func (f *failures) lasted(a activity, now time.Time) time.Duration {
+	if !f[a].current(now) {
+		return 0
+	}
+	return f[a].last.Sub(f[a].first)
+}
+
+// backoff returns an extra pause that grows with the oldest failure, up to half a beat. Dead letters have a pause of their own.
+func (f *failures) backoff(now time.Time, beat time.Duration) (pause time.Duration) {
+	for a := range storingDead {
+		pause = max(pause, f.lasted(a, now)/backoffShare)
+	}
+	return min(pause, beat/2)
+}
+
+func (f *failures) problems(now time.Time, beat time.Duration) (list []Problem) {
+	for a := range activities {
+		// An election is repeated only after a long pause, so one failure counts.
+		if f.lasted(a, now) >= graceBeats*beat || a == leading && f[a].current(now) && now.Sub(f[a].first) >= graceBeats*beat {
+			list = append(list, Problem{problemOf[a].Reason, problemOf[a].Message + f[a].why})
+		}
+	}
+	return list
+}
+
+// observe notes the outcome of one try.
+func (l *leader) observe(a activity, err error) {
+	if err == nil {
+		l.failures.clear(a)
+		return
+	}
+	why := err.Error()
+	if errors.Is(err, ErrNoRoom) {
+		why += "; give JetStream or the account more storage"
+	}
+	if l.failures[a].why == "" {
+		l.m.log.Debug(problemOf[a].Message + why + "; trying again")
+	}
+	l.failures.note(a, why, l.w.Now())
+}
+
+func (l *leader) problems() []Problem {
+	list := l.failures.problems(l.w.Now(), l.m.o.Beat)
+	if l.log.TooSmall() {
+		list = append(list, journalTooSmall)
+	}
+	return list
+}
+
+// reports are the problems that a member passes on to its agent.
+type reports struct {
+	relayed []Problem // by the leader, in its latest answer to a beat
+	notice  string    // likewise
+	told    []Problem
+}
+
+// reportProblems tells the agent the current problems, and which ones are over.
+func (m *Member) reportProblems() {
+	if m.lead != nil { // its answers may be stuck behind the very problem
+		m.reports.relayed = m.lead.problems()
+	}
+	before := m.reports.told
+	m.reports.told = append(m.failures.problems(m.w.Now(), m.o.Beat), m.reports.relayed...)
+	if m.o.Problem == nil {
+		return
+	}
+	for _, old := range before {
+		if !slices.ContainsFunc(m.reports.told, func(p Problem) bool { return p.Reason == old.Reason }) {
+			m.o.Problem(old.Reason, "")
+		}
+	}
+	for _, p := range m.reports.told {
+		m.o.Problem(p.Reason, p.Message)
+	}
+}
+
+// shortPause is the least time before something is tried again.
+func (m *Member) shortPause() time.Duration { return m.o.Beat/100 + m.w.Chance(m.o.Beat/50) }
+
+// pause is how long to wait before trying again. It grows while a failure lasts.
+func (m *Member) pause() time.Duration {
+	f := &m.failures
+	if m.lead != nil {
+		f = &m.lead.failures
+	}
+	return m.shortPause() + f.backoff(m.w.Now(), m.o.Beat)
+}
+
+// observed is a World that notes the outcome of every call to the queue's stream, so that no retry loop is silent.
+type observed struct {
+	World
+	l *leader
+}
+
+// Look implements World.
+func (o observed) Look(done func(Ends, error)) {
+	o.World.Look(func(ends Ends, err error) {
+		o.l.observe(lookingAtStream, err)
+		done(ends, err)
+	})
+}
+
+// List implements World.
+func (o observed) List(done func(*Listing, error)) {
+	o.World.List(func(list *Listing, err error) {
+		o.l.observe(listingStream, err)
+		done(list, err)
+	})
+}
+
+// Since implements World.
+func (o observed) Since(at time.Time, done func(journal.Mark, error)) {
+	o.World.Since(at, func(found journal.Mark, err error) {
+		o.l.observe(readingStream, err)
+		done(found, err)
+	})
+}
+
+// Read implements World.
+func (o observed) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
+	o.World.Read(r, func(messages []*queue.Message, complete bool, err error) {
+		o.l.observe(readingStream, err)
+		done(messages, complete, err)
+	})
+}
+
+// Remove implements World.
+func (o observed) Remove(op journal.Op, done func(error)) {
+	o.World.Remove(op, func(err error) {
+		o.l.observe(cleaningStream, err)
+		done(err)
+	})
+}

@@ -1,0 +1,174 @@
+package leader
+
+import (
+	"errors"
+
+	"github.com/fairlead/fairlead/agent/internal/wal"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// recovery takes a term from its first record to serving:
+//
+//	begin ─> won ─> readRecords ─> inspection ─> build ─> open ─> list ─> start
+//
+// A candidate that finds no room for its first record reads and inspects before it has won. That state stays valid, because the first
+// record directly follows the last one read.
+type recovery struct {
+	head    wal.Head
+	records *wal.Recovery
+	state   *journal.State // nil until it is inspected
+	cut     *journal.Op    // that the inspection has applied
+	then    func()         // waits for the state
+}
+
+// recoveryLimit is how long a first try to recover may take, in units of Options.Patience; then others may try. It doubles each time.
+const recoveryLimit = 16
+
+// giveUp ends a term that leads to nothing. Others come first from now on.
+func (l *leader) giveUp(why string) {
+	l.m.election.tries = min(l.m.election.tries+1, mostTries)
+	l.m.election.failed = l.w.Now()
+	l.stop(why)
+}
+
+// begin writes the first record of the term.
+func (l *leader) begin() {
+	l.w.After(recoveryLimit*l.m.o.Patience<<l.m.election.tries, func() {
+		if l.phase < serving {
+			l.giveUp("it could not read what it needs in time")
+		}
+	})
+	l.log.Lead(l.w.Now(), l.m.o.Agent)
+	l.watchDeadlines()
+}
+
+// won is called when the first record is stored.
+func (l *leader) won() {
+	l.enter(recovering)
+	l.m.election.tries = min(l.m.election.tries+1, mostTries)
+	l.m.term = l.term
+	if l.m.lead == nil { // only without the rule that it is set before
+		l.m.lead = l
+		l.w.Serve(l, func(error) {})
+	}
+	l.recover(l.build)
+}
+
+// recover calls then when the state is known.
+func (l *leader) recover(then func()) {
+	if l.recovery.state != nil {
+		then()
+		return
+	}
+	l.recovery.then = then
+	l.readRecords()
+}
+
+func (l *leader) readRecords() {
+	records := l.recovery.records
+	switch {
+	case max(records.Next(), 1) <= l.log.Last():
+		l.w.Records(records.Next(), l.log.Last(), l.gotRecords)
+	case l.m.breaks(ruleCut):
+		l.inspected(records.State(), nil)
+	default:
+		(&inspection{l: l, state: records.State()}).begin()
+	}
+}
+
+func (l *leader) gotRecords(list []Raw, err error) {
+	l.observe(readingJournal, err)
+	switch {
+	case l.stopped():
+	case errors.Is(err, ErrForbidden):
+		l.giveUp(err.Error())
+	case len(list) > 0:
+		l.replay(list)
+	case err == nil || errors.Is(err, ErrNoStream):
+		l.stop("the journal was purged or deleted while it was being read")
+	default:
+		l.w.After(l.m.pause(), l.unless(l.readRecords))
+	}
+}
+
+// replay decodes records beside the member's goroutine, which keeps answering: a large snapshot takes a while.
+func (l *leader) replay(list []Raw) {
+	var err error
+	records := l.recovery.records
+	l.m.aside(func() {
+		for i := 0; i < len(list) && err == nil; i++ {
+			err = records.Add(list[i].Seq, list[i].Data)
+		}
+	}, l.unless(func() {
+		if err != nil {
+			l.stop(err.Error())
+			return
+		}
+		l.readRecords()
+	}))
+}
+
+func (l *leader) inspected(state *journal.State, cut *journal.Op) {
+	r := &l.recovery
+	r.state, r.cut = state, cut
+	if r.records.Damaged() || r.head.Last == 0 && l.ends.Messages > 0 {
+		l.m.log.Error("the queue's journal has lost records; stored messages that it no longer knows count as waiting, and may run again")
+	}
+	if r.records.Damaged() || r.head.From == 0 {
+		l.log.RequestSnapshot()
+	}
+	r.then()
+}
+
+// build indexes the state, also beside the member's goroutine.
+func (l *leader) build() {
+	var q *queue.Queue
+	def, defined, state, now := l.m.o.Definition, l.m.defined, l.recovery.state, l.w.Now()
+	l.m.aside(func() { q = queue.New(def, state, now) }, l.unless(func() {
+		if l.m.defined != defined {
+			q.Define(l.m.o.Definition)
+		}
+		l.open(q)
+	}))
+}
+
+// open begins to decide.
+func (l *leader) open(q *queue.Queue) {
+	state := q.State()
+	l.q = q
+	l.track()
+	l.q.Control(l.m.controls)
+	l.dead.add(l.q.GivenUp()...)
+	l.log.Open(state)
+	if cut := l.recovery.cut; cut != nil {
+		l.log.Add(*cut)
+	}
+	l.inheritFeatures(l.recovery.head)
+	l.listing = true // so that what is stored meanwhile is only noted
+	list := func() {
+		l.listing = false
+		l.list()
+	}
+	l.clean(state.Cleaning, func() { // the previous leader may not have got to it
+		if l.ends.Last > state.Seen.Seq && len(state.Newest) > 0 {
+			l.hear(state.Seen, list)
+			return
+		}
+		list()
+	})
+}
+
+// salvage removes finished messages for a candidate that has no room for its first record.
+func (l *leader) salvage(done func(error)) {
+	l.recover(func() {
+		state := l.recovery.state
+		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
+		for seq := range state.Remains.All() {
+			if seq >= op.Seq && len(op.Seqs) < l.m.o.Litter {
+				op.Seqs = append(op.Seqs, seq)
+			}
+		}
+		l.w.Remove(op, done)
+	})
+}

@@ -1,0 +1,83 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// verdict is the answer to a request with settlements. It is sent once.
+type verdict struct {
+	l        *leader
+	list     []queue.Settlement
+	statuses []queue.Status
+	dead     []uint64      // the messages that the settlements gave up
+	acks     bool          // there are some among the settlements
+	reply    func(*Answer) // nil once it is sent
+}
+
+func (l *leader) settle(r *Request, reply func(*Answer)) {
+	now := l.w.Now()
+	l.q.Heard(now, r.Boot)
+	v := &verdict{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
+	for i := range r.Settle {
+		s := &r.Settle[i]
+		status := l.tracked().Settle(now, s)
+		switch {
+		case status == queue.AlreadySettled && l.m.breaks(ruleBy):
+			status = queue.OK
+		case status == queue.Expired:
+			l.refuse()
+		case s.Result == queue.Ack:
+			v.acks = true
+		case status == queue.OK && l.q.State().Back[s.Seq].Final != "":
+			v.dead = append(v.dead, s.Seq)
+		}
+		v.statuses[i] = status
+	}
+	l.commit(l.tracked().Secure(r.Settle, v.statuses, v.committed))
+}
+
+// committed sends the answer, which the journal now backs. As a courtesy it first waits for the dead letters, so that the app finds
+// them, but never with an ack, behind a flood, or for so long that the leader seems gone.
+func (v *verdict) committed() {
+	if len(v.dead) == 0 || v.acks || v.l.dead.flooded() {
+		v.send()
+		return
+	}
+	v.l.whenGone(&gone{seqs: v.dead, then: v.send, failed: v.failed})
+	v.l.w.After(v.l.m.o.Patience/2, v.l.unless(v.send))
+}
+
+// failed answers that dead letters cannot be stored for now.
+func (v *verdict) failed() {
+	if v.reply == nil {
+		return
+	}
+	for i := range v.list {
+		if seq := v.list[i].Seq; slices.Contains(v.dead, seq) && !v.l.q.State().Finished.Has(seq) {
+			v.statuses[i] = queue.Unavailable
+		}
+	}
+	v.send()
+}
+
+func (v *verdict) send() {
+	if reply := v.reply; reply != nil {
+		v.reply = nil
+		reply(v.l.answer(Answer{Statuses: v.statuses}))
+	}
+}
+
+func (l *leader) adopt(r *Request, reply func(*Answer)) {
+	status := queue.OK
+	if !l.q.Adopt(l.w.Now(), r.Adopt.Seq, r.Adopt.Token, journal.Delivery{Boot: r.Boot, Take: r.Adopt.No}) {
+		status = queue.Expired
+		if l.q.State().Finished.Has(r.Adopt.Seq) {
+			status = queue.AlreadySettled
+		}
+		l.refuse()
+	}
+	l.commit(func() { reply(l.answer(Answer{Statuses: []queue.Status{status}})) })
+}
