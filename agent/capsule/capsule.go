@@ -2,7 +2,6 @@ package capsule
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -79,7 +78,8 @@ type Capsule struct {
 	limited     time.Time        // when the concurrency last kept free handlers idle
 	emptying    *inflight.Worker // gets no jobs until it holds none, so that a job can run alone
 	asking      *source          // whose leader is being asked
-	asked       time.Time
+	asked       time.Time        // when it was asked, or last answered one of several takes
+	promised    int              // the credit of the takes under way
 	delivered   uint64
 	takes       uint64
 	empty       uint64
@@ -250,10 +250,11 @@ func (c *Capsule) pump(now time.Time) {
 			i--
 		}
 	}
-	if c.asking != nil || c.draining || len(c.pulls) == 0 {
+	if c.draining || len(c.pulls) == 0 {
 		return
 	}
-	if c.askFirst(now) {
+	c.askFirst(now)
+	if c.asking != nil {
 		return
 	}
 	for i := 0; i < len(c.pulls); i++ {
@@ -262,47 +263,6 @@ func (c *Capsule) pump(now time.Time) {
 			i--
 		}
 	}
-}
-
-// askFirst asks the first queue that may have a job for an open pull, and reports whether there was one.
-func (c *Capsule) askFirst(now time.Time) bool {
-	c.chooseEmptying()
-	offer := c.offer(nil)
-	for _, s := range c.sources {
-		if s.advice == queue.Drain {
-			offer = c.offer(c.emptying) // earlier queues go first, also before a job that must run alone
-		}
-		if offer.credit == 0 {
-			break
-		}
-		s.passed = time.Time{}
-		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
-			s.dry = time.Time{} // it was dry only for busier workers
-		}
-		if c.worthAsking(s, now) {
-			c.ask(s, offer, now)
-			return true
-		}
-		if s.silent && now.Sub(s.since) < leaderless {
-			break // it may have something, and comes first
-		}
-	}
-	return false
-}
-
-// worthAsking reports whether a queue may have something for the capsule now.
-func (c *Capsule) worthAsking(s *source, now time.Time) bool {
-	switch {
-	case !s.defined || now.Before(s.dry):
-		return false
-	case s.standby && now.Before(s.look):
-		return false
-	case s.def.SingleActiveConsumer:
-		return s.tenure != nil && !s.handOver && s.out.Jobs() == 0 && s.tenure.Trusted(now)
-	case !s.loose && !c.settledAll():
-		return false // what is being settled may make room for a message that comes first
-	}
-	return true
 }
 
 // settledAll reports whether no settlements that came with a pull are being carried out.
@@ -337,58 +297,6 @@ func (c *Capsule) claiming(p *pull, now time.Time) bool {
 		}
 	}
 	return false
-}
-
-// ask asks a queue's leader for messages.
-func (c *Capsule) ask(s *source, o offer, now time.Time) {
-	if s.def.SingleActiveConsumer {
-		o.credit = 1
-	}
-	c.asking, c.asked, s.accepted = s, now, o.accepts
-	calls, tenure := s.calls, s.tenure
-	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.once && len(p.got) == 0 })
-	s.seat.Take(leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure}, func(r leader.TakeResult) {
-		messages := make([]*broker.Message, len(r.Taken))
-		for i := range r.Taken {
-			messages[i] = c.o.Message(s.name, &r, i, tenure)
-			messages[i].Job = &r.Jobs[i]
-		}
-		c.with(func(now time.Time) {
-			c.asking = nil
-			c.answeredBy(s, &r, s.calls != calls, now)
-			c.assign(s, messages, now)
-		})
-	})
-}
-
-// answeredBy handles a leader's answer. called is true if the leader has announced new work since the request.
-func (c *Capsule) answeredBy(s *source, r *leader.TakeResult, called bool, now time.Time) {
-	if r.State != leader.Wait { // else nobody leads the queue yet
-		c.takes++
-		if len(r.Taken) == 0 {
-			c.empty++
-		}
-		c.o.Taken(s.name, len(r.Taken))
-	}
-	if r.State == leader.Wait && !s.silent {
-		s.since = now
-	}
-	s.took = now.Sub(c.asked)
-	s.empty = r.State == leader.Dry
-	s.silent, s.loose = r.State == leader.Wait, r.State != leader.Wait && !r.Tight
-	if s.standby {
-		s.look = now.Add(looks * c.o.PollInterval)
-	}
-	switch {
-	case r.State == leader.Dry && !called:
-		others := -s.took // it is not asked again before all of them were
-		for _, one := range c.sources {
-			others += one.took
-		}
-		s.dry = now.Add(max(c.o.PollInterval, 2*others))
-	case r.State == leader.Wait || r.State == leader.LeaseLost:
-		s.dry = now.Add(again)
-	}
 }
 
 // arm sets the timer for what happens by itself.

@@ -101,3 +101,27 @@ func TestLimitedOnlyWhileHandlersAreIdle(t *testing.T) {
 		}
 	})
 }
+
+func TestLargePullsDoNotWaitForEachOthersTakes(t *testing.T) {
+	const roundTrips = 8 * time.Millisecond
+	play(t, 3*overlapCredit, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *seat) { s.takes = roundTrips })
+		for seq := range uint64(1000) {
+			r.publish("a", seq+1)
+		}
+		r.ack(r.pull(1, time.Second)...) // shows the backlog
+		r.asked()
+		for i := range 4 {
+			go func() {
+				began := time.Now()
+				got := r.pull(overlapCredit, time.Second)
+				if i < 3 && (len(got) != overlapCredit || time.Since(began) != roundTrips) {
+					t.Errorf("pull %d got %d after %v", i, len(got), time.Since(began))
+				}
+			}()
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(2 * time.Second)
+		r.wantAsked("up to the concurrency", "a 64", "a 64", "a 64")
+	})
+}
