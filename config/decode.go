@@ -140,7 +140,11 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		} else if example := examples[f.key]; example != "" && isScalar {
 			wanted += " such as " + example
 		}
-		d.problem(at, "wants %s, not %s", wanted, v.describe())
+		hint := ""
+		if key, _, ok := strings.Cut(v.Value, ":"); ok && f.at(key).key != "" {
+			hint = typingHint(v.Value)
+		}
+		d.problem(at, "wants %s, not %s%s", wanted, v.describe(), hint)
 	case into.Kind() == reflect.Map:
 		d.dictionary(v, at, f, into)
 	case f.kind == nil:

@@ -41,6 +41,8 @@ func syntaxHint(problem, line string) string {
 	switch {
 	case strings.Contains(problem, "incompatible YAML"):
 		return ": remove the %YAML line, or write %YAML 1.2"
+	case strings.HasPrefix(line, "```"):
+		return ": remove the lines of the Markdown code fence"
 	case strings.ContainsRune(line, '\u00a0'):
 		return typingHint(line)
 	case special != nil && !namesTheBlock(problem):

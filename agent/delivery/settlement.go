@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // Bounds of the values in an app's settlements.
@@ -67,9 +68,9 @@ func read(a *api.Settlement) (Settlement, error) {
 		if a.Result != api.Nack && a.Result != api.Snooze {
 			return s, fmt.Errorf("delay goes with nack and snooze, not with %s: remove it", a.Result)
 		}
-		d, err := time.ParseDuration(a.Delay)
+		d, err := parse.Duration(a.Delay)
 		if err != nil || d < 0 || d > MaxDelay {
-			return s, fmt.Errorf("delay %.32q: use a duration such as 5s, from 0s to %v", a.Delay, MaxDelay)
+			return s, fmt.Errorf("delay %.32q: %suse a duration such as 5s, from 0s to %v", a.Delay, parse.Cause(err), MaxDelay)
 		}
 		s.delay = d
 	}
@@ -77,9 +78,9 @@ func read(a *api.Settlement) (Settlement, error) {
 		if a.Result != api.Extend {
 			return s, fmt.Errorf("lease goes with extend, not with %s: remove it", a.Result)
 		}
-		d, err := time.ParseDuration(a.Lease)
+		d, err := parse.Duration(a.Lease)
 		if err != nil || d < MinLease || d > MaxLease {
-			return s, fmt.Errorf("lease %.32q: use a duration such as 60s, from %v to %v", a.Lease, MinLease, MaxLease)
+			return s, fmt.Errorf("lease %.32q: %suse a duration such as 60s, from %v to %v", a.Lease, parse.Cause(err), MinLease, MaxLease)
 		}
 		s.lease = d
 	}

@@ -3,6 +3,7 @@ package socket
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/broker"
@@ -32,12 +33,23 @@ func lineHint(line []byte, err error) string {
 		return said + `: the payload goes into "data"`
 	case met(`\TFNI`):
 		return said + ": JSON has double quotes, true, false and null, and no NaN or Infinity"
+	case met("}]"):
+		return said + ": JSON allows no comma before a closing bracket, and no missing value"
 	case met("#/"):
 		return said + ": JSON has no comments"
 	case !bytes.HasPrefix(line, []byte("{")), !bytes.HasSuffix(line, []byte("}")), strings.Contains(said, "follows its end"):
 		return said + `: write one whole message a line, such as {"data":"text"}, with a line feed and no comma after it`
 	}
 	return said
+}
+
+// noteLookalikes warns of request headers that were probably meant for Fairlead, such as X-Fairlead-Key.
+func (x *exchange) noteLookalikes() {
+	for name := range x.r.Header { // in canonical form
+		if strings.HasPrefix(name, "X-Fairlead-") || strings.HasPrefix(name, "Fairlead_") {
+			x.throttled.Warn("a header of a publish has no effect: the names begin with Fairlead-", "queue", x.queue.Name, "header", fmt.Sprintf("%.64s", name))
+		}
+	}
 }
 
 // noteMissingKey warns of a message in which key_from found nothing: a wrong path would otherwise switch fair share off unnoticed.

@@ -53,6 +53,7 @@ func (x *exchange) publish() (any, error) {
 	if err := d.findKey(x.r.Header); err != nil {
 		return nil, err
 	}
+	x.noteLookalikes()
 	x.noteMissingKey(&d.Publication)
 	// The message is here as a whole: a client that leaves now does not take it back.
 	receipt, err := x.Agent.Publish(x.base, x.queue.Name, d.Publication)
