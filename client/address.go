@@ -1,11 +1,12 @@
 package client
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"strings"
 	"sync"
+
+	"github.com/fairlead/fairlead/internal/devagent"
 )
 
 // DefaultSocket is where an agent listens when nothing else was said.
@@ -40,14 +41,34 @@ func ParseSocket(address string) (string, error) {
 	return path, nil
 }
 
+// Socket returns the path of the agent's socket. For a client without a path it is DefaultSocket if that exists, and else the socket of
+// this user's "fairlead run --dev". A client that has seen DefaultSocket stays with it, so that it does not drift to a dev agent while
+// the real one restarts.
+func (c *Client) Socket() string {
+	if c.socket != "" {
+		return c.socket
+	}
+	if _, err := os.Stat(DefaultSocket); err == nil || c.seenDefault.Load() {
+		c.seenDefault.Store(true)
+		return DefaultSocket
+	}
+	if path, ok := devagent.Find(); ok {
+		return path
+	}
+	return DefaultSocket
+}
+
 // clients are those of the functions Publish and Work, by path.
 var clients sync.Map
 
 // fromEnvironment returns the client of the agent that FAIRLEAD_SOCKET names.
 func fromEnvironment() (*Client, error) {
-	path, err := ParseSocket(cmp.Or(os.Getenv("FAIRLEAD_SOCKET"), DefaultSocket))
-	if err != nil {
-		return nil, err
+	path := os.Getenv("FAIRLEAD_SOCKET")
+	if path != "" {
+		var err error
+		if path, err = ParseSocket(path); err != nil {
+			return nil, err
+		}
 	}
 	c, ok := clients.Load(path)
 	if !ok {

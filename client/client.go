@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -31,9 +32,10 @@ const (
 // Client talks to one socket of an agent: the app socket, or the admin socket, which answers all reads as well and
 // alone knows Drain and what operators set. It is safe for use by several goroutines. Make it with New.
 type Client struct {
-	socket  string
-	dialer  net.Dialer
-	streams *http.Client // for calls whose request and answer go on at the same time, or that stay open
+	socket      string
+	seenDefault atomic.Bool
+	dialer      net.Dialer
+	streams     *http.Client // for calls whose request and answer go on at the same time, or that stay open
 
 	publishing chan struct{} // has a place for each Publish that may go on
 
@@ -42,11 +44,12 @@ type Client struct {
 }
 
 // New returns a client of the socket at path, see ParseSocket for addresses. It does not connect: the first call does.
+// With an empty path, the client looks for the agent each time it connects: see Socket.
 func New(path string) *Client {
 	c := &Client{socket: path, publishing: make(chan struct{}, maxPublishing)}
 	c.streams = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return c.dialer.DialContext(ctx, "unix", path)
+			return c.dialer.DialContext(ctx, "unix", c.Socket())
 		},
 		DisableCompression: true, // payloads are passed through as they are
 		IdleConnTimeout:    keepIdle,
@@ -55,9 +58,6 @@ func New(path string) *Client {
 	}}
 	return c
 }
-
-// Socket returns the path of the agent's socket.
-func (c *Client) Socket() string { return c.socket }
 
 // Close drops the idle connections. Calls under way go on, and the client can still be used.
 func (c *Client) Close() {
@@ -133,7 +133,7 @@ func (c *Client) answeredError(status int, text []byte) error {
 	}
 	return &api.Error{
 		Code:    api.CodeInternal,
-		Message: fmt.Sprintf("%s answered status %d: %.200q", c.socket, status, bytes.TrimSpace(text)),
+		Message: fmt.Sprintf("%s answered status %d: %.200q", c.Socket(), status, bytes.TrimSpace(text)),
 	}
 }
 

@@ -51,7 +51,7 @@ func (c *Client) connect(ctx context.Context) (*conn, error) {
 		return k, nil
 	}
 	c.mu.Unlock()
-	inner, err := c.dialer.DialContext(ctx, "unix", c.socket)
+	inner, err := c.dialer.DialContext(ctx, "unix", c.Socket())
 	if err != nil {
 		return nil, err
 	}

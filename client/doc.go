@@ -23,7 +23,8 @@
 //
 // The agent answers when JetStream has stored the message. With an ID it is safe to publish again when that is not known.
 //
-// FAIRLEAD_SOCKET says where the agent is: unix:///path. Package clienttest is an agent in memory, for tests.
+// FAIRLEAD_SOCKET says where the agent is: unix:///path. Without it, the client uses [DefaultSocket], or else a running
+// "fairlead run --dev". Package clienttest is an agent in memory, for tests.
 //
 // # Other calls
 //

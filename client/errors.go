@@ -34,26 +34,26 @@ var (
 // usual cause.
 func (c *Client) transportError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
-		return fmt.Errorf("client: %s: %w", c.socket, cause)
+		return fmt.Errorf("client: %s: %w", c.Socket(), cause)
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, ErrAnswerTooLarge) {
-		return fmt.Errorf("client: %s: %w", c.socket, err)
+		return fmt.Errorf("client: %s: %w", c.Socket(), err)
 	}
 	var op *net.OpError
 	if !errors.As(err, &op) || op.Op != "dial" {
-		return fmt.Errorf("client: %s: %w (%w)", c.socket, ErrConnectionLost, err)
+		return fmt.Errorf("client: %s: %w (%w)", c.Socket(), ErrConnectionLost, err)
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("client: %s: this user may not open the socket (of the app's, listen.mode in the agent's file says who may; the admin socket is for the agent's own user): %w", c.socket, err)
+		return fmt.Errorf("client: %s: this user may not open the socket (of the app's, listen.mode in the agent's file says who may; the admin socket is for the agent's own user): %w", c.Socket(), err)
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOTSOCK),
 		errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("client: %s: %w: start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET", c.socket, ErrNoAgent)
+		return fmt.Errorf("client: %s: %w: start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET", c.Socket(), ErrNoAgent)
 	}
-	return fmt.Errorf("client: %s: %w: %w", c.socket, ErrNoAgent, err)
+	return fmt.Errorf("client: %s: %w: %w", c.Socket(), ErrNoAgent, err)
 }
 
 // protocolError reports an answer that the agent should not have given.
 func (c *Client) protocolError(format string, args ...any) error {
-	return fmt.Errorf("client: %s: %w (%w)", c.socket, ErrConnectionLost, fmt.Errorf(format, args...))
+	return fmt.Errorf("client: %s: %w (%w)", c.Socket(), ErrConnectionLost, fmt.Errorf(format, args...))
 }

@@ -21,6 +21,12 @@ const (
 // revoke cancels the handler of a message that this worker has lost.
 func (w *worker) revoke(token, reason string) {
 	j := w.held[token]
+	if j == nil && w.waits > 0 {
+		if len(w.early) > w.concurrency {
+			clear(w.early) // mostly jobs that were settled already; an extension reveals the others
+		}
+		w.early[token] = reason
+	}
 	if j == nil || !j.running || j.revoked != "" {
 		return
 	}

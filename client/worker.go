@@ -88,12 +88,13 @@ type worker struct {
 	pullAt    time.Time // not before
 	pause     time.Duration
 	extendAt  time.Time
-	period    time.Duration // between extensions
-	away      bool          // the agent does not answer
-	sessions  int           // opened so far
-	limited   bool          // the capsule's concurrency was logged
-	degraded  bool          // a refusal of newer settlement fields was logged
-	abandoned map[*job]bool // still counted in running
+	period    time.Duration     // between extensions
+	away      bool              // the agent does not answer
+	sessions  int               // opened so far
+	limited   bool              // the capsule's concurrency was logged
+	degraded  bool              // a refusal of newer settlement fields was logged
+	abandoned map[*job]bool     // still counted in running
+	early     map[string]string // revocations that may have overtaken the answer to a pull
 	stopping  bool
 	err       error
 }
@@ -101,7 +102,7 @@ type worker struct {
 func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, handler Handler) *worker {
 	return &worker{
 		client: c, capsule: capsule, concurrency: concurrency, handler: handler, left: math.MaxInt, log: slog.Default(),
-		working: context.WithoutCancel(ctx), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{},
+		working: context.WithoutCancel(ctx), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, early: map[string]string{},
 		most:  min(max((concurrency-1)/pullShares+1, minPull), maxPull),
 		inbox: make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), over: make(chan struct{}), held: map[string]*job{},
 	}
@@ -281,6 +282,9 @@ func (w *worker) start(ds []api.Delivery) {
 		w.watchLimit(j)
 		w.held[j.Token] = j
 		w.running++
+		if reason, ok := w.early[j.Token]; ok {
+			w.revoke(j.Token, reason)
+		}
 		b.waiting <- j
 	}
 	close(b.waiting)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // A call answers requests of one kind with JSON, unless it writes something else and returns nothing. names are the names in the path:
@@ -106,10 +107,8 @@ func (a *Agent) level(s string) (int, *api.Error) {
 	if s == "" {
 		return (len(a.Levels) - 1) / 2, nil
 	}
-	for i, name := range a.Levels {
-		if strings.EqualFold(s, name) || s == strconv.Itoa(i) {
-			return i, nil
-		}
+	if level, err := parse.Level(s, len(a.Levels), a.Levels); err == nil {
+		return level, nil
 	}
 	return 0, &api.Error{Code: api.CodePriority, Message: "no level is called " + strconv.Quote(s)}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 const defaultPage = 100
@@ -30,11 +31,11 @@ type history struct {
 // declare reads the cost and the time limit of a publish; "" is not given.
 func (m *Message) declare(cost, timeout string) *api.Error {
 	var err error
-	m.Cost, err = strconv.ParseInt(cmp.Or(cost, "1"), 10, 64)
+	m.Cost, err = parse.Int(cmp.Or(cost, "1"))
 	if err != nil || m.Cost < 0 || m.Cost > api.MaxCost {
 		return badRequest(fmt.Errorf("cost %q: use a whole number from 0 to %d", cost, api.MaxCost))
 	}
-	m.timeout, err = time.ParseDuration(cmp.Or(timeout, "0s"))
+	m.timeout, err = parse.Duration(cmp.Or(timeout, "0s"))
 	if err != nil || m.timeout < 0 {
 		return badRequest(fmt.Errorf("timeout %q: use a duration such as 30s", timeout))
 	}

@@ -273,7 +273,7 @@ func TestWorkAndSignals(t *testing.T) {
 	select {
 	case got := <-code:
 		t.Fatalf("it ended with exit code %d, and did not wait for the command", got)
-	case <-time.After(2 * echo): // a request comes later than an echo
+	case <-time.After(2 * workEcho): // a request comes later than an echo
 	}
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != exitFailure {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -42,12 +43,13 @@ const echo = 50 * time.Millisecond
 
 // echoes recognizes a repeated stop signal.
 type echoes struct {
-	last time.Time // the last request
+	last   time.Time     // the last request
+	window time.Duration // 0 is echo
 }
 
 // is reports whether a request is the echo of the last one.
 func (e *echoes) is(now time.Time) bool {
-	again := !e.last.IsZero() && now.Sub(e.last) < echo
+	again := !e.last.IsZero() && now.Sub(e.last) < cmp.Or(e.window, echo)
 	if !again {
 		e.last = now
 	}

@@ -16,6 +16,9 @@ import (
 // killTimeout is how long a second signal lets the worker tell the agent that its commands were killed.
 const killTimeout = 3 * time.Second
 
+// workEcho is how long a worker takes another signal for the same request. Launchers such as npm forward one that their group got too.
+const workEcho = 500 * time.Millisecond
+
 func (a *app) workCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "work CAPSULE [--concurrency N] -- COMMAND [ARGUMENT...]",
@@ -95,7 +98,7 @@ func (a *app) work(ctx context.Context, runner *worker.Runner, kill func(), run 
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()
-	var again echoes
+	again := echoes{window: workEcho}
 	var hurry <-chan time.Time
 	for {
 		select {

@@ -7,12 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 const (
@@ -69,7 +68,7 @@ func (r *report) apply(line string) error {
 	case "output":
 		return r.message.SetOutput(json.RawMessage(rest))
 	case "cost":
-		cost, err := strconv.ParseInt(rest, 10, 64)
+		cost, err := parse.Int(rest)
 		if err != nil {
 			return errors.New("write a whole number")
 		}
@@ -91,7 +90,7 @@ func (r *report) apply(line string) error {
 
 func (r *report) snooze(text string) error {
 	text, wholeKey := strings.CutSuffix(text, " "+api.ScopeKey)
-	delay, err := time.ParseDuration(strings.TrimSpace(text))
+	delay, err := parse.Duration(strings.TrimSpace(text))
 	if err != nil || delay < 0 {
 		return errors.New(`write "snooze 30s", or "snooze 30s key" for the whole tenant`)
 	}
