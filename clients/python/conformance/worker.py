@@ -1,19 +1,31 @@
 """The client as clients/conformance tries it: worker.py work|work-async CAPSULE CONCURRENCY, or publish QUEUE."""
 
 import asyncio
+import ctypes
 import json
 import sys
+import time
 from base64 import b64decode, b64encode
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from threading import Lock
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 
-from fairlead_client import FairleadError, Reject, RetryAfter, Worker, publish, run  # noqa: E402
+import fairlead_client  # noqa: E402
+from fairlead_client import FairleadError, Reject, RetryAfter, Snooze, Worker, publish, run  # noqa: E402
 
 handled = count()  # one step, whichever thread takes it
 printing = Lock()
+
+
+class Unprintable(Exception):
+    def __str__(self):
+        raise SystemExit
+
+
+ODDITIES = [BaseException, KeyboardInterrupt, SystemExit, GeneratorExit, asyncio.CancelledError, StopIteration, Unprintable, ValueError("\udc80")]
 
 
 def say(**line):
@@ -32,6 +44,12 @@ def begin(message):
     if not order.get("quiet"):
         fields = ("seq", "attempt", "key", "priority", "queue", "id", "fence", "headers", "content_type")
         say(event="start", data_base64=b64encode(message.data).decode(), **{name: getattr(message, name) for name in fields})
+    if "busy_ms" in order:
+        ctypes.PyDLL(None).poll(None, 0, order["busy_ms"])  # C code that keeps the GIL
+    if "odd" in order:
+        raise ODDITIES[order["odd"] % len(ODDITIES)]
+    if order.get("report"):
+        message.progress, message.output, message.cost = "half", message.cost, 1000
     return order
 
 
@@ -39,6 +57,8 @@ def end(message, order):
     fail = order.get("fail")
     if fail == "reject":
         raise Reject("bad")
+    if fail == "snooze" and message.attempt + message.snoozes == 1:
+        raise Snooze(order["after_ms"] / 1000, scope="key")
     if fail == "later":
         raise RetryAfter(order["after_ms"] / 1000)
     if fail == "error" or fail == "once" and message.attempt == 1:
@@ -50,18 +70,25 @@ def end(message, order):
 
 def handle(message):
     order = begin(message)
+    while order.get("hang"):
+        time.sleep(60)
     if message.revoked.wait(order.get("ms", 0) / 1000):
         say(event="revoked", seq=message.seq)
+        time.sleep(order.get("cleanup_ms", 0) / 1000)
     end(message, order)
 
 
 async def handle_async(message):
     order = begin(message)
-    try:
-        await asyncio.wait_for(message.revoked.wait(), order.get("ms", 0) / 1000)
+    while order.get("hang"):
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(60)
+    if "ms" in order:
+        with suppress(asyncio.TimeoutError, asyncio.CancelledError):
+            await asyncio.wait_for(message.revoked.wait(), order["ms"] / 1000)
+    if message.revoked.is_set():
         say(event="revoked", seq=message.seq)
-    except asyncio.TimeoutError:
-        pass
+        await asyncio.sleep(order.get("cleanup_ms", 0) / 1000)
     end(message, order)
 
 
@@ -76,10 +103,21 @@ def send(queue):
             say(error=refused.code)
 
 
+async def follow(queue):
+    first = {"data": {"report": True, "ms": 300}, "key": "a&b", "id": "first", "cost": 7, "timeout": "1m"}
+    await fairlead_client.publish_batch_async(queue, [first, {"key": "a&b", "id": "second", "delay": 3600}])
+    await fairlead_client.cancel_async(queue, id="second", key="a&b")
+    job = await fairlead_client.wait_async(queue, id="first", key="a&b")
+    print(job.state, fairlead_client.wait(queue, id="second", key="a&b").state, job.output)
+
+
 if __name__ == "__main__":
     command, name, *rest = sys.argv[1:]
     if command == "publish":
         send(name)
+    elif command == "follow":
+        asyncio.run(follow(name))
     else:
-        run(Worker(name, handle if command == "work" else handle_async, concurrency=int(rest[0])))
+        handler = handle_async if command == "work-async" else handle
+        run(Worker(name, handler, concurrency=int(rest[0]), processes=command == "work-pool", abandon_after=1))
         say(event="stopped", handled=next(handled))

@@ -6,16 +6,20 @@
 ... def handle(message):
 ...     print(message.data)
 
-The agent's socket is that of ``FAIRLEAD_SOCKET``.
+The agent's socket is that of ``FAIRLEAD_SOCKET``, else the default one, else that of ``fairlead run --dev``.
 """
 
-from .errors import FairleadError, Reject, RetryAfter
+from .aio import cancel_async, job_async, publish_async, publish_batch_async, wait_async
+from .batch import BatchResult, publish_batch
+from .errors import FairleadError, Reject, RetryAfter, Snooze
+from .lookup import Attempt, Job, cancel, job, jobs, wait
 from .messages import AsyncMessage, Message
 from .publishing import Published, publish
 from .worker import Worker, run, run_async, work
 
 __version__ = "0.1.0"
 __all__ = [
-    "AsyncMessage", "FairleadError", "Message", "Published", "Reject", "RetryAfter", "Worker",
-    "publish", "run", "run_async", "work",
+    "AsyncMessage", "Attempt", "BatchResult", "FairleadError", "Job", "Message", "Published", "Reject", "RetryAfter", "Snooze", "Worker",
+    "cancel", "cancel_async", "job", "job_async", "jobs", "publish", "publish_async", "publish_batch", "publish_batch_async",
+    "run", "run_async", "wait", "wait_async", "work",
 ]  # fmt: skip

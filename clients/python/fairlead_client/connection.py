@@ -5,17 +5,20 @@ A call costs a quarter of what it costs with ``http.client``, and a worker makes
 
 from __future__ import annotations
 
+import atexit
 import json
 import os
 import re
 import select
 import socket
+import threading
 import weakref
-from typing import Any, BinaryIO, Dict, Iterator, Mapping, Optional
+from typing import Any, BinaryIO, Dict, Iterator, Mapping, Optional, Tuple
+from urllib.parse import quote
 
+from .discovery import DEFAULT_SOCKET as DEFAULT_SOCKET
+from .discovery import discover
 from .errors import FairleadError
-
-DEFAULT_SOCKET = "/run/fairlead/agent.sock"
 
 CONTROL = re.compile("[\0-\x1f\x7f]")
 
@@ -25,7 +28,16 @@ PATIENCE = 60.0
 
 def socket_path(address: Optional[str] = None) -> str:
     """Return the path in an address, ``unix:///path`` or just a path; by default that of ``FAIRLEAD_SOCKET``."""
-    address = address or os.environ.get("FAIRLEAD_SOCKET") or DEFAULT_SOCKET
+    return configured(address) or discover()
+
+
+def queue_path(queue: str) -> str:
+    return f"/v1/queues/{quote(queue, safe='')}"
+
+
+def configured(address: Optional[str]) -> str:
+    """Return the path that the caller or ``FAIRLEAD_SOCKET`` names, or "" to have a connection look for the agent each time it opens."""
+    address = os.fspath(address or os.environ.get("FAIRLEAD_SOCKET") or "")
     path = address[len("unix://") :] if address.startswith("unix://") else address
     if "://" in path or path is not address and not path.startswith("/"):
         raise ValueError(f"{address!r} is not the address of a Unix socket: write unix:///path, with three slashes")
@@ -43,6 +55,7 @@ class Connection:
         self._path = path
         self._sock: Optional[socket.socket] = None
         self._file: BinaryIO
+        self.fields: Dict[bytes, bytes] = {}  #: the headers of the last answer, with names in lower case
         _connections.add(self)
 
     def __del__(self) -> None:
@@ -66,29 +79,31 @@ class Connection:
         """Send a request, and return the body of the answer."""
         return b"".join(self._request(method, path, body, headers))
 
-    def lines(self, path: str) -> Iterator[Any]:
-        """Get an answer that goes on, and yield each line of JSON when it comes."""
+    def lines(self, path: str, body: bytes = b"") -> Iterator[Any]:
+        """Get an answer that goes on, or post a body, and yield each line of JSON when it comes."""
         rest = b""
-        for piece in self._request("GET", path, b"", {}):
+        for piece in self._request("POST" if body else "GET", path, body, {}, duplex=bool(body)):
             *lines, rest = (rest + piece).split(b"\n")
             for line in lines:
                 yield json.loads(line)
 
-    def _request(self, method: str, path: str, body: bytes, headers: Mapping[str, str]) -> Iterator[bytes]:
+    def _request(self, method: str, path: str, body: bytes, headers: Mapping[str, str], *, duplex: bool = False) -> Iterator[bytes]:
         sent = [f"{method} {path} HTTP/1.1", "Host: agent", f"Content-Length: {len(body)}"]
         sent += [f"{name}: {value}" for name, value in headers.items()]
         if any(CONTROL.search(line) for line in sent):
             raise ValueError("a header, a name or a path has a line break or another control character: leave it out")
         request = "\r\n".join([*sent, "", ""]).encode() + body
         whole = False
+        sender = None
         try:
             sock = self._connected()
-            try:
-                sock.sendall(request)
-            except (BrokenPipeError, ConnectionResetError):
-                pass  # an agent can refuse a request before it has read all of it, and its answer says why
+            if duplex:  # the agent answers while it reads, and stops reading when nobody takes the answer
+                sender = threading.Thread(target=_send, args=(sock, request), daemon=True)
+                sender.start()
+            else:
+                _send(sock, request)
             status = int(self._line().split(b" ", 2)[1])
-            fields: Dict[bytes, bytes] = {}
+            fields = self.fields = {}
             while field := self._line():
                 name, _, value = field.partition(b":")
                 fields[name.lower()] = value.strip()
@@ -103,6 +118,10 @@ class Connection:
         except (OSError, ValueError, IndexError) as problem:
             raise FairleadError("outcome_unknown", f"the agent's answer did not come: {problem or type(problem).__name__}") from problem
         finally:
+            if sender is not None:
+                if not whole:
+                    self.shut(socket.SHUT_RDWR)
+                sender.join()
             if not whole:
                 self.close()
 
@@ -114,19 +133,20 @@ class Connection:
                 return self._sock
             self.close()  # as the agent has done; a request on it would be lost
         sock = None
+        path = self._path or discover()
         try:
             sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             sock.settimeout(PATIENCE)
-            sock.connect(self._path)
+            sock.connect(path)
         except OSError as problem:
             if sock is not None:
                 sock.close()
             if isinstance(problem, PermissionError):
                 raise FairleadError(
-                    "forbidden", f"this user may not open {self._path}: listen.mode in the agent's file says who may"
+                    "forbidden", f"this user may not open {path}: listen.mode in the agent's file says who may"
                 ) from None
             raise FairleadError(
-                "no_agent", f"no agent answers on {self._path}: {problem}. Start one, or say where it is with FAIRLEAD_SOCKET"
+                "no_agent", f"no agent answers on {path}: {problem}. Start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET"
             ) from None
         self._sock, self._file = sock, sock.makefile("rb")
         return sock
@@ -150,6 +170,13 @@ class Connection:
         self._line()
 
 
+def _send(sock: socket.socket, request: bytes) -> None:
+    try:
+        sock.sendall(request)
+    except (BrokenPipeError, ConnectionResetError):
+        pass  # an agent can refuse a request before it has read all of it, and its answer says why
+
+
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 
 
@@ -171,3 +198,22 @@ def refusal(status: int, body: bytes) -> FairleadError:
         return FairleadError(error["code"], error["message"], status=status, reason=error.get("reason", ""))
     except (ValueError, KeyError, TypeError):
         return FairleadError("bad_answer", f"{status} {body[:200]!r}", status=status)
+
+
+class _Own(threading.local):
+    """The connections of a thread, by process: a forked one must not share those of its parent."""
+
+    def __init__(self) -> None:
+        self.connections: Dict[Tuple[int, str], Connection] = {}
+
+
+_own = _Own()
+atexit.register(_own.connections.clear)  # closes them
+
+
+def shared(address: Optional[str]) -> Connection:
+    """Return this thread's connection to an agent."""
+    place = os.getpid(), configured(address)
+    if place not in _own.connections:
+        _own.connections[place] = Connection(place[1])
+    return _own.connections[place]

@@ -4,109 +4,180 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import logging
 import queue
+import signal
 import sys
 import threading
-from typing import Any, Callable, Dict, List, Optional, Set
+import time
+from contextlib import suppress
+from functools import partial
+from typing import Any, Callable, Dict, List, Optional, Tuple
 
-from .errors import Reject, RetryAfter, spelled
+from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
+from .outcome import settlement
+from .settling import Settlement
 
-log = logging.getLogger("fairlead_client")
-
-Settlement = Dict[str, str]
-Settle = Callable[[Message, Settlement], None]
-
-# Not KeyboardInterrupt: in an event loop it means the whole process.
-FAILURES = (Exception, asyncio.CancelledError, SystemExit)
+# A job that has waited behind busy handlers for this many seconds, and this share of its time limit, is fetched again with a fresh limit.
+STALE_AFTER = 1.0
+STALE_SHARE = 0.1
 
 
-def settlement(message: Message, problem: Optional[BaseException]) -> Settlement:
-    """Return what the agent is told of a message whose handler has ended."""
-    if problem is None:
-        return {"token": message.token, "result": "ack"}
-    if isinstance(problem, Reject):
-        return {"token": message.token, "result": "reject", "reason": str(problem)[:1000]}
-    if isinstance(problem, RetryAfter):
-        return {"token": message.token, "result": "nack", "delay": spelled(problem.delay), "reason": str(problem)[:1000]}
-    if not message.revoked.is_set():
-        log.error("%r failed and is tried again later", message, exc_info=problem)
-    return {"token": message.token, "result": "nack", "reason": f"{type(problem).__name__}: {problem}"[:1000]}
+class Crew:
+    """The messages in the hands of a worker's handlers. Each ends in exactly one call of the listener's ``ended``."""
+
+    def __init__(self, handler: Callable[[Any], Any]) -> None:
+        self._handler = handler
+        self._messages: Dict[str, Message] = {}
+        self._listener: Listener
+
+    def start(self, listener: Listener) -> None:
+        self._listener = listener
+
+    def begin(self, deliveries: List[Delivery], received: float) -> None:
+        messages = [self._message(data, delivery) for delivery, data in deliveries]
+        for message in messages:
+            message._on_progress = self._listener.progress
+            self._messages[message.token] = message
+        self._dispatch(messages, received)
+
+    def revoke(self, token: str, reason: str) -> None:
+        message = self._messages.get(token)
+        if message is not None:
+            message.revoked_reason = reason
+            self._interrupt(message)
+
+    def revoke_all(self, reason: str) -> None:
+        for token in list(self._messages):
+            self.revoke(token, reason)
+
+    def probe(self) -> None:
+        self._listener.alive()
+
+    def end(self) -> None:
+        pass
+
+    def _message(self, data: bytes, delivery: Dict[str, Any]) -> Message:
+        return Message(data, delivery)
+
+    def _dispatch(self, messages: List[Message], received: float) -> None:
+        raise NotImplementedError
+
+    def _interrupt(self, message: Message) -> None:
+        message.revoked.set()
+
+    def _finish(self, result: Settlement) -> None:
+        del self._messages[result["token"]]
+        self._listener.ended(result)
 
 
-class Threads:
+def skipped(message: Message, received: float) -> Optional[Settlement]:
+    """Return the settlement of a job that should not start any more, or None."""
+    if message.revoked_reason:
+        return {"token": message.token, "result": "nack", "reason": f"revoked: {message.revoked_reason}"}
+    if message.timeout_at and time.time() - received > max(STALE_AFTER, STALE_SHARE * (message.timeout_at.timestamp() - received)):
+        return {"token": message.token, "result": "snooze", "delay": "1ms", "cost": 0, "reason": "its worker was busy"}
+    return None
+
+
+def call(handler: Callable[[Any], Any], message: Message) -> Settlement:
+    """Run a plain function, and return its settlement whatever it does."""
+    try:
+        if inspect.isawaitable(handler(message)):
+            raise TypeError("the handler returned something to await, and nobody does: make it an async def")
+        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise TypeError("the handler is a generator, so its body never runs: remove the yield")
+    except BaseException as raised:
+        return settlement(message, raised)
+    return settlement(message, None)
+
+
+class Threads(Crew):
     """Run a plain function, each message in a thread."""
 
-    message = Message
-
-    def __init__(self, handler: Callable[[Any], Any], size: int, settle: Settle) -> None:
-        self._handler = handler
+    def __init__(self, handler: Callable[[Any], Any], size: int) -> None:
+        super().__init__(handler)
         self._size = size
-        self._settle = settle
-        self._given: queue.SimpleQueue[Optional[Message]] = queue.SimpleQueue()
-        for n in range(size):
+        self._given: queue.SimpleQueue[Optional[Tuple[Message, float]]] = queue.SimpleQueue()
+
+    def start(self, listener: Listener) -> None:
+        super().start(listener)
+        for n in range(self._size):
             # Daemons: a second Ctrl-C ends the process without them, and the agent gives their messages to others.
             threading.Thread(target=self._work, name=f"handler-{n}", daemon=True).start()
-
-    def begin(self, messages: List[Message]) -> None:
-        for message in messages:
-            self._given.put(message)
-
-    def revoke(self, message: Message) -> None:
-        message.revoked.set()
 
     def end(self) -> None:
         for _ in range(self._size):
             self._given.put(None)
 
+    def _dispatch(self, messages: List[Message], received: float) -> None:
+        for message in messages:
+            self._given.put((message, received))
+
     def _work(self) -> None:
-        while True:
-            message = self._given.get()
-            if message is None:
-                return
-            problem: Optional[BaseException] = None
-            try:
-                if inspect.isawaitable(self._handler(message)):
-                    raise TypeError("the handler returned something to await, and nobody does: make it an async def")
-            except FAILURES as raised:
-                problem = raised
-            self._settle(message, settlement(message, problem))
+        while given := self._given.get():
+            self._finish(skipped(*given) or self._run(given[0]))
+            del given  # an idle thread keeps no payload
+
+    def _run(self, message: Message) -> Settlement:
+        return call(self._handler, message)
 
 
-class Tasks:
+class Tasks(Crew):
     """Run an ``async def``, each message in a task of the loop in which this is made."""
 
-    def __init__(self, handler: Callable[[Any], Any], settle: Settle) -> None:
-        self._handler = handler
-        self._settle = settle
+    def __init__(self, handler: Callable[[Any], Any]) -> None:
+        super().__init__(handler)
         self._loop = asyncio.get_running_loop()
-        self._tasks: Set[asyncio.Task[None]] = set()  # the loop itself would forget them
+        self._tasks: Dict[str, asyncio.Task[None]] = {}  # the loop itself would forget them
 
-    def message(self, data: bytes, delivery: Dict[str, Any]) -> Message:
+    def probe(self) -> None:
+        self._in_loop(self._listener.alive)
+
+    def _in_loop(self, function: Callable[..., None], *arguments: Any) -> None:
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(function, *arguments)
+
+    def _message(self, data: bytes, delivery: Dict[str, Any]) -> Message:
         if sys.version_info < (3, 10):
             asyncio.set_event_loop(self._loop)  # where events look for it when they are made
         return AsyncMessage(data, delivery)
 
-    def begin(self, messages: List[Message]) -> None:
-        self._loop.call_soon_threadsafe(self._begin, messages)
+    def _dispatch(self, messages: List[Message], received: float) -> None:
+        self._in_loop(self._begin, messages, received)
 
-    def revoke(self, message: Message) -> None:
-        self._loop.call_soon_threadsafe(message.revoked.set)
+    def _interrupt(self, message: Message) -> None:
+        self._in_loop(self._cancel, message)
 
-    def end(self) -> None:
-        pass
+    def _cancel(self, message: Message) -> None:
+        message.revoked.set()
+        if message.revoked_reason == "timeout" and message.token in self._tasks:
+            self._tasks[message.token].cancel()
 
-    def _begin(self, messages: List[Message]) -> None:
+    def _begin(self, messages: List[Message], received: float) -> None:
         for message in messages:
-            task = self._loop.create_task(self._work(message))
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            task = self._tasks[message.token] = self._loop.create_task(self._work(message, received))
+            task.add_done_callback(partial(self._done, message))
 
-    async def _work(self, message: Message) -> None:
-        problem: Optional[BaseException] = None
+    def _done(self, message: Message, _: object) -> None:
+        del self._tasks[message.token]
+        if message.token in self._messages:  # the task was cancelled before its first step
+            self._finish(settlement(message, asyncio.CancelledError()))
+
+    async def _work(self, message: Message, received: float) -> None:
+        """Settle within the task: the next one may block the loop before any callback runs."""
+        if result := skipped(message, received):
+            return self._finish(result)
         try:
             await self._handler(message)
-        except FAILURES as raised:
-            problem = raised
-        self._settle(message, settlement(message, problem))
+        except BaseException as raised:
+            self._finish(settlement(message, raised))
+            if isinstance(raised, KeyboardInterrupt) and _ctrl_c_raises():
+                raise
+        else:
+            self._finish(settlement(message, None))
+
+
+def _ctrl_c_raises() -> bool:
+    """Report whether a KeyboardInterrupt in this thread may be meant for the whole process."""
+    return threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGINT) is signal.default_int_handler

@@ -7,29 +7,37 @@ Four kinds of threads, each with a connection of its own, so that none waits beh
 * *extend* prolongs the leases of what runs, at a third of the lease, and all at once when the agent is back;
 * *session* holds the connection by whose end the agent notices that this process is gone, and hears what is revoked.
 
-A message is *held* from its pull until the agent has answered its settlement.
+A fifth, *watch*, enforces time limits. A message is *held* from its pull until the agent has answered its settlement.
 """
 
 from __future__ import annotations
 
-import json
 import logging
+import math
 import queue
 import socket
 import threading
 import time
-from typing import Any, Callable, Dict, List, Optional, Tuple, Union
+from typing import Any, Callable, Dict, List, Optional, Protocol, Tuple
 from urllib.parse import quote
 
 from .connection import Connection
-from .crew import Settle, Settlement, Tasks, Threads
 from .errors import FairleadError, spelled
-from .messages import FRAMES, Message, frames, moment
+from .held import Handlers, Held, Settings
+from .messages import FRAMES, frames, moment
+from .settling import Settlement, Settler
+from .watchdog import LIMIT_SLACK, Watchdog
 
 log = logging.getLogger("fairlead_client")
 
 LIST = 300
 """Settlements in a request: with the longest reasons, all of them escaped, it stays below the 4 MiB that the agent takes."""
+
+MAX_PULL = 10_000
+"""Messages that the agent lets one pull ask for."""
+
+TICK = 0.25
+"""Seconds between looks at time limits, and for which new progress waits for more."""
 
 HANG_UP = 2.0
 """Seconds that a worker which stops waits for the answer to its last pull."""
@@ -38,19 +46,12 @@ FLUSH = 10.0
 """Seconds that it waits, after its last handler has ended, until the agent has heard what became of all messages."""
 
 
-class Held:
-    """A message in hand, and its lease. Times are of the monotonic clock."""
+class Host(Protocol):
+    """The handlers' process, when the engine runs in another."""
 
-    __slots__ = ("message", "lease", "extend_at", "revoked")
+    def frozen(self) -> bool: ...
 
-    def __init__(self, message: Message, lease: float, left: float, now: float) -> None:
-        self.message = message
-        self.lease = lease
-        self.extend_at = now + left / 3
-        self.revoked = False
-
-    def extended(self, now: float) -> None:
-        self.extend_at = now + self.lease / 3
+    def kill(self, names: str) -> None: ...
 
 
 class Pause:
@@ -70,46 +71,47 @@ class Pause:
 class Engine:
     """Works on one capsule until ``stop`` is set."""
 
-    def __init__(
-        self,
-        capsule: str,
-        concurrency: int,
-        lease: Optional[float],
-        path: str,
-        crew: Callable[[Settle], Union[Threads, Tasks]],
-        stop: threading.Event,
-    ) -> None:
-        self._capsule = capsule
-        self._concurrency = concurrency
-        self._lease = lease
-        self._path = path
+    def __init__(self, settings: Settings, crew: Handlers, stop: threading.Event, host: Optional[Host] = None) -> None:
+        self._settings = settings
+        self._capsule = settings.capsule
+        self._concurrency = settings.concurrency
+        self._lease = settings.lease
+        self._path = settings.path
         self._stop = stop
-        self._crew = crew(self._ended)
-        self._pulls = Connection(path)
-        self._events = Connection(path)
+        self._crew = crew
+        self._host = host
+        self._stalled = False  # the handlers cannot run: nothing is pulled or extended
+        self._limited = False  # the capsule's concurrency was logged
+        self._pulls = Connection(self._path)
+        self._events = Connection(self._path)
         self._look = threading.Event()  # extend: something is due earlier than it thinks
         self._error: Optional[FairleadError] = None
 
         self._changed = threading.Condition()  # guards what follows
         self._held: Dict[str, Held] = {}
+        self._early: Dict[str, str] = {}  # revocations that may have overtaken the answer to the pull
         self._running = 0  # handlers
         self._session = ""
-        self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Message, Settlement]]]] = {}
+        self._settlers: Dict[str, queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]] = {}
         self._next_look = float("inf")
         self._over = False
+        self._watchdog = Watchdog(settings.concurrency, settings.abandon_after)
 
     def run(self) -> None:
         """Work until stop is set and all that was taken is settled. Raise what the agent has against it."""
         session = self._spawn(self._keep_session)
         self._spawn(self._extend)
+        self._spawn(self._watch)
         pull = self._spawn(self._pull)
         self._stop.wait()
         # Half of the connection stays open: either the pull ends without messages, or they are on their way already.
         self._end(pull, self._pulls, socket.SHUT_WR)
         with self._changed:
-            self._changed.wait_for(lambda: self._over or not self._running)
-            if not self._changed.wait_for(lambda: self._over or not self._held, FLUSH):
-                log.warning("%s: the agent did not hear what became of %d messages: they come again", self._capsule, len(self._held))
+            abandoned = self._watchdog.abandoned
+            self._changed.wait_for(lambda: self._over or self._running == len(abandoned) and self._watchdog.probed_at == math.inf)
+            if not self._changed.wait_for(lambda: self._over or len(self._held) == len(abandoned), self._settings.flush):
+                untold = len(self._held) - len(abandoned)
+                log.warning("%s: the agent did not hear what became of %d messages: they come again", self._capsule, untold)
         self.close()
         self._end(session, self._events, socket.SHUT_RDWR)
         if self._error is not None:
@@ -125,11 +127,10 @@ class Engine:
             settler.put(None)
         self._look.set()
         self._events.shut(socket.SHUT_RDWR)
-        self._crew.end()
 
     def _end(self, thread: threading.Thread, connection: Connection, how: int) -> None:
         """Wait for a thread that is told to end, and may be waiting for an answer, or be about to ask."""
-        late = time.monotonic() + HANG_UP
+        late = time.monotonic() + self._settings.hang_up
         while thread.is_alive():
             connection.shut(how if time.monotonic() < late else socket.SHUT_RDWR)
             with self._changed:
@@ -152,8 +153,11 @@ class Engine:
                 free, session = self._concurrency - len(self._held), self._session
             if self._stop.is_set():
                 return
+            if self._stalled:
+                time.sleep(TICK)
+                continue
             lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
-            path = f"/v1/capsules/{quote(self._capsule, safe='')}/pull?max={free}&wait=30s&session={session}{lease}"
+            path = f"/v1/capsules/{quote(self._capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait=30s&session={session}{lease}"
             try:
                 body = self._pulls.call("POST", path, headers={"Accept": FRAMES})
             except FairleadError as refused:
@@ -166,8 +170,19 @@ class Engine:
                 pause.take()
             else:
                 pause.over()
+                self._note_limit()
                 if body:
                     self._take(body)
+
+    def _note_limit(self) -> None:
+        """Warn, once, that the capsule keeps handlers of this worker idle."""
+        limit = int(self._pulls.fields.get(b"fairlead-concurrency", self._concurrency))
+        if not self._limited and (limit < self._concurrency or b"fairlead-limited" in self._pulls.fields):
+            self._limited = True
+            log.warning(
+                "capsule %s lets all its workers run %d jobs at once, and this one has %d handlers: raise capsules[].concurrency in the agent's file",
+                self._capsule, limit, self._concurrency,
+            )  # fmt: skip
 
     def _final(self, refused: FairleadError) -> bool:
         """End the work if no waiting mends this, and report whether it is so."""
@@ -182,96 +197,161 @@ class Engine:
         now = time.monotonic()
         left = moment(got[0][0]["deadline"]).timestamp() - time.time()  # they all have the same lease
         lease = self._lease or max(left, 1.0)
-        messages = [self._crew.message(data, meta) for meta, data in got]
         with self._changed:
-            self._running += len(messages)
-            for message in messages:
-                self._held[message.token] = Held(message, lease, left, now)
-                if message.queue not in self._settlers:
-                    self._settlers[message.queue] = queue.SimpleQueue()
-                    self._spawn(self._settle, self._settlers[message.queue])
+            self._running += len(got)
+            for delivery, _ in got:
+                self._held[delivery["token"]] = Held(delivery, lease, left, now)
+                if delivery["queue"] not in self._settlers:
+                    self._settlers[delivery["queue"]] = queue.SimpleQueue()
+                    self._spawn(self._settle, self._settlers[delivery["queue"]])
             if now + left / 3 < self._next_look:
                 self._look.set()
-        self._crew.begin(messages)
+            self._crew.begin(got, time.time())  # under the lock, so that no revocation overtakes it
+            for delivery, _ in got:
+                if delivery["token"] in self._early:
+                    self._revoke(delivery["token"], self._early[delivery["token"]])
+            self._early.clear()
+
+    # ---- what the handlers' side reports ----
+
+    def ended(self, settlement: Settlement) -> None:
+        with self._changed:
+            held = self._held[settlement["token"]]
+            held.running = False
+            self._running -= 1
+            self._watchdog.abandoned.pop(held.token, None)
+            if self._stop.is_set():
+                self._changed.notify_all()
+        if held.void and settlement["result"] != "nack":
+            cost = {"cost": settlement["cost"]} if "cost" in settlement else {}
+            settlement = {"token": held.token, "result": "nack", "reason": f"revoked: {held.revoked}", **cost}
+        self._settlers[held.delivery["queue"]].put((held, settlement))
+
+    def progress(self, token: str, value: str) -> None:
+        with self._changed:
+            if held := self._held.get(token):
+                held.progress = value
+                held.extend_at = min(held.extend_at, math.ceil(time.monotonic() / TICK) * TICK)  # on a grid, so that jobs share a request
+                if held.extend_at < self._next_look:
+                    self._look.set()
+
+    def alive(self) -> None:
+        with self._changed:
+            self._watchdog.probed_at = math.inf
+            self._changed.notify_all()
 
     # ---- settle ----
 
-    def _ended(self, message: Message, settlement: Settlement) -> None:
-        self._settlers[message.queue].put((message, settlement))
-        with self._changed:
-            self._running -= 1
-            if self._stop.is_set():
-                self._changed.notify_all()
-
-    def _settle(self, ended: queue.SimpleQueue[Optional[Tuple[Message, Settlement]]]) -> None:
-        connection, pause = Connection(self._path), Pause()
-        left: List[Tuple[Message, Settlement]] = []
+    def _settle(self, ended: queue.SimpleQueue[Optional[Tuple[Held, Settlement]]]) -> None:
+        settler, pause = Settler(self._path), Pause()
+        left: List[Tuple[Held, Settlement]] = []
         while True:
             while not left or not ended.empty() and len(left) < LIST:
                 one = ended.get()
                 if one is None:
-                    return connection.close()
+                    return settler.close()
                 left.append(one)
             asked, left = left, []
-            statuses = self._ask(connection, [settlement for _, settlement in asked])
+            statuses = settler.ask([settlement for _, settlement in asked])
             with self._changed:
-                for (message, settlement), status in zip(asked, statuses):
+                for (held, settlement), status in zip(asked, statuses):
                     if status == "unavailable":
-                        left.append((message, settlement))
+                        left.append((held, settlement))
                         continue
-                    if status not in ("ok", "already_settled") and not self._held[message.token].revoked:
-                        log.warning("%r may come again: its %s was not accepted: %s", message, settlement["result"], status)
-                    del self._held[message.token]
+                    if status not in ("ok", "already_settled", "cancelled") and not held.revoked:
+                        log.warning("%r may come again: its %s was not accepted: %s", held, settlement["result"], status)
+                    del self._held[held.token]
                 self._changed.notify_all()
             if left:
                 pause.take()
             else:
                 pause.over()
 
-    def _ask(self, connection: Connection, settlements: List[Settlement]) -> List[str]:
-        """Return the status of each settlement: unavailable, when the agent is."""
-        try:
-            answer = json.loads(connection.call("POST", "/v1/settle", json.dumps(settlements).encode()))
-            return [result["status"] for result in answer["results"]]
-        except FairleadError as refused:
-            return [refused.code if 400 <= refused.status < 500 else "unavailable"] * len(settlements)
-
     # ---- extend ----
 
     def _extend(self) -> None:
-        connection, pause = Connection(self._path), Pause()
+        settler, pause = Settler(self._path), Pause()
         while not self._over:
             now = time.monotonic()
             with self._changed:
                 running = [held for held in self._held.values() if not held.revoked]
                 self._next_look = min((held.extend_at for held in running), default=float("inf"))
                 self._look.clear()
-            if self._next_look > now:
-                self._look.wait(min(self._next_look - now, threading.TIMEOUT_MAX))
+            if self._stalled or self._next_look > now:
+                self._look.wait(TICK if self._stalled else min(self._next_look - now, threading.TIMEOUT_MAX))
                 continue
             due = [held for held in running if held.extend_at <= now]
-            # What is left of a lease says nothing of its length if this process has stood still: the agent knows it.
-            lease = {} if self._lease is None else {"lease": spelled(self._lease)}
-            statuses = self._ask(connection, [{"token": held.message.token, "result": "extend", **lease} for held in due])
+            statuses = settler.ask([self._extension(held, now) for held in due])
             for held, status in zip(due, statuses):
-                if status in ("ok", "already_settled"):
-                    held.extended(now)
-                elif status != "unavailable":
-                    self._revoke(held.message.token, status)
+                if status == "unavailable":
+                    held.extend_at = now
+                elif status not in ("ok", "already_settled"):
+                    self._revoke(held.token, status)
             if "unavailable" in statuses:
                 pause.take()
             else:
                 pause.over()
-        connection.close()
+        settler.close()
+
+    def _extension(self, held: Held, now: float) -> Settlement:
+        with self._changed:
+            held.extend_at = now + held.lease / 3  # before the request: progress that comes meanwhile moves it up again
+        extension = {"token": held.token, "result": "extend"}
+        # What is left of a lease says nothing of its length if this process has stood still: the agent knows it.
+        if self._lease is not None:
+            extension["lease"] = spelled(self._lease)
+        if held.progress:
+            extension["progress"] = held.progress
+        return extension
 
     def _revoke(self, token: str, reason: str) -> None:
+        now = time.monotonic()
         with self._changed:
             held = self._held.get(token)
-            if held is None or held.revoked:
+            if held is None:
+                self._early[token] = reason
                 return
-            held.revoked = True
-        log.warning("%r was revoked: %s", held.message, reason)
-        self._crew.revoke(held.message)
+            # The answer to an extension says expired for a timeout too, and can overtake the session's event.
+            if reason == "expired" and now > held.limit - LIMIT_SLACK:
+                reason = "timeout"
+            # A time limit also ends a handler that has ignored an earlier revocation.
+            if held.revoked == "timeout" or held.revoked and reason != "timeout":
+                return
+            held.revoked = reason
+            if reason == "timeout":
+                held.void = True
+                held.limit = now
+        log.warning("%r was revoked: %s", held, reason)
+        self._crew.revoke(token, reason)
+
+    # ---- watch ----
+
+    def _watch(self) -> None:
+        while not self._over:
+            time.sleep(TICK)
+            frozen = self._host is not None and bool(self._running) and self._host.frozen()
+            now = time.monotonic()
+            with self._changed:
+                running = [held for held in self._held.values() if held.running]
+                self._stalled = frozen or self._watchdog.blocked(now)
+                for held in running:
+                    if frozen:  # the grace begins when the handler can run again
+                        held.limit = max(held.limit, now)
+                    else:
+                        self._check(held, now)
+                if self._host is not None and self._stalled and not frozen and running and all(held.revoked for held in running):
+                    self._host.kill(self._watchdog.names())
+
+    def _check(self, held: Held, now: float) -> None:
+        if reason := self._watchdog.overdue(held, now):
+            held.void = True
+            self._revoke(held.token, reason)
+        if self._watchdog.abandons(held, now):
+            log.error("the handler of %r ignores its time limit and is abandoned", held)
+            self._crew.probe()
+            if error := self._watchdog.error():
+                self._error = error
+                self._stop.set()
 
     # ---- session ----
 
@@ -294,6 +374,7 @@ class Engine:
                     return
                 problem = str(raised)
             self._session = ""
+            self._watchdog.away_since = min(self._watchdog.away_since, time.monotonic())
             if not away and not self._over:
                 log.warning("%s: %s; trying again", self._capsule, problem)
                 away = True
@@ -303,6 +384,7 @@ class Engine:
         """Begin a session. An agent that has just come back learns at once what still runs here."""
         with self._changed:
             self._session = session
+            self._watchdog.away_since = math.inf
             for held in self._held.values():
                 held.extend_at = 0
             self._changed.notify_all()

@@ -2,15 +2,34 @@
 
 from __future__ import annotations
 
+import re
 from datetime import timedelta
-from typing import Union
+from typing import Literal, Union
 
-Duration = Union[float, timedelta]
-"""Seconds, or a timedelta."""
+Duration = Union[float, timedelta, str]
+"""Seconds, a timedelta, or text such as ``"1h30m"``."""
+
+_UNITS = {
+    name: size
+    for names, size in [
+        ("ms millisecond milliseconds", 0.001), ("s sec secs second seconds", 1), ("m min mins minute minutes", 60),
+        ("h hr hrs hour hours", 3600), ("d day days", 86400), ("w week weeks", 604800),
+    ]
+    for name in names.split()
+}  # fmt: skip
+_TERM = re.compile(r"(\d+(?:\.\d+)?)\s*([a-z]+)")
 
 
 def seconds(duration: Duration) -> float:
-    return duration.total_seconds() if isinstance(duration, timedelta) else float(duration)
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    try:
+        return float(duration)
+    except ValueError:
+        terms = _TERM.findall(str(duration))
+        if not terms or _TERM.sub("", str(duration)).strip() or any(unit not in _UNITS for _, unit in terms):
+            raise ValueError(f"{duration!r} is not a duration: use seconds, a timedelta or text such as '1h30m'") from None
+        return sum(float(number) * _UNITS[unit] for number, unit in terms)
 
 
 def spelled(duration: Duration) -> str:
@@ -42,10 +61,28 @@ class Reject(Exception):
 
 
 class RetryAfter(Exception):
-    """Raise it in a handler to have the message again after this long, instead of after the queue's backoff."""
+    """Raise it in a handler to have the message again after this long, instead of after the queue's backoff.
+
+    It uses an attempt, so the job is a dead letter after ``max_attempts``. To wait out a rate limit, raise :class:`Snooze`.
+    """
 
     def __init__(self, delay: Duration, reason: str = "") -> None:
         super().__init__(reason or f"again after {seconds(delay):g} s")
         self.delay = seconds(delay)
         if not 0 <= self.delay <= 365 * 86400:
             raise ValueError(f"delay {delay!r}: use 0 seconds to 365 days")
+
+
+class Snooze(Exception):
+    """Raise it in a handler to have the job again after this long, without using an attempt.
+
+    With ``scope="key"``, no job of its tenant starts in this queue until then: the answer to a provider's 429.
+    """
+
+    def __init__(self, delay: Duration, reason: str = "", *, scope: Literal["job", "key"] = "job") -> None:
+        retry = RetryAfter(delay, reason)
+        if scope not in ("job", "key"):
+            raise ValueError(f"scope {scope!r}: use 'job' or 'key'")
+        super().__init__(*retry.args)
+        self.delay = retry.delay
+        self.scope = scope

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import struct
 import threading
 from datetime import datetime, timedelta
-from typing import Any, Dict, Iterator, Tuple
+from typing import TYPE_CHECKING, Any, Callable, Dict, Iterator, Optional, Tuple
+
+if TYPE_CHECKING:
+    import asyncio
 
 FRAMES = "application/vnd.fairlead.frames"
+MAX_COST = 10**9
+MAX_PROGRESS = 1024  # bytes of JSON
 
 
 class Message:
@@ -17,7 +21,8 @@ class Message:
 
     __slots__ = (
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
-        "enqueued_at", "revoked",
+        "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
+        "_cost", "_corrected", "_progress", "_on_progress", "_delivery",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -32,9 +37,14 @@ class Message:
     fence: int  #: 0, unless the queue has a single active consumer: then it grows from one worker to the next
     token: str  #: names this delivery
     enqueued_at: datetime  #: when it was stored, in UTC
+    max_attempts: int  #: the job is given up when this attempt fails; 0 is never
+    snoozes: int  #: how often it was snoozed
+    timeout_at: Optional[datetime]  #: when this attempt is revoked; None without a time limit
+    output: Any  #: set it to the job's result, any JSON value; it is stored when the handler returns, if the queue has a history
+    revoked_reason: str  #: timeout, cancelled, expired or lease_lost; "" until it is revoked
 
     revoked: threading.Event
-    """Set when the message is not this worker's any more (its lease ended, it was cancelled): stop working on it."""
+    """Set when the message is not this worker's any more (its lease ended, it timed out or was cancelled): stop working on it."""
 
     def __init__(self, data: bytes, delivery: Dict[str, Any]) -> None:
         self.data = data
@@ -50,6 +60,46 @@ class Message:
         self.token = delivery["token"]
         self.enqueued_at = moment(delivery["enqueued_at"])
         self.revoked = self._event()
+        self.revoked_reason = ""
+        self.max_attempts = delivery.get("max_attempts", 0)
+        self.snoozes = delivery.get("snoozes", 0)
+        self.timeout_at = moment(delivery["timeout_at"]) if delivery.get("timeout_at") else None
+        self.output = None
+        self._cost: int = delivery.get("cost", 1)
+        self._corrected = False
+        self._progress: Any = None
+        self._on_progress: Optional[Callable[[str, str], None]] = None
+        self._delivery = delivery
+
+    def json(self) -> Any:
+        """Return the payload, decoded as JSON."""
+        return json.loads(self.data)
+
+    @property
+    def cost(self) -> int:
+        """What the publisher declared that the job would use. Set it to what this attempt has really used."""
+        return self._cost
+
+    @cost.setter
+    def cost(self, used: int) -> None:
+        if not hasattr(used, "__int__") or not 0 <= used <= MAX_COST or used != int(used):
+            raise ValueError(f"cost {used!r}: use a whole number from 0 to {MAX_COST}")
+        self._cost = int(used)
+        self._corrected = True
+
+    @property
+    def progress(self) -> Any:
+        """How far the job is. Assign any value of at most 1 KiB as JSON, and readers of the job see it within two seconds."""
+        return self._progress
+
+    @progress.setter
+    def progress(self, value: Any) -> None:
+        text = encode("progress", value)
+        if (size := len(text.encode())) > MAX_PROGRESS:
+            raise ValueError(f"progress has {size} bytes as JSON, and the limit is {MAX_PROGRESS}")
+        self._progress = value
+        if self._on_progress is not None:
+            self._on_progress(self.token, text)
 
     def _event(self) -> Any:
         return threading.Event()
@@ -66,12 +116,23 @@ class AsyncMessage(Message):
     revoked: asyncio.Event  # type: ignore[assignment] # the same idea, for a coroutine
 
     def _event(self) -> Any:
+        import asyncio  # not at the top: the helper process does without it
+
         return asyncio.Event()
 
 
+def encode(name: str, value: Any) -> str:
+    """Return a value as strict JSON, or raise a ValueError that names it."""
+    try:
+        return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace").decode()
+    except (TypeError, ValueError, RecursionError) as problem:
+        raise ValueError(f"{name} cannot be written as JSON: {problem}") from None
+
+
 def moment(text: str) -> datetime:
-    """Return the time that the agent has written, in RFC 3339 and UTC. Python 3.9 reads neither a Z nor nanoseconds."""
-    return datetime.fromisoformat(text[:19] + "+00:00") + timedelta(seconds=float(f"0{text[19:-1]}"))
+    """Return the time that the agent has written, in RFC 3339. Python 3.9 reads neither a Z nor nanoseconds."""
+    text = text.replace("Z", "+00:00")
+    return datetime.fromisoformat(text[:19] + text[-6:]) + timedelta(seconds=float(f"0{text[19:-6]}"))
 
 
 def frames(body: bytes) -> Iterator[Tuple[Dict[str, Any], bytes]]:

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import atexit
 import json
-import os
-import re
-import threading
 from datetime import datetime
-from typing import Any, Dict, List, Mapping, NamedTuple, Optional, Tuple, Union
+from typing import Mapping, NamedTuple, Optional, Union
 from urllib.parse import quote
 
-from .connection import Connection, socket_path
-from .errors import Duration, spelled
-
-HEADER_NAME = re.compile("[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+from .connection import queue_path, shared
+from .errors import Duration
+from .values import Name, Payload, draft
 
 
 class Published(NamedTuple):
@@ -30,18 +25,20 @@ class Published(NamedTuple):
 
 def publish(
     queue: str,
-    data: Union[bytes, str, Mapping[str, Any], List[Any]] = b"",
+    data: Payload = b"",
     *,
-    key: str = "",
+    key: Optional[Name] = "",
     priority: Union[int, str, None] = None,
-    id: str = "",
+    id: Optional[Name] = "",
     delay: Optional[Duration] = None,
-    at: Optional[datetime] = None,
+    at: Union[datetime, str, None] = None,
     ttl: Optional[Duration] = None,
-    replace: Union[bool, Duration] = False,
+    replace: Union[bool, Duration, None] = False,
     plan: str = "",
     weight: Optional[float] = None,
-    compress: str = "",
+    cost: Optional[int] = None,
+    timeout: Optional[Duration] = None,
+    compress: Union[str, bool] = "",
     headers: Optional[Mapping[str, str]] = None,
     content_type: str = "",
     socket: Optional[str] = None,
@@ -49,58 +46,23 @@ def publish(
     """Store a message in a queue, and return when it is stored.
 
     ``data`` travels byte for byte; a dict or a list is sent as JSON. ``key`` is the tenant, ``priority`` the level: a number, 0 is the
-    highest, or its name. A message with an ``id`` is stored once, however often it is published; with ``replace`` it takes the
-    place of the one that waits. ``compress="gzip"`` compresses this one, whatever the queue says. Durations are seconds or timedeltas.
+    highest, or its name. A message with an ``id`` is stored once within the queue's dedup_window; with ``replace`` it takes the
+    place of the one that waits. ``compress="gzip"`` compresses this one, whatever the queue says. ``cost`` is what the job will use,
+    such as tokens, and ``timeout`` the time limit of each attempt. Durations are seconds, timedeltas or text such as ``"5m"``.
 
     Raises :class:`FairleadError` when the message is not stored, or when that is not known; its ``code`` says which.
     """
-    if isinstance(data, (dict, list)):
-        data, content_type = json.dumps(data), content_type or "application/json"
-    if not isinstance(data, (str, bytes, bytearray, memoryview)):
-        raise TypeError(f"data is of type {type(data).__name__}: use bytes, a str, a dict or a list")
-    optional = {
-        "Fairlead-Key": quote(key, safe=""),
-        "Fairlead-Priority": "" if priority is None else str(priority),
-        "Fairlead-Id": id,
-        "Fairlead-Delay": "" if delay is None else spelled(delay),
-        "Fairlead-At": "" if at is None else at.astimezone().isoformat(),
-        "Fairlead-TTL": "" if ttl is None else spelled(ttl),
-        "Fairlead-Replace": "" if replace is False else "true" if replace is True else spelled(replace),
-        "Fairlead-Plan": plan,
-        "Fairlead-Weight": "" if weight is None else str(weight),
-        "Fairlead-Compress": compress,
-        "Content-Type": content_type,
-    }
-    sent = {name: value for name, value in optional.items() if value}
-    for name, value in (headers or {}).items():
-        if not HEADER_NAME.fullmatch(name):
-            raise ValueError(f"{name!r} cannot name a header: use letters, digits and -")
+    body, fields, own = draft(
+        data, headers, key=key, priority=priority, id=id, delay=delay, at=at, ttl=ttl, replace=replace, plan=plan, weight=weight,
+        cost=cost, timeout=timeout, compress=compress, content_type=content_type,
+    )  # fmt: skip
+    if "key" in fields:
+        fields["key"] = quote(fields["key"], safe="")
+    sent = {"Content-Type" if name == "content_type" else f"Fairlead-{name.title()}": value for name, value in fields.items()}
+    for name, value in own.items():
         trace = name.lower() in ("traceparent", "tracestate")
         sent[name if trace else f"Fairlead-Header-{name}"] = value
-    answer = _request(
-        socket_path(socket),
-        f"/v1/queues/{quote(queue, safe='')}/messages",
-        data.encode() if isinstance(data, str) else data,
-        sent,
-    )
+    answer = json.loads(shared(socket).call("POST", f"{queue_path(queue)}/messages", body, sent))
     return Published(
         answer["queue"], answer["priority"], answer["key"], answer.get("seq", 0), answer["duplicate"], answer.get("delayed", "")
     )
-
-
-class _Own(threading.local):
-    """The connections of a thread, by process: a forked one must not share those of its parent."""
-
-    def __init__(self) -> None:
-        self.connections: Dict[Tuple[int, str], Connection] = {}
-
-
-_own = _Own()
-atexit.register(_own.connections.clear)  # closes them
-
-
-def _request(path: str, url: str, body: bytes, headers: Mapping[str, str]) -> Any:
-    connection = _own.connections.get((os.getpid(), path))
-    if connection is None:
-        connection = _own.connections[os.getpid(), path] = Connection(path)
-    return json.loads(connection.call("POST", url, body, headers))

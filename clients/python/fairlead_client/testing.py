@@ -11,84 +11,105 @@ A handler is a function: call it with :func:`message`. To see a worker at work, 
 
 from __future__ import annotations
 
-import json
 import os
-import select
 import socket
-import struct
-import sys
 import tempfile
 import threading
+from contextlib import suppress
 from copy import copy
 from datetime import datetime, timedelta, timezone
-from http.server import BaseHTTPRequestHandler
 from itertools import count
-from socketserver import ThreadingUnixStreamServer
 from typing import Any, Dict, List, Mapping, NamedTuple, Optional, Sequence, Set
-from urllib.parse import parse_qs, unquote, urlsplit
+from urllib.parse import unquote
 
-from .errors import FairleadError
-from .messages import FRAMES, AsyncMessage, Message
+from .errors import Duration, FairleadError, seconds
+from .fake_jobs import History
+from .fake_server import Exchange, Server, written
+from .lookup import ENDED
+from .messages import MAX_COST, AsyncMessage, Message
+from .outcome import TRACEBACK
+from .values import Payload, draft
 from .worker import Worker, run
 
+LEVELS = ("high", "medium", "low")
 
-def message(data: bytes = b"", **fields: Any) -> Message:
+
+def message(data: Payload = b"", **fields: Any) -> Message:
     """Return a message for a test of a handler, with any fields of :class:`Message`: ``message(b"17", key="acme")``."""
-    return Message(data, _metadata(fields))
+    return Message(draft(data)[0], _metadata(fields))
 
 
-def async_message(data: bytes = b"", **fields: Any) -> AsyncMessage:
+def async_message(data: Payload = b"", **fields: Any) -> AsyncMessage:
     """The same for a handler that is ``async def``."""
-    return AsyncMessage(data, _metadata(fields))
+    return AsyncMessage(draft(data)[0], _metadata(fields))
 
 
 def _metadata(fields: Dict[str, Any]) -> Dict[str, Any]:
     standard = {
         "key": "", "priority": 0, "queue": "test", "seq": 1, "attempt": 1, "id": "", "headers": {}, "content_type": "", "fence": 0,
-        "token": "test", "enqueued_at": datetime.now(timezone.utc),
+        "token": "test", "enqueued_at": datetime.now(timezone.utc), "cost": 1, "max_attempts": 5, "snoozes": 0, "timeout_at": None,
     }  # fmt: skip
     unknown = fields.keys() - standard.keys()
     if unknown:
         raise TypeError(f"a message has no {', '.join(sorted(unknown))}")
     given: Dict[str, Any] = {**standard, **fields}
-    return {**given, "enqueued_at": _written(given["enqueued_at"])}
+    times = {name: written(given[name]) for name in ("enqueued_at", "timeout_at") if given[name]}
+    return {**given, **times, "priority": _level(str(given["priority"]), LEVELS)}
 
 
-def _written(time: datetime) -> str:
-    """Return the time as an agent writes it."""
-    return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
+def _level(text: str, levels: Sequence[str]) -> int:
+    """Return the level of a name or a number. Numbers have no bound unless a test has named its levels."""
+    names = [name.lower() for name in levels]
+    if text.lower() in names:
+        return names.index(text.lower())
+    if not text.isdecimal():
+        raise FairleadError("bad_request", f"priority {text!r} is none of {', '.join(levels)}: name yours in FakeAgent(levels=…)", status=400)
+    if levels is not LEVELS and int(text) >= len(levels):
+        raise FairleadError("priority_out_of_range", f"priority {text}: use 0 to {len(levels) - 1}", status=400)
+    return int(text)
 
 
-class Settled(NamedTuple):
-    """The end of one delivery."""
-
+class _Settled(NamedTuple):
     message: Message
-    result: str  #: ack, nack or reject
+    result: str  #: ack, nack, reject or snooze
     reason: str
     delay: str  #: that a nack asked for, for instance 5.000000s
+
+
+class Settled(_Settled):
+    """The end of one delivery. It unpacks as message, result, reason and delay."""
+
+    traceback: str = ""  #: of a failure; an agent keeps it as part of the reason
+    scope: str = ""  #: of a snooze
+    cost: Optional[int] = None  #: if the handler has corrected it
+    output: Any = None
 
 
 class FakeAgent:
     """An agent in memory, on a socket of its own, to which ``FAIRLEAD_SOCKET`` points inside of the ``with`` block.
 
     Each queue is there, with these levels, and a capsule of its name; ``capsules`` names others, with their queues. Time does not
-    pass: what is delayed, or backs off, comes at once. A message that fails ``max_attempts`` times is dead.
+    pass: what is delayed, snoozed or backs off comes at once. Only ``timeout`` runs in real time. A message that fails ``max_attempts``
+    times is dead. Duplicates are dropped, and every queue has a history and lets apps cancel.
     """
 
     def __init__(
         self,
-        levels: Sequence[str] = ("high", "medium", "low"),
+        levels: Sequence[str] = LEVELS,
         capsules: Optional[Mapping[str, Sequence[str]]] = None,
         lease: float = 60,
         max_attempts: int = 5,
+        timeout: Duration = 0,
     ) -> None:
         self.settled: List[Settled] = []  #: in the order in which it came
         self.dead: List[Message] = []  #: rejected, or failed too often
         self.levels, self.capsules, self.lease, self.max_attempts = levels, capsules or {}, lease, max_attempts
+        self.timeout = seconds(timeout)
         self.changed = threading.Condition()  # guards all that follows, and is notified of each change
         self.waiting: List[Message] = []
         self.running: Dict[str, Message] = {}
-        self.sessions: Set[_Exchange] = set()
+        self.sessions: Set[Exchange] = set()
+        self._history = History()
         self._numbers = count(1)
         self._folder = tempfile.TemporaryDirectory(prefix="fairlead-")
         self.address = f"unix://{self._folder.name}/agent.sock"
@@ -108,7 +129,7 @@ class FakeAgent:
         self._folder.cleanup()
 
     def start(self) -> None:
-        self._server = _Server(self)
+        self._server = Server(self)
         threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True).start()
 
     def stop(self) -> None:
@@ -117,7 +138,8 @@ class FakeAgent:
         self._server.server_close()
         os.unlink(self.address[len("unix://") :])
         for connection in list(self._server.connections):
-            connection.shutdown(socket.SHUT_RDWR)
+            with suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
 
     def work(self, *workers: Worker) -> None:
         """Have the workers work until no message is left."""
@@ -130,8 +152,11 @@ class FakeAgent:
             stop.set()
 
         threading.Thread(target=watch, daemon=True).start()
+        quick = [copy(worker) for worker in workers]
+        for worker in quick:
+            worker.helper = False  # leases do not end here
         try:
-            run(*workers, stop=stop)
+            run(*quick, stop=stop)
         finally:
             with self.changed:
                 self.changed.notify_all()
@@ -146,27 +171,52 @@ class FakeAgent:
         """Take a running message away from its worker."""
         with self.changed:
             del self.running[message.token]
-            for session in self.sessions:
-                session.event({"event": "revoked", "token": message.token, "reason": reason})
-            self.changed.notify_all()
+            self._history.of(message).state = "cancelled"
+            self._tell(message, reason)
+
+    def _tell(self, message: Message, reason: str) -> None:
+        for session in self.sessions:
+            session.event({"event": "revoked", "token": message.token, "reason": reason})
+        self.changed.notify_all()
+
+    def _time_out(self, message: Message) -> None:
+        with self.changed:
+            if message.token in self.running:
+                self._tell(message, "timeout")
 
     # ---- what the socket does: override it to have it refuse, by raising FairleadError, or misbehave ----
 
     def publish(self, queue: str, data: bytes, headers: Mapping[str, str]) -> Dict[str, Any]:
-        level = headers.get("fairlead-priority") or str((len(self.levels) - 1) // 2)
+        level = _level(headers.get("fairlead-priority") or str((len(self.levels) - 1) // 2), self.levels)
+        key, id = unquote(headers.get("fairlead-key", "")), headers.get("fairlead-id", "")
+        cost = headers.get("fairlead-cost", "1")
+        if not cost.isdecimal() or int(cost) > MAX_COST:
+            raise FairleadError("bad_request", f"cost {cost!r}: use a whole number from 0 to {MAX_COST}", status=400)
+        try:
+            timeout = seconds(headers.get("fairlead-timeout", self.timeout))
+        except ValueError as problem:
+            raise FairleadError("bad_request", f"timeout: {problem}", status=400) from None
         prefix = "fairlead-header-"
         with self.changed:
+            earlier = self._history.holder(queue, key, id)
+            if earlier and "fairlead-replace" not in headers:
+                return {"queue": queue, "priority": level, "key": key, "seq": earlier.message.seq, "duplicate": True}
+            if earlier and earlier.state == "waiting":
+                self._withdraw(earlier.message, "replaced")
             seq = next(self._numbers)
             made = message(
                 data,
                 queue=queue,
                 seq=seq,
-                key=unquote(headers.get("fairlead-key", "")),
-                priority=self.levels.index(level) if level in self.levels else int(level),
-                id=headers.get("fairlead-id", ""),
+                key=key,
+                priority=level,
+                id=id,
+                cost=int(cost),
+                max_attempts=self.max_attempts,
                 content_type=headers.get("content-type", ""),
                 headers={name[len(prefix) :]: value for name, value in headers.items() if name.startswith(prefix)},
             )
+            self._history.of(made).timeout = timeout
             self.waiting.append(made)
             self.changed.notify_all()
         return {"queue": queue, "priority": made.priority, "key": made.key, "seq": seq, "duplicate": False}
@@ -178,120 +228,74 @@ class FakeAgent:
         ready.sort(key=lambda message: (queues.index(message.queue), message.priority, message.seq))
         for taken in ready[:most]:
             self.waiting.remove(taken)
-            taken.token = f"{taken.seq}-{taken.attempt}"
+            taken.token = f"{taken.seq}-{taken.attempt + taken.snoozes}"
+            record = self._history.of(taken)
+            record.started()
+            if record.timeout:
+                taken.timeout_at = datetime.now(timezone.utc) + timedelta(seconds=record.timeout)
+                timer = threading.Timer(record.timeout, self._time_out, [taken])
+                timer.daemon = True
+                timer.start()
             self.running[taken.token] = taken
         return ready[:most]
 
-    def settle(self, settlement: Mapping[str, str]) -> str:
+    def settle(self, settlement: Mapping[str, Any]) -> str:
         """Carry out one settlement and return its status."""
         token, result = settlement["token"], settlement["result"]
         with self.changed:
             if token not in self.running:
                 return "expired"
+            self.changed.notify_all()
+            record = self._history.of(self.running[token])
             if result == "extend":
+                record.progress = settlement.get("progress", record.progress)
                 return "ok"
             done = self.running.pop(token)
-            self.settled.append(Settled(done, result, settlement.get("reason", ""), settlement.get("delay", "")))
-            if result == "reject" or result == "nack" and done.attempt == self.max_attempts:
-                self.dead.append(done)
-            elif result == "nack":
-                again = copy(done)
-                again.attempt += 1
-                self.waiting.append(again)
-            self.changed.notify_all()
+            if done.timeout_at and done.timeout_at <= datetime.now(timezone.utc):
+                settlement = {"result": "nack", "reason": "timeout"}
+            reason, title, frames = settlement.get("reason", "").partition(TRACEBACK)
+            entry = Settled(done, settlement["result"], reason, settlement.get("delay", ""))
+            entry.traceback = (title + frames).strip()
+            entry.scope = settlement.get("scope", "")
+            entry.cost = settlement.get("cost")
+            entry.output = settlement.get("output")
+            self.settled.append(entry)
+            record.settled(settlement, self._next_state(done, entry.result))
         return "ok"
 
+    def jobs(self, queue: str, query: Mapping[str, str]) -> List[Dict[str, Any]]:
+        """Return the jobs that match, once they have ended or the query's wait is over."""
+        with self.changed:
+            found = self._history.find(queue, query)
+            self.changed.wait_for(lambda: all(record.state in ENDED for record in found), seconds(query.get("wait", 0)))
+            return [self._history.view(record) for record in found]
 
-class _Server(ThreadingUnixStreamServer):
-    daemon_threads = True
+    def cancel(self, queue: str, reference: Mapping[str, Any]) -> Dict[str, int]:
+        counts = {"waiting": 0, "running": 0}
+        with self.changed:
+            for record in self._history.find(queue, reference if "seq" in reference else {"key": "", **reference}):
+                if record.state in counts:
+                    counts[record.state] += 1
+                    self._withdraw(record.message, "cancelled")
+        return counts
 
-    def __init__(self, agent: FakeAgent) -> None:
-        self.agent = agent
-        self.connections: Set[socket.socket] = set()
-        super().__init__(agent.address[len("unix://") :], _Exchange)
+    def _withdraw(self, job: Message, state: str) -> None:
+        self.waiting[:] = [message for message in self.waiting if message.seq != job.seq]
+        for running in [message for message in self.running.values() if message.seq == job.seq]:
+            self.revoke(running)
+        self._history.of(job).state = state
+        self.changed.notify_all()
 
-    def handle_error(self, request: Any, client_address: Any) -> None:
-        if not isinstance(sys.exc_info()[1], OSError):  # clients may go away
-            super().handle_error(request, client_address)
-
-
-class _Exchange(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    server: _Server
-
-    def setup(self) -> None:
-        super().setup()
-        self.server.connections.add(self.connection)
-
-    def finish(self) -> None:
-        self.server.connections.discard(self.connection)
-        try:
-            super().finish()
-        except OSError:
-            pass
-
-    def log_message(self, format: str, *_: object) -> None:
-        pass
-
-    def do_GET(self) -> None:
-        agent = self.server.agent
-        self.send_response(200)
-        self.send_header("Transfer-Encoding", "chunked")
-        self.end_headers()
-        self.close_connection = True
-        try:
-            with agent.changed:
-                agent.sessions.add(self)
-                self.event({"session": f"s{id(self)}"})
-            self.connection.recv(1)
-        finally:
-            with agent.changed:
-                agent.sessions.discard(self)
-                agent.changed.notify_all()
-
-    def event(self, event: Dict[str, str]) -> None:
-        line = json.dumps(event).encode() + b"\n"
-        self.wfile.write(b"%x\r\n%s\r\n" % (len(line), line))
-
-    def do_POST(self) -> None:
-        try:
-            self.post()
-        except FairleadError as refused:
-            error = {"code": refused.code, "message": refused.message, "reason": refused.reason}
-            self.answer(refused.status, json.dumps({"error": error}).encode())
-
-    def post(self) -> None:
-        agent, url = self.server.agent, urlsplit(self.path)
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        _, _, kind, name, *_ = [unquote(part) for part in url.path.split("/")] + [""]
-        if kind == "queues":
-            headers = {name.lower(): value for name, value in self.headers.items()}
-            self.answer(201, json.dumps(agent.publish(name, body, headers)).encode())
-        elif kind == "settle":
-            results = [{"token": s["token"], "status": agent.settle(s)} for s in json.loads(body)]
-            self.answer(200, json.dumps({"results": results}).encode())
+    def _next_state(self, done: Message, result: str) -> str:
+        if result == "ack":
+            return "done"
+        if result == "reject" or result == "nack" and done.attempt == self.max_attempts:
+            self.dead.append(done)
+            return "dead"
+        again = copy(done)
+        if result == "snooze":
+            again.snoozes += 1
         else:
-            self.pull(name, int(parse_qs(url.query)["max"][0]))
-
-    def pull(self, capsule: str, most: int) -> None:
-        agent, gone = self.server.agent, select.poll()
-        gone.register(self.connection, select.POLLIN)
-        with agent.changed:
-            while not (taken := agent.take(capsule, most)) and not gone.poll(0):
-                agent.changed.wait(0.02)
-        deadline = datetime.now(timezone.utc) + timedelta(seconds=agent.lease)
-        names = ("key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token")
-        frames = b""
-        for message in taken:
-            fields = {name: getattr(message, name) for name in names}
-            times = {"deadline": _written(deadline), "enqueued_at": _written(message.enqueued_at)}
-            meta = json.dumps({**fields, **times}).encode()
-            frames += struct.pack(">II", 4 + len(meta) + len(message.data), len(meta)) + meta + message.data
-        self.answer(200 if taken else 204, frames)
-
-    def answer(self, status: int, body: bytes) -> None:
-        self.send_response(status)
-        self.send_header("Content-Type", FRAMES)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+            again.attempt += 1
+        self.waiting.append(again)
+        return "waiting"

@@ -7,15 +7,28 @@ import inspect
 import os
 import signal
 import threading
+import time
 from contextlib import contextmanager
 from functools import update_wrapper
 from typing import Any, Awaitable, Callable, Iterator, List, Optional, Union
 
-from .connection import socket_path
-from .crew import Settle, Tasks, Threads
-from .engine import Engine
+from . import engine
+from .connection import configured
+from .crew import Crew, Tasks, Threads
+from .driver import Driver
 from .errors import Duration, seconds
+from .held import Settings
 from .messages import AsyncMessage, Message
+from .pool import Processes
+
+ECHO = 0.5
+"""Seconds in which another signal is the same request to stop: a terminal signals the whole group, and a launcher forwards it too."""
+
+LEFTOVER = 2.0
+"""Seconds that tasks have to end once their loop is being closed."""
+
+KILL_SHARE = 0.2
+"""The share of abandon_after that a process of the pool has to clean up."""
 
 Handler = Union[Callable[[Message], object], Callable[[AsyncMessage], Awaitable[object]]]
 
@@ -26,20 +39,39 @@ class Worker:
     ``concurrency`` messages are handled at once: in threads, or in tasks when the function is ``async def``. ``lease``
     is how long the agent waits for a sign of life of each, by default what the capsule says. ``socket`` is the agent's
     address, by default that in ``FAIRLEAD_SOCKET``.
+
+    ``processes=True`` runs a plain function in forked processes, for CPU-bound work. A handler that still runs ``abandon_after``
+    past its job's time limit is abandoned. Leases are extended by a helper process; with ``helper=False``, by threads of this one.
     """
 
     def __init__(
-        self, capsule: str, handler: Handler, *, concurrency: int = 10, lease: Optional[Duration] = None, socket: Optional[str] = None
+        self,
+        capsule: str,
+        handler: Handler,
+        *,
+        concurrency: int = 10,
+        lease: Optional[Duration] = None,
+        socket: Optional[str] = None,
+        processes: bool = False,
+        abandon_after: Duration = 5,
+        helper: bool = True,
     ) -> None:
         if concurrency < 1:
             raise ValueError(f"concurrency {concurrency}: use 1 or more")
+        update_wrapper(self, handler)  # first: it copies the attributes of a handler that is a Worker itself
         self.capsule = capsule
         function: Any = handler
         self.handler: Callable[[Any], Any] = function.handler if isinstance(function, Worker) else function
         self.concurrency = concurrency
         self.lease = None if lease is None else seconds(lease)
         self.socket = socket
-        update_wrapper(self, handler)
+        self.processes = processes
+        self.abandon_after = seconds(abandon_after)
+        self.helper = helper
+        if not self.abandon_after >= 0:
+            raise ValueError(f"abandon_after {abandon_after!r}: use 0 seconds or more")
+        if processes and self.is_async:
+            raise ValueError("processes=True needs a plain function, not an async def")
 
     def __call__(self, message: Message) -> Any:
         return self.handler(message)
@@ -48,17 +80,28 @@ class Worker:
     def is_async(self) -> bool:
         return inspect.iscoroutinefunction(self.handler) or inspect.iscoroutinefunction(getattr(self.handler, "__call__", None))
 
-    def _engine(self, stop: threading.Event) -> Engine:
-        def crew(settle: Settle) -> Union[Tasks, Threads]:
-            if self.is_async:
-                return Tasks(self.handler, settle)
-            return Threads(self.handler, self.concurrency, settle)
+    def _crew(self) -> Crew:
+        if self.is_async:
+            return Tasks(self.handler)
+        if self.processes:
+            return Processes(self.handler, self.concurrency, KILL_SHARE * self.abandon_after)
+        return Threads(self.handler, self.concurrency)
 
-        return Engine(self.capsule, self.concurrency, self.lease, socket_path(self.socket), crew, stop)
+    def _driver(self, stop: threading.Event) -> Driver:
+        path = configured(self.socket)
+        settings = Settings(self.capsule, self.concurrency, self.lease, path, self.abandon_after, engine.HANG_UP, engine.FLUSH)
+        return Driver(settings, self._crew(), stop, helper=self.helper)
 
 
 def work(
-    capsule: str, *, concurrency: int = 10, lease: Optional[Duration] = None, socket: Optional[str] = None
+    capsule: str,
+    *,
+    concurrency: int = 10,
+    lease: Optional[Duration] = None,
+    socket: Optional[str] = None,
+    processes: bool = False,
+    abandon_after: Duration = 5,
+    helper: bool = True,
 ) -> Callable[[Handler], Worker]:
     """Make the decorated function a :class:`Worker`. In the script that is run, it starts to work here and now.
 
@@ -67,7 +110,9 @@ def work(
     """
 
     def decorate(handler: Handler) -> Worker:
-        worker = Worker(capsule, handler, concurrency=concurrency, lease=lease, socket=socket)
+        worker = Worker(
+            capsule, handler, concurrency=concurrency, lease=lease, socket=socket, processes=processes, abandon_after=abandon_after, helper=helper
+        )
         if handler.__module__ == "__main__" and not _terminated:
             run(worker)
         return worker
@@ -80,11 +125,33 @@ def run(*workers: Worker, stop: Optional[threading.Event] = None) -> None:
 
     Then they take nothing more, finish and settle what runs, and run returns. A second Ctrl-C ends it at once.
     Signals are heard in the main thread only; elsewhere set ``stop``. Raises :class:`FairleadError` when an agent refuses
-    to serve a worker, for instance because it has no such capsule.
+    to serve a worker, for instance because it has no such capsule, and with the code ``abandoned`` when abandoned handlers fill
+    half of a worker's slots.
     """
     stop = stop or threading.Event()
+    if asyncio._get_running_loop() is not None:
+        raise RuntimeError("run() cannot be called from a running event loop: await run_async() instead")
+    loop = asyncio.new_event_loop()
     with _signals(stop):
-        asyncio.run(run_async(*workers, stop=stop))
+        try:
+            asyncio.set_event_loop(loop)
+            loop.run_until_complete(run_async(*workers, stop=stop))
+        finally:
+            stop.set()
+            _close(loop)
+
+
+def _close(loop: asyncio.AbstractEventLoop) -> None:
+    """Close the loop as asyncio.run does, but without waiting for ever for a handler that swallows its cancellation."""
+    try:
+        if tasks := asyncio.all_tasks(loop):
+            for task in tasks:
+                task.cancel()
+            loop.run_until_complete(asyncio.wait(tasks, timeout=LEFTOVER))
+        loop.run_until_complete(loop.shutdown_asyncgens())
+    finally:
+        asyncio.set_event_loop(None)
+        loop.close()
 
 
 async def run_async(*workers: Worker, stop: Optional[threading.Event] = None) -> None:
@@ -93,8 +160,8 @@ async def run_async(*workers: Worker, stop: Optional[threading.Event] = None) ->
     Cancelled again, or after ``stop``, it ends at once, and the agent gives what still runs to others.
     """
     stop = stop or threading.Event()
-    engines = [worker._engine(stop) for worker in workers]
-    ended = asyncio.gather(*(_driven(engine) for engine in engines))
+    drivers = [worker._driver(stop) for worker in workers]
+    ended = asyncio.gather(*(_driven(driver) for driver in drivers))
     try:
         problems = await asyncio.shield(ended)
     except asyncio.CancelledError:
@@ -103,15 +170,15 @@ async def run_async(*workers: Worker, stop: Optional[threading.Event] = None) ->
             await ended
         raise
     finally:
-        for engine in engines:
-            engine.close()
+        for driver in drivers:
+            driver.close()
     for problem in problems:
         if problem is not None:
             raise problem
 
 
-def _driven(engine: Engine) -> asyncio.Future[Optional[Exception]]:
-    """Run the engine in a thread, and return what it raises. The loop's executor would keep the process from ending at once."""
+def _driven(driver: Driver) -> asyncio.Future[Optional[Exception]]:
+    """Run the driver in a thread, and return what it raises. The loop's executor would keep the process from ending at once."""
     loop = asyncio.get_running_loop()
     end: asyncio.Future[Optional[Exception]] = loop.create_future()
 
@@ -122,7 +189,7 @@ def _driven(engine: Engine) -> asyncio.Future[Optional[Exception]]:
     def drive() -> None:
         problem: Optional[Exception] = None
         try:
-            engine.run()
+            driver.run()
         except Exception as raised:
             problem = raised
         if not loop.is_closed():
@@ -141,7 +208,7 @@ os.register_at_fork(after_in_child=lambda: [signal.signal(signal.SIGTERM, handle
 
 @contextmanager
 def _signals(stop: threading.Event) -> Iterator[None]:
-    """Set stop at SIGTERM and Ctrl-C. A second Ctrl-C does what it did before."""
+    """Set stop at SIGTERM and Ctrl-C. A second Ctrl-C, if it is no echo of the first, does what it did before."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
@@ -150,12 +217,16 @@ def _signals(stop: threading.Event) -> Iterator[None]:
         global _terminated
         _terminated = _terminated or number == signal.SIGTERM
         if number == signal.SIGINT:
-            signal.signal(number, before[signal.SIGINT])
+            interrupts.append(time.monotonic())
+            if interrupts[-1] - interrupts[0] > ECHO:
+                signal.signal(number, before[signal.SIGINT])
+                signal.raise_signal(number)
         if not heard:  # setting an event is not for a signal that interrupts just that
             heard.append(number)
             stop.set()
 
     heard: List[int] = []
+    interrupts: List[float] = []
     before = {number: signal.signal(number, told) or signal.SIG_DFL for number in (signal.SIGTERM, signal.SIGINT)}
     _replaced.append(before[signal.SIGTERM])
     try:

@@ -1,0 +1,78 @@
+"""The calls for asyncio programs.
+
+Short calls run in the loop's executor, which bounds and reuses connections. A wait is long, so it holds a connection but no thread.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine
+from functools import wraps
+from typing import TYPE_CHECKING, Any, Callable, TypeVar
+
+from .batch import publish_batch
+from .connection import PATIENCE, refusal, socket_path
+from .errors import Duration, FairleadError
+from .lookup import Job, Waiting, cancel, job
+from .publishing import publish
+from .values import Name
+
+if TYPE_CHECKING:
+    from typing_extensions import ParamSpec
+
+    P = ParamSpec("P")
+
+T = TypeVar("T")
+
+
+def _awaitable(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
+    @wraps(function)
+    async def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        return await asyncio.to_thread(function, *args, **kwargs)
+
+    return call
+
+
+publish_async = _awaitable(publish)
+publish_batch_async = _awaitable(publish_batch)
+job_async = _awaitable(job)
+cancel_async = _awaitable(cancel)
+
+
+async def wait_async(
+    queue: str,
+    seq: int | None = None,
+    *,
+    id: Name | None = None,
+    key: Name | None = None,
+    timeout: Duration | None = None,
+    socket: str | None = None,
+) -> Job:
+    """Like :func:`wait`. Cancelling it ends the wait, not the job."""
+    waiting = Waiting(await job_async(queue, seq, id=id, key=key, socket=socket), timeout)
+    while not waiting.over():
+        try:
+            waiting.answered(await _get(socket_path(socket), waiting.request()))
+        except FairleadError as error:
+            waiting.failed(error)
+        await asyncio.sleep(waiting.pause())
+    return waiting.job
+
+
+async def _get(socket: str, path: str) -> bytes:
+    """Ask in HTTP/1.0, whose answer is never chunked and ends with the connection."""
+    try:
+        reader, writer = await asyncio.open_unix_connection(socket)
+        try:
+            writer.write(f"GET {path} HTTP/1.0\r\nHost: agent\r\n\r\n".encode())
+            head, body = (await asyncio.wait_for(reader.read(), PATIENCE)).split(b"\r\n\r\n", 1)
+        finally:
+            writer.close()
+        status = int(head.split()[1])
+        if b"\r\ncontent-length: %d\r\n" % len(body) not in head.lower() + b"\r\n":
+            raise ConnectionError("the connection ended")
+    except (OSError, ValueError, IndexError, asyncio.TimeoutError) as problem:
+        raise FairleadError("outcome_unknown", f"the answer of the agent on {socket} did not come: {problem!r}") from problem
+    if status >= 400:
+        raise refusal(status, body)
+    return body

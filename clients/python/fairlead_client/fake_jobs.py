@@ -1,0 +1,81 @@
+"""The job history of :class:`fairlead_client.testing.FakeAgent`, which guards it with its lock."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from typing import Any
+
+from .errors import FairleadError
+from .lookup import ENDED
+from .messages import Message
+
+STATES = ENDED | {"delayed", "waiting", "running", "retrying"}
+
+
+def _now() -> str:
+    return datetime.now(timezone.utc).isoformat()
+
+
+@dataclass
+class Record:
+    """What has happened to one job."""
+
+    message: Message
+    timeout: float = 0
+    state: str = "waiting"
+    attempts: list[dict[str, Any]] = field(default_factory=list)
+    progress: Any = None
+    output: Any = None
+
+    def started(self) -> None:
+        self.state = "running"
+        self.attempts.append({"attempt": len(self.attempts) + 1, "started_at": _now(), "agent": "fake"})
+
+    def settled(self, settlement: Mapping[str, Any], state: str) -> None:
+        self.state = state
+        self.progress = None
+        self.output = settlement.get("output")
+        if settlement["result"] == "snooze":
+            del self.attempts[-1:]
+        elif self.attempts:
+            self.attempts[-1].update(ended_at=_now(), error=settlement.get("reason", ""))
+
+
+class History:
+    """All jobs of a fake agent."""
+
+    def __init__(self) -> None:
+        self._records: dict[int, Record] = {}
+
+    def of(self, message: Message) -> Record:
+        return self._records.setdefault(message.seq, Record(message))
+
+    def find(self, queue: str, query: Mapping[str, Any]) -> list[Record]:
+        """Return the jobs with the query's seq, id, key and state: newest first if it has an id."""
+        if query.get("state", "done") not in STATES:
+            raise FairleadError("bad_request", f"state {query['state']!r}: use one of {', '.join(sorted(STATES))}", status=400)
+        wanted = {"queue": queue, **{name: str(query[name]) for name in ("seq", "id", "key") if name in query}}
+        found = [
+            record
+            for record in self._records.values()
+            if query.get("state", record.state) == record.state and all(str(getattr(record.message, n)) == v for n, v in wanted.items())
+        ]
+        return found[::-1] if "id" in query else found
+
+    def holder(self, queue: str, key: str, id: str) -> Record | None:
+        """Return the job of which a new one with this id would be a duplicate."""
+        found = self.find(queue, {"id": id, "key": key}) if id else []
+        return found[0] if found and found[0].state != "cancelled" else None
+
+    def view(self, record: Record) -> dict[str, Any]:
+        """Return a job as an agent writes it."""
+        message = record.message
+        job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "priority")}
+        job.update(state=record.state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
+        job.update(progress=record.progress, output=record.output)
+        if record.state == "waiting":
+            others = self.find(message.queue, {"key": message.key, "state": "waiting"})
+            job["ahead"] = sum(other.message.priority == message.priority and other.message.seq < message.seq for other in others)
+        return job

@@ -1,0 +1,154 @@
+"""The socket of :class:`fairlead_client.testing.FakeAgent`."""
+
+from __future__ import annotations
+
+import json
+import select
+import socket
+import struct
+import sys
+from base64 import b64decode
+from datetime import datetime, timedelta, timezone
+from http.server import BaseHTTPRequestHandler
+from socketserver import ThreadingUnixStreamServer
+from typing import TYPE_CHECKING, Any
+from urllib.parse import parse_qsl, quote, unquote, urlsplit
+
+from .errors import FairleadError
+from .messages import FRAMES
+
+if TYPE_CHECKING:
+    from .testing import FakeAgent
+
+_FIELDS = ("key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token", "cost", "snoozes", "max_attempts")
+
+
+def written(time: datetime) -> str:
+    """Return the time as an agent writes it."""
+    return time.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
+
+
+def _error(refused: FairleadError) -> dict[str, Any]:
+    return {"error": {"code": refused.code, "message": refused.message, "reason": refused.reason}}
+
+
+class Server(ThreadingUnixStreamServer):
+    daemon_threads = True
+    request_queue_size = 1024
+
+    def __init__(self, agent: FakeAgent) -> None:
+        self.agent = agent
+        self.connections: set[socket.socket] = set()
+        super().__init__(agent.address[len("unix://") :], Exchange)
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        if not isinstance(sys.exc_info()[1], OSError):  # clients may go away
+            super().handle_error(request, client_address)
+
+
+class Exchange(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    server: Server
+
+    def setup(self) -> None:
+        super().setup()
+        self.server.connections.add(self.connection)
+
+    def finish(self) -> None:
+        self.server.connections.discard(self.connection)
+        try:
+            super().finish()
+        except OSError:
+            pass
+
+    def log_message(self, format: str, *_: object) -> None:
+        pass
+
+    def session(self) -> None:
+        agent = self.server.agent
+        self.send_response(200)
+        self.send_header("Transfer-Encoding", "chunked")
+        self.end_headers()
+        self.close_connection = True
+        try:
+            with agent.changed:
+                agent.sessions.add(self)
+                self.event({"session": f"s{id(self)}"})
+            self.connection.recv(1)
+        finally:
+            with agent.changed:
+                agent.sessions.discard(self)
+                agent.changed.notify_all()
+
+    def event(self, event: dict[str, str]) -> None:
+        line = json.dumps(event).encode() + b"\n"
+        self.wfile.write(b"%x\r\n%s\r\n" % (len(line), line))
+
+    def do_POST(self) -> None:
+        try:
+            self.route()
+        except FairleadError as refused:
+            self.answer(refused.status, json.dumps(_error(refused)).encode())
+
+    do_GET = do_POST
+
+    def route(self) -> None:
+        agent, url = self.server.agent, urlsplit(self.path)
+        query = dict(parse_qsl(url.query, keep_blank_values=True))
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        _, _, kind, name, call, detail, *_ = [unquote(part) for part in url.path.split("/")] + 3 * [""]
+        if kind == "session":
+            self.session()
+        elif kind == "settle":
+            results = [{"token": s["token"], "status": agent.settle(s)} for s in json.loads(body)]
+            self.answer(200, json.dumps({"results": results}).encode())
+        elif call == "pull":
+            self.pull(name, int(query["max"]))
+        elif call == "messages":
+            headers = {name.lower(): value.encode("latin-1").decode() for name, value in self.headers.items()}
+            self.answer(201, json.dumps(agent.publish(name, body, headers)).encode())
+        elif call == "batch":
+            self.answer(200, "".join(json.dumps(self.publish_line(name, json.loads(line))) + "\n" for line in body.splitlines()).encode())
+        elif detail == "cancel":
+            self.answer(200, json.dumps(agent.cancel(name, json.loads(body))).encode())
+        elif not detail:
+            self.answer(200, json.dumps({"jobs": agent.jobs(name, query)}).encode())
+        elif found := agent.jobs(name, {**query, "seq": detail}):
+            self.answer(200, json.dumps(found[0]).encode())
+        else:
+            raise FairleadError("unknown_job", f"queue {name} has no job {detail}", status=404)
+
+    def publish_line(self, queue: str, line: dict[str, Any]) -> dict[str, Any]:
+        data = b64decode(line.pop("data_base64"))
+        headers = {f"fairlead-header-{name.lower()}": value for name, value in line.pop("headers").items()}
+        headers["content-type"] = line.pop("content_type", "")
+        headers["fairlead-key"] = quote(line.pop("key", ""))
+        headers.update((f"fairlead-{name}", value) for name, value in line.items())
+        try:
+            return self.server.agent.publish(queue, data, headers)
+        except FairleadError as refused:
+            return _error(refused)
+
+    def pull(self, capsule: str, most: int) -> None:
+        agent, gone = self.server.agent, select.poll()
+        gone.register(self.connection, select.POLLIN)
+        with agent.changed:
+            while not (taken := agent.take(capsule, most)) and not gone.poll(0):
+                agent.changed.wait(0.02)
+        deadline = datetime.now(timezone.utc) + timedelta(seconds=agent.lease)
+        frames = b""
+        for message in taken:
+            fields = {name: getattr(message, name) for name in _FIELDS}
+            times = {"deadline": written(deadline), "enqueued_at": written(message.enqueued_at)}
+            if message.timeout_at:
+                times["timeout_at"] = written(message.timeout_at)
+            meta = json.dumps({**fields, **times}).encode()
+            frames += struct.pack(">II", 4 + len(meta) + len(message.data), len(meta)) + meta + message.data
+        self.answer(200 if taken else 204, frames)
+
+    def answer(self, status: int, body: bytes) -> None:
+        self.send_response(status)
+        self.send_header("Content-Type", FRAMES)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)

@@ -1,0 +1,70 @@
+"""The engine's record of one job, and the interfaces between the engine and the handlers."""
+
+from __future__ import annotations
+
+import math
+import time
+from typing import Any, NamedTuple, Protocol
+
+from .messages import moment
+from .settling import Settlement
+
+Delivery = tuple[dict[str, Any], bytes]
+
+
+class Settings(NamedTuple):
+    """What an engine needs to know. Durations are seconds."""
+
+    capsule: str
+    concurrency: int
+    lease: float | None
+    path: str  #: of the agent's socket; "" is looked up at each connect
+    abandon_after: float
+    hang_up: float
+    flush: float
+
+
+class Handlers(Protocol):
+    """The side that runs the user's code, as the engine sees it. No method waits for that code."""
+
+    def begin(self, deliveries: list[Delivery], received: float) -> None:
+        """Run jobs that arrived at this Unix time."""
+
+    def revoke(self, token: str, reason: str) -> None:
+        """Tell a handler to stop."""
+
+    def probe(self) -> None:
+        """Call the listener's ``alive`` as soon as code can run there."""
+
+
+class Listener(Protocol):
+    """The engine, as the handlers' side sees it."""
+
+    def ended(self, settlement: Settlement) -> None:
+        """Settle a job whose handler has ended."""
+
+    def progress(self, token: str, value: str) -> None:
+        """Publish a job's progress, which is JSON text."""
+
+    def alive(self) -> None:
+        """Answer a probe."""
+
+
+class Held:
+    """A job in hand, and its lease. Times are of the monotonic clock."""
+
+    __slots__ = ("delivery", "extend_at", "lease", "limit", "progress", "revoked", "running", "token", "void")
+
+    def __init__(self, delivery: dict[str, Any], lease: float, left: float, now: float) -> None:
+        self.delivery = delivery
+        self.token: str = delivery["token"]
+        self.lease = lease
+        self.extend_at = now + left / 3
+        self.limit = now + moment(delivery["timeout_at"]).timestamp() - time.time() if "timeout_at" in delivery else math.inf
+        self.running = True
+        self.revoked = ""  # why
+        self.void = False  # an ack must not count: the handler was told to stop, and the agent may not know that
+        self.progress = ""
+
+    def __repr__(self) -> str:
+        return f"job {self.delivery['seq']} of {self.delivery['queue']} (key {self.delivery['key']!r})"

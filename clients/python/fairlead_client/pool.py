@@ -1,0 +1,179 @@
+"""A pool of forked processes, for CPU-bound handlers.
+
+Each running job has a process to itself, and a thread that waits for it. So a crash costs one attempt of one job, and a time limit can kill exactly that job.
+"""
+
+from __future__ import annotations
+
+import os
+import queue
+import signal
+import socket
+import sys
+import threading
+import warnings
+from contextlib import suppress
+from functools import partial
+from typing import Any, Callable
+
+from .channel import Channel
+from .crew import Threads, call
+from .messages import Message
+from .outcome import settlement
+from .settling import Settlement
+
+_PR_SET_PDEATHSIG = 1
+
+_forking = threading.Lock()  # no sibling may inherit a child's end of its channel
+
+
+class Processes(Threads):
+    """Run a plain function, each message in a process. A process is killed ``kill_after`` seconds past its job's time limit."""
+
+    def __init__(self, handler: Callable[[Any], Any], size: int, kill_after: float) -> None:
+        super().__init__(handler, size)
+        self._kill_after = kill_after
+        self._lock = threading.Lock()  # guards what follows
+        self._idle: list[_Child] = []
+        self._busy: dict[str, _Child] = {}
+
+    def end(self) -> None:
+        with self._lock:
+            for child in self._busy.values():
+                child.kill()
+            while self._idle:
+                self._idle.pop().reap()
+        super().end()
+
+    def _interrupt(self, message: Message) -> None:
+        with self._lock:
+            child = self._busy.get(message.token)
+        if child is None:
+            return
+        child.channel.send("revoke", message.token, message.revoked_reason)
+        if message.revoked_reason == "timeout":
+            timer = threading.Timer(self._kill_after, self._kill, [message.token])
+            timer.daemon = True
+            timer.start()
+
+    def _kill(self, token: str) -> None:
+        with self._lock:
+            if token in self._busy:
+                self._busy[token].kill()
+
+    def _child(self) -> _Child:
+        with self._lock:
+            while self._idle:
+                child = self._idle.pop()
+                if child.usable():
+                    return child
+                child.reap()
+        return _Child(self._handler)
+
+    def _run(self, message: Message) -> Settlement:
+        try:
+            child = self._child()
+        except OSError as problem:
+            return settlement(message, problem)
+        child.channel.send("run", message.data, message._delivery)
+        with self._lock:
+            self._busy[message.token] = child
+        if message.revoked_reason:
+            self._interrupt(message)
+        result = child.result(self._listener.progress)
+        with self._lock:
+            del self._busy[message.token]
+            if result is not None:
+                self._idle.append(child)
+                return result
+        return settlement(message, ChildProcessError(f"the handler's process {child.reap()}"))
+
+
+class _Child:
+    """One process of the pool, in a process group of its own."""
+
+    def __init__(self, handler: Callable[[Any], Any]) -> None:
+        self._killed = False
+        with _forking, warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)  # about forking beside threads: the child shares no lock with the worker's
+            ours, theirs = socket.socketpair()
+            self.channel = Channel(ours)
+            _flush()
+            self._pid = os.fork()
+            if self._pid:
+                theirs.close()
+        if self._pid == 0:
+            try:
+                _detach()
+                _serve(handler, Channel(theirs))
+            finally:
+                os._exit(1)
+
+    def usable(self) -> bool:
+        return not self._killed and self.channel.quiet()
+
+    def result(self, progress: Callable[[str, str], None]) -> Settlement | None:
+        """Wait for the running job's settlement. None means that the process has died."""
+        for name, *arguments in self.channel:
+            if name == "ended":
+                return dict(arguments[0])
+            progress(*arguments)
+        return None
+
+    def kill(self) -> None:
+        self._killed = True
+        for target in (self._pid, -self._pid):
+            with suppress(OSError):
+                os.kill(target, signal.SIGKILL)
+
+    def reap(self) -> str:
+        """End the process, and return how it ended."""
+        self.kill()
+        self.channel.close()
+        try:
+            code = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
+        except ChildProcessError:  # the program reaps its children itself
+            return "has ended"
+        return f"exited with code {code}" if code >= 0 else f"died of signal {-code} ({signal.strsignal(-code)})"
+
+
+def _detach() -> None:
+    """Leave stop signals to the worker, which drains, and die with the worker."""
+    os.setpgid(0, 0)
+    signal.set_wakeup_fd(-1)
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda *_: None)  # unlike SIG_IGN, programs that the handler starts do not inherit this
+    if sys.platform == "linux":
+        with suppress(ImportError, OSError):
+            import ctypes
+
+            ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def _serve(handler: Callable[[Any], Any], channel: Channel) -> None:
+    """Run jobs in the child's main thread, while another thread listens for revocations."""
+    given: queue.SimpleQueue[Message] = queue.SimpleQueue()
+
+    def listen() -> None:
+        message = None
+        for name, *arguments in channel:
+            if name == "run":
+                message = Message(*arguments)
+                message._on_progress = partial(channel.send, "progress")
+                given.put(message)
+            elif message is not None and message.token == arguments[0]:
+                message.revoked_reason = arguments[1]
+                message.revoked.set()
+        os.killpg(os.getpid(), signal.SIGKILL)
+
+    threading.Thread(target=listen, daemon=True).start()
+    while True:
+        result = call(handler, given.get())
+        _flush()
+        channel.send("ended", result)
+
+
+def _flush() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(AttributeError, OSError, ValueError):
+            stream.flush()

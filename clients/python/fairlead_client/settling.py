@@ -1,0 +1,70 @@
+"""Sending settlements to agents of any version."""
+
+from __future__ import annotations
+
+import json
+import logging
+from typing import Any
+
+from .connection import Connection
+from .errors import FairleadError
+
+log = logging.getLogger("fairlead_client")
+
+Settlement = dict[str, Any]
+"""An entry of a settle request. Its ``output`` and ``progress`` are JSON text already."""
+
+MAX_REQUEST = 2 << 20  # bytes: half of what the agent takes
+
+
+class Settler:
+    """Sends lists of settlements over a connection of its own, for one thread."""
+
+    def __init__(self, path: str) -> None:
+        self._connection = Connection(path)
+        self._warned = False
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def ask(self, settlements: list[Settlement]) -> list[str]:
+        """Return the status of each settlement: unavailable, when the agent is.
+
+        An agent refuses a whole list for one entry: an older one knows no snooze, cost, output or progress. The list is then split,
+        and only an entry that is refused by itself is reduced to what every agent takes.
+        """
+        body = _encode(settlements)
+        if len(body) > MAX_REQUEST and len(settlements) > 1:
+            return self._ask_halves(settlements)
+        try:
+            return [result["status"] for result in json.loads(self._connection.call("POST", "/v1/settle", body))["results"]]
+        except FairleadError as refused:
+            if refused.status not in (400, 413) or settlements == [_basic(settlements[0])]:
+                return [refused.code if 400 <= refused.status < 500 else "unavailable"] * len(settlements)
+            if len(settlements) > 1:
+                return self._ask_halves(settlements)
+            if not self._warned:
+                self._warned = True
+                log.warning("%s. The agent may need an upgrade; settling without cost, output and progress, and a snooze as a retry", refused)
+            return self.ask([_basic(settlements[0])])
+
+    def _ask_halves(self, settlements: list[Settlement]) -> list[str]:
+        half = len(settlements) // 2
+        return self.ask(settlements[:half]) + self.ask(settlements[half:])
+
+
+def _basic(settlement: Settlement) -> Settlement:
+    basic = {name: settlement[name] for name in ("token", "result", "delay", "reason", "lease") if name in settlement}
+    if basic["result"] == "snooze":
+        basic["result"] = "nack"
+    return basic
+
+
+def _encode(settlements: list[Settlement]) -> bytes:
+    if not any("output" in one or "progress" in one for one in settlements):
+        return json.dumps(settlements, separators=(",", ":")).encode()
+    entries = (
+        ",".join(f'"{name}":{value if name in ("output", "progress") else json.dumps(value)}' for name, value in one.items())
+        for one in settlements
+    )
+    return ("[{" + "},{".join(entries) + "}]").encode()

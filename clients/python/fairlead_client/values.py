@@ -1,0 +1,98 @@
+"""Python values as the agent reads them. Text passes through, so that the agent's parsers decide what it means."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Mapping
+from datetime import datetime
+from decimal import Decimal
+from enum import Enum
+from numbers import Real
+from typing import Any, Callable, Union
+from uuid import UUID
+
+from .errors import spelled
+
+Name = Union[str, int, UUID]
+"""A key or an id. Numbers and UUIDs stand for their text."""
+
+Payload = Union[bytes, str, Mapping[str, Any], list[Any]]
+
+HEADER_NAME = re.compile("[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+
+
+def text(option: str, value: Any) -> str:
+    """Return a name or a number as text: 42 and 42.0 are the same tenant."""
+    if isinstance(value, Enum):
+        value = value.value
+    if isinstance(value, bytes):
+        return value.decode()
+    if isinstance(value, (str, UUID)):
+        return str(value)
+    if isinstance(value, bool) or not isinstance(value, (Real, Decimal)) or not math.isfinite(value):
+        raise TypeError(f"{option} is {value!r}: use a str or a number")
+    return str(math.floor(value) if value == math.floor(value) else value)
+
+
+def _duration(option: str, value: Any) -> str:
+    try:
+        return spelled(value)
+    except (TypeError, ValueError):
+        if isinstance(value, str):
+            return value
+        raise TypeError(f"{option} is {value!r}: use seconds, a timedelta or text such as '5m'") from None
+
+
+def _time(option: str, value: Any) -> str:
+    return value.astimezone().isoformat() if isinstance(value, datetime) else text(option, value)
+
+
+def _replace(option: str, value: Any) -> str:
+    if isinstance(value, bool):
+        return "true" if value else ""
+    return _duration(option, value)
+
+
+def _compress(option: str, value: Any) -> str:
+    if isinstance(value, bool):
+        return "gzip" if value else ""
+    return text(option, value)
+
+
+_WRITERS: dict[str, Callable[[str, Any], str]] = {
+    "key": text,
+    "priority": text,
+    "id": text,
+    "plan": text,
+    "weight": text,
+    "cost": text,
+    "content_type": text,
+    "delay": _duration,
+    "ttl": _duration,
+    "timeout": _duration,
+    "at": _time,
+    "replace": _replace,
+    "compress": _compress,
+}
+
+
+def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **options: Any) -> tuple[bytes, dict[str, str], dict[str, str]]:
+    """Return a message's payload, its options by their names in a batch line, and its application headers. None is "not given"."""
+    fields = {}
+    for option, value in options.items():
+        if option not in _WRITERS:
+            raise TypeError(f"a message has no option {option}")
+        if value is not None and (written := _WRITERS[option](option, value)):
+            fields[option] = written
+    if isinstance(data, (Mapping, list)):
+        data = json.dumps(dict(data) if isinstance(data, Mapping) else data)
+        fields.setdefault("content_type", "application/json")
+    if not isinstance(data, (str, bytes, bytearray, memoryview)):
+        raise TypeError(f"data is of type {type(data).__name__}: use bytes, a str, a dict or a list")
+    own = {name: f"{value}" for name, value in (headers or {}).items() if value is not None}
+    for name in own:
+        if not HEADER_NAME.fullmatch(name):
+            raise ValueError(f"{name!r} cannot name a header: use letters, digits and -")
+    return data.encode() if isinstance(data, str) else bytes(data), fields, own

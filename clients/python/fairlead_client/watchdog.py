@@ -1,0 +1,57 @@
+"""Decides what becomes of handlers that outlive their time limits. It has no clock and no threads."""
+
+from __future__ import annotations
+
+import math
+
+from .errors import FairleadError
+from .held import Held
+
+LIMIT_SLACK = 0.25
+"""Seconds past a time limit in which the agent's own revocation is expected."""
+
+MIN_ABSENCE = 30.0
+"""The least seconds without an agent after which jobs are presumed lost: the default ack_wait, after which a leader hands them out again."""
+
+MIN_PROBE = 3.0
+"""The least seconds that a process has to answer a probe."""
+
+
+class Watchdog:
+    """Tracks abandoned handlers, and whether one of them blocks the whole process."""
+
+    def __init__(self, concurrency: int, grace: float) -> None:
+        self._concurrency = concurrency
+        self._grace = grace
+        self.abandoned: dict[str, Held] = {}
+        self.probed_at = math.inf  # of the probe that is still unanswered
+        self.away_since = math.inf  # the end of the last session, until the next one
+
+    def overdue(self, held: Held, now: float) -> str:
+        """Return why a running job must be revoked although the agent has not said so, or ""."""
+        if now > held.limit + LIMIT_SLACK:
+            return "timeout"
+        if now > self.away_since + max(held.lease, MIN_ABSENCE):
+            return "expired"
+        return ""
+
+    def abandons(self, held: Held, now: float) -> bool:
+        """Abandon a running handler whose grace has just run out, and report whether it has."""
+        if not held.revoked or now < held.limit + self._grace or held.token in self.abandoned:
+            return False
+        self.abandoned[held.token] = held
+        self.probed_at = min(self.probed_at, now)
+        return True
+
+    def blocked(self, now: float) -> bool:
+        """Report whether no code has run in the handlers' process since one of them was abandoned."""
+        return now > self.probed_at + max(self._grace, MIN_PROBE)
+
+    def names(self) -> str:
+        return ", ".join(map(repr, self.abandoned.values()))
+
+    def error(self) -> FairleadError | None:
+        """Return the error that ends the worker, if it has to end."""
+        if 2 * len(self.abandoned) < self._concurrency:
+            return None
+        return FairleadError("abandoned", f"handlers that ignore their timeout fill half of the worker's slots: {self.names()}")

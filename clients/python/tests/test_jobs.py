@@ -1,0 +1,130 @@
+"""Jobs from the publisher's side, and what handlers report."""
+
+import asyncio
+import os
+import tempfile
+import threading
+import unittest
+from unittest import mock
+from uuid import UUID
+
+import fairlead_client as fl
+from fairlead_client.discovery import dev_socket
+from fairlead_client.testing import FakeAgent, message
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.agent = FakeAgent(max_attempts=2).__enter__()
+        self.addCleanup(self.agent.__exit__)
+
+
+class TestJobs(Case):
+    def test_a_job_tells_its_story(self):
+        def handle(message):
+            if not message.snoozes:
+                raise fl.Snooze("1m 30s", scope="key")
+            if message.attempt == 1:
+                raise KeyError("é" * 5000)
+            message.output = {"sum": message.json()["n"] + message.cost}
+            message.cost = 0
+
+        fl.publish("q", {"n": 1}, key=42, id=17, cost=1200)
+        self.assertEqual(fl.wait("q", 1, timeout=0.01).ahead, 0)
+        with self.assertLogs("fairlead_client", "ERROR"):
+            self.agent.work(fl.Worker("q", handle))
+        job = fl.wait("q", id="17", key=42.0)
+        self.assertEqual((job.state, job.attempt, job.output), ("done", 2, {"sum": 1201}))
+        self.assertRegex(job.attempts[0].error, r"(?s)^KeyError: 'é+\nTraceback.*test_jobs.py.*in handle")
+        self.assertLessEqual(len(job.attempts[0].error.encode()), 1024)
+        snoozed, _, done = self.agent.settled
+        self.assertEqual((snoozed.delay, snoozed.scope, done.cost), ("90.000000s", "key", 0))
+
+    def test_duplicates_replacements_and_cancellations(self):
+        duplicates = [fl.publish("q", id="a", key=key).duplicate for key in ("x", "x", "y")]
+        self.assertEqual(duplicates, [False, True, False])
+        fl.publish("q", id="a", key="x", replace=True)
+        self.assertEqual([fl.cancel("q", id="a", key="y") for _ in range(2)], [True, False])
+        fl.publish("q", id="a", key="y")
+        self.assertEqual([job.state for job in fl.jobs("q")], ["replaced", "cancelled", "waiting", "waiting"])
+        with self.assertRaisesRegex(fl.FairleadError, "unknown_job"):
+            fl.job("q", id="b")
+
+    def test_a_bad_line_of_a_batch_fails_alone(self):
+        with mock.patch("fairlead_client.batch.LINES_PER_REQUEST", 2):
+            results = fl.publish_batch("q", [{"data": b"\xff", "priority": "HIGH"}, {"priority": "urgent"}, {"key": "100%25"}])
+        self.assertEqual([result.error.code if result.error else result.seq for result in results], [1, "bad_request", 2])
+        with self.assertRaisesRegex(TypeError, r"messages\[1\].*prio"):
+            fl.publish_batch("q", [{}, {"prio": 1}])
+        self.assertEqual([(one.data, one.priority, one.key) for one in self.agent.waiting], [(b"\xff", 0, ""), (b"", 1, "100%25")])
+
+    def test_asyncio_waits_beside_its_worker(self):
+        async def handle(message):
+            await asyncio.sleep(0.1)
+            message.output = "ok"
+
+        async def main():
+            published = await fl.publish_async("q", "x")
+            worker = asyncio.ensure_future(fl.run_async(fl.Worker("q", handle)))
+            job = await fl.wait_async("q", published.seq)
+            worker.cancel()
+            await asyncio.wait([worker])
+            return job
+
+        self.assertEqual(asyncio.run(main()).output, "ok")
+
+    def test_values_as_people_write_them(self):
+        published = fl.publish("q", "x", key=0, id=UUID(int=1), priority=2.0, replace=None, delay="1d", headers={"N": 1, "None": None})
+        self.assertEqual((published.key, published.priority, self.agent.waiting[0].headers), ("0", 2, {"n": "1"}))
+        self.assertEqual(message({"a": 1}, priority="low").priority, 2)
+        for option, wrong in (("key", object()), ("id", True), ("cost", float("nan")), ("ttl", [])):
+            with self.subTest(option), self.assertRaisesRegex(TypeError, option):
+                fl.publish("q", **{option: wrong})
+        for name, wrong in (("cost", -1), ("cost", "1"), ("progress", "x" * 1024), ("progress", float("nan"))):
+            with self.subTest(name), self.assertRaisesRegex(ValueError, name):
+                setattr(message(), name, wrong)
+
+
+class TestProcesses(Case):
+    def test_a_crash_costs_one_attempt_of_one_job(self):
+        def handle(message):
+            if message.data == b"crash":
+                os._exit(3)
+            message.output = os.getpid()
+
+        for data in ("crash", "healthy"):
+            fl.publish("q", data)
+        with self.assertLogs("fairlead_client", "ERROR"):
+            self.agent.work(fl.Worker("q", handle, concurrency=2, processes=True))
+        crashed, healthy = fl.jobs("q")
+        self.assertEqual((crashed.state, healthy.state, healthy.attempt), ("dead", "done", 1))
+        self.assertIn("exited with code 3", crashed.attempts[0].error)
+        with self.assertRaises(ProcessLookupError):
+            os.kill(healthy.output, 0)
+
+    def test_a_time_limit_kills_the_process(self):
+        fl.publish("q", timeout=0.1)
+        with self.assertLogs("fairlead_client", "WARNING"), mock.patch("fairlead_client.worker.KILL_SHARE", 0):
+            self.agent.work(fl.Worker("q", lambda message: sum(range(10**12)), concurrency=1, processes=True))
+        self.assertEqual([attempt.error for attempt in fl.job("q", 1).attempts], ["timeout", "timeout"])
+
+    def test_a_worker_does_without_its_helper(self):
+        stop = threading.Event()
+        fl.publish("q")
+        with self.assertLogs("fairlead_client", "WARNING") as logs, mock.patch("sys.executable", "/nowhere/uwsgi"):
+            fl.run(fl.Worker("q", lambda message: stop.set()), stop=stop)
+        self.assertIn("no helper process", logs.output[0])
+        self.assertEqual(fl.job("q", 1).state, "done")
+
+
+class TestDiscovery(unittest.TestCase):
+    def test_only_a_private_folder_counts(self):
+        with tempfile.TemporaryDirectory() as temporary, mock.patch.dict(os.environ, TMPDIR=temporary):
+            folder = f"{temporary}/fairlead-dev-{os.geteuid()}"
+            os.mkdir(folder, 0o700)
+            os.symlink(f"{temporary}/s", f"{folder}/agent.sock")
+            self.assertIsNone(dev_socket())
+            open(f"{temporary}/s", "w").close()
+            self.assertEqual(dev_socket(), f"{temporary}/s")
+            os.chmod(folder, 0o777)
+            self.assertIsNone(dev_socket())
