@@ -1,5 +1,8 @@
 /// <reference types="node" />
 
+/** Milliseconds, or text such as `'1h30m'`. */
+export type Duration = number | string;
+
 /** A message as a handler gets it. */
 export interface Message {
   /** The payload as it was published. */
@@ -25,19 +28,33 @@ export interface Message {
   token: string;
   /** When it was stored. */
   enqueuedAt: Date;
+  /** The job is given up when this attempt fails; 0 is never. */
+  maxAttempts: number;
+  /** How often it was snoozed. */
+  snoozes: number;
+  /** When this attempt is revoked, if it has a time limit. */
+  timeoutAt?: Date;
+  /** What the publisher declared that the job would use. Assign what this attempt has really used: a whole number from 0 to 10⁹. */
+  cost: number;
+  /** Assign any value of at most 1 KiB as JSON, and readers of the job see it within two seconds. */
+  progress?: unknown;
+  /** Assign the job's result, any JSON value. It is stored when the handler returns, if the queue has a history. */
+  output?: unknown;
+  /** Decodes the payload as JSON. */
+  json<T = any>(): T;
 }
 
 export interface Context {
   /**
-   * Aborts when the message was revoked: it was cancelled, or its lease ended because the process stood still. Somebody else may work on it
-   * by now. Its `reason` is a {@link FairleadError} with the code `cancelled`, `expired` or `lease_lost`.
+   * Aborts when the message was revoked: it timed out, was cancelled, or its lease ended because the process stood still. Somebody else may work on it
+   * by now. Its `reason` is a {@link FairleadError} with the code `timeout`, `cancelled`, `expired` or `lease_lost`.
    */
   signal: AbortSignal;
 }
 
 /**
  * Works on one message. When it returns, the message is done. When it throws, the message is tried again after the queue's backoff; see
- * {@link Reject} and {@link RetryAfter}.
+ * {@link Reject}, {@link RetryAfter} and {@link Snooze}.
  */
 export type Handler = (message: Message, context: Context) => unknown;
 
@@ -48,10 +65,17 @@ export interface WorkOptions {
    * Milliseconds without a sign of this worker after which others get its messages. Default: the capsule's lease. It is extended while a
    * handler runs. A worker that dies gives its messages back at once.
    */
-  lease?: number;
+  lease?: Duration;
+  /**
+   * How long a handler may run past its job's time limit before it is abandoned. When such handlers fill half of the slots, the worker drains
+   * and rejects with the code `abandoned`. Default: 5 seconds.
+   */
+  abandonAfter?: Duration;
+  /** Whether a helper thread talks to the agent, so that handlers which block the event loop keep their jobs. Default: true. */
+  helper?: boolean;
   /** Stops the worker when it aborts. Without it, SIGTERM and SIGINT do. */
   signal?: AbortSignal;
-  /** The agent's address. Default: `FAIRLEAD_SOCKET`, else `unix:///run/fairlead/agent.sock`. */
+  /** The agent's address. Default: `FAIRLEAD_SOCKET`, else `unix:///run/fairlead/agent.sock`, else that of `fairlead run --dev`. */
   socket?: string;
   /**
    * Is told what a handler threw, with its message; and, without one, that the agent is away or has trouble. Default: prints to stderr.
@@ -70,23 +94,27 @@ export interface PublishOptions {
   /** A level's number, 0 is the highest, or its name. Default: the queue's. */
   priority?: number | string;
   /** The tenant. */
-  key?: string;
+  key?: string | number | bigint;
   /** The tenant's plan, from now on. */
   plan?: string;
   /** This message's weight, above 0, at most 1000. */
   weight?: number;
   /** Within the queue's `dedup_window`, a message with the same id and key is stored once. */
-  id?: string;
+  id?: string | number | bigint;
   /** With an id: replace the waiting message of that id. A number is the milliseconds after which the first one is delivered at the latest. */
-  replace?: true | number;
+  replace?: boolean | Duration;
   /** Milliseconds from now before which it is not delivered. */
-  delay?: number;
+  delay?: Duration;
   /** Or the time. */
   at?: Date | string;
   /** Milliseconds after which it is dropped if nobody took it. */
-  ttl?: number;
+  ttl?: Duration;
+  /** What the job will use, such as tokens: a whole number from 0 to 10⁹. Default: 1. */
+  cost?: number;
+  /** The time limit of each attempt. */
+  timeout?: Duration;
   /** Compress this one, whatever the queue says. */
-  compress?: 'gzip';
+  compress?: 'gzip' | boolean;
   /** Default: `application/json` for what is neither text nor bytes. */
   contentType?: string;
   /** Headers for the consumer. */
@@ -113,6 +141,77 @@ export interface Published {
  */
 export function publish(queue: string, data: unknown, options?: PublishOptions): Promise<Published>;
 
+export interface BatchMessage extends Omit<PublishOptions, 'socket'> {
+  data: unknown;
+}
+
+export interface BatchResult extends Pick<Published, 'seq' | 'duplicate' | 'delayed'> {
+  /** Why the message was not stored, or may not have been. */
+  error?: FairleadError;
+}
+
+export interface CallOptions {
+  /** The agent's address, as for {@link work}. */
+  socket?: string;
+}
+
+/**
+ * Stores many messages, and resolves with a result for each, in order. One that the agent refuses fails alone: check each `error`. A rejection
+ * means that nothing was stored.
+ */
+export function publishBatch(queue: string, messages: Iterable<BatchMessage>, options?: CallOptions): Promise<BatchResult[]>;
+
+export type JobState = 'delayed' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'cancelled' | 'expired' | 'evicted' | 'purged' | 'replaced';
+
+/** A job's state and history, without its payload. */
+export interface Job {
+  queue: string;
+  /** A delayed job has none yet, but a handle in `delayed`. */
+  seq?: number;
+  delayed?: string;
+  id?: string;
+  key: string;
+  priority: number;
+  state: JobState;
+  /** Whether it will never run again. */
+  ended: boolean;
+  /** How many attempts have started. */
+  attempt: number;
+  attempts: { attempt: number; startedAt?: Date; endedAt?: Date; agent?: string; error?: string }[];
+  enqueuedAt?: Date;
+  /** When a delayed or retrying job may start. */
+  nextAt?: Date;
+  endedAt?: Date;
+  /** Why a dead job was given up. */
+  reason?: string;
+  /** Of a waiting job: its tenant's jobs before it in its level, up to 1,000. */
+  ahead?: number;
+  /** The rule that keeps it waiting. */
+  heldBack?: { because: string; says: string; limit: number; waiting: number };
+  progress?: any;
+  output?: any;
+  /** The output was larger than the history keeps. */
+  outputDropped?: boolean;
+}
+
+/** A sequence number, what {@link publish} resolved with, or `{ id, key }`: the newest job with that id. */
+export type JobRef = number | ({ seq?: number } & Pick<PublishOptions, 'id' | 'key'>);
+
+/**
+ * Looks a job up; an id without a key, in every tenant. Rejects with the code `unknown_job` if there is none, or it has ended and is not in the
+ * queue's history.
+ */
+export function job(queue: string, ref: JobRef, options?: CallOptions): Promise<Job>;
+
+/** Yields a queue's jobs, fetching pages as needed. */
+export function jobs(queue: string, options?: CallOptions & Pick<PublishOptions, 'id' | 'key'> & { state?: JobState }): AsyncGenerator<Job>;
+
+/** Resolves with a job once it has ended, or as it is after `timeout`: check `ended`. A restart of the agent does not end the wait. */
+export function wait(queue: string, ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }): Promise<Job>;
+
+/** Cancels one job, and resolves with whether there was one. The queue needs `app_cancel: true`. An id without a key means the job without one. */
+export function cancel(queue: string, ref: JobRef, options?: CallOptions): Promise<boolean>;
+
 /** The agent refused, or did not answer. */
 export class FairleadError extends Error {
   constructor(code: string, message: string, details?: { status?: number; reason?: string; cause?: unknown });
@@ -132,8 +231,23 @@ export class Reject extends Error {
   constructor(reason?: string, options?: { cause?: unknown });
 }
 
-/** Thrown by a handler: try again after so many milliseconds. */
+/** Thrown by a handler: try again after this long. It uses an attempt; to wait out a rate limit, throw {@link Snooze}. */
 export class RetryAfter extends Error {
-  constructor(delay: number, reason?: string, options?: { cause?: unknown });
+  constructor(delay: Duration, reason?: string, options?: { cause?: unknown });
   delay: number;
+}
+
+export interface SnoozeOptions {
+  /** With `'key'`, no job of the tenant starts in this queue until the delay is over: the answer to a provider's 429. Default: `'job'`. */
+  scope?: 'job' | 'key';
+  cause?: unknown;
+}
+
+/** Thrown by a handler: run the job again after this long, without using an attempt. */
+export class Snooze extends Error {
+  constructor(delay: Duration, options?: SnoozeOptions);
+  constructor(delay: Duration, reason?: string, options?: SnoozeOptions);
+  /** Milliseconds. */
+  delay: number;
+  scope: 'job' | 'key';
 }

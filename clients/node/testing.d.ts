@@ -1,15 +1,22 @@
-import { Handler, Message, WorkOptions } from './index.js';
+import { Duration, Handler, Message, WorkOptions } from './index.js';
 
 /** Makes the argument of a handler: `message('17', { key: 'acme' })`. */
-export function message(data?: string | Uint8Array, fields?: Partial<Omit<Message, 'data'>>): Message;
+export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): Message;
 
 /** How one delivery ended. */
 export interface Settled {
   message: Message;
-  result: 'ack' | 'nack' | 'reject';
+  result: 'ack' | 'nack' | 'reject' | 'snooze';
   reason: string;
   /** What {@link RetryAfter} asked for, for instance `5000ms`; else `""`. */
   delay: string;
+  /** Of a failure; an agent keeps it as part of the reason. */
+  stack?: string;
+  /** Of a snooze. */
+  scope?: 'job' | 'key';
+  /** If the handler has corrected it. */
+  cost?: number;
+  output?: unknown;
 }
 
 export interface FakeAgentOptions {
@@ -21,11 +28,13 @@ export interface FakeAgentOptions {
   lease?: number;
   /** After so many a message that fails is dead. Default: 5. */
   maxAttempts?: number;
+  /** The time limit of each attempt, which runs in real time. Default: none. */
+  timeout?: Duration;
 }
 
 /**
  * An agent in memory, on a socket of its own, for tests of workers and publishers. Every queue is there. Time does not pass: what is delayed or
- * backs off comes at once. Tenants have no shares.
+ * snoozed or backs off comes at once. Tenants have no shares. Duplicates are dropped, and every queue has a history and lets apps cancel.
  */
 export class FakeAgent {
   constructor(options?: FakeAgentOptions);
@@ -45,5 +54,5 @@ export class FakeAgent {
   /** Resolves when the condition holds. It is asked after each request. */
   until(condition: () => boolean): Promise<void>;
   /** Takes a message away from the handler that works on it. */
-  revoke(message: Message, reason?: 'cancelled' | 'expired' | 'lease_lost'): void;
+  revoke(message: Message, reason?: 'cancelled' | 'expired' | 'lease_lost' | 'timeout'): void;
 }

@@ -3,16 +3,32 @@ const { randomBytes } = require('node:crypto');
 const http = require('node:http');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
+const { FairleadError } = require('./lib/errors.js');
+const { History } = require('./lib/fake-history.js');
 const { frame } = require('./lib/frames.js');
+const { ENDED } = require('./lib/lookup.js');
+const { MAX_COST, Message } = require('./lib/message.js');
+const { payload } = require('./lib/publish.js');
+const { milliseconds } = require('./lib/values.js');
 const { work } = require('./lib/work.js');
 
+const LEVELS = ['high', 'medium', 'low'];
 let messages = 0;
 
-function message(data = '', fields = {}) {
-  return {
-    data: Buffer.from(data), key: '', priority: 0, queue: 'test', seq: ++messages, attempt: 1, id: '', headers: {}, contentType: '', fence: 0,
-    token: `test-${messages}`, enqueuedAt: new Date(), ...fields,
-  };
+function message(data = '', { priority = 0, seq = ++messages, cost, ...fields } = {}) {
+  const standard = { key: '', queue: 'test', attempt: 1, max_attempts: 5, headers: {}, fence: 0, token: `test-${seq}`, enqueued_at: Date.now() };
+  return Object.assign(new Message({ ...standard, seq, cost, priority: levelOf(priority, LEVELS) }, Buffer.from(payload(data)[0])), fields);
+}
+
+const refusal = (text, code = 'bad_request') => new FairleadError(code, text, { status: 400 });
+
+// levelOf returns the level of a name or a number. Numbers have no bound unless a test has named its levels.
+function levelOf(text, levels) {
+  const named = levels.findIndex((name) => name.toLowerCase() === `${text}`.toLowerCase());
+  if (named >= 0) return named;
+  if (!/^\d+$/.test(text)) throw refusal(`priority ${text} is none of ${levels.join(', ')}: name yours in new FakeAgent({ levels })`);
+  if (levels !== LEVELS && text >= levels.length) throw refusal(`priority ${text}: use 0 to ${levels.length - 1}`, 'priority_out_of_range');
+  return Number(text);
 }
 
 // A FakeAgent is lists of messages, and the socket by which workers change them.
@@ -25,9 +41,10 @@ class FakeAgent {
   sessions = new Set(); // answers that stay open
   pulls = new Set(); // functions that try to answer
   conditions = new Set(); // functions that try to resolve
+  #history = new History();
 
-  constructor({ levels = ['high', 'medium', 'low'], capsules = {}, lease = 60_000, maxAttempts = 5 } = {}) {
-    Object.assign(this, { levels, capsules, lease, maxAttempts });
+  constructor({ levels = LEVELS, capsules = {}, lease = 60_000, maxAttempts = 5, timeout = 0 } = {}) {
+    Object.assign(this, { levels, capsules, lease, maxAttempts, timeout });
     this.path = join(tmpdir(), `fairlead-${randomBytes(6).toString('hex')}.sock`);
     this.address = `unix://${this.path}`;
   }
@@ -50,7 +67,7 @@ class FakeAgent {
 
   async work(capsule, handler, options) {
     const stop = new AbortController();
-    const working = work(capsule, handler, { ...options, socket: this.address, signal: stop.signal });
+    const working = work(capsule, handler, { helper: false, ...options, socket: this.address, signal: stop.signal });
     const queues = this.#queues(capsule);
     const left = () => [...this.waiting, ...this.running.values()].some(({ queue }) => queues.includes(queue));
     await Promise.race([working, this.until(() => !left())]);
@@ -67,7 +84,12 @@ class FakeAgent {
   }
 
   revoke({ token }, reason = 'cancelled') {
+    if (this.running.has(token)) this.#history.of(this.running.get(token)).state = 'cancelled';
     this.running.delete(token);
+    this.#tell(token, reason);
+  }
+
+  #tell(token, reason) {
     for (const session of this.sessions) session.write(line({ event: 'revoked', token, reason }));
     this.#changed();
   }
@@ -77,10 +99,19 @@ class FakeAgent {
   publish(queue, data, headers) {
     const { 'fairlead-priority': level = `${(this.levels.length - 1) >> 1}`, 'fairlead-key': key = '', 'fairlead-id': id = '' } = headers;
     const own = Object.entries(headers).filter(([name]) => name.startsWith('fairlead-header-') || /^trace(parent|state)$/.test(name));
+    const { 'fairlead-cost': cost = 1, 'fairlead-timeout': timeout = this.timeout } = headers;
+    if (!/^\d+$/.test(cost) || cost > MAX_COST) throw refusal(`cost ${cost}: use a whole number from 0 to ${MAX_COST}`);
+    if (!(milliseconds(timeout) >= 0)) throw refusal(`timeout ${timeout}: use a duration such as 30s`);
     const stored = message(data, {
-      queue, id, key: decodeURIComponent(key), priority: this.levels.includes(level) ? this.levels.indexOf(level) : Number(level),
+      queue, id, key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,
       contentType: headers['content-type'] ?? '', headers: Object.fromEntries(own.map(([name, value]) => [name.replace('fairlead-header-', ''), value])),
     });
+    const [earlier] = id ? this.#history.find(queue, { id, key: stored.key }) : [];
+    if (earlier && earlier.state !== 'cancelled' && !headers['fairlead-replace']) {
+      return { queue, priority: stored.priority, key: stored.key, seq: earlier.message.seq, duplicate: true };
+    }
+    if (earlier?.state === 'waiting') this.#withdraw(earlier, 'replaced');
+    this.#history.of(stored).timeout = milliseconds(timeout);
     this.waiting.push(stored);
     return { queue, priority: stored.priority, key: stored.key, seq: stored.seq, duplicate: false };
   }
@@ -90,20 +121,86 @@ class FakeAgent {
     const taken = this.waiting.filter(({ queue }) => queues.includes(queue))
       .sort((a, b) => queues.indexOf(a.queue) - queues.indexOf(b.queue) || a.priority - b.priority || a.seq - b.seq).slice(0, most);
     this.waiting = this.waiting.filter((one) => !taken.includes(one));
-    for (const one of taken) this.running.set(one.token = `${one.seq}-${one.attempt}`, one);
+    for (const one of taken) this.#start(one);
     return taken;
   }
 
-  settle({ token, result, reason = '', delay = '' }) {
+  settle({ token, progress, ...given }) {
     const done = this.running.get(token);
     if (!done) return this.over.has(token) ? 'already_settled' : 'expired';
-    if (result === 'extend') return 'ok';
+    if (progress !== undefined) this.#history.of(done).progress = progress;
+    if (given.result === 'extend') return 'ok';
     this.running.delete(token);
     this.over.add(token);
-    this.settled.push({ message: done, result, reason, delay });
-    if (result === 'reject' || (result === 'nack' && done.attempt === this.maxAttempts)) this.dead.push(done);
-    else if (result === 'nack') this.waiting.push({ ...done, attempt: done.attempt + 1 });
+    const settlement = this.#history.of(done).timedOut === token ? { result: 'nack', reason: 'timeout' } : given;
+    const [reason, ...frames] = (settlement.reason ?? '').split(/\n(?= {4}at )/);
+    this.settled.push({ message: done, delay: '', ...settlement, reason, ...(frames.length > 0 && { stack: frames.join('\n') }) });
+    this.#history.settled(done, settlement, this.#nextState(done, settlement.result));
     return 'ok';
+  }
+
+  #start(one) {
+    one.token = `${one.seq}-${one.attempt + (one.snoozes ?? 0)}`;
+    this.running.set(one.token, one);
+    this.#history.started(one);
+    const entry = this.#history.of(one);
+    if (!entry.timeout) return;
+    one.timeoutAt = new Date(Date.now() + entry.timeout);
+    setTimeout(() => {
+      if (!this.running.has(one.token)) return;
+      entry.timedOut = one.token;
+      this.#tell(one.token, 'timeout');
+    }, entry.timeout).unref();
+  }
+
+  #nextState(done, result) {
+    if (result === 'ack') return 'done';
+    if (result === 'reject' || (result === 'nack' && done.attempt === this.maxAttempts)) {
+      this.dead.push(done);
+      return 'dead';
+    }
+    const counted = result === 'snooze' ? { snoozes: done.snoozes + 1 } : { attempt: done.attempt + 1 };
+    this.waiting.push(message(done.data, { ...done, cost: done.cost, ...counted }));
+    return 'waiting';
+  }
+
+  #publishLine(queue, { data_base64: data, content_type: type, key = '', headers, ...fields }) {
+    const all = { 'content-type': type, 'fairlead-key': encodeURIComponent(key) };
+    for (const [name, value] of Object.entries(fields)) all[`fairlead-${name}`] = value;
+    for (const [name, value] of Object.entries(headers)) all[`fairlead-header-${name.toLowerCase()}`] = value;
+    try {
+      const { seq, duplicate } = this.publish(queue, Buffer.from(data, 'base64'), all);
+      return { seq, duplicate };
+    } catch ({ code, message: text, reason }) {
+      return { error: { code, message: text, reason } };
+    }
+  }
+
+  async #jobs(queue, { wait = 0, ...query }) {
+    const found = this.#history.find(queue, query);
+    if (query.seq && found.length === 0) throw new FairleadError('unknown_job', `queue ${queue} has no job ${query.seq}`, { status: 404 });
+    if (wait) {
+      const late = new Promise((resolve) => { setTimeout(resolve, milliseconds(wait)).unref(); });
+      await Promise.race([late, this.until(() => found.every(({ state }) => ENDED.has(state)))]);
+    }
+    const jobs = found.map((entry) => this.#history.view(entry));
+    return query.seq ? jobs[0] : { jobs };
+  }
+
+  #cancel(queue, reference) {
+    const counts = { waiting: 0, running: 0 };
+    for (const entry of this.#history.find(queue, reference.seq ? reference : { key: '', ...reference })) {
+      if (ENDED.has(entry.state)) continue;
+      counts[entry.state]++;
+      this.#withdraw(entry, 'cancelled');
+    }
+    return counts;
+  }
+
+  #withdraw(entry, state) {
+    this.waiting = this.waiting.filter(({ seq }) => seq !== entry.message.seq);
+    for (const one of this.running.values()) if (one.seq === entry.message.seq) this.revoke(one);
+    entry.state = state;
   }
 
   #queues(capsule) { return this.capsules[capsule] ?? [capsule]; }
@@ -124,7 +221,7 @@ class FakeAgent {
 
   async #answer(request, answer) {
     const { pathname, searchParams } = new URL(request.url, 'http://agent');
-    const [, , , name, call] = pathname.split('/').map(decodeURIComponent);
+    const [, , , name, call, detail] = pathname.split('/').map(decodeURIComponent);
     const body = Buffer.concat(await request.toArray());
     const headers = Object.fromEntries(Object.entries(request.headers).map(([name, value]) => [name, Buffer.from(value, 'latin1').toString()]));
     if (pathname === '/v1/session') {
@@ -134,6 +231,12 @@ class FakeAgent {
     } else if (call === 'messages') {
       answer.statusCode = 201;
       answer.end(line(this.publish(name, body, headers)));
+    } else if (call === 'batch') {
+      answer.end(`${body}`.trim().split('\n').map((text) => line(this.#publishLine(name, JSON.parse(text)))).join(''));
+    } else if (detail === 'cancel') {
+      answer.end(line(this.#cancel(name, JSON.parse(body))));
+    } else if (call === 'jobs') {
+      answer.end(line(await this.#jobs(name, { ...Object.fromEntries(searchParams), seq: detail })));
     } else if (call === 'pull') {
       this.#pull(name, searchParams.get('max'), this.#settleAll(body).filter(({ status }) => status !== 'ok'), answer);
     } else {
@@ -164,8 +267,9 @@ class FakeAgent {
     });
   }
 
-  #delivery({ data, contentType, enqueuedAt, ...rest }) {
-    return { ...rest, content_type: contentType, enqueued_at: enqueuedAt, deadline: new Date(Date.now() + this.lease) };
+  #delivery({ data, contentType, enqueuedAt, cost, maxAttempts, timeoutAt, ...rest }) {
+    const times = { enqueued_at: enqueuedAt, timeout_at: timeoutAt, deadline: new Date(Date.now() + this.lease) };
+    return { ...rest, ...times, cost, content_type: contentType, max_attempts: maxAttempts };
   }
 }
 

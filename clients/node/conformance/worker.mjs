@@ -1,10 +1,22 @@
 // The client as clients/conformance tries it: worker.mjs work CAPSULE CONCURRENCY, or publish QUEUE.
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { publish, Reject, RetryAfter, work } from 'fairlead';
+import { cancel, job, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
+
+const raise = (value) => { throw value; };
+const oddities = [
+  () => raise(undefined),
+  () => raise(Symbol('odd')),
+  () => raise(Object.create(null)),
+  () => raise(new Proxy({}, { getPrototypeOf: raise, get: raise })),
+  () => raise(Object.defineProperties(new Error(), { stack: { get: raise }, message: { get: raise } })),
+  () => raise(Object.assign(new Reject(), { message: Symbol('odd') })),
+  () => ({ get then() { return raise(1n); } }),
+  (message) => { message.output = { big: 1n }; },
+];
 
 // order returns what the payload asks for.
 function order(data) {
@@ -17,14 +29,20 @@ function order(data) {
 
 async function handle(message, { signal }) {
   const { seq, attempt, key, priority, queue, id, fence, headers, contentType, data } = message;
-  const { ms, fail, after_ms: after, quiet } = order(data);
+  const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report } = order(data);
   if (!quiet) {
     say({ event: 'start', seq, attempt, key, priority, queue, id, fence, headers, content_type: contentType, data_base64: data.toString('base64') });
   }
+  if (busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busy);
+  if (odd !== undefined) return oddities[odd % oddities.length](message);
+  if (hang) await new Promise(() => {});
+  if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
+    if (signal.aborted) await sleep(cleanup);
   }
   if (fail === 'reject') throw new Reject('bad');
+  if (fail === 'snooze' && attempt + message.snoozes === 1) throw new Snooze(after, { scope: 'key' });
   if (fail === 'later') throw new RetryAfter(after);
   if (fail === 'error' || (fail === 'once' && attempt === 1)) throw new Error('as asked');
   handled++;
@@ -33,8 +51,14 @@ async function handle(message, { signal }) {
 
 const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
-  await work(name, handle, { concurrency: Number(concurrency) });
+  await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000 });
   say({ event: 'stopped', handled });
+} else if (command === 'follow') {
+  const [first, second] = [{ id: 'first', key: 'a&b' }, { id: 'second', key: 'a&b' }];
+  await publishBatch(name, [{ ...first, data: { report: true, ms: 300 }, cost: 7, timeout: '1m' }, { ...second, data: '', delay: '1h' }]);
+  await cancel(name, second);
+  const { state, output } = await wait(name, first);
+  console.log(`${state} ${(await job(name, second)).state} ${output}`);
 } else {
   for await (const line of createInterface(process.stdin)) {
     const { data_base64: data = '', delay_ms: delay, content_type: contentType, ...options } = JSON.parse(line);

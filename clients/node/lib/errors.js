@@ -1,8 +1,11 @@
 'use strict';
+const { milliseconds } = require('./values.js');
 
 // A FairleadError is what the agent refused, or that it did not answer.
 class FairleadError extends Error {
-  constructor(code, message, { status, reason, cause } = {}) {
+  /** @param {{ status?: number, reason?: string, cause?: unknown }} [details] */
+  constructor(code, message, details = {}) {
+    const { status, reason, cause } = details;
     super(message, cause && { cause });
     this.name = 'FairleadError';
     this.code = code;
@@ -20,13 +23,30 @@ class Reject extends Error {
 
 const YEAR = 365 * 24 * 3600_000; // the longest delay that the agent takes
 
+function checked(what, delay) {
+  const ms = milliseconds(delay);
+  if (!(ms >= 0 && ms <= YEAR)) throw new RangeError(`${what} ${delay}: write milliseconds or text such as '30s', at most a year`);
+  return ms;
+}
+
 class RetryAfter extends Error {
   constructor(delay, message, options) {
-    if (!(delay >= 0 && delay <= YEAR)) throw new RangeError(`retry after ${delay} ms: write milliseconds, at most a year`);
     super(message, options);
     this.name = 'RetryAfter';
-    this.delay = delay;
+    this.delay = checked('retry after', delay);
   }
 }
 
-module.exports = { FairleadError, Reject, RetryAfter };
+class Snooze extends Error {
+  constructor(delay, reason, options = typeof reason === 'object' ? reason : {}) {
+    super(options === reason ? undefined : reason, options);
+    // A Retry-After header is such a string, and means seconds.
+    if (typeof delay === 'string' && !Number.isNaN(Number(delay))) throw new RangeError(`snooze for '${delay}': add a unit, as in '${delay}s'`);
+    this.name = 'Snooze';
+    this.delay = checked('snooze for', delay ?? NaN);
+    this.scope = options?.scope ?? 'job';
+    if (this.scope !== 'job' && this.scope !== 'key') throw new RangeError(`scope is ${this.scope}: write 'job' or 'key'`);
+  }
+}
+
+module.exports = { FairleadError, Reject, RetryAfter, Snooze };

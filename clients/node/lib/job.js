@@ -1,50 +1,48 @@
 'use strict';
-const { inspect } = require('node:util');
-const { FairleadError, Reject, RetryAfter } = require('./errors.js');
-const { duration } = require('./socket.js');
+const { LIMIT_SLACK } = require('./watchdog.js');
 
 // A Job is a delivery in this worker's hands: from its arrival until the agent has confirmed what became of it.
 class Job {
+  /** @type {Record<string, any> | undefined} */
   settlement = undefined; // once the handler has ended
+  revoked = ''; // why
+  void = false; // an ack must not count: the handler was told to stop, and the agent may not know that
+  alone = false; // the agent refused a list with its settlement
+  progress = undefined; // as JSON
+  progressed = false; // since it was last sent
+  noProgress = false; // the agent refuses progress
 
   constructor(delivery, data, extend) {
-    const { token, queue, priority, key, seq, attempt, id = '', content_type: contentType = '', headers, fence } = delivery;
-    this.message = { data, key, priority, queue, seq, attempt, id, headers, contentType, fence, token, enqueuedAt: new Date(delivery.enqueued_at) };
-    this.token = token;
-    this.revoked = new AbortController();
-    const lease = Date.parse(delivery.deadline) - Date.now();
-    this.beat = setInterval(extend, Math.max(lease / 3, 100), this);
+    this.delivery = delivery;
+    this.data = data;
+    this.token = delivery.token;
+    this.lease = Date.parse(delivery.deadline) - Date.now();
+    this.limit = delivery.timeout_at ? performance.now() + Date.parse(delivery.timeout_at) - Date.now() : Infinity;
+    this.beat = setInterval(extend, Math.max(this.lease / 3, 100), this);
   }
 
-  // run calls the handler. It returns the handler's error if that was a failure, and not a decision or a revocation.
-  async run(handler) {
-    const { signal } = this.revoked;
-    try {
-      await handler(this.message, { signal });
-      this.settlement = { token: this.token, result: 'ack' };
-    } catch (problem) {
-      this.settlement = { token: this.token, ...verdict(problem) };
-      if (!signal.aborted && !(problem instanceof Reject || problem instanceof RetryAfter)) return problem ?? new Error(`${problem}`);
-    }
+  end(settlement) {
+    const { token, result, cost } = settlement;
+    this.settlement = this.void && result !== 'nack' ? { token, result: 'nack', reason: `revoked: ${this.revoked}`, cost } : settlement;
   }
 
-  // revoke tells the handler that the message is not this worker's any more.
+  // revoke notes that the message is not this worker's any more, and reports whether its handler has to be told.
   revoke(code) {
-    if (this.settlement) return;
+    if (this.settlement || this.revoked) return false;
+    const now = performance.now();
+    // The answer to an extension says expired for a timeout too, and can overtake the session's event.
+    this.revoked = code === 'expired' && now > this.limit - LIMIT_SLACK ? 'timeout' : code;
+    if (this.revoked === 'timeout') {
+      this.void = true;
+      this.limit = now;
+    }
     this.forget();
-    this.revoked.abort(new FairleadError(code, `message ${this.message.seq} of ${this.message.queue} was revoked: ${code}`));
+    return true;
   }
 
   forget() { clearInterval(this.beat); }
-}
 
-// verdict says what an error of a handler means for its message.
-function verdict(problem) {
-  if (problem instanceof Reject) return { result: 'reject', reason: cut(problem.message) };
-  if (problem instanceof RetryAfter) return { result: 'nack', reason: cut(problem.message), delay: duration(problem.delay) };
-  return { result: 'nack', reason: cut(problem instanceof Error || typeof problem === 'string' ? `${problem}` : inspect(problem)) };
+  toString() { return `job ${this.delivery.seq} of ${this.delivery.queue} (key ${JSON.stringify(this.delivery.key)})`; }
 }
-
-const cut = (reason) => reason.slice(0, 1000); // the agent keeps 1 KiB
 
 module.exports = { Job };

@@ -1,35 +1,26 @@
 'use strict';
-const { call, duration, pathOf, pools } = require('./socket.js');
+const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { metadata } = require('./values.js');
 
-// The headers of what a publisher can say, and how their values are written.
-const METADATA = {
-  priority: ['Fairlead-Priority', String],
-  key: ['Fairlead-Key', encodeURIComponent],
-  plan: ['Fairlead-Plan', String],
-  weight: ['Fairlead-Weight', String],
-  id: ['Fairlead-Id', String],
-  replace: ['Fairlead-Replace', (within) => (within === true ? 'true' : duration(within))],
-  delay: ['Fairlead-Delay', duration],
-  at: ['Fairlead-At', (time) => new Date(time).toISOString()],
-  ttl: ['Fairlead-TTL', duration],
-  compress: ['Fairlead-Compress', String],
-  contentType: ['Content-Type', String],
-};
-
-async function publish(queue, data, { socket, headers = {}, ...metadata } = {}) {
-  const [body, contentType] = payload(data);
+async function publish(queue, data, { socket, ...options } = {}) {
+  const { body, contentType, fields, headers } = draft(data, options);
   const sent = {};
   // Node writes a byte for each character, and the agent reads UTF-8.
-  const set = (name, value) => { sent[name] = Buffer.from(String(value)).toString('latin1'); };
-  for (const [name, value] of Object.entries({ contentType, ...metadata })) {
-    if (!Object.hasOwn(METADATA, name)) throw new TypeError(`publish has no option ${name}`);
-    if (value != null) set(METADATA[name][0], METADATA[name][1](value)); // an id of "null" would make duplicates of all
-  }
-  for (const [name, value] of Object.entries(headers)) {
-    if (value != null) set(/^trace(parent|state)$/i.test(name) ? name : `Fairlead-Header-${name}`, value);
-  }
-  const path = `/v1/queues/${encodeURIComponent(queue)}/messages`;
+  const set = (name, value) => { sent[name] = Buffer.from(value).toString('latin1'); };
+  if (contentType) set('Content-Type', contentType);
+  for (const [name, value] of Object.entries(fields)) set(`Fairlead-${name}`, name === 'key' ? encodeURIComponent(value) : value);
+  for (const [name, value] of Object.entries(headers)) set(/^trace(parent|state)$/i.test(name) ? name : `Fairlead-Header-${name}`, value);
+  const path = `${queuePath(queue)}/messages`;
   return JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path, headers: sent, body }));
+}
+
+// draft checks a message and writes its parts as text.
+function draft(data, given) {
+  const { headers, ...options } = given;
+  const [body, impliedType] = payload(data);
+  const { contentType = impliedType, ...fields } = metadata(options);
+  const own = Object.entries(headers?.[Symbol.iterator] ? Object.fromEntries(headers) : headers ?? {}).filter(([, value]) => value != null);
+  return { body, contentType, fields, headers: Object.fromEntries(own.map(([name, value]) => [name, String(value)])) };
 }
 
 // payload returns the bytes of data, and their content type if they are JSON that was made here. Node would write headers in the encoding of a text.
@@ -43,4 +34,4 @@ function payload(data) {
   return [Buffer.from(json), 'application/json'];
 }
 
-module.exports = { publish };
+module.exports = { draft, payload, publish };

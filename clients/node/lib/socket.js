@@ -1,5 +1,6 @@
 'use strict';
 const http = require('node:http');
+const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
 
 // The agent closes a connection that idles for five minutes. These are given up before, so that no request meets that. An agent that is asked
@@ -8,8 +9,8 @@ const idle = { keepAlive: true, timeout: 60_000 };
 // Pulls wait on their connections, and publishers must not wait for those. An agent takes 1024 connections.
 const pools = { work: new http.Agent(idle), publish: new http.Agent({ ...idle, maxSockets: 64 }) };
 
-// pathOf returns the path in an address: unix:///path or just a path.
-function pathOf(address = process.env.FAIRLEAD_SOCKET || '/run/fairlead/agent.sock') {
+// pathOf returns the path in an address: unix:///path or just a path. Without an address it is '', and each request looks for the agent.
+function pathOf(address = process.env.FAIRLEAD_SOCKET || '') {
   const path = address.replace(/^unix:(\/\/)?/, '');
   if (/^\w+:\/\//.test(path)) throw new TypeError(`${address} is not a Unix socket: write unix:///path`);
   return path;
@@ -22,7 +23,8 @@ const duration = (ms) => {
 };
 
 // open sends a request and resolves with the answer as soon as that begins. `sent` gets the request.
-async function open(socketPath, { pool = pools.work, body, sent, ...options }) {
+async function open(configured, { pool = pools.work, body, sent, ...options }) {
+  const socketPath = configured || discover();
   const answer = await new Promise((resolve, reject) => {
     const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options });
     request.on('response', resolve);
@@ -40,7 +42,12 @@ async function open(socketPath, { pool = pools.work, body, sent, ...options }) {
 }
 
 // call sends a request and resolves with the whole body of the answer.
-const call = async (socketPath, options) => read(socketPath, await open(socketPath, options));
+async function call(configured, options) {
+  const socketPath = configured || discover();
+  return read(socketPath, await open(socketPath, options));
+}
+
+const queuePath = (queue) => `/v1/queues/${encodeURIComponent(queue)}`;
 
 async function read(socketPath, answer) {
   const parts = [];
@@ -68,4 +75,4 @@ function lost(socketPath, cause) {
   return new FairleadError(code, `${socketPath}: ${what}`, { cause });
 }
 
-module.exports = { call, duration, open, pathOf, pools };
+module.exports = { call, duration, open, pathOf, pools, queuePath };

@@ -1,24 +1,47 @@
 'use strict';
 const { setMaxListeners } = require('node:events');
-const { Worker } = require('./worker.js');
+const { MessageChannel } = require('node:worker_threads');
+const { connect } = require('./helper.js');
+const { Runner } = require('./runner.js');
+const { duration, pathOf } = require('./socket.js');
+const { milliseconds, refuseOptions } = require('./values.js');
 
 const SIGNALS = ['SIGTERM', 'SIGINT'];
+// Within this many ms another signal is the same request to stop: a terminal signals the whole group, and npm forwards it too.
+const ECHO = 500;
 const heeding = new Set(); // workers that stop at these signals
 
-async function work(capsule, handler, { signal, ...options } = {}) {
-  const worker = new Worker(capsule, handler, options);
+async function work(capsule, handler, { signal, onError, ...options } = {}) {
+  if (typeof handler !== 'function') throw new TypeError('work needs a function that handles a message');
+  const settings = checked(capsule, options);
   if (signal?.aborted) return;
+  const { port1, port2 } = new MessageChannel();
+  const worker = new Runner(port1, handler, onError);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it
     signal.addEventListener('abort', stop);
   } else heed(worker);
   try {
-    await worker.run();
+    await Promise.all([worker.run(), connect(port2, settings)]);
   } finally {
     signal?.removeEventListener('abort', stop);
     unheed(worker);
   }
+}
+
+function checked(capsule, { concurrency = 10, lease, socket, abandonAfter = 5000, helper = true, ...unknown }) {
+  if (!(Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= 10_000)) {
+    throw new RangeError(`concurrency is ${concurrency}: it has to be a whole number from 1 to 10000`);
+  }
+  refuseOptions('work', unknown);
+  for (const [name, value] of Object.entries({ lease, abandonAfter })) {
+    if (!(milliseconds(value ?? 0) >= 0)) throw new TypeError(`${name} is ${value}: write milliseconds, or text such as '30s'`);
+  }
+  return {
+    capsule: `${capsule}`, concurrency, helper, socket: pathOf(socket),
+    lease: lease ? duration(milliseconds(lease)) : undefined, abandonAfter: milliseconds(abandonAfter),
+  };
 }
 
 function heed(worker) {
@@ -30,8 +53,13 @@ function unheed(worker) {
   if (heeding.delete(worker) && heeding.size === 0) for (const name of SIGNALS) process.off(name, stopAll);
 }
 
-// stopAll leaves the next signal to Node, which ends the process.
+// stopAll leaves the next signal, unless it is an echo, to Node, which ends the process.
 function stopAll() {
+  const ignore = () => {};
+  for (const name of SIGNALS) {
+    process.on(name, ignore);
+    setTimeout(() => process.off(name, ignore), ECHO).unref();
+  }
   for (const worker of heeding) {
     unheed(worker);
     worker.stop();

@@ -1,48 +1,85 @@
 'use strict';
 const { setMaxListeners } = require('node:events');
+const { writeSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
-const { call, duration, open, pathOf } = require('./socket.js');
+const { encode, first, reduce } = require('./settlements.js');
+const { call, open } = require('./socket.js');
+const { Watchdog } = require('./watchdog.js');
 
 const PAUSE = 200; // ms until the agent is asked again
 const PATIENCE = 10_000; // ms that a worker without work waits for its last settlements to be confirmed
-const LIST = 512; // settlements in a request: with the longest reasons, all of them escaped, the agent still takes it
+const LINGER = 2; // ms that a settlement waits for a pull to travel with
+const TICK = 250; // ms between looks at time limits and progress
 
-// A Worker is a few sets. What happens changes them and asks for a turn, and the turn does what follows from them.
+// A Worker talks to the agent for the Runner at the other end of its port, which calls the handler.
+// It is a few sets. What happens changes them and asks for a turn, and the turn does what follows from them.
 class Worker {
   held = new Map(); // token -> Job
   running = 0; // handlers
+  unstarted = 0; // of those
+  early = new Map(); // token -> reason, of revocations that may have overtaken the answer to the pull
+  warned = new Set(); // codes
   ended = new Set(); // jobs to be settled
   extended = new Set(); // jobs to be extended
   session = undefined; // its id, while the agent is there
   pull = undefined; // the request for messages, while there is one
   over = new AbortController();
 
-  constructor(capsule, handler, { concurrency = 10, lease, socket, onError = print, ...unknown }) {
-    if (typeof handler !== 'function') throw new TypeError('work needs a function that handles a message');
-    if (!(Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= 10_000)) {
-      throw new RangeError(`concurrency is ${concurrency}: it has to be a whole number from 1 to 10000`);
-    }
-    for (const name in unknown) throw new TypeError(`work has no option ${name}`);
-    Object.assign(this, { handler, concurrency, onError, socket: pathOf(socket), lease: lease && duration(lease) });
-    this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?wait=30s${lease ? `&lease=${this.lease}` : ''}`;
+  constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper }) {
+    Object.assign(this, { port, capsule, concurrency, lease, socket, helper });
+    this.credit = concurrency; // slots that the runner has reported free
+    this.watchdog = new Watchdog(concurrency, abandonAfter);
+    this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?wait=30s${lease ? `&lease=${lease}` : ''}`;
   }
 
   // run resolves after stop, when all is settled.
   async run() {
     setMaxListeners(0, this.over.signal); // any number of requests end with it
     const finished = new Promise((resolve) => { this.finish = resolve; });
+    this.port.on('message', (said) => (typeof said === 'string' ? this.end({ token: said, result: 'ack' }) : this[said[0]](said[1], said[2])));
+    const ticks = setInterval(() => this.watch(performance.now()), TICK);
     this.keepSession();
     await finished;
+    clearInterval(ticks);
     clearTimeout(this.patience);
     this.over.abort();
     for (const job of this.held.values()) {
       job.forget();
-      this.tell(new FairleadError('unavailable', 'the agent did not confirm this in time: it may be delivered again'), job.message);
+      if (job.settlement) this.tell(new FairleadError('unavailable', 'the agent did not confirm this in time: it may be delivered again'), job);
     }
-    if (this.problem) throw this.problem;
+    this.port.postMessage(['over', this.problem && plain(this.problem)]);
+  }
+
+  // The runner calls end, ready, progress, alive and stop.
+
+  end(settlement) {
+    const job = this.held.get(settlement.token);
+    job.end(settlement);
+    this.running--;
+    this.watchdog.abandoned.delete(job);
+    this.ended.add(job);
+    this.linger ??= setTimeout(() => this.soon(), LINGER); // ready comes first, unless another handler blocks
+  }
+
+  ready(started, freed) {
+    this.unstarted -= started;
+    this.credit += freed;
+    this.soon();
+  }
+
+  progress(token, json) {
+    Object.assign(this.held.get(token) ?? {}, { progress: json, progressed: true });
+  }
+
+  // alive answers a probe. Only now is it known which of the abandoned handlers hang, and which just waited for a blocked thread.
+  alive() {
+    this.watchdog.probedAt = Infinity;
+    const error = this.watchdog.error();
+    if (error) this.stop(error);
+    this.soon();
   }
 
   stop(problem) {
@@ -56,16 +93,57 @@ class Worker {
   soon() {
     this.turn ??= setImmediate(() => {
       this.turn = undefined;
-      if (this.session && !this.stopped && !this.pull && this.running < this.concurrency) this.take();
+      clearTimeout(this.linger);
+      this.linger = undefined;
+      if (this.session && !this.stopped && !this.pull && this.credit > 0 && this.unstarted === 0) this.take();
       // Apart: an extension must not wait for what NATS has to confirm.
-      const extension = ({ token }) => ({ token, result: 'extend', lease: this.lease });
-      if (this.session && this.extended.size > 0) this.settle(first(this.extended, extension));
+      const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.noProgress ? undefined : job.progress });
+      if (this.session && this.extended.size > 0 && !this.blocked) this.settle(first(this.extended, extension));
       if (this.session && this.ended.size > 0) this.settle(first(this.ended, (job) => job.settlement));
-      if (this.stopped && !this.pull && this.running === 0) {
-        if (this.held.size === 0) this.finish();
+      const { abandoned, probedAt } = this.watchdog;
+      if (this.stopped && !this.pull && this.running === abandoned.size && probedAt === Infinity) {
+        if (this.held.size === abandoned.size) this.finish();
         else this.patience ??= setTimeout(this.finish, PATIENCE);
       }
     });
+  }
+
+  // watch enforces time limits, and has new progress sent.
+  watch(now) {
+    const running = [...this.held.values()].filter((job) => !job.settlement);
+    for (const job of running) {
+      const overdue = this.watchdog.overdue(job, now);
+      if (overdue) {
+        job.void = true;
+        this.revoke(job.token, overdue);
+      }
+      if (this.watchdog.abandons(job, now)) {
+        this.tell(new FairleadError('abandoned', `the handler of ${job} ignores its time limit and is abandoned`));
+        this.port.postMessage(['probe']);
+      }
+      if (job.progressed && !job.noProgress) this.extend(job);
+      job.progressed = false;
+    }
+    this.blocked = this.watchdog.blocked(now);
+    if (this.blocked && this.helper && running.length > 0 && running.every((job) => job.revoked)) {
+      // No error can be thrown in a thread that never returns to its event loop.
+      writeSync(2, `fairlead: killing the worker, which abandoned handlers block past their timeout: ${this.watchdog.names()}\n`);
+      process.kill(process.pid, 'SIGKILL');
+      this.stop(this.watchdog.error()); // process 1 of a container survives that
+      this.finish();
+    }
+  }
+
+  extend = (job) => {
+    if (job.revoked) return;
+    this.extended.add(job);
+    this.soon();
+  };
+
+  revoke(token, reason) {
+    const job = this.held.get(token);
+    if (!job) this.early.set(token, reason);
+    else if (job.revoke(reason)) this.port.postMessage(['revoke', token, job.revoked]);
   }
 
   // keepSession holds a connection open. By it the agent knows that this process lives, and tells what it revokes.
@@ -84,16 +162,18 @@ class Worker {
         if (problem instanceof FairleadError) this.suffer(problem); // else it broke off, and the next attempt tells why
       }
       this.session = undefined;
+      this.watchdog.awaySince = Math.min(this.watchdog.awaySince, performance.now());
       if (!signal.aborted) await sleep(PAUSE);
     }
   }
 
   hear({ session, event, token, reason }) {
-    if (event === 'revoked') this.held.get(token)?.revoke(reason);
+    if (event === 'revoked') this.revoke(token, reason);
     if (!session) return;
     this.session = session;
+    this.watchdog.awaySince = Infinity;
     this.suffered = false;
-    for (const job of this.held.values()) this.extended.add(job); // they came from an agent that is gone
+    for (const job of this.held.values()) this.extend(job); // they came from an agent that is gone
     this.soon();
   }
 
@@ -102,23 +182,18 @@ class Worker {
     const list = first(this.ended, (job) => job.settlement);
     const request = {
       method: 'POST',
-      path: `${this.path}&session=${this.session}&max=${this.concurrency - this.running}`,
+      path: `${this.path}&session=${this.session}&max=${this.credit}`,
       headers: { Accept: 'application/vnd.fairlead.frames' },
-      body: list.length ? settlements(list) : undefined,
-      sent: (pull) => { this.pull = pull; },
+      body: list.length ? encode(list) : undefined,
+      sent: (pull) => { this.pull = pull.on('response', ({ headers }) => this.noteLimit(headers)); },
     };
     try {
-      const answer = await call(this.socket, request);
-      const failed = new Map();
-      for (const [delivery, data] of frames(answer)) {
-        if (delivery.settle_failed) for (const { token, status } of delivery.settle_failed) failed.set(token, status);
-        else this.handle(delivery, data);
-      }
+      const failed = this.receive(await call(this.socket, request));
       this.suffered = false;
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
       this.answered(list, () => 'unavailable');
-      if (!this.stopped) { // else this pull was given up
+      if (!this.refused(list, problem) && !this.stopped) { // else this pull was given up
         this.suffer(problem);
         await sleep(PAUSE);
       }
@@ -129,12 +204,14 @@ class Worker {
 
   async settle(list) {
     let results = [];
+    let reduced = false;
     try {
-      ({ results } = JSON.parse(await call(this.socket, { method: 'POST', path: '/v1/settle', body: settlements(list), signal: this.over.signal })));
+      ({ results } = JSON.parse(await call(this.socket, { method: 'POST', path: '/v1/settle', body: encode(list), signal: this.over.signal })));
     } catch (problem) {
-      this.suffer(problem);
+      reduced = this.refused(list, problem);
+      if (!reduced) this.suffer(problem);
     }
-    if (this.answered(list, (_, i) => results[i]?.status ?? 'unavailable')) await sleep(PAUSE);
+    if (this.answered(list, (_, i) => results[i]?.status ?? 'unavailable') && !reduced) await sleep(PAUSE);
     this.soon();
   }
 
@@ -150,32 +227,51 @@ class Worker {
       } else if (result !== 'extend' || (job.settlement && status === 'already_settled')) {
         this.settled(job, status);
       } else if (status !== 'ok') {
-        job.revoke(status);
+        this.revoke(job.token, status);
       }
     });
     return again;
   }
 
-  async handle(delivery, data) {
-    const job = new Job(delivery, data, (late) => {
-      this.extended.add(late);
-      this.soon();
-    });
-    this.held.set(job.token, job);
-    this.running++;
-    const problem = await job.run(this.handler);
-    this.running--;
-    this.ended.add(job);
-    this.soon();
-    if (problem !== undefined) this.tell(problem, job.message);
+  // receive hands the answer of a pull to the runner, and returns the statuses of the settlements that failed.
+  receive(answer) {
+    const failed = new Map();
+    const before = this.held.size;
+    for (const [delivery, data] of frames(answer)) {
+      if (delivery.settle_failed) for (const { token, status } of delivery.settle_failed) failed.set(token, status);
+      else this.held.set(delivery.token, new Job(delivery, data, this.extend));
+    }
+    const count = this.held.size - before;
+    this.running += count;
+    this.unstarted += count;
+    this.credit -= count;
+    if (count > 0) {
+      const copy = new Uint8Array(answer);
+      this.port.postMessage(['begin', copy, Date.now()], [copy.buffer]);
+    }
+    for (const [token, reason] of this.early) this.revoke(token, reason);
+    this.early.clear();
+    return failed;
+  }
+
+  noteLimit({ 'fairlead-concurrency': limit, 'fairlead-limited': limited }) {
+    if (!(limited || Number(limit) < this.concurrency)) return;
+    const facts = `capsule ${this.capsule} lets all its workers run ${limit} jobs at once, and this one has ${this.concurrency} handlers`;
+    this.warn('limited', `${facts}: raise capsules[].concurrency in the agent's file`);
+  }
+
+  refused(list, problem) {
+    if (!reduce(list, problem)) return false;
+    this.warn('refused', `${problem.message}. The agent may need an upgrade; settling without cost, output and progress, and a snooze as a retry`);
+    return true;
   }
 
   settled(job, status) {
     job.forget();
     this.extended.delete(job);
     if (!this.held.delete(job.token)) return;
-    if (status === 'ok' || status === 'already_settled' || job.revoked.signal.aborted) return;
-    this.tell(new FairleadError(status, `the agent did not take what became of this: ${status}`), job.message);
+    if (status === 'ok' || status === 'already_settled' || status === 'cancelled' || job.revoked) return;
+    this.tell(new FairleadError(status, `the agent did not take what became of this: ${status}`), job);
   }
 
   // suffer takes note of a problem with the agent. One that passes is told once, any other ends the work.
@@ -187,36 +283,25 @@ class Worker {
     this.suffered = true;
   }
 
-  // tell hands a problem to the program. A mistake in its onError is no reason to end the worker.
-  async tell(problem, message) {
-    try {
-      await this.onError(problem, message);
-    } catch (mistake) {
-      print(problem, message);
-      console.error('fairlead: onError failed:', mistake);
-    }
+  tell(problem, job) {
+    this.port.postMessage(['trouble', plain(problem), job?.delivery, job && new Uint8Array(job.data)]);
+  }
+
+  // warn prints advice once. It is no error, so a program's onError does not get it.
+  warn(code, text) {
+    if (!this.warned.has(code)) this.port.postMessage(['warn', text]);
+    this.warned.add(code);
   }
 }
+
+// plain keeps of an error what a port would drop.
+const plain = ({ code, message, status, reason }) => ({ code, message, status, reason });
 
 // leave tells the agent that nobody waits for this answer any more. What it has written already still arrives.
 function leave(request) {
   request.setTimeout(1000, () => request.destroy());
   if (request.socket) request.socket.end();
   else request.once('socket', (socket) => socket.end());
-}
-
-// first removes as many jobs from a set as fit into a request, and pairs each with its settlement.
-function first(jobs, settlementOf) {
-  const list = [...jobs].slice(0, LIST).map((job) => [job, settlementOf(job)]);
-  for (const [job] of list) jobs.delete(job);
-  return list;
-}
-
-const settlements = (list) => JSON.stringify(list.map(([, settlement]) => settlement));
-
-function print(problem, message) {
-  const about = message ? ` ${message.queue} ${message.seq}, attempt ${message.attempt}:` : '';
-  console.error(`fairlead:${about}`, message ? problem : problem.message);
 }
 
 module.exports = { Worker };

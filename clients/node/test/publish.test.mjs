@@ -22,7 +22,7 @@ test('all that a message can have arrives', async () => {
   const { token, enqueuedAt, ...message } = got;
   assert.ok(token && enqueuedAt instanceof Date);
   assert.deepEqual(message, {
-    data: bytes, key: 'Café & co', priority: 0, queue: 'orders', seq, attempt: 1, id: 'größe-17', contentType: 'image/png', fence: 0,
+    data: bytes, key: 'Café & co', priority: 0, queue: 'orders', seq, attempt: 1, id: 'größe-17', contentType: 'image/png', fence: 0, maxAttempts: 5, snoozes: 0,
     headers: { region: 'süd', traceparent: '00-1-2-03' },
   });
 });
@@ -32,11 +32,11 @@ test('text, bytes and values', async () => {
     ['text', 'text', ''], ['', '', ''], [new Uint8Array([65, 66]), 'AB', ''],
     [{ order: 17 }, '{"order":17}', 'application/json'], [[1], '[1]', 'application/json'], [17, '17', 'application/json'], [null, 'null', 'application/json'],
   ];
-  for (const [data] of sent) await publish('kinds', data, { id: 'größe', key: null, headers: { Region: 'süd', None: null } });
+  for (const [i, [data]] of sent.entries()) await publish('kinds', data, { id: `größe${i}`, key: null, headers: { Region: 'süd', None: null } });
   const got = [];
   await agent.work('kinds', ({ data, contentType, id, key, headers }) => {
     got.push([data.toString(), contentType]);
-    assert.deepEqual([id, key, headers], ['größe', '', { region: 'süd' }]);
+    assert.deepEqual([id, key, headers], [`größe${got.length - 1}`, '', { region: 'süd' }]);
   }, { concurrency: 1, onError: assert.ifError });
   assert.deepEqual(got, sent.map(([, text, type]) => [text, type]));
   const unread = [Promise.resolve(1), Readable.from(['']), new Blob([]), new Response('').body];
@@ -56,8 +56,13 @@ test('options become headers', async (t) => {
   });
   await publish('orders', '', { replace: 2000 });
   assert.deepEqual(headers, { 'fairlead-replace': '2000ms' });
+  await publish('orders', '', { replace: false, compress: true, delay: '1d', timeout: 'PT30S', cost: 0, key: 42, id: 0, headers: null });
+  assert.deepEqual(headers, {
+    'fairlead-compress': 'gzip', 'fairlead-delay': '86400000ms', 'fairlead-timeout': 'PT30S', 'fairlead-cost': '0', 'fairlead-key': '42', 'fairlead-id': '0',
+  });
+  await assert.rejects(publish('orders', '', { key: { id: 1 } }), /key is/);
   await assert.rejects(publish('orders', '', { prio: 1 }), /no option prio/);
-  await assert.rejects(publish('orders', '', { delay: '5s' }), /write milliseconds/);
+  await assert.rejects(publish('orders', '', { delay: {} }), /write milliseconds/);
 });
 
 test('a connection that ended while this thread was busy is no reason to fail', async () => {

@@ -1,5 +1,5 @@
 // What programs write, for the compiler alone: npm run types.
-import { FairleadError, publish, Reject, RetryAfter, work, type Message } from 'fairlead';
+import { FairleadError, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work, type Message } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 await work('orders', async ({ data }: Message, { signal }) => {
@@ -10,6 +10,12 @@ await work('orders', async ({ data }: Message, { signal }) => {
 const { seq = 0, duplicate } = await publish('orders', { order: 17 }, { key: 'acme', priority: 'high', at: new Date() })
   .catch((refused: FairleadError) => ({ seq: refused.status, duplicate: refused.code === 'queue_full' }));
 console.log(seq + 1, duplicate);
+
+await work('orders', (got) => {
+  got.output = got.json<{ order: number }>().order;
+  throw new Snooze('30s', { scope: 'key' });
+});
+for (const stored of await publishBatch('orders', [{ data: '17', cost: 5 }])) console.log((await wait('orders', stored)).output);
 
 const agent = await new FakeAgent({ levels: ['only'] }).start();
 await agent.work('orders', () => { throw new Reject(); });

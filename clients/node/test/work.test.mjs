@@ -80,7 +80,7 @@ test('what a handler throws says what becomes of the message', async () => {
   ]);
   assert.deepEqual(told.map(([name]) => name), ['failed', 'text', 'none']);
   assert.deepEqual(agent.dead.map(({ data }) => `${data}`), ['bad']);
-  for (const wrong of [-1, NaN, Infinity, '5s']) assert.throws(() => new RetryAfter(wrong), RangeError);
+  for (const wrong of [-1, NaN, Infinity, 'soon']) assert.throws(() => new RetryAfter(wrong), RangeError);
 });
 
 test('a thousand failures with long reasons are told in requests that the agent takes, without a warning', async (t) => {
@@ -194,7 +194,7 @@ test('a worker that gave up on its agent leaves no request behind', async (t) =>
     return asked.open();
   });
   await publish('jobs', '1');
-  const worker = begin(() => job.opened);
+  const worker = begin(() => job.opened, { helper: false }); // its timers are mocked below
   await agent.until(() => agent.running.size === 1 && agent.pulls.size === 1);
   const stopped = worker.stop();
   await agent.until(() => agent.pulls.size === 0);

@@ -1,0 +1,50 @@
+'use strict';
+const { FairleadError } = require('./errors.js');
+const { draft } = require('./publish.js');
+const { call, pathOf, pools, queuePath } = require('./socket.js');
+const { refuseOptions } = require('./values.js');
+
+/** @typedef {import('../index.js').BatchResult} BatchResult */
+
+const LINES_PER_REQUEST = 1000;
+
+/** @type {typeof import('../index.js').publishBatch} */
+async function publishBatch(queue, messages, { socket, ...unknown } = {}) {
+  refuseOptions('publishBatch', unknown);
+  const lines = Array.from(messages, line);
+  /** @type {BatchResult[]} */
+  const results = [];
+  while (results.length < lines.length) {
+    const part = lines.slice(results.length, results.length + LINES_PER_REQUEST);
+    const end = results.length + part.length;
+    try {
+      const request = { pool: pools.publish, method: 'POST', path: `${queuePath(queue)}/batch`, body: Buffer.concat(part) };
+      results.push(...`${await call(pathOf(socket), request)}`.split('\n').filter(Boolean).map(result));
+      if (results.length < end) throw new FairleadError('outcome_unknown', "the agent's answer ended early");
+    } catch (error) {
+      if (!(error instanceof FairleadError) || (results.length === 0 && error.code !== 'outcome_unknown')) throw error;
+      const unsent = new FairleadError('not_sent', `an earlier part of the batch failed: ${error.message}`);
+      while (results.length < lines.length) results.push({ duplicate: false, error: results.length < end ? error : unsent });
+    }
+  }
+  return results;
+}
+
+/** @type {(message: import('../index.js').BatchMessage, index: number) => Buffer} */
+function line(message, index) {
+  try {
+    const { data, ...options } = message;
+    const { body, headers, contentType, fields } = draft(data, options);
+    return Buffer.from(`${JSON.stringify({ data_base64: Buffer.from(body).toString('base64'), content_type: contentType, headers, ...fields })}\n`);
+  } catch (cause) {
+    throw new TypeError(`messages[${index}]: ${/** @type {Error} */ (cause).message}; write each message as { data, key, … }`, { cause });
+  }
+}
+
+/** @type {(text: string) => BatchResult} */
+function result(text) {
+  const { error, ...stored } = JSON.parse(text);
+  return error ? { duplicate: false, error: new FairleadError(error.code, error.message, error) } : stored;
+}
+
+module.exports = { publishBatch };

@@ -1,0 +1,62 @@
+'use strict';
+// The job history of the fake agent in testing.js.
+const { FairleadError } = require('./errors.js');
+const { ENDED } = require('./lookup.js');
+
+const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
+
+/** @typedef {import('../index.js').Message} Message */
+/** @typedef {{ message: Message, state: string, attempts: object[], timeout?: number, progress?: unknown, output?: unknown }} Entry */
+/** @typedef {{ seq?: number | string, id?: string, key?: string, state?: string }} Query */
+
+class History {
+  /** @type {Map<number, Entry>} */
+  #entries = new Map();
+
+  /** @type {(message: Message) => Entry} */
+  of(message) {
+    const entry = this.#entries.get(message.seq) ?? { message, state: 'waiting', attempts: [] };
+    this.#entries.set(message.seq, entry);
+    return entry;
+  }
+
+  /** @param {Message} message */
+  started(message) {
+    const entry = this.of(message);
+    entry.state = 'running';
+    entry.attempts.push({ attempt: message.attempt, started_at: new Date(), agent: 'fake' });
+  }
+
+  /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown }, state: string) => void} */
+  settled(message, { result, reason, output }, state) {
+    const { attempts } = Object.assign(this.of(message), { state, output, progress: undefined });
+    const last = attempts.pop();
+    if (result !== 'snooze') attempts.push({ ...last, ended_at: new Date(), error: reason });
+  }
+
+  /**
+   * Returns the jobs that match: newest first if the query has an id.
+   * @type {(queue: string, query: Query) => Entry[]}
+   */
+  find(queue, { seq, id, key, state }) {
+    if (state && !STATES.includes(state)) throw new FairleadError('bad_request', `state ${state}: use one of ${STATES.join(', ')}`, { status: 400 });
+    /** @type {(wanted: unknown, value: unknown) => boolean} */
+    const allows = (wanted, value) => wanted === undefined || `${wanted}` === `${value}`;
+    const found = [...this.#entries.values()].filter(({ message, state: now }) => (
+      message.queue === queue && allows(seq, message.seq) && allows(id, message.id) && allows(key, message.key) && allows(state, now)
+    ));
+    return id ? found.reverse() : found;
+  }
+
+  /**
+   * Returns a job as an agent writes it.
+   * @param {Entry} entry
+   */
+  view({ message: { queue, seq, id, key, priority, enqueuedAt }, state, attempts, progress, output }) {
+    const job = { queue, seq, id, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output };
+    if (state !== 'waiting') return job;
+    return { ...job, ahead: this.find(queue, { key, state }).filter(({ message }) => message.priority === priority && message.seq < seq).length };
+  }
+}
+
+module.exports = { History };

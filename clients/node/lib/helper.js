@@ -1,0 +1,41 @@
+'use strict';
+// The helper thread talks to the agent for all workers of a process. It extends leases however busy the handlers are, and stops with
+// the process: a frozen process still loses its jobs.
+const { once } = require('node:events');
+const { join } = require('node:path');
+const { SHARE_ENV, Worker: Thread } = require('node:worker_threads');
+const { Worker } = require('./worker.js');
+
+/** @type {Promise<Thread> | undefined} */
+let shared;
+
+/** @returns {Promise<Thread>} */
+async function startThread() {
+  const thread = new Thread(join(__dirname, 'helper-thread.js'), { execArgv: [], env: SHARE_ENV, name: 'fairlead' });
+  thread.on('exit', () => { shared = undefined; });
+  await once(thread, 'message');
+  thread.on('error', (error) => console.error('fairlead: the helper thread failed:', error));
+  thread.unref(); // the ports of the workers keep the process alive
+  return thread;
+}
+
+/**
+ * Starts the half of a worker that talks to the agent: in the helper thread if it is wanted and starts, else in this one.
+ * @param {import('node:worker_threads').MessagePort} port
+ * @param {{ capsule: string, concurrency: number, lease: string | undefined, socket: string, abandonAfter: number, helper: boolean }} settings
+ */
+async function connect(port, settings) {
+  if (settings.helper) {
+    try {
+      shared ??= startThread();
+      (await shared).postMessage({ port, settings }, [port]);
+      return;
+    } catch (error) {
+      const message = `no helper thread (${error}): a handler that blocks for a whole lease loses its job. Keep fairlead out of bundles`;
+      port.postMessage(['warn', message]);
+    }
+  }
+  new Worker(port, { ...settings, helper: false }).run();
+}
+
+module.exports = { connect };

@@ -1,0 +1,109 @@
+'use strict';
+// Finding, awaiting and cancelling jobs.
+const { setTimeout: sleep } = require('node:timers/promises');
+const { FairleadError } = require('./errors.js');
+const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
+const { milliseconds, refuseOptions, text } = require('./values.js');
+
+/** @typedef {import('../index.js').Job} Job */
+/** @typedef {Record<string, string>} Query */
+
+const ENDED = new Set(['done', 'dead', 'cancelled', 'expired', 'evicted', 'purged', 'replaced']);
+const LONGEST_REQUEST = 45_000; // ms: less than a connection's patience
+const SHORTEST_ROUND = 500; // ms between requests that come back early
+
+/** @type {typeof import('../index.js').job} */
+async function job(queue, ref, { socket, ...unknown } = {}) {
+  refuseOptions('job', unknown);
+  return lookUp(queue, reference(ref), socket);
+}
+
+/** @type {typeof import('../index.js').jobs} */
+async function* jobs(queue, { state, key, id, socket, ...unknown } = {}) {
+  refuseOptions('jobs', unknown);
+  const query = given({ state, key, id });
+  do {
+    const page = await get(queue, query, socket);
+    yield* page.jobs.map(readJob);
+    query.after = page.next;
+  } while (query.after);
+}
+
+/** @type {typeof import('../index.js').wait} */
+async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
+  refuseOptions('wait', unknown);
+  const end = performance.now() + milliseconds(timeout ?? Infinity);
+  if (Number.isNaN(end)) throw new TypeError(`timeout is ${timeout}: write milliseconds, or text such as '5m'`);
+  let found = await lookUp(queue, reference(ref), socket, signal);
+  const query = reference(found);
+  let failure;
+  while (!found.ended && performance.now() < end) {
+    const asked = performance.now();
+    try {
+      found = await lookUp(queue, { ...query, wait: duration(Math.min(end - asked, LONGEST_REQUEST)) }, socket, signal);
+      failure = undefined;
+    } catch (error) {
+      if (!(error instanceof FairleadError) || signal?.aborted || error.code === 'forbidden' || Number(error.status) < 500) throw error;
+      if (!failure) console.error(`fairlead: ${error.message}; still waiting for job ${found.seq ?? found.id} of ${queue}`);
+      failure = error;
+    }
+    if (!found.ended) await sleep(Math.max(Math.min(asked + SHORTEST_ROUND, end) - performance.now(), 0), undefined, { signal });
+  }
+  if (failure) throw failure; // the job in hand may be stale
+  return found;
+}
+
+/** @type {typeof import('../index.js').cancel} */
+async function cancel(queue, ref, { socket, ...unknown } = {}) {
+  refuseOptions('cancel', unknown);
+  const query = reference(ref);
+  const body = JSON.stringify(query.seq ? { seq: Number(query.seq) } : query);
+  const { waiting, running } = JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path: `${queuePath(queue)}/jobs/cancel`, body }));
+  return waiting + running > 0;
+}
+
+/** @type {(options: object) => Query} */
+const given = (options) => Object.fromEntries(
+  Object.entries(options).filter(([, value]) => value !== undefined && value !== null).map(([name, value]) => [name, text(value, name)]),
+);
+
+/** @type {(ref: import('../index.js').JobRef) => Query} */
+function reference(ref) {
+  const { seq, id, key } = typeof ref === 'object' ? { ...ref } : { seq: ref };
+  if (/^[1-9]\d*$/.test(`${seq}`)) return given({ seq });
+  if (!seq && (id ?? '') !== '') return given({ id, key });
+  throw new TypeError('name a job either by its seq, a number from 1, or by { id, key }; a delayed job has no seq yet');
+}
+
+/** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<any>} */
+async function get(queue, { seq, ...query }, socket, signal) {
+  const path = `${queuePath(queue)}/jobs${seq ? `/${seq}` : ''}?${new URLSearchParams(query)}`;
+  try {
+    return JSON.parse(await call(pathOf(socket), { pool: query.wait ? pools.work : pools.publish, path, signal }));
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw error;
+  }
+}
+
+/** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<Job>} */
+async function lookUp(queue, query, socket, signal) {
+  const answer = await get(queue, query, socket, signal);
+  const found = query.seq ? answer : answer.jobs[0];
+  if (found) return readJob(found);
+  throw new FairleadError('unknown_job', `no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`, { status: 404 });
+}
+
+/** @type {(answer: any) => Job} */
+const readJob = (answer) => ({ ...rename(answer), attempts: (answer.attempts ?? []).map(rename), ended: ENDED.has(answer.state) });
+
+/**
+ * Gives an object's own members camel-case names and Dates. The values of progress and output stay as they are.
+ * @type {(answer: object) => any}
+ */
+const rename = (answer) => Object.fromEntries(Object.entries(answer).map(([name, value]) => [
+  name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()),
+  name.endsWith('_at') ? new Date(value) : value,
+]));
+
+module.exports = { ENDED, cancel, job, jobs, wait };

@@ -1,0 +1,190 @@
+'use strict';
+// The half of a worker that runs in the program's thread: it calls the handler. The other half, which talks to the agent, is in
+// worker.js. They call each other's methods by posting [name, ...arguments] to a port.
+const { types } = require('node:util');
+const { FairleadError } = require('./errors.js');
+const { frames } = require('./frames.js');
+const { Message, encode } = require('./message.js');
+const { verdict } = require('./verdict.js');
+
+const SLICE = 5; // ms of starting handlers, after which the event loop gets a turn for signals and revocations
+// A job that has waited behind busy handlers for this many ms, and this share of its time limit, is fetched again with a fresh limit.
+const STALE_AFTER = 1000;
+const STALE_SHARE = 0.1;
+
+/** @typedef {import('../index.js').Handler} Handler */
+/** @typedef {import('./verdict.js').Verdict} Verdict */
+/** @typedef {{ code: string, message: string, status?: number, reason?: string }} Problem */
+/** @typedef {{ token: string, message: Message, revoked: AbortController, received: number, canSnooze: boolean }} Task */
+
+class Runner {
+  /** @type {Map<string, Task>} from delivery until the handler has ended */
+  #tasks = new Map();
+  /** @type {Task[]} */
+  #unstarted = [];
+  #started = 0; // since the last report
+  #freed = 0;
+  #scheduled = false;
+  #stopped = false;
+  /** @type {(problem?: Problem) => void} */
+  #finish = () => {};
+  #port;
+  #handler;
+  #onError;
+
+  /**
+   * @param {import('node:worker_threads').MessagePort} port
+   * @param {Handler} handler
+   * @param {import('../index.js').WorkOptions['onError']} onError
+   */
+  constructor(port, handler, onError) {
+    this.#port = port;
+    this.#handler = handler;
+    this.#onError = onError ?? print;
+  }
+
+  /** Resolves after stop, when all is settled. */
+  async run() {
+    this.#port.on('message', ([name, ...args]) => /** @type {any} */ (this)[name](...args));
+    this.#port.on('close', () => this.over({ code: 'helper_lost', message: "the worker's helper thread has ended, and its jobs went back to the queue" }));
+    const problem = await new Promise((resolve) => { this.#finish = resolve; });
+    this.#port.close();
+    for (const token of this.#tasks.keys()) this.revoke(token, 'expired');
+    if (problem) throw revive(problem);
+  }
+
+  stop() {
+    this.#stopped = true;
+    this.#port.postMessage(['stop']);
+  }
+
+  // ---- Called by the other half. ----
+
+  /** @type {(answer: Uint8Array, received: number) => void} */
+  begin(answer, received) {
+    /** @type {(token: string, json: string) => void} */
+    const onProgress = (token, json) => this.#port.postMessage(['progress', token, json]);
+    for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
+      if (!delivery.token) continue;
+      const message = new Message(delivery, data, onProgress);
+      const task = { token: delivery.token, message, revoked: new AbortController(), received, canSnooze: 'snoozes' in delivery };
+      this.#tasks.set(task.token, task);
+      this.#unstarted.push(task);
+    }
+    this.#schedule();
+  }
+
+  /** @type {(token: string, code: string) => void} */
+  revoke(token, code) {
+    const task = this.#tasks.get(token);
+    task?.revoked.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`));
+  }
+
+  /** Answers after the next turn, in which revoked jobs that never started are settled. */
+  probe() { setImmediate(() => this.#port.postMessage(['alive'])); }
+
+  /** @param {string} text */
+  warn(text) { log('fairlead:', text); }
+
+  /** @type {(problem: Problem, delivery?: object, data?: Uint8Array) => void} */
+  trouble(problem, delivery, data) { this.#tell(revive(problem), delivery && new Message(delivery, Buffer.from(data ?? []))); }
+
+  /** @param {Problem} [problem] */
+  over(problem) { this.#finish(problem); }
+
+  // ---- Handlers. ----
+
+  #schedule() {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    setImmediate(() => this.#turn());
+  }
+
+  /** Starts handlers. Free slots are reported by a later turn that has none to start, so a blocked thread takes no more jobs. */
+  async #turn() {
+    if (this.#unstarted.length === 0) {
+      this.#port.postMessage(['ready', this.#started, this.#freed]);
+      this.#started = 0;
+      this.#freed = 0;
+      this.#scheduled = false;
+      return;
+    }
+    const end = performance.now() + SLICE;
+    do {
+      this.#started++;
+      this.#handle(/** @type {Task} */ (this.#unstarted.shift()));
+      await undefined; // a handler that is done already is settled before the next one can block
+    } while (this.#unstarted.length > 0 && performance.now() < end);
+    setImmediate(() => this.#turn());
+  }
+
+  /** @param {Task} task */
+  async #handle(task) {
+    const { message, revoked: { signal } } = task;
+    const handler = this.#handler;
+    const skipped = this.#skipped(task);
+    if (skipped) return this.#end(task, skipped);
+    try {
+      if (types.isGeneratorFunction(/** @type {unknown} */ (handler))) throw new TypeError('the handler is a generator, so its body never runs');
+      await handler(message, { signal });
+      return this.#end(task, { result: 'ack', output: encode('output', message.output) });
+    } catch (problem) {
+      const outcome = verdict(problem);
+      this.#end(task, outcome);
+      // A RetryAfter is a decision and no failure, unless it has used up the attempts.
+      const failed = outcome.result === 'nack' && (!outcome.delay || message.attempt === message.maxAttempts);
+      return failed && !signal.aborted ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;
+    }
+  }
+
+  /** @type {(task: Task) => Verdict | undefined} */
+  #skipped({ message, revoked: { signal }, received, canSnooze }) {
+    if (signal.aborted) return { result: 'nack', reason: `revoked: ${signal.reason.code}` };
+    const limit = this.#stopped ? 0 : (message.timeoutAt?.getTime() ?? Infinity) - received;
+    const stale = canSnooze && Date.now() - received > Math.max(STALE_AFTER, STALE_SHARE * limit);
+    return stale ? { result: 'snooze', delay: '1ms', cost: 0, reason: 'its worker was busy' } : undefined;
+  }
+
+  /** @type {(task: Task, outcome: Verdict) => void} */
+  #end({ token, message }, outcome) {
+    this.#tasks.delete(token);
+    const cost = Message.correctedCost(message);
+    const plainAck = outcome.result === 'ack' && outcome.output === undefined && cost === undefined;
+    this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }]); // a string is much cheaper to post
+    this.#freed++;
+    this.#schedule();
+  }
+
+  /**
+   * Hands a problem to the program. A mistake in its onError is no reason to end the worker.
+   * @type {(problem: unknown, message?: Message) => Promise<void>}
+   */
+  async #tell(problem, message) {
+    try {
+      await this.#onError(problem, message);
+    } catch (mistake) {
+      print(problem, message);
+      log('fairlead: onError failed:', mistake);
+    }
+  }
+}
+
+/** @type {(problem: Problem) => FairleadError} */
+const revive = (problem) => new FairleadError(problem.code, problem.message, problem);
+
+/** @type {(problem: any, message?: import('../index.js').Message) => void} */
+function print(problem, message) {
+  if (message) log(`fairlead: ${message.queue} ${message.seq}, attempt ${message.attempt}:`, problem);
+  else log('fairlead:', problem.message);
+}
+
+/** @type {(title: string, value: unknown) => void} */
+function log(title, value) {
+  try {
+    console.error(title, value);
+  } catch {
+    console.error(title, 'something that cannot be printed');
+  }
+}
+
+module.exports = { Runner };

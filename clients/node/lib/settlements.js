@@ -1,0 +1,58 @@
+'use strict';
+// Lists of settlements, for agents of any version.
+
+/** @typedef {import('./job.js').Job} Job */
+/** @typedef {Record<string, any>} Settlement its output and progress are JSON text already */
+/** @typedef {[Job, Settlement][]} List */
+
+// With the longest reasons, all of them escaped, a list stays below the 4 MiB that the agent takes.
+const MAX_ENTRIES = 512;
+const MAX_OUTPUT = 512 << 10; // bytes; a larger output travels by itself
+
+/**
+ * Removes as many jobs from a set as fit into a request, and pairs each with its settlement.
+ * @type {(jobs: Set<Job>, settlementOf: (job: Job) => Settlement) => List}
+ */
+function first(jobs, settlementOf) {
+  /** @type {List} */
+  const list = [];
+  let size = 0;
+  for (const job of jobs) {
+    const settlement = settlementOf(job);
+    size += Buffer.byteLength(settlement.output ?? '');
+    if (list.length > 0 && (list.length === MAX_ENTRIES || size > MAX_OUTPUT || job.alone || list[0][0].alone)) break;
+    list.push([job, settlement]);
+    jobs.delete(job);
+  }
+  return list;
+}
+
+/** @type {(list: List) => string} */
+function encode(list) {
+  const entries = list.map(([, settlement]) => {
+    if (!settlement.output && !settlement.progress) return JSON.stringify(settlement);
+    const { output, progress, ...rest } = settlement;
+    return `${JSON.stringify(rest).slice(0, -1)},${output ? `"output":${output}` : `"progress":${progress}`}}`;
+  });
+  return `[${entries}]`;
+}
+
+/**
+ * Prepares a refused list for another try, and reports whether its content may explain the refusal.
+ *
+ * An agent refuses a whole list for one entry: an older one knows no snooze, cost, output or progress. Such entries are then sent one
+ * by one, and only an entry that is refused by itself is reduced to what every agent takes.
+ * @type {(list: List, problem: { status?: number }) => boolean}
+ */
+function reduce(list, { status }) {
+  if (status !== 400 && status !== 413) return false;
+  const suspects = list.filter(([, { result, cost, output, progress }]) => result === 'snooze' || (cost ?? output ?? progress) !== undefined);
+  for (const [job, { token, result, delay, reason }] of suspects) {
+    if (result === 'extend') job.noProgress = true;
+    else if (list.length > 1) job.alone = true;
+    else job.settlement = { token, result: result === 'snooze' ? 'nack' : result, delay, reason };
+  }
+  return suspects.length > 0;
+}
+
+module.exports = { encode, first, reduce };

@@ -1,0 +1,101 @@
+'use strict';
+// JavaScript values as the agent reads them. Text passes through, so that the agent's parsers decide what it means.
+const { inspect } = require('node:util');
+
+/** @type {[RegExp, number][]} */
+const UNITS = [
+  [/^(ms|milliseconds?)$/, 1],
+  [/^(s|secs?|seconds?)$/, 1000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hrs?|hours?)$/, 3_600_000],
+  [/^(d|days?)$/, 86_400_000],
+  [/^(w|weeks?)$/, 604_800_000],
+];
+const TERM = /(\d+(?:\.\d+)?)\s*([a-z]+)/g;
+
+/**
+ * Reads a duration that this client has to understand itself.
+ * @param {unknown} value milliseconds, or text such as '1h30m'
+ * @returns {number} NaN if it is neither
+ */
+function milliseconds(value) {
+  if (typeof value !== 'string' || !Number.isNaN(Number(value))) return Number(value);
+  if (value.replace(TERM, '').trim()) return NaN;
+  let sum = 0;
+  for (const [, number, unit] of value.matchAll(TERM)) sum += Number(number) * (UNITS.find(([names]) => names.test(unit))?.[1] ?? NaN);
+  return sum;
+}
+
+/** @typedef {(value: unknown, option: string) => string | undefined} Writer */
+
+/** @type {(value: unknown, option: string) => string} */
+function text(value, option) {
+  const written = String(value);
+  // All such values would be one tenant, or duplicates of each other.
+  const meaningless = Number.isNaN(value) || (typeof value === 'object' && written.startsWith('[object '));
+  if (meaningless) throw new TypeError(`${option} is ${inspect(value)}: write a string or a number`);
+  return written;
+}
+
+/** @type {Writer} */
+function span(value, option) {
+  const ms = milliseconds(value);
+  if (Number.isFinite(ms)) return `${Math.round(ms)}ms`;
+  if (typeof value === 'string') return value;
+  throw new TypeError(`${option} is ${inspect(value)}: write milliseconds, or text such as '5m'`);
+}
+
+/** @type {Writer} */
+function time(value, option) {
+  const date = new Date(/** @type {Date} */ (value));
+  if (!Number.isNaN(date.getTime())) return date.toISOString();
+  if (typeof value === 'string') return value;
+  throw new TypeError(`${option} is ${inspect(value)}: write a Date`);
+}
+
+/** @type {(whenTrue: string, otherwise: Writer) => Writer} */
+const switchable = (whenTrue, otherwise) => (value, option) => {
+  if (typeof value !== 'boolean') return otherwise(value, option);
+  return value ? whenTrue : undefined;
+};
+
+/** @type {Record<string, Writer>} */
+const WRITERS = {
+  priority: text,
+  key: text,
+  plan: text,
+  weight: text,
+  id: text,
+  cost: text,
+  contentType: text,
+  delay: span,
+  ttl: span,
+  timeout: span,
+  at: time,
+  replace: switchable('true', span),
+  compress: switchable('gzip', text),
+};
+
+/**
+ * Writes the options of a publish as text. null and undefined are "not given".
+ * @param {Record<string, unknown>} options
+ * @returns {Record<string, string>}
+ */
+function metadata(options) {
+  /** @type {Record<string, string>} */
+  const fields = {};
+  for (const [name, value] of Object.entries(options)) {
+    if (!Object.hasOwn(WRITERS, name)) throw new TypeError(`publish has no option ${name}`);
+    const written = value === null || value === undefined ? undefined : WRITERS[name](value, name);
+    if (written) fields[name] = written;
+  }
+  return fields;
+}
+
+/** @type {(call: string, unknown: object) => void} */
+function refuseOptions(call, unknown) {
+  const [name] = Object.keys(unknown);
+  if (name) throw new TypeError(`${call} has no option ${name}`);
+}
+
+module.exports = { metadata, milliseconds, refuseOptions, text };

@@ -1,0 +1,61 @@
+'use strict';
+// Decides what becomes of handlers that outlive their time limits. It has no clock: times are of performance.now().
+const { FairleadError } = require('./errors.js');
+
+/** @typedef {import('./job.js').Job} Job */
+
+const LIMIT_SLACK = 250; // ms past a time limit in which the agent's own revocation is expected
+const MIN_ABSENCE = 30_000; // ms without an agent until jobs are presumed lost: the default ack_wait, after which a leader hands them out again
+const MIN_PROBE = 3000; // ms that the handlers' thread has, at least, to answer a probe
+
+class Watchdog {
+  /** @type {Set<Job>} */
+  abandoned = new Set();
+  probedAt = Infinity; // of the probe that is still unanswered
+  awaySince = Infinity; // the end of the last session, until the next one
+
+  /**
+   * @param {number} concurrency
+   * @param {number} grace ms that a handler may run past its time limit
+   */
+  constructor(concurrency, grace) {
+    this.concurrency = concurrency;
+    this.grace = grace;
+  }
+
+  /**
+   * Returns why a running job must be revoked although the agent has not said so.
+   * @type {(job: Job, now: number) => string | undefined}
+   */
+  overdue(job, now) {
+    if (now > job.limit + LIMIT_SLACK) return 'timeout';
+    return now > this.awaySince + Math.max(job.lease, MIN_ABSENCE) ? 'expired' : undefined;
+  }
+
+  /**
+   * Abandons a running handler whose grace has just run out, and reports whether it has.
+   * @type {(job: Job, now: number) => boolean}
+   */
+  abandons(job, now) {
+    if (!job.revoked || now < job.limit + this.grace || this.abandoned.has(job)) return false;
+    this.abandoned.add(job);
+    this.probedAt = Math.min(this.probedAt, now);
+    return true;
+  }
+
+  /**
+   * Reports whether no code has run in the handlers' thread since one of them was abandoned.
+   * @param {number} now
+   */
+  blocked(now) { return now > this.probedAt + Math.max(this.grace, MIN_PROBE); }
+
+  names() { return [...this.abandoned].join(', '); }
+
+  /** Returns the error that ends the worker, if it has to end. */
+  error() {
+    if (2 * this.abandoned.size < this.concurrency) return undefined;
+    return new FairleadError('abandoned', `abandoned handlers ignore their timeout and fill half of the worker's slots: ${this.names()}`);
+  }
+}
+
+module.exports = { LIMIT_SLACK, Watchdog };

@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { afterEach, beforeEach, test } from 'node:test';
+import { cancel, job, jobs, publish, publishBatch, Snooze, wait } from 'fairlead';
+import { FakeAgent, message } from 'fairlead/testing';
+
+let agent;
+beforeEach(async () => { agent = await new FakeAgent({ maxAttempts: 2 }).start(); });
+afterEach(() => agent.stop());
+
+test('a job tells its story', async () => {
+  const published = await publish('q', { n: 1 }, { key: 42, id: 17, cost: 1200 });
+  assert.equal((await wait('q', published, { timeout: 10 })).ahead, 0);
+  await assert.rejects(wait('q', published, { signal: AbortSignal.timeout(10) }), { name: 'TimeoutError' });
+  const ended = wait('q', { id: '17', key: 42 });
+  await agent.work('q', (got) => {
+    if (got.snoozes === 0) throw new Snooze('1m 30s', { scope: 'key' });
+    if (got.attempt === 1) throw new Error('é'.repeat(5000));
+    got.output = { summed_at: got.json().n + got.cost };
+    got.cost = 0;
+  }, { onError: () => {} });
+  const { state, attempt, output, attempts: [{ error, startedAt }] } = await ended;
+  assert.deepEqual([state, attempt, output], ['done', 2, { summed_at: 1201 }]);
+  assert.match(error, /^Error: é+\n +at .*jobs.test.mjs/);
+  assert.ok(Buffer.byteLength(error) <= 1024 && startedAt instanceof Date);
+  const [snoozed, , done] = agent.settled;
+  assert.deepEqual([snoozed.delay, snoozed.scope, done.cost], ['90000ms', 'key', 0]);
+});
+
+test('duplicates, replacements and cancellations', async () => {
+  const results = await publishBatch('q', ['x', 'x', 'y'].map((key) => ({ data: '', id: 'a', key })));
+  assert.deepEqual(results.map(({ duplicate }) => duplicate), [false, true, false]);
+  await publish('q', '', { id: 'a', key: 'x', replace: true });
+  assert.equal(await cancel('q', { id: 'a', key: 'y' }), true);
+  assert.equal(await cancel('q', results[2]), false);
+  await publish('q', '', { id: 'a', key: 'y' });
+  const states = [];
+  for await (const { state } of jobs('q')) states.push(state);
+  assert.deepEqual(states, ['replaced', 'cancelled', 'waiting', 'waiting']);
+  await assert.rejects(job('q', { id: 'b' }), { code: 'unknown_job' });
+});
+
+test('a bad line of a batch fails alone', async () => {
+  const results = await publishBatch('q', [{ data: '', priority: 'urgent' }, { data: '', priority: 'HIGH' }]);
+  assert.deepEqual(results.map(({ error }) => error?.code), ['bad_request', undefined]);
+  await assert.rejects(publishBatch('q', [{ data: '' }, { data: '', prio: 1 }]), /messages\[1\].*prio/);
+  assert.deepEqual(agent.waiting.map(({ priority }) => priority), [0]);
+});
+
+test('a handler that returns at its time limit has failed', async () => {
+  const published = await publish('q', '', { timeout: 20 });
+  await agent.work('q', (_, { signal }) => once(signal, 'abort'));
+  assert.deepEqual((await job('q', published)).attempts.map(({ error }) => error), ['timeout', 'timeout']);
+});
+
+test('what a handler reports is checked', () => {
+  const made = message({ a: 1 }, { priority: 'low' });
+  assert.deepEqual([made.json(), structuredClone(made).priority], [{ a: 1 }, 2]);
+  for (const [name, wrong] of [['cost', -1], ['cost', 1.5], ['progress', 'x'.repeat(1024)], ['progress', 1n], ['output', Promise.resolve()]]) {
+    assert.throws(() => { made[name] = wrong; }, new RegExp(name));
+  }
+  assert.throws(() => new Snooze('30'), /add a unit/);
+});
