@@ -16,10 +16,15 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
+// noCapsule, as the lines of a capsule, leaves a queue with its implicit one.
+const noCapsule = "-"
+
 // An agent is a running fairlead. Its capsules are called as their only queue.
 type agent struct {
 	t      *testing.T
 	queues map[string][2]string // more lines of each, and of its capsule
+	binary string
+	more   string // top-level lines of its file
 	dir    string
 	socket string
 	cmd    *exec.Cmd
@@ -30,13 +35,17 @@ type agent struct {
 
 // newAgent runs an agent until the test ends. nats is where its server is; "" is one of its own. queues has more lines for the
 // queue and for the capsule of each name.
-func newAgent(t *testing.T, nats string, queues map[string][2]string) *agent {
+func newAgent(t *testing.T, nats string, queues map[string][2]string, options ...func(*agent)) *agent {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "fl") // t.TempDir() can be longer than a socket's path may be
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	a := &agent{t: t, queues: queues, binary: fairlead, dir: dir, socket: filepath.Join(dir, "agent.sock")}
+	for _, option := range options {
+		option(a)
+	}
 	broker := "embedded: {store_dir: " + dir + "/jetstream}"
 	if nats != "" {
 		broker = "url: " + nats
@@ -45,12 +54,14 @@ func newAgent(t *testing.T, nats string, queues map[string][2]string) *agent {
 	var capsules strings.Builder
 	for name, lines := range queues {
 		text += fmt.Sprintf("  - {name: %s%s}\n", name, lines[0])
+		if lines[1] == noCapsule {
+			continue
+		}
 		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%s], concurrency: 1000%s}\n", name, name, lines[1])
 	}
-	if err := os.WriteFile(dir+"/fairlead.yaml", []byte(text+"capsules:\n"+capsules.String()), 0o600); err != nil {
+	if err := os.WriteFile(dir+"/fairlead.yaml", []byte(a.more+text+"capsules:\n"+capsules.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := &agent{t: t, queues: queues, dir: dir, socket: filepath.Join(dir, "agent.sock")}
 	a.app, a.admin = client.New(a.socket), client.New(filepath.Join(dir, "admin.sock"))
 	a.start()
 	t.Cleanup(func() {
@@ -66,7 +77,7 @@ func newAgent(t *testing.T, nats string, queues map[string][2]string) *agent {
 
 func (a *agent) start() {
 	a.t.Helper()
-	a.cmd = exec.Command(fairlead, "run", "--config", a.dir+"/fairlead.yaml")
+	a.cmd = exec.Command(a.binary, "run", "--config", a.dir+"/fairlead.yaml")
 	a.cmd.Env, a.cmd.Stdout, a.cmd.Stderr = environ(a.socket), &a.errs, &a.errs
 	if err := a.cmd.Start(); err != nil {
 		a.t.Fatal(err)

@@ -44,17 +44,28 @@ const (
 	slow  = `{"ms":60000}` // ends only with its worker
 )
 
-// cases are what every client is held against, with more lines for their queue and capsule.
-var cases = []struct {
+// A testCase is one promise, with more lines for its queue and capsule.
+type testCase struct {
 	name           string
 	queue, capsule string
 	run            func(*scene)
-}{
+	pool           bool // Python's process pool is held against it too
+}
+
+func (c testCase) programs() []program {
+	if c.pool {
+		return append(slices.Clone(programs), pool)
+	}
+	return programs
+}
+
+// cases are what every client is held against.
+var cases = []testCase{
 	{name: "slow and quick jobs", run: mixed},
 	{name: "ten quick jobs behind a slow one", run: behind},
 	{name: "an idle worker beside a busy one", run: idle},
 	{name: "longer than the lease", capsule: ", lease: 2s", run: long},
-	{name: "a killed worker", run: killed},
+	{name: "a killed worker", run: killed, pool: true},
 	{name: "SIGTERM while jobs run", run: terminated},
 	{name: "payloads and metadata", queue: ", priority_levels: [high, low], fair_share: {enabled: true}", run: payloads},
 	{name: "a revoked message", capsule: ", lease: 1s", run: revoked},
@@ -64,19 +75,24 @@ var cases = []struct {
 
 func TestClients(t *testing.T) {
 	t.Parallel()
+	runCases(t, cases)
+}
+
+// runCases runs each case with each client, all at one agent.
+func runCases(t *testing.T, cases []testCase, options ...func(*agent)) {
 	queues := map[string][2]string{}
 	name := func(c int, p program) string { return fmt.Sprintf("%s-%d", p.name, c) }
 	for i, c := range cases {
-		for _, p := range programs {
+		for _, p := range c.programs() {
 			if p.missing() == nil {
 				queues[name(i, p)] = [2]string{", storage: {type: memory}" + c.queue, c.capsule}
 			}
 		}
 	}
-	a := newAgent(t, "", queues)
+	a := newAgent(t, "", queues, options...)
 	t.Run("all", func(t *testing.T) { // ends before the agent does
 		for i, c := range cases {
-			for _, p := range programs {
+			for _, p := range c.programs() {
 				t.Run(c.name+"/"+p.name, func(t *testing.T) {
 					t.Parallel()
 					p.check(t)

@@ -12,6 +12,12 @@
 //	{"fail":"once"}                fail the first attempt
 //	{"fail":"reject"}              reject, with the reason "bad"
 //	{"fail":"later","after_ms":7}  fail, to be tried again after so long
+//	{"fail":"snooze","after_ms":7} snooze the tenant for so long, unless the job was delivered before
+//	{"odd":3}                      end in the language's 3rd worst way, counted round and round
+//	{"busy_ms":200}                block as much of the process as a handler can
+//	{"hang":true}                  never return, whatever the handler is told
+//	{"cleanup_ms":200}             go on for so long after a revocation
+//	{"report":true}                set progress "half", the cost 1000, and as output the declared cost
 //	{"quiet":true}                 print nothing about this message
 //
 // It prints lines of JSON, each at once:
@@ -21,7 +27,11 @@
 //	{"event":"end","seq":17,"revoked":true}       the handler returned without an error; revoked only if it was
 //	{"event":"stopped","handled":123}             the last line: how many handlers returned without an error
 //
-// "work-async CAPSULE CONCURRENCY", where a language has a second kind of handler, is the same with that.
+// "work-async CAPSULE CONCURRENCY", where a language has a second kind of handler, is the same with that, and so is "work-pool".
+// Workers abandon a handler one second past its time limit.
+//
+// "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed
+// by an hour). It cancels the second, waits for the first, and prints both states and the output.
 //
 // "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, delay_ms, headers and
 // content_type, publishes each, and prints {"seq":17,"duplicate":false} or {"error":"code"} for it.

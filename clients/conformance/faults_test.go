@@ -9,12 +9,12 @@ import (
 )
 
 // duringFault has a worker of each client running when the fault comes, and judges all of them after it.
-func duringFault(t *testing.T, name string, url string, job string, fault func(*agent), judge func(*scene, *worker)) {
+func duringFault(t *testing.T, name string, url string, job string, fault func(*agent), judge func(*scene, *worker), options ...func(*agent)) {
 	queues := map[string][2]string{"probe": {}}
 	for _, p := range programs {
 		queues[p.name] = [2]string{", ack_wait: 10s"}
 	}
-	a := newAgent(t, url, queues)
+	a := newAgent(t, url, queues, options...)
 	a.publish(t, "probe", quick)
 	workers := map[string]*worker{}
 	for _, p := range programs {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -21,11 +22,14 @@ func goworker(args []string) error {
 	if args[0] == "publish" {
 		return publishLines(args[1])
 	}
+	if args[0] == "follow" {
+		return follow(context.Background(), args[1])
+	}
 	concurrency, err := strconv.Atoi(args[2])
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	var handled atomic.Int64
 	err = client.Work(ctx, args[1], concurrency, func(ctx context.Context, m *client.Message) error {
@@ -34,7 +38,7 @@ func goworker(args []string) error {
 			handled.Add(1)
 		}
 		return err
-	})
+	}, client.AbandonAfter(time.Second))
 	say(event{Event: "stopped", Handled: int(handled.Load())})
 	return err
 }
@@ -47,13 +51,42 @@ func say(line any) {
 	_ = json.NewEncoder(os.Stdout).Encode(line)
 }
 
-func handle(ctx context.Context, m *client.Message) error {
-	var job struct {
-		MS      int
-		Fail    string
-		AfterMS int `json:"after_ms"`
-		Quiet   bool
+// order is what a payload asks for.
+type order struct {
+	MS        int
+	Fail      string
+	AfterMS   int `json:"after_ms"`
+	BusyMS    int `json:"busy_ms"`
+	CleanupMS int `json:"cleanup_ms"`
+	Odd       *int
+	Quiet     bool
+	Hang      bool
+	Report    bool
+}
+
+var oddities = []func() error{
+	func() error { panic(nil) },
+	func() error { runtime.Goexit(); return nil },
+	func() error { return (*os.PathError)(nil) },
+	func() error { return errors.New("\xff\x00") },
+}
+
+// prelude does what comes before the work.
+func (o order) prelude(m *client.Message) error {
+	time.Sleep(time.Duration(o.BusyMS) * time.Millisecond)
+	switch {
+	case o.Hang:
+		select {}
+	case o.Odd != nil:
+		return oddities[*o.Odd%len(oddities)]()
+	case o.Report:
+		return errors.Join(m.SetProgress("half"), m.SetOutput(m.Cost), m.SetCost(1000))
 	}
+	return nil
+}
+
+func handle(ctx context.Context, m *client.Message) error {
+	var job order
 	_ = json.Unmarshal(m.Data, &job) // other payloads ask for nothing
 	level, err := strconv.Atoi(m.Priority)
 	if err != nil {
@@ -65,18 +98,24 @@ func handle(ctx context.Context, m *client.Message) error {
 			Headers: m.Headers, ContentType: m.ContentType, Data: m.Data,
 		})
 	}
+	if err := job.prelude(m); err != nil {
+		return err
+	}
 	revoked := false
 	select {
 	case <-time.After(time.Duration(job.MS) * time.Millisecond):
 	case <-ctx.Done():
 		revoked = errors.Is(context.Cause(ctx), client.ErrRevoked)
 		say(event{Event: "revoked", Seq: m.Seq})
+		time.Sleep(time.Duration(job.CleanupMS) * time.Millisecond)
 	}
 	switch {
 	case job.Fail == "error", job.Fail == "once" && m.Attempt == 1:
 		return errors.New("as asked")
 	case job.Fail == "reject":
 		return client.Reject(errors.New("bad"))
+	case job.Fail == "snooze" && m.Attempt+m.Snoozes == 1:
+		return client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, nil)
 	case job.Fail == "later":
 		return client.RetryAfter(time.Duration(job.AfterMS)*time.Millisecond, errors.New("later"))
 	}
@@ -107,5 +146,25 @@ func publishLines(queue string) error {
 			say(answer{Seq: published.Seq, Duplicate: published.Duplicate})
 		}
 	}
+	return nil
+}
+
+func follow(ctx context.Context, queue string) error {
+	key := "a&b"
+	for _, m := range []client.Message{
+		{Data: []byte(`{"report":true,"ms":300}`), Key: key, ID: "first", Cost: 7, Timeout: time.Minute},
+		{Key: key, ID: "second", Delay: time.Hour},
+	} {
+		if _, err := client.Publish(ctx, queue, m); err != nil {
+			return err
+		}
+	}
+	_, cancelErr := client.CancelJob(ctx, queue, client.JobRef{ID: "second", Key: &key})
+	first, waitErr := client.Wait(ctx, queue, client.JobRef{ID: "first", Key: &key})
+	second, err := client.Job(ctx, queue, client.JobRef{ID: "second", Key: &key})
+	if err := errors.Join(cancelErr, waitErr, err); err != nil {
+		return err
+	}
+	fmt.Println(first.State, second.State, string(first.Output))
 	return nil
 }

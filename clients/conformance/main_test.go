@@ -23,6 +23,7 @@ type program struct {
 var (
 	fairlead string // the agent
 	programs []program
+	pool     program // its handlers share no counter, so it is in some cases only
 )
 
 func TestMain(m *testing.M) {
@@ -38,7 +39,7 @@ func TestMain(m *testing.M) {
 
 func run(m *testing.M) int {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "10") // most cases wait most of the time
+	_ = flag.Set("test.parallel", "16") // most cases wait most of the time
 	dir, err := os.MkdirTemp("", "fl-bin")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -62,6 +63,7 @@ func run(m *testing.M) int {
 		{"python-async", []string{"python3", python}, "work-async"},
 		{"node", []string{"node", node}, "work"},
 	}
+	pool = program{"python-pool", []string{"python3", python}, "work-pool"}
 	code := m.Run()
 	results.print()
 	return code
@@ -112,6 +114,7 @@ func (r *table) note(t *testing.T, name string, p program) {
 }
 
 func (r *table) print() {
+	programs := testCase{pool: true}.programs()
 	slices.Sort(r.cases)
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprint(w, "CASE")

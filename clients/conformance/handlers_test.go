@@ -1,0 +1,169 @@
+package conformance
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+const (
+	oneAttempt = ", retry: {max_attempts: 1}"
+	ordered    = ", fair_share: true, ordered_keys: true"
+	hung       = `{"hang":true}`
+)
+
+// A worker survives whatever its handlers do.
+func TestHandlers(t *testing.T) {
+	t.Parallel()
+	runCases(t, []testCase{
+		{name: "busy handlers", queue: oneAttempt, capsule: ", lease: 3s", run: busy},
+		{name: "whatever a handler throws", queue: oneAttempt, run: oddEnds, pool: true},
+		{name: "one stop as two signals", run: echoedSignal, pool: true},
+		{name: "a capsule that nobody wrote", capsule: noCapsule, run: implicitCapsule},
+		{name: "a time limit", queue: ordered + oneAttempt + ", timeout: 1s", capsule: ", lease: 1h", run: timedOut},
+		{name: "a hung job frees its key", queue: ordered + oneAttempt + ", timeout: 2s", capsule: ", lease: 3s", run: hungJob, pool: true},
+		{name: "abandoned handlers", queue: oneAttempt + ", timeout: 1s", run: abandoned(hung)},
+		{name: "a handler blocks for ever", queue: oneAttempt + ", timeout: 1s", run: abandoned(`{"busy_ms":600000}`)},
+		{name: "a cancelled job cleans up", queue: ordered, capsule: ", lease: 1h", run: cancelled, pool: true},
+	})
+}
+
+func (s *scene) putFor(key string, payloads ...string) {
+	s.Helper()
+	for _, p := range payloads {
+		if _, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(p), Key: key}); err != nil {
+			s.Fatal(err)
+		}
+	}
+}
+
+// dead waits for exactly n dead letters.
+func (s *scene) dead(n int) (found []api.DeadLetter) {
+	s.Helper()
+	await(s.T, fmt.Sprint(n, " dead letters"), func() bool {
+		list, err := s.admin.Dead(s.Context(), s.queue, 0)
+		if err == nil {
+			found = list.Dead
+		}
+		return err == nil && len(found) >= n
+	})
+	if len(found) > n {
+		s.Fatalf("want %d dead letters: %+v", n, found)
+	}
+	return found
+}
+
+// printed checks the kinds of all events so far.
+func (w *worker) printed(want string) {
+	w.t.Helper()
+	var kinds []string
+	for _, e := range w.seen() {
+		kinds = append(kinds, e.Event)
+	}
+	if got := strings.Join(kinds, " "); got != want {
+		w.t.Errorf("events %q, want %q", got, want)
+	}
+}
+
+// One job blocks for longer than the lease, one waits behind it, and one arrives meanwhile.
+func busy(s *scene) {
+	s.put(`{"busy_ms":4000}`, quick)
+	w := s.worker(10)
+	w.await(1, "start")
+	s.put(quick)
+	w.await(3, "end")
+	s.finished()
+	s.dead(0)
+}
+
+func oddEnds(s *scene) {
+	const kinds = 8
+	for i := range kinds {
+		s.put(fmt.Sprintf(`{"odd":%d}`, i))
+	}
+	s.put(quick)
+	w := s.worker(1)
+	w.await(1, "end")
+	for _, letter := range s.dead(kinds) {
+		if letter.LastError == "" || strings.Contains(letter.LastError, "lease") {
+			s.Errorf("its worker gave no reason: %+v", letter)
+		}
+	}
+	s.finished()
+	w.stop()
+}
+
+func echoedSignal(s *scene) {
+	s.put(`{"ms":1500}`)
+	w := s.worker(1)
+	w.await(1, "start")
+	w.signal(syscall.SIGINT)
+	time.Sleep(20 * time.Millisecond) // the kernel would merge two at once
+	w.signal(syscall.SIGINT)
+	w.await(1, "stopped")
+	w.printed("start end stopped")
+	s.finished()
+}
+
+func implicitCapsule(s *scene) {
+	s.put(quick)
+	w := s.worker(50)
+	await(s.T, "a warning that names the setting", func() bool { return strings.Contains(w.errs.String(), "capsules[].concurrency") })
+}
+
+// The handler returns without an error when it is told. That frees the key long before the lease ends, but is no success.
+func timedOut(s *scene) {
+	s.putFor("acme", slow, quick)
+	w := s.worker(4)
+	w.await(2, "end")
+	w.printed("start revoked end start end")
+	s.diedOfTimeout()
+}
+
+func (s *scene) diedOfTimeout() {
+	s.Helper()
+	if letter := s.dead(1)[0]; !strings.Contains(letter.LastError, "timeout") {
+		s.Errorf("the dead letter is %+v", letter)
+	}
+}
+
+func hungJob(s *scene) {
+	s.putFor("acme", hung, quick)
+	w := s.worker(4)
+	w.await(1, "end")
+	s.diedOfTimeout()
+	s.finished()
+	w.stop() // without waiting for the hung handler
+}
+
+func abandoned(payload string) func(*scene) {
+	return func(s *scene) {
+		s.putFor("acme", payload)
+		w := s.worker(2)
+		name := fmt.Sprintf("job %d of %s", w.await(1, "start")[0].Seq, s.queue)
+		await(s.T, "the worker ends by itself", func() bool { return !w.runs() })
+		names := func(line string) bool { return strings.Contains(line, "handlers") && strings.Contains(line, name) }
+		if w.cmd.ProcessState.Success() || !slices.ContainsFunc(strings.Split(w.errs.String(), "\n"), names) {
+			s.Errorf("it ended with %v; want an error that names %s", w.cmd.ProcessState, name)
+		}
+		s.finished()
+	}
+}
+
+func cancelled(s *scene) {
+	s.putFor("acme", `{"ms":600000,"cleanup_ms":1500}`, quick)
+	w := s.worker(2)
+	if _, err := s.admin.Cancel(s.Context(), s.queue, api.CancelRequest{Seq: w.await(1, "start")[0].Seq}); err != nil {
+		s.Fatal(err)
+	}
+	w.await(2, "end")
+	w.printed("start revoked end start end")
+	s.finished()
+	w.stop()
+}
