@@ -28,14 +28,41 @@ func (x *exchange) settlements() ([]delivery.Settlement, error) {
 	}
 	list, ok := readAcks(string(text))
 	if !ok {
-		if gjson.GetBytes(text, "#").Int() > maxSettlements { // decoded, {} takes fifty times its size
-			return nil, refuse(api.CodePayloadTooLarge, "a list may have %d settlements: send several", maxSettlements)
-		}
-		if err := decode(text, &list); err != nil {
-			return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s%s`, err.Error(), brokenMember(text))
+		if list, err = decodeSettlements(text); err != nil {
+			return nil, err
 		}
 	}
 	return delivery.Read(list)
+}
+
+// decodeSettlements reads any list of settlements.
+func decodeSettlements(text []byte) ([]api.Settlement, error) {
+	if gjson.GetBytes(text, "#").Int() > maxSettlements { // decoded, {} takes fifty times its size
+		return nil, refuse(api.CodePayloadTooLarge, "a list may have %d settlements: send several", maxSettlements)
+	}
+	var written []struct {
+		api.Settlement
+		Cost json.RawMessage `json:"cost"` // spelled as in a publish: 4100.0 and "4100" are costs too
+	}
+	if err := decode(text, &written); err != nil {
+		cause := strings.TrimPrefix(err.Error(), "Settlement.") // the decoder names the embedded type
+		return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s%s`, cause, brokenMember(text))
+	}
+	list := make([]api.Settlement, len(written))
+	for i := range written {
+		list[i] = written[i].Settlement
+		cost, err := scalar("cost", written[i].Cost)
+		if err != nil {
+			return nil, err
+		}
+		if cost == "" {
+			continue
+		}
+		if list[i].Cost, err = headers.ParseCost(cost); err != nil {
+			return nil, badRequest("settlement %d: %v; nothing of this list was done", i, err)
+		}
+	}
+	return list, nil
 }
 
 // readAcks reads a list of acks in the form in which JSON is written without spaces. It is false for everything else, also for what is
