@@ -30,7 +30,7 @@ const (
 	leaderless = 1500 * time.Millisecond
 	// unsettled is how long settlements that came with a pull hold up takes: JetStream may not hear for long that a delayed message is done.
 	unsettled = 5 * time.Second
-	// linger is how long a pull that has messages waits for more from a queue that is slow to answer.
+	// linger is how long a pull that has messages goes on asking for more, and how long it waits for one answer.
 	linger = 50 * time.Millisecond
 	// looks is how many poll intervals lie between two looks of a standby.
 	looks = 3
@@ -39,6 +39,7 @@ const (
 // Seat is where a queue's leader is asked.
 type Seat interface {
 	Take(t leader.Take, done func(leader.TakeResult))
+	Unpark()
 }
 
 // Options configure a capsule. Its functions must not block, and must not call the capsule.
@@ -80,6 +81,7 @@ type Capsule struct {
 	asking      *source          // whose leader is being asked
 	asked       time.Time        // when it was asked, or last answered one of several takes
 	promised    int              // the credit of the takes under way
+	parked      int              // the credit of that take if it may be parked, else 0
 	delivered   uint64
 	takes       uint64
 	empty       uint64
@@ -106,6 +108,7 @@ type source struct {
 	empty    bool // it had less last than was asked for
 	loose    bool // its leader has said last that no settlement would make room for more
 	tenure   *broker.Tenure
+	parks    bool // its leader would park a take
 	handOver bool
 	behind   bool // the lease is for others, whose apps are well
 	out      inflight.Load
@@ -125,6 +128,7 @@ type pull struct {
 	worker   *inflight.Worker // nil without a session
 	got      []*broker.Message
 	arrived  time.Time
+	served   time.Time // when it got its first message
 	deadline time.Time
 	once     bool // it does not wait
 	silent   bool // and its time was over before all queues had answered
@@ -167,6 +171,7 @@ func (c *Capsule) with(change func(now time.Time)) {
 		return
 	}
 	c.pump(now)
+	c.reviewParked()
 	c.arm(now)
 	c.tell(now)
 }
@@ -244,7 +249,11 @@ func (c *Capsule) pump(now time.Time) {
 	for i := 0; i < len(c.pulls); i++ {
 		p := c.pulls[i]
 		p.settled = p.settled || now.Sub(p.arrived) >= unsettled
-		if !now.Before(p.deadline) || slow && len(p.got) > 0 || c.draining && now.Sub(p.arrived) >= time.Second {
+		if len(p.got) > 0 && p.served.IsZero() {
+			p.served = now
+		}
+		lingered := slow || c.asking == nil && now.Sub(p.served) >= linger
+		if !now.Before(p.deadline) || lingered && len(p.got) > 0 || c.draining && now.Sub(p.arrived) >= time.Second {
 			p.silent = p.once && !c.draining
 			c.end(p) // which takes it out of the line
 			i--

@@ -10,7 +10,7 @@
 //   - The list is strict: a queue is asked only after those before it have said that they have nothing.
 //   - No more is taken than apps have asked for and the capsule's concurrency allows.
 //   - A pull is answered as soon as there is a message for it and nothing else is about to arrive. One that does not wait is answered
-//     when each queue was asked once.
+//     when each queue was asked once. However slowly more messages trickle in, the first one waits a tenth of a second at most.
 //   - A queue with a single active consumer is taken from in a tenure only, one message at a time. Its lease is left to others when
 //     other queues have used all credit for a second.
 //   - A session gets at most one suspect job, and nothing beside a job that must run alone. To make room for such a job, at most one

@@ -40,7 +40,7 @@ func (c *Capsule) askFirst(now time.Time) {
 // worthAsking reports whether a queue may have something for the capsule now.
 func (c *Capsule) worthAsking(s *source, now time.Time) bool {
 	switch {
-	case !s.defined || now.Before(s.dry):
+	case !s.defined || now.Before(s.dry) && !c.mayPark(s):
 		return false
 	case s.standby && now.Before(s.look):
 		return false
@@ -77,7 +77,12 @@ func (c *Capsule) ask(s *source, o offer, now time.Time) {
 	s.accepted = o.accepts
 	calls, tenure := s.calls, s.tenure
 	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.once && len(p.got) == 0 })
-	s.seat.Take(leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure}, func(r leader.TakeResult) {
+	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s)}
+	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.got) > 0 })
+	if take.Park {
+		c.parked = o.credit
+	}
+	s.seat.Take(take, func(r leader.TakeResult) {
 		messages := make([]*broker.Message, len(r.Taken))
 		for i := range r.Taken {
 			messages[i] = c.o.Message(s.name, &r, i, tenure)
@@ -87,7 +92,7 @@ func (c *Capsule) ask(s *source, o offer, now time.Time) {
 			c.answeredBy(s, &r, s.calls != calls, now)
 			c.promised, c.asked = c.promised-o.credit, now
 			if c.promised == 0 {
-				c.asking = nil
+				c.asking, c.parked = nil, 0
 			}
 			c.assign(s, messages, now)
 		})
@@ -107,7 +112,7 @@ func (c *Capsule) answeredBy(s *source, r *leader.TakeResult, called bool, now t
 		s.since = now
 	}
 	s.took = now.Sub(c.asked)
-	s.empty = r.State == leader.Dry
+	s.empty, s.parks = r.State == leader.Dry, r.Parks
 	s.silent, s.loose = r.State == leader.Wait, r.State != leader.Wait && !r.Tight
 	if s.standby {
 		s.look = now.Add(looks * c.o.PollInterval)

@@ -1,0 +1,28 @@
+package capsule
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// mayPark reports whether a take may wait at a queue's leader. A parked take accepts the next job unseen, so nothing else may have a
+// say: no other queue of the list, no lease, no peer of higher priority, and no pull that needs an answer now.
+func (c *Capsule) mayPark(s *source) bool {
+	if !s.parks || len(c.sources) > 1 || s.standby || s.def.SingleActiveConsumer || s.advice != queue.NoAdvice || c.draining {
+		return false
+	}
+	return !slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.once || len(p.got) > 0 })
+}
+
+// reviewParked recalls the parked take when it asks for more than the pulls now want.
+func (c *Capsule) reviewParked() {
+	s := c.asking
+	if s == nil || c.parked == 0 {
+		return
+	}
+	if now := c.offer(nil); !c.mayPark(s) || now.credit < c.parked || now.accepts > s.accepted {
+		c.parked = 0
+		s.seat.Unpark()
+	}
+}
