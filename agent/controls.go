@@ -78,15 +78,6 @@ func (e engine) Purge(ctx context.Context, queue string, key *string, most int, 
 	return &api.Purged{Queue: queue, Key: key, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
 }
 
-func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
-	done, err := e.purge(ctx, queue, leader.Purge{Key: r.Key, ID: r.ID, From: r.Seq, Until: r.Seq, Cancel: true})
-	e.log.Info("cancelled", "queue", queue, "id", r.ID, "seq", r.Seq, "waiting", done.Removed, "running", done.Running)
-	if err != nil {
-		return nil, purgeError(err, done.Removed+done.Running)
-	}
-	return &api.Cancelled{Waiting: done.Removed, Running: done.Running}, nil
-}
-
 // controlError translates why something could not be set.
 func controlError(err error) error {
 	switch {

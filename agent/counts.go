@@ -79,18 +79,13 @@ func (a *Agent) askLeader(ctx context.Context, name string, d leader.Do) (*leade
 
 // purge finishes what waits, and with Cancel what apps have, part by part. It returns what was finished, also before an error.
 func (a *Agent) purge(ctx context.Context, name string, p leader.Purge) (done leader.Answer, err error) {
-	if p.Cancel && p.Until == 0 { // delayed ones have no sequence. They come first: what enters the queue meanwhile is found there
-		if done.Removed, err = a.client.Delays.CancelAll(ctx, name, p.Key, p.ID); err != nil {
-			return done, err
-		}
-	}
-	for most := p.Most; ; p.Most = max(most-done.Removed, 0) {
+	for most := p.Most; ; p.Most = max(most-done.Removed-done.Running, 0) {
 		answer, err := a.askLeader(ctx, name, leader.Do{Purge: &p})
 		if err != nil {
 			return done, err
 		}
 		done.Removed, done.Running, done.Until = done.Removed+answer.Removed, done.Running+answer.Running, answer.Until
-		if answer.Next == 0 || most > 0 && done.Removed >= most {
+		if answer.Next == 0 || most > 0 && done.Removed+done.Running >= most {
 			return done, nil
 		}
 		p.Until, p.From = answer.Until, answer.Next

@@ -1,21 +1,27 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
 	"github.com/fairlead/fairlead/config"
 )
 
-// maxDeadFailed is how many failures one answer lists.
-const maxDeadFailed = 1000
+// deadCursor is the format of a cursor of the list of dead letters: the position of the next one.
+const deadCursor = "d%xz"
 
-func (e engine) Dead(ctx context.Context, queue string, most int) (*api.DeadList, error) {
-	found, err := e.client.Dead.List(ctx, queue, most)
+func (e engine) Dead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
+	var from uint64
+	if _, err := fmt.Sscanf(q.After, deadCursor, &from); q.After != "" && (err != nil || fmt.Sprintf(deadCursor, from) != q.After) {
+		return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(`after=%.64q is not a cursor of this list: pass the "next" of the previous page`, q.After)}
+	}
+	def, _ := e.group.Definition(queue)
+	page, err := e.deadLetters(ctx, def, deadletters.Filter{Key: q.Key, Reason: q.Reason, ID: q.ID}, from, q.Max+1)
 	if err != nil {
 		return nil, brokerError(err)
 	}
@@ -23,7 +29,39 @@ func (e engine) Dead(ctx context.Context, queue string, most int) (*api.DeadList
 	if err != nil {
 		return nil, brokerError(err)
 	}
-	return &api.DeadList{Dead: append([]api.DeadLetter{}, found...), Total: max(total, uint64(len(found)))}, nil
+	list := &api.DeadList{Dead: []api.DeadLetter{}, Total: max(total, uint64(len(page)))}
+	if len(page) > q.Max {
+		page, list.Next = page[:q.Max], fmt.Sprintf(deadCursor, page[q.Max].Position)
+	}
+	for _, d := range page {
+		list.Dead = append(list.Dead, d.DeadLetter)
+	}
+	return list, nil
+}
+
+// deadLetters is [deadletters.Letters.Page], with the leader's index for an id. Headers are scanned instead if the leader cannot
+// help, or if so many have that id that a scan is cheaper.
+func (e engine) deadLetters(ctx context.Context, def config.Queue, f deadletters.Filter, from uint64, most int) ([]*deadletters.Letter, error) {
+	var list *api.JobList
+	if f.ID != "" && def.DeadLetters.Enabled {
+		list, _ = e.client.Jobs.Jobs(ctx, def, api.JobQuery{ID: f.ID, Key: f.Key, State: api.JobDead, Max: deadBatch})
+	}
+	if list == nil || list.Next != "" {
+		return e.client.Dead.Page(ctx, def.Name, f, from, most)
+	}
+	var page []*deadletters.Letter
+	for i := range list.Jobs {
+		d, err := e.client.Dead.Get(ctx, def.Name, list.Jobs[i].Seq)
+		if err != nil && !errors.Is(err, deadletters.ErrNotFound) {
+			return nil, err
+		}
+		if err == nil && d.Position >= from && f.Matches(&d.DeadLetter) {
+			d.Data, d.DataBase64 = nil, nil
+			page = append(page, d)
+		}
+	}
+	slices.SortFunc(page, func(a, b *deadletters.Letter) int { return cmp.Compare(a.Position, b.Position) })
+	return page[:min(len(page), most)], nil
 }
 
 func (e engine) DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error) {
@@ -32,108 +70,6 @@ func (e engine) DeadLetter(ctx context.Context, queue string, seq uint64) (*api.
 		return nil, deadError(queue, seq, err)
 	}
 	return &d.DeadLetter, nil
-}
-
-func (e engine) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
-	def, _ := e.group.Definition(queue)
-	t := &deadRetry{e: e, def: def, level: level, done: api.DeadRetried{Failed: []api.DeadFailed{}}}
-	if r.All {
-		t.all(ctx, r)
-	} else {
-		t.some(ctx, r.Seqs)
-	}
-	return &t.done, t.err
-}
-
-// deadRetry is one retry under way.
-type deadRetry struct {
-	e     engine
-	def   config.Queue
-	level *int
-	done  api.DeadRetried
-	err   error // why nothing could be looked at
-}
-
-// some puts back those with these numbers. After one for which there is no room, and nobody to ask, the others are not
-// tried.
-func (t *deadRetry) some(ctx context.Context, seqs []uint64) {
-	for i, seq := range seqs {
-		d, err := t.e.client.Dead.Get(ctx, t.def.Name, seq)
-		if err != nil {
-			err = deadError(t.def.Name, seq, err)
-		} else {
-			err = t.one(ctx, d)
-		}
-		if err != nil && t.failed(seq, err) {
-			for _, left := range seqs[i+1:] {
-				t.failed(left, err)
-			}
-			return
-		}
-	}
-}
-
-// all walks along, from a position, as far as there is room. What dies meanwhile is left: it may be what was just put back,
-// and without end.
-func (t *deadRetry) all(ctx context.Context, r api.DeadRetry) {
-	until, at := r.Until, r.From
-	if until == 0 {
-		if until, t.err = t.e.client.Dead.Last(ctx, t.def.Name); t.err != nil {
-			t.err = brokerError(t.err)
-			return
-		}
-	}
-	for n := 0; r.Max == 0 || n < r.Max; n++ {
-		d, err := t.e.client.Dead.Next(ctx, t.def.Name, at)
-		if err != nil {
-			if n == 0 {
-				t.err = brokerError(err)
-			}
-			break
-		}
-		if d == nil || d.Position > until {
-			return
-		}
-		at = d.Position + 1
-		if r.Key != nil && *r.Key != d.Key || r.Reason != "" && r.Reason != d.Reason {
-			continue
-		}
-		if err := t.one(ctx, d); err != nil {
-			if t.failed(d.Seq, err) || len(t.done.Failed) >= maxDeadFailed {
-				break
-			}
-		}
-	}
-	if at > 0 && at <= until {
-		t.done.Next, t.done.Until = at, until
-	}
-}
-
-// one puts one back, and lets the leader know before its operator does.
-func (t *deadRetry) one(ctx context.Context, d *deadletters.Letter) error {
-	ack, err := t.e.client.Dead.Retry(ctx, t.def, d, t.level)
-	if err != nil {
-		return publishError(t.def.Name, err)
-	}
-	t.done.Retried++
-	t.e.stored(t.def.Name, broker.Receipt{Seq: ack.Sequence, Duplicate: ack.Duplicate}, nil)
-	return nil
-}
-
-// failed notes a failure, and reports whether the next one would fail for the same reason.
-func (t *deadRetry) failed(seq uint64, err error) (stop bool) {
-	var refused *api.Error
-	if !errors.As(err, &refused) {
-		refused = &api.Error{Code: api.CodeBroker, Message: err.Error()}
-	}
-	t.done.Failed = append(t.done.Failed, api.DeadFailed{Seq: seq, Error: refused})
-	switch refused.Code {
-	case api.CodeQueueFull:
-		return refused.Reason != "max_messages_per_key"
-	case api.CodeBroker, api.CodeOutcomeUnknown:
-		return true
-	}
-	return false
 }
 
 func (e engine) DropDead(ctx context.Context, queue string, seq uint64) error {

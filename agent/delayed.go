@@ -46,7 +46,8 @@ func (e engine) Delayed(ctx context.Context, queue string, most int) (*api.Delay
 }
 
 func (e engine) CancelDelayed(ctx context.Context, queue, handle string) error {
-	return delayError(queue, e.client.Delays.Cancel(ctx, queue, handle))
+	def, _ := e.group.Definition(queue)
+	return delayError(queue, e.client.Delays.Cancel(ctx, def, handle, api.JobCancelled))
 }
 
 // delayError translates the broker's errors of calls about delayed messages.

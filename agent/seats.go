@@ -58,8 +58,10 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 	s := &seat{world: w}
 	s.Seat = leader.Sit(loop, leader.Options{
 		Definition: q, Agent: a.settings().Agent.ID, Boot: a.client.Boot(), Watch: !a.settings().Coordination.Lead, World: w, Logger: a.log.Named("leader").With("queue", q.Name),
-		Revoked: func(list []queue.Holding) { a.book.Lose(q.Name, list) },
-		Work:    func() { a.work(q.Name) },
+		Track:     a.client.Tracking(loop),
+		NewLeader: func() { a.client.Jobs.Wake(q.Name) },
+		Revoked:   func(list []queue.Holding) { a.book.Lose(q.Name, list) },
+		Work:      func() { a.work(q.Name) },
 		Advised: func(advice queue.Advice) {
 			for _, cc := range a.readers(q.Name) {
 				a.capsule(cc.Name).Advise(q.Name, advice)

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strconv"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -14,6 +15,15 @@ import (
 // the agent.
 func (c *Client) Dead(ctx context.Context, queue string, most int) (*api.DeadList, error) {
 	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?max="+given(most))
+}
+
+// DeadPage is Dead with filters. For the next page, pass the answer's Next as q.After.
+func (c *Client) DeadPage(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
+	query := jobQuery(api.JobQuery{ID: q.ID, Key: q.Key, Max: q.Max, After: q.After})
+	if q.Reason != "" {
+		query += "&reason=" + url.QueryEscape(q.Reason)
+	}
+	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?"+query)
 }
 
 // DeadLetter returns one dead letter with its payload.

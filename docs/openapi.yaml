@@ -23,6 +23,7 @@ tags:
   - {name: publish, description: Store messages}
   - {name: take, description: Take messages and settle them}
   - {name: read, description: Look at the agent and its queues}
+  - {name: jobs, description: "Find, await and cancel single jobs"}
   - {name: control, description: What operators do}
   - {name: dead letters, description: Messages that were given up}
   - {name: delayed, description: Messages that wait for their time}
@@ -315,6 +316,57 @@ paths:
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    get:
+      operationId: jobs
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "Find the jobs of an id, or list jobs by state and tenant"
+      parameters:
+        - {$ref: "#/components/parameters/OfId"}
+        - {$ref: "#/components/parameters/OfKey"}
+        - {$ref: "#/components/parameters/OfState"}
+        - {$ref: "#/components/parameters/ListMax"}
+        - {$ref: "#/components/parameters/After"}
+        - {$ref: "#/components/parameters/JobWait"}
+      responses:
+        "200": {description: "of an id, and from the history: newest first. Else oldest first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs/{seq}:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/Seq"}]
+    get:
+      operationId: job
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "Show one job, or wait for its end"
+      parameters:
+        - {$ref: "#/components/parameters/JobWait"}
+      responses:
+        "200": {description: "the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownJob"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs/cancel:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: cancelJob
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "Cancel one job; on the app socket only with app_cancel"
+      requestBody: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, description: either id or seq, properties: {id: {type: string}, key: {type: string, description: "with id. Default: the tenant of jobs without a key"}, seq: {type: integer, minimum: 1}}}}}}
+      responses:
+        "200": {description: "zeros if there is no such unfinished job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Cancelled"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "403": {$ref: "#/components/responses/NoAppCancel"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/delayed:
     parameters: [{$ref: "#/components/parameters/Queue"}]
     get:
@@ -352,10 +404,14 @@ paths:
       x-fairlead-sockets: [admin]
       summary: "List dead letters without payloads"
       parameters:
+        - {$ref: "#/components/parameters/OfId"}
+        - {$ref: "#/components/parameters/OfKey"}
+        - {$ref: "#/components/parameters/OfReason"}
         - {$ref: "#/components/parameters/ListMax"}
+        - {$ref: "#/components/parameters/After"}
       responses:
         "200": {description: "the oldest first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadList"}}}}
-        "400": {$ref: "#/components/responses/BadRequest"}
+        "400": {$ref: "#/components/responses/BadKey"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
@@ -395,6 +451,7 @@ paths:
         "200": {description: "some were put back, or there were none", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadRetried"}}}}
         "400": {$ref: "#/components/responses/BadRetry"}
         "404": {$ref: "#/components/responses/NoneRetried"}
+        "409": {$ref: "#/components/responses/Replaced"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/QueueFull"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -626,6 +683,12 @@ components:
     PeekPriority: {name: priority, in: query, description: of this level only, schema: {$ref: "#/components/schemas/Level"}}
     PeekKey: {name: key, in: query, description: "of this tenant only; key= are the messages without one, but priority=&key= are all", schema: {type: string}}
     ListMax: {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+    OfId: {name: id, in: query, description: "with this id only; without key, in every tenant", schema: {type: string, minLength: 1}}
+    OfKey: {name: key, in: query, description: "of this tenant only; key= is the jobs without a key", schema: {type: string}}
+    OfState: {name: state, in: query, schema: {$ref: "#/components/schemas/JobState"}}
+    OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {type: string}}
+    After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
+    JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
     PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, minimum: 1, maximum: 2147483647}}
     PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, minimum: 1}}
     DrainWait: {name: wait, in: query, description: "answer after this long even if it is not over, at most 24h. Default: answer when it is over", schema: {$ref: "#/components/schemas/Duration"}}
@@ -640,13 +703,16 @@ components:
     BadRequest: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request]}}}}}}}}
     BadPublish: {description: "nothing was stored: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header]}}}}}}}}
     BadPeek: {description: "correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key]}}}}}}}}
-    BadRetry: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range]}}}}}}}}
+    BadRetry: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key]}}}}}}}}
     BadKey: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key]}}}}}}}}
     BadWeight: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key, invalid_weight]}}}}}}}}
     UnknownQueue: {description: "the agent's file has no such queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue]}}}}}}}}
     UnknownCapsule: {description: "the agent's file has no such capsule", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_capsule]}}}}}}}}
     UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
     UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or its time has come", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
+    UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}
+    NoAppCancel: {description: "the queue does not say app_cancel, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
+    Replaced: {description: "a newer version of the id has replaced the dead letter, which stays", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [replaced]}}}}}}}}
     UnknownDead: {description: "there is no such queue or dead letter", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
     NoDashboard: {description: "the agent has no dashboard", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [not_found]}}}}}}}}
     UnknownSession: {description: "it has ended: open a new one", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_session]}}}}}}}}
@@ -668,7 +734,7 @@ components:
     Base64: {type: string, contentEncoding: base64}
     Code:
       description: names an error for programs
-      enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle,
+      enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header, forbidden, unknown_queue, unknown_capsule, unknown, unknown_handle, unknown_job, replaced,
         not_found, method_not_allowed, unknown_session, needs_fair_share, payload_too_large, queue_full, internal, broker_unavailable,
         overloaded, outcome_unknown, already_settled, cancelled, expired, lease_lost, unavailable]
     Status:
@@ -998,7 +1064,7 @@ components:
       properties:
         key: {type: string, description: "the tenant whose limit it is; absent: that of the queue"}
         waiting: {type: integer}
-        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation]}
+        because: {enum: [in_flight, rate, cost_rate, headroom, snoozed, isolation, paused, ordered]}
         limit: {type: integer, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}
@@ -1037,6 +1103,45 @@ components:
         headers: {$ref: "#/components/schemas/Headers"}
         data: {type: string}
         data_base64: {$ref: "#/components/schemas/Base64"}
+    JobState: {description: "from done on, the job has ended", enum: [delayed, waiting, running, retrying, done, dead, cancelled, expired, evicted, purged, replaced]}
+    Job:
+      type: object
+      required: [queue, key, priority, state, attempt, attempts]
+      properties:
+        queue: {type: string}
+        seq: {type: integer, description: absent until a delayed job enters its queue}
+        delayed: {type: string, description: "the handle of a job that is delayed, or was"}
+        id: {type: string}
+        key: {type: string}
+        priority: {type: integer}
+        state: {$ref: "#/components/schemas/JobState"}
+        attempt: {type: integer, description: how many attempts have started}
+        enqueued_at: {type: string, format: date-time}
+        next_at: {type: string, format: date-time, description: "delayed, retrying: when it may start"}
+        ended_at: {type: string, format: date-time}
+        reason: {type: string, description: "dead: why it was given up"}
+        ahead: {type: integer, maximum: 1000, description: "waiting: its tenant's jobs before it in its level; 1000 means that many or more"}
+        held_back: {$ref: "#/components/schemas/HeldBack"}
+        attempts: {type: array, maxItems: 10, description: "the latest, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
+        progress: {description: "running: the JSON value of the latest extend"}
+        output: {description: "done: the JSON value of the ack"}
+        output_dropped: {type: boolean, description: the output was too large to keep}
+    JobAttempt:
+      type: object
+      required: [attempt]
+      properties:
+        attempt: {type: integer}
+        started_at: {type: string, format: date-time}
+        ended_at: {type: string, format: date-time}
+        agent: {type: string}
+        error: {type: string}
+    JobList:
+      type: object
+      required: [jobs]
+      properties:
+        jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
+        next: {type: string, description: absent on the last page}
+        note: {type: string, description: why an empty list may lack ended jobs}
     PeekList:
       type: object
       required: [messages]
@@ -1088,12 +1193,16 @@ components:
         id: {type: string, description: "the id that its publisher gave it"}
         seq: {type: integer}
         key: {type: string, description: "all of this tenant; with id: only this tenant's"}
+        max: {type: integer, minimum: 0, description: "with key alone: cancel at most so many in this call"}
+        until: {type: integer, description: an earlier answer's until}
     Cancelled:
       type: object
       required: [waiting, running]
       properties:
         waiting: {type: integer, description: "removed, delayed ones too"}
         running: {type: integer, description: "taken from apps, which are told"}
+        more: {type: boolean, description: "max has ended the call: repeat it"}
+        until: {type: integer, description: goes into the next call}
     DashboardLink:
       type: object
       required: [url]
@@ -1149,18 +1258,20 @@ components:
       required: [dead, total]
       properties:
         dead: {type: array, items: {$ref: "#/components/schemas/DeadLetter"}}
-        total: {type: integer}
+        total: {type: integer, description: "of the queue, whatever the filters"}
+        next: {type: string, description: absent on the last page}
     DeadRetry:
       type: object
-      description: either seqs or all
+      description: one of seqs, id and all
       additionalProperties: false
       properties:
         seqs: {type: array, minItems: 1, maxItems: 1000, items: {type: integer, minimum: 1}}
+        id: {type: string, description: "without key, in every tenant"}
         all: {type: boolean}
         priority: {$ref: "#/components/schemas/Level"}
-        key: {type: string, description: "with all: of this tenant"}
-        reason: {type: string, description: "with all: with this reason"}
-        max: {type: integer, minimum: 0, description: "with all: look at so many"}
+        key: {type: string, description: "with id or all: of this tenant"}
+        reason: {type: string, description: "with id or all: with this reason"}
+        max: {type: integer, minimum: 0, description: "with id or all: try so many"}
         from: {type: integer, description: an earlier answer's next}
         until: {type: integer, description: an earlier answer's until}
     DeadRetried:
@@ -1169,8 +1280,15 @@ components:
       properties:
         retried: {type: integer}
         failed: {type: array, items: {$ref: "#/components/schemas/DeadFailed"}}
+        jobs: {type: array, description: "the new jobs, unless the call was for all", items: {$ref: "#/components/schemas/RetriedJob"}}
         next: {type: integer, description: goes into the next call as from}
         until: {type: integer, description: goes into the next call}
+    RetriedJob:
+      type: object
+      required: [dead, seq]
+      properties:
+        dead: {type: integer, description: the dead letter's sequence}
+        seq: {type: integer}
     DeadFailed:
       type: object
       required: [seq, error]

@@ -30,7 +30,7 @@ func TestCancel(t *testing.T) {
 		})
 	}()
 	<-began
-	equal(t, "what the command says", one.must("cancel", "jobs", "--id", "order-17"), "cancelled 0 messages that waited, and 1 that apps worked on\n")
+	equal(t, "what the command says", one.must("cancel", "jobs", "--id", "order-17", "--key", "acme"), "cancelled 0 messages that waited, and 1 that apps worked on\n")
 	select {
 	case cause := <-ended:
 		if !errors.Is(cause, client.ErrRevoked) {

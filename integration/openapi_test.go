@@ -112,6 +112,7 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 	c.taking(a)
 	c.session(a)
 	c.reading()
+	c.findingJobs(a)
 	c.controlling()
 	c.call(202, "POST", "/v1/drain?wait=0s", "")
 	c.call(200, "POST", "/v1/drain", "")
@@ -128,6 +129,16 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 			t.Errorf("error code %s was never answered", code)
 		}
 	}
+}
+
+func (c *caller) findingJobs(a *agent) {
+	seq := a.publish("orders", "x", "Fairlead-Id", "found").Seq
+	c.call(200, "GET", fmt.Sprintf("/v1/queues/orders/jobs/%d?wait=1ms", seq), "")
+	c.call(200, "GET", "/v1/queues/orders/jobs", "")
+	c.call(200, "POST", "/v1/queues/orders/jobs/cancel", `{"id":"found"}`)
+	c.call(200, "GET", "/v1/queues/orders/jobs?id=found", "")
+	c.call(404, "GET", fmt.Sprintf("/v1/queues/orders/jobs/%d", seq), "")
+	c.call(400, "GET", "/v1/queues/orders/jobs?after=x", "")
 }
 
 func (c *caller) publishing() {

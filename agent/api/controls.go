@@ -48,12 +48,19 @@ type CancelRequest struct {
 	ID  string  `json:"id,omitempty"`
 	Seq uint64  `json:"seq,omitempty"`
 	Key *string `json:"key,omitempty"` // with ID: only this tenant's
+	// Max and Until are for clients that show progress while they cancel a whole tenant: cancel at most Max jobs (0: all), and
+	// repeat with the answer's Until while it says More.
+	Max   int    `json:"max,omitempty"`
+	Until uint64 `json:"until,omitempty"`
 }
 
 // Cancelled is the answer to a cancellation.
 type Cancelled struct {
 	Waiting int `json:"waiting"` // removed
 	Running int `json:"running"` // taken from apps, which are told
+	// More says that Max has ended the call; see CancelRequest.
+	More  bool   `json:"more,omitempty"`
+	Until uint64 `json:"until,omitempty"`
 }
 
 // DashboardLink answers POST /v1/dashboard.

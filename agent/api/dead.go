@@ -29,16 +29,27 @@ type DeadLetter struct {
 
 // DeadList is GET /v1/queues/{queue}/dead.
 type DeadList struct {
-	Dead  []DeadLetter `json:"dead"`  // in the order in which they died
-	Total uint64       `json:"total"` // how many there are
+	Dead  []DeadLetter `json:"dead"`           // in the order in which they died
+	Total uint64       `json:"total"`          // how many the queue has, whatever the filters
+	Next  string       `json:"next,omitempty"` // the After of the next page; "" on the last one
 }
 
-// DeadRetry is the body of POST /v1/queues/{queue}/dead/retry: either Seqs or All.
+// DeadQuery holds the parameters of GET /v1/queues/{queue}/dead. The zero value asks for the first page of all dead letters.
+type DeadQuery struct {
+	ID     string
+	Key    *string // nil: of every tenant; "" are the messages without a key
+	Reason string
+	Max    int    // 1 to 1,000; 0 means 100
+	After  string // the Next of the page before
+}
+
+// DeadRetry is the body of POST /v1/queues/{queue}/dead/retry: one of Seqs, ID and All.
 type DeadRetry struct {
 	Seqs     []uint64        `json:"seqs,omitempty"`
+	ID       string          `json:"id,omitempty"` // without Key, in every tenant
 	All      bool            `json:"all,omitempty"`
 	Priority json.RawMessage `json:"priority,omitempty"` // a number or a level's name; absent: the queue's retry_priority, or the old level
-	// Key and Reason narrow All down to those of one tenant, where "" are the messages without a key, and to those that died for one reason.
+	// Key and Reason narrow All or ID down to those of one tenant, where "" are the messages without a key, and to those that died for one reason.
 	Key    *string `json:"key,omitempty"`
 	Reason string  `json:"reason,omitempty"`
 	// Max and From are for clients that show how far they are: with All, look at this many at most (0: all), from where an
@@ -53,10 +64,18 @@ type DeadRetry struct {
 type DeadRetried struct {
 	Retried int          `json:"retried"` // put back into the queue, and out of the dead letters
 	Failed  []DeadFailed `json:"failed"`  // are where they were, unless their error says otherwise
+	// Jobs names the new jobs, unless the call was for all.
+	Jobs []RetriedJob `json:"jobs,omitempty"`
 	// Next is where the next call goes on, when Max or a full queue ended this one before the last dead letter; else 0.
 	Next uint64 `json:"next,omitempty"`
 	// Until goes into the next call together with Next.
 	Until uint64 `json:"until,omitempty"`
+}
+
+// RetriedJob is the job that a dead letter has become.
+type RetriedJob struct {
+	Dead uint64 `json:"dead"` // the dead letter's sequence
+	Seq  uint64 `json:"seq"`
 }
 
 // DeadFailed is a dead letter that could not be tried again.

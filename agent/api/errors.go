@@ -26,6 +26,7 @@ const (
 	CodeQueueFull        Code = "queue_full"
 	CodeBroker           Code = "broker_unavailable"
 	CodeOutcomeUnknown   Code = "outcome_unknown"
+	CodeReplaced         Code = "replaced" // a newer version has taken the place of a dead letter
 	CodeNotFound         Code = "not_found"
 	CodeMethodNotAllowed Code = "method_not_allowed"
 	CodeOverloaded       Code = "overloaded" // a bound of the agent itself was reached
@@ -36,7 +37,7 @@ const (
 // statuses are the HTTP statuses of the codes; any other code has 500.
 var statuses = map[Code]int{
 	CodeUnknownQueue: 404, CodeUnknownCapsule: 404, CodeUnknownToken: 404, CodeUnknownHandle: 404, CodeUnknownJob: 404, CodeNotFound: 404,
-	CodeUnknownSession: 409, CodeNeedsFairShare: 409,
+	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeReplaced: 409,
 	CodePriority: 400, CodeInvalidKey: 400, CodeInvalidWeight: 400, CodeInvalidHeader: 400, CodeBadRequest: 400,
 	CodePayloadTooLarge: 413, CodeQueueFull: 429, CodeBroker: 503, CodeOverloaded: 503, CodeOutcomeUnknown: 504,
 	CodeMethodNotAllowed: 405, CodeForbidden: 403,

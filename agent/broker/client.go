@@ -27,6 +27,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/broker/world"
+	"github.com/fairlead/fairlead/agent/internal/finder"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
@@ -48,31 +49,34 @@ type Options struct {
 // Client is one agent's connection to NATS: a server elsewhere, or the one embedded in its own process. It reconnects for
 // ever. It is safe for several goroutines.
 type Client struct {
-	// Streams, Dead and Delays are its parts: they do not change.
+	// Streams, Dead, Delays and Jobs are its parts: they do not change.
 	Streams *streams.Streams
 	Dead    *deadletters.Letters
 	Delays  *delays.Delays
+	Jobs    *finder.Finder
 
 	// Room asks a queue's leader for room; done gets nil when there is no answer. It is set before the first publish, and does not block.
 	Room func(queue string, r leader.Room, done func(*leader.Answer))
 	// Lead asks a queue's leader, and waits for the answer; while there is no leader, for a few seconds. It is set as Room is.
 	Lead func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error)
 
-	names     names.Names
-	log       hclog.Logger
-	throttled *logthrottle.Log // for what can happen with every message
-	counters  *counters.Counters
-	server    *embedded.Server // nil unless embedded
-	wire      *wire.Wire
-	bucket    *bucket.Bucket
-	queues    []config.Queue
-	agent     string        // this agent's id
-	boot      string        // unique to this run of this agent
-	ready     chan struct{} // closed when init is done: callbacks of the connection wait for it
-	serial    atomic.Uint64
-	entrances sync.Map // queue -> *entrance
-	absent    sync.Map // queue -> time.Time since when nobody answers at its stream
-	replacing turns
+	names      names.Names
+	log        hclog.Logger
+	throttled  *logthrottle.Log // for what can happen with every message
+	counters   *counters.Counters
+	server     *embedded.Server // nil unless embedded
+	wire       *wire.Wire
+	bucket     *bucket.Bucket
+	queues     []config.Queue
+	agent      string        // this agent's id
+	boot       string        // unique to this run of this agent
+	ready      chan struct{} // closed when init is done: callbacks of the connection wait for it
+	serial     atomic.Uint64
+	entrances  sync.Map // queue -> *entrance
+	absent     sync.Map // queue -> time.Time since when nobody answers at its stream
+	replacing  turns
+	duplicates sync.Map // queue -> *duplicates
+	shedding   sync.Map // queues whose history was just asked for room
 
 	life        context.Context // until Close
 	end         context.CancelFunc
@@ -145,7 +149,7 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	c.Streams.Expect(o.Queues)
 	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterAndWait}
 	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Warn: c.throttled.Warn}
-	return nil
+	return c.initJobs()
 }
 
 // NewWorld returns the world of a queue's member that runs on a loop. def returns the definition in force. The world is to be closed.

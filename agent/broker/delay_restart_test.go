@@ -37,7 +37,7 @@ func TestDelaysSurviveAServerRestart(t *testing.T) {
 			time.Sleep(time.Until(away) + 100*time.Millisecond) // that is what is tested: it runs out meanwhile
 			s.start()
 			r.reconnected()
-			if err := r.Delays.Cancel(within(t), r.q.Name, cancelled); err != nil {
+			if err := r.Delays.Cancel(within(t), r.q, cancelled, "cancelled"); err != nil {
 				t.Error(err)
 			}
 			until(t, "both have come", func() bool { return r.stored() == 3 })
@@ -90,7 +90,7 @@ func TestDelaysWithoutTheirStream(t *testing.T) {
 	wantError(t, "publish", err, delays.ErrNoStream)
 	_, err = r.Delays.List(within(t), r.q, 10)
 	wantError(t, "list", err, wire.ErrStreamMissing)
-	wantError(t, "cancel", r.Delays.Cancel(within(t), "orders", names.NewHandle(time.Now().Add(time.Hour))), wire.ErrStreamMissing)
+	wantError(t, "cancel", r.Delays.Cancel(within(t), r.q, names.NewHandle(time.Now().Add(time.Hour)), "cancelled"), wire.ErrStreamMissing)
 	if counts, err := r.Delays.Counts(within(t), r.q); err != nil || len(counts) != 3 {
 		t.Errorf("%v, %v", counts, err)
 	}

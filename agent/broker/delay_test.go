@@ -141,7 +141,7 @@ func TestADelayedIDIsStoredOncePerKey(t *testing.T) {
 		t.Errorf("%d are delayed", n)
 	}
 	// The first is cancelled: its handle names nothing any more, and the id is still known.
-	if err := r.Delays.Cancel(within(t), r.q.Name, first); err != nil {
+	if err := r.Delays.Cancel(within(t), r.q, first, "cancelled"); err != nil {
 		t.Fatal(err)
 	}
 	again, err = r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})

@@ -111,7 +111,7 @@ func (c *Client) store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 		return
 	}
 	level := c.levelOf(q, m.Subject)
-	c.enter(q, m, func(ack wire.PubAck, err error) {
+	c.enterOnce(q, m, func(ack wire.PubAck, err error) {
 		if err != nil {
 			c.refused(name, err)
 			done(Receipt{}, err)
@@ -132,6 +132,7 @@ func (c *Client) refused(queue string, err error) {
 		c.counters.Refused.Add(queue, full.Reason)
 	} else if errors.Is(err, wire.ErrStoreFull) {
 		c.counters.Refused.Add(queue, counters.StoreFull)
+		c.shedHistory(queue)
 		c.throttled.Warn("JetStream has no room left: publishes are refused until work is done, or its limit is raised", "queue", queue, "error", err)
 	}
 }

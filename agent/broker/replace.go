@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -55,7 +56,7 @@ func (c *Client) replaceWith(ctx context.Context, q config.Queue, p Publication,
 	}
 	r.Seq, r.Handle = receipt.Seq, receipt.Delayed
 	if done, err := c.Lead(ctx, q.Name, leader.Do{Replace: r}); err == nil && done.Replaced != "" {
-		_ = c.Delays.Cancel(ctx, q.Name, done.Replaced) // if it comes all the same, the leader finishes it
+		_ = c.Delays.Cancel(ctx, q, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
 	}
 	return receipt, nil
 }

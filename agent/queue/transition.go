@@ -23,7 +23,7 @@ type Transition struct {
 	Back journal.Returned
 }
 
-// Observe has f called after every change of a job. f must not change the queue.
+// Observe has f called after every change of a job, and after each new version of an id. f must not change the queue.
 func (q *Queue) Observe(f func(Transition)) { q.observer = f }
 
 // Jobs returns the table of the jobs that have left the backlog and have not ended. Do not change it.
@@ -64,6 +64,9 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	}
 	was, is := q.jobs.Apply(q.at, op)
 	if is == jobs.Fresh {
+		if op.Kind == journal.Replace && q.observer != nil {
+			q.observer(change)
+		}
 		return // it is not about a job
 	}
 	if len(q.fetched) > 0 && is != jobs.Ready {

@@ -27,6 +27,7 @@ type Agent interface {
 	// error), or ctx ends. Messages that it returns are the caller's, whatever became of ctx.
 	Pull(ctx context.Context, capsule string, r capsule.Request) (msgs []*broker.Message, owner delivery.Owner, err error)
 
+	JobFinder
 	Status() *api.AgentStatus
 	Queues(ctx context.Context) (*api.QueueList, error)
 	// Queue returns one queue with at most this many keys, the largest first.
@@ -50,8 +51,8 @@ type Agent interface {
 	Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error)
 	// Cancel removes what waits, and tells the apps that work on such messages.
 	Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error)
-	// Dead lists a queue's dead letters without payloads, the oldest first, at most most of them.
-	Dead(ctx context.Context, queue string, most int) (*api.DeadList, error)
+	// Dead returns a page of a queue's dead letters without payloads, the oldest first. The query has a Max.
+	Dead(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error)
 	// DeadLetter returns one with its payload.
 	DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error)
 	// RetryDead puts dead letters back into the queue, at a level; nil: where the definition says, or where they were. It

@@ -8,11 +8,14 @@ import (
 
 // deadList answers with a queue's dead letters.
 func (x *exchange) deadList() (any, error) {
-	most := x.query.integer("max", 1, maxDead, 100)
+	q := api.DeadQuery{
+		ID: x.query.id(), Key: x.query.key(), Reason: x.query.Get("reason"),
+		Max: x.query.integer("max", 1, maxDead, 100), After: x.query.Get("after"),
+	}
 	if x.query.wrong != nil {
 		return nil, x.query.wrong
 	}
-	return x.Agent.Dead(x.r.Context(), x.queue.Name, most)
+	return x.Agent.Dead(x.r.Context(), x.queue.Name, q)
 }
 
 // deadShow answers with one dead letter.
@@ -51,20 +54,23 @@ func (x *exchange) deadPurge() (any, error) { return x.Agent.PurgeDead(x.r.Conte
 
 // deadRetry puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
 func (x *exchange) deadRetry() (any, error) {
-	const hint = `send {"seqs":[17,18]} or {"all":true}, with an optional "priority"; "all" with an optional "key" and "reason"`
+	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}, with an optional "priority"; "id" and "all" with an optional "key" and "reason"`
 	var r api.DeadRetry
 	if err := x.command(&r, hint); err != nil {
 		return nil, err
 	}
 	switch {
-	case r.All == (len(r.Seqs) > 0):
+	case (r.All || r.ID != "") == (len(r.Seqs) > 0):
 		return nil, badRequest("say which: %s", hint)
 	case len(r.Seqs) > maxDead:
 		return nil, badRequest("at most %d seqs at a time: name fewer, or use {\"all\":true}", maxDead)
-	case !r.All && (r.Key != nil || r.Reason != "" || r.Max != 0 || r.From != 0 || r.Until != 0):
+	case len(r.Seqs) > 0 && (r.Key != nil || r.Reason != "" || r.Max != 0 || r.From != 0 || r.Until != 0):
 		return nil, badRequest(`"key", "reason", "max", "from" and "until" go with "all": remove them`)
 	case r.Max < 0:
 		return nil, badRequest(`"max" has to be 1 or more, or 0 for all`)
+	}
+	if err := checkFilter(r.ID, r.Key); err != nil {
+		return nil, err
 	}
 	text, err := scalar("priority", r.Priority)
 	if err != nil {
@@ -78,7 +84,7 @@ func (x *exchange) deadRetry() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e := commonError(v); e != nil {
+	if e := commonError(v); e != nil && (e.Code != api.CodeReplaced || !r.All && v.Next == 0) { // replaced ones do not end a bulk retry
 		x.json(e.Code.HTTPStatus(), struct {
 			Error *api.Error `json:"error"`
 			*api.DeadRetried

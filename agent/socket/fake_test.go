@@ -200,8 +200,8 @@ func (f *fakeAgent) rejected() (n int) {
 	return n
 }
 
-func (f *fakeAgent) Dead(_ context.Context, queue string, most int) (*api.DeadList, error) {
-	f.note("dead", queue, most)
+func (f *fakeAgent) Dead(_ context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
+	f.note("dead", queue, q.Max)
 	return &api.DeadList{Dead: []api.DeadLetter{{Queue: queue, Seq: 17}}, Total: 1}, nil
 }
 

@@ -113,7 +113,7 @@ func (x *exchange) purge() (any, error) {
 
 // cancel removes messages, also those that apps work on.
 func (x *exchange) cancel() (any, error) {
-	const hint = `send {"id":"order-17"}, {"seq":17} or {"key":"acme"}`
+	const hint = `send {"id":"order-17","key":"acme"}, {"seq":17} or {"key":"acme"}`
 	var r api.CancelRequest
 	if err := x.command(&r, hint); err != nil {
 		return nil, err
@@ -121,10 +121,11 @@ func (x *exchange) cancel() (any, error) {
 	switch {
 	case r.ID == "" && r.Seq == 0 && r.Key == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
 		return nil, badRequest("say which: %s", hint)
-	case r.Key != nil:
-		if err := checkKey(*r.Key); err != nil {
-			return nil, err
-		}
+	case r.Max < 0 || (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
+		return nil, badRequest(`"max" and "until" go with "key" alone, and "max" has to be 1 or more`)
+	}
+	if err := checkFilter(r.ID, r.Key); err != nil {
+		return nil, err
 	}
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }

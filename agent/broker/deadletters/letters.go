@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -38,6 +39,8 @@ type Letters struct {
 type Letter struct {
 	api.DeadLetter
 	Position uint64 // in the order in which messages died
+	// Standing is what the queue's leader says of its id. Set it before Retry.
+	queue.Standing
 
 	class, token string // of the original's subject
 	header       nats.Header

@@ -176,6 +176,9 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	// It is none of the delayed any more, and its tenant may have another plan by now, which the queue knows.
 	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Plan, headers.Replace)
 	h[headers.MsgID] = []string{retryMark + identity(d.Seq, d.EnqueuedAt)}
+	if r := d.replacement(); r != nil {
+		h[headers.Replace] = r
+	}
 	m := &nats.Msg{Subject: l.Names.SubjectPrefix(q.Name) + class + "." + d.token, Header: h, Data: d.data}
 	if !l.Wire.Fits(m) {
 		delete(h, headers.MsgID) // a repeated retry may then store two copies, which is better than none

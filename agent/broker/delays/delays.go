@@ -47,6 +47,8 @@ type Delays struct {
 	Counters *counters.Counters
 	// Enter stores a message in a queue, under its limits, and calls done once.
 	Enter func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
+	// Ended tells the queue's leader of jobs that ended while they were delayed. It blocks briefly; nil is nobody.
+	Ended func(queue string, jobs []api.Job)
 	// Warn logs what can happen often.
 	Warn func(text string, args ...any)
 
@@ -75,15 +77,8 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at time.Time, done func(hand
 			done(one.Handle, levelOf(q, one), false, err)
 		default:
 			go func() {
-				first, _ := d.Wire.Read(context.Background(), d.Names.DelayStream(q.Name), wire.Look{Seq: ack.Sequence})
-				if first != nil {
-					if found, ok := names.ParseDelayed(strings.TrimPrefix(first.Subject, prefix)); ok {
-						// With the same handle it is this one: the answer to the first try was lost.
-						done(found.Handle, levelOf(q, found), found.Handle != one.Handle, nil)
-						return
-					}
-				}
-				done("", levelOf(q, one), true, nil)
+				found, err := d.duplicate(q, m, one, ack.Sequence)
+				done(found.Handle, levelOf(q, found), found.Handle != one.Handle, err) // the same handle: it is this one after all
 			}()
 		}
 	}})
@@ -160,8 +155,9 @@ func (d *Delays) under(ctx context.Context, queue, filter string) ([]names.Delay
 // Cancel removes a delayed message. It will not be delivered when this returns nil. When it returns [ErrUnknownHandle], nothing was changed:
 // there is no such message, or its time has come ([ErrDue]), at the latest a quarter of a second before. Other errors wrap
 // [wire.ErrStreamMissing] or [wire.ErrUnavailable], and after [wire.ErrOutcomeUnknown] it may be gone: ask again. Of several who cancel a
-// message, one gets nil.
-func (d *Delays) Cancel(ctx context.Context, queue, handle string) error {
+// message, one gets nil. The job ends in the given state.
+func (d *Delays) Cancel(ctx context.Context, q config.Queue, handle string, state api.JobState) error {
+	queue := q.Name
 	if _, ok := names.ParseHandle(handle); !ok {
 		return ErrUnknownHandle
 	}
@@ -194,37 +190,6 @@ func (d *Delays) Cancel(ctx context.Context, queue, handle string) error {
 		return fmt.Errorf("%w: its time has come meanwhile", wire.ErrOutcomeUnknown)
 	}
 	d.Counters.Cancelled.Add(1)
+	d.report(q, d.endedJob(q, m, state))
 	return nil
-}
-
-// CancelAll removes the delayed messages of a tenant, or of all if key is nil, that have an id; "" is any. It returns how many it removed,
-// also with an error, after which asking again is safe. One that is moved into its queue at that moment can be there afterwards. It reads
-// one message after the other.
-func (d *Delays) CancelAll(ctx context.Context, queue string, key *string, id string) (n int, err error) {
-	token := "*"
-	if key != nil {
-		if token, err = names.EncodeKey(*key); err != nil {
-			return 0, err
-		}
-	}
-	for look := (wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(queue) + "*.*." + token + ".*"}); ; look.Seq++ {
-		m, err := d.Wire.Read(ctx, d.Names.DelayStream(queue), look)
-		if errors.Is(err, wire.ErrStreamMissing) {
-			err = nil // then there are none
-		}
-		if m == nil {
-			return n, err
-		}
-		if look.Seq = m.Seq; id != "" && m.Header.Get(headers.ID) != id {
-			continue
-		}
-		removed, err := d.Wire.Delete(ctx, d.Names.DelayStream(queue), m.Seq)
-		if err != nil {
-			return n, fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, err)
-		}
-		if removed {
-			n++
-			d.Counters.Cancelled.Add(1)
-		}
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -231,6 +232,7 @@ func (m *mover) copyOf(def config.Queue, d names.Delayed, s *wire.Stored) (*nats
 		return nil, errEarly
 	case !expires.IsZero() && !now.Before(expires):
 		m.Counters.Expired.Add(m.queue, strconv.Itoa(levelOf(def, d)))
+		m.report(def, m.endedJob(def, s, api.JobExpired))
 		return nil, nil
 	}
 	h := headers.Copy(s.Header)

@@ -48,6 +48,12 @@ func (n Names) Journal(queue string) string { return n.upper + "_J_" + queue }
 // JournalSubject is that of the records of a queue's journal.
 func (n Names) JournalSubject(queue string) string { return n.prefix + ".j." + queue }
 
+// History is the stream of a queue's ended jobs.
+func (n Names) History(queue string) string { return n.upper + "_HISTORY_" + queue }
+
+// HistorySubject is that of the batches in a queue's history.
+func (n Names) HistorySubject(queue string) string { return n.prefix + ".history." + queue }
+
 // Lead is where a queue's leader is asked.
 func (n Names) Lead(queue string) string { return n.prefix + ".lead." + queue }
 

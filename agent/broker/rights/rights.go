@@ -130,6 +130,19 @@ func OfDeadLetters(n names.Names, q config.Queue) Group {
 	}}
 }
 
+// OfHistory are those of the history of a queue. Only its leader uses the stream.
+func OfHistory(n names.Names, q config.Queue) Group {
+	stream := n.History(q.Name)
+	return Group{Owner: "history of queue " + q.Name, Stream: stream, List: leading(
+		Right{Subject: n.HistorySubject(q.Name), May: "be written", Header: elsewhere},
+		Call("STREAM.MSG.GET", stream, "be read"),
+		consumerCall("CREATE", stream, "be indexed"),
+		consumerCall("DELETE", stream, "stop being indexed"),
+		consumerCall("MSG.NEXT", stream, "be indexed batch by batch"),
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be shortened", Body: badPurge},
+	)}
+}
+
 // OfBucket are those of the coordination bucket. leased says that some queue has a single active consumer.
 func OfBucket(n names.Names, leased bool) Group {
 	bucket := n.Bucket()
@@ -164,6 +177,9 @@ func groups(n names.Names, queues []config.Queue) (list []Group) {
 		list = append(list, OfQueue(n, q), OfJournal(n, q), OfDelayed(n, q))
 		if q.DeadLetters.Enabled {
 			list = append(list, OfDeadLetters(n, q))
+		}
+		if q.History != nil {
+			list = append(list, OfHistory(n, q))
 		}
 	}
 	return append(list, OfBucket(n, leased))

@@ -63,6 +63,9 @@ func (s *Streams) plans(q config.Queue) []plan {
 	if q.DeadLetters.Enabled {
 		list = append(list, s.deadLetters(q))
 	}
+	if q.History != nil {
+		list = append(list, s.history(q))
+	}
 	return list
 }
 

@@ -42,6 +42,9 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		}
 		stream(rights.OfDelayed(s.names, q), s.delayed(q))
 		stream(rights.OfJournal(s.names, q), s.journal(q))
+		if q.History != nil {
+			stream(rights.OfHistory(s.names, q), s.history(q))
+		}
 	}
 	checks = append(checks, func() []string { return s.checkBucket(ctx, queues) },
 		func() []string { return s.tries(ctx, "other agents", []rights.Right{rights.Answers(s.names)}) })

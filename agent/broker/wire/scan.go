@@ -31,6 +31,7 @@ func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerC
 		defer cancel()
 		_ = w.JS.DeleteConsumer(ctx, stream, consumer.CachedInfo().Name)
 	}()
+	delivered := uint64(0)
 	for left := consumer.CachedInfo().NumPending; left > 0 && most > 0; {
 		batch, err := consumer.Fetch(min(int(left), most, scanPage), jetstream.FetchMaxWait(AnswerWait))
 		if err != nil {
@@ -41,6 +42,9 @@ func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerC
 			meta, err := m.Metadata()
 			if err != nil {
 				continue
+			}
+			if delivered++; meta.Sequence.Consumer != delivered {
+				return fmt.Errorf("%w: a message of %s was lost on the way", ErrUnavailable, stream)
 			}
 			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
 			most--

@@ -108,32 +108,3 @@ func weightSource(w *api.KeyWeight) string {
 	}
 	return "unless its messages say otherwise"
 }
-
-func (a *app) cancelCommand() *cobra.Command {
-	command := &cobra.Command{
-		Use:   "cancel QUEUE",
-		Short: "Cancel one message, or all of a tenant, also while an app works on them",
-		Long: `Cancel one message, by the id that its publisher gave it or by its sequence, or all messages of a tenant. Messages that wait are
-removed, delayed ones too. An app that works on one is told within a second: the context of its handler ends, and what it says of the
-message does not count. It cannot be undone.`,
-		Example: `  fairlead cancel orders --id order-17
-  fairlead cancel orders --seq 17
-  fairlead cancel orders --key acme`,
-		Args: cobra.ExactArgs(1),
-	}
-	socket, key := a.addAdminFlag(command), addKeyFlag(command)
-	var r api.CancelRequest
-	command.Flags().StringVar(&r.ID, "id", "", "the id that its publisher gave it")
-	command.Flags().Uint64Var(&r.Seq, "seq", 0, "its sequence, as publish, pull and peek print it")
-	command.MarkFlagsOneRequired("id", "seq", "key")
-	command.MarkFlagsMutuallyExclusive("id", "seq")
-	command.MarkFlagsMutuallyExclusive("key", "seq")
-	command.ValidArgsFunction = completeQueue(socket)
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Cancelled, error) {
-		r.Key = key()
-		return c.Cancel(ctx, args[0], r)
-	}, func(w io.Writer, got *api.Cancelled) {
-		fmt.Fprintf(w, "cancelled %s that waited, and %d that apps worked on\n", count(got.Waiting, "message"), got.Running)
-	})
-	return command
-}

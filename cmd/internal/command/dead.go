@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,7 +24,7 @@ func (a *app) deadCommand() *cobra.Command {
 		Use:   "dead list|show|retry|purge QUEUE",
 		Short: "Look at messages that were given up, and put them back",
 		Long: `Look at messages that were given up, and put them back into their queue.
-A dead letter is named by the sequence that the message had in its queue. These commands ask the admin socket.`,
+A dead letter is named by the sequence that the message had in its queue, or by its id. These commands ask the admin socket.`,
 		Example: `  fairlead dead list orders
   fairlead dead show orders 1796000000000017
   fairlead dead retry orders 1796000000000017
@@ -39,47 +40,52 @@ func (a *app) deadListCommand() *cobra.Command {
 		Use:   "list QUEUE",
 		Short: "List a queue's dead letters, the oldest first",
 		Example: `  fairlead dead list orders
-  fairlead dead list orders --max 1000 -o json | jq '.dead[] | select(.reason == "rejected") | .seq'`,
+  fairlead dead list orders --key acme --reason rejected -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	limit := addNumberFlag(command, "max", 100, math.MaxInt, "how many at most, up to 1000")
+	limit := addNumberFlag(command, "max", 100, math.MaxInt, "how many on a page, up to 1000")
+	after := command.Flags().String("after", "", "the cursor that the previous page printed")
+	filter := addDeadFilter(command)
 	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadList, error) {
-		return c.Dead(ctx, args[0], *limit)
+		q := filter()
+		q.Max, q.After = *limit, *after
+		return c.DeadPage(ctx, args[0], q)
 	}, printDead)
 	return command
 }
 
 func printDead(w io.Writer, list *api.DeadList) {
-	t := newTable(w, "SEQ", "LEVEL", "KEY", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
+	t := newTable(w, "SEQ", "LEVEL", "KEY", "ID", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
 	for i := range list.Dead {
 		d := &list.Dead[i]
-		t.row(d.Seq, d.Priority, keyName(d.Key), d.Reason, d.Attempts, seconds(time.Since(d.DiedAt).Seconds())+" ago", sizeOf(uint64(d.Size)),
-			shorten(d.LastError, 60))
+		t.row(d.Seq, d.Priority, keyName(d.Key), cmp.Or(d.ID, "-"), d.Reason, d.Attempts, seconds(time.Since(d.DiedAt).Seconds())+" ago", sizeOf(uint64(d.Size)),
+			shorten(summaryLine(d.LastError), 60))
 	}
 	t.flush()
-	if more := list.Total - uint64(len(list.Dead)); more > 0 {
-		fmt.Fprintf(w, "and %d more\n", more)
+	if list.Next != "" {
+		fmt.Fprintf(w, "%d of the queue's %d; next page: --after %s\n", len(list.Dead), list.Total, printable(list.Next))
 	}
 }
 
 func (a *app) deadShowCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "show QUEUE SEQ",
+		Use:   "show QUEUE SEQ | --id ID",
 		Short: "Show one dead letter with its payload",
 		Long: `Show what is known of one dead letter, and its payload as it was published. With --data only the payload is written, byte
 for byte.`,
 		Example: `  fairlead dead show orders 1796000000000017
-  fairlead dead show orders 1796000000000017 -o json
+  fairlead dead show orders --id order-17 --key acme -o json
   fairlead dead show orders 1796000000000017 --data | jq .order`,
-		Args: cobra.ExactArgs(2),
+		Args: cobra.RangeArgs(1, 2),
 	}
 	only := command.Flags().Bool("data", false, "only the payload")
+	filter := addDeadFilter(command)
 	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadLetter, error) {
-		seqs, err := sequences(args[1:])
+		seq, err := oneDeadLetter(ctx, c, args, filter())
 		if err != nil {
 			return nil, err
 		}
-		return c.DeadLetter(ctx, args[0], seqs[0])
+		return c.DeadLetter(ctx, args[0], seq)
 	}, func(w io.Writer, d *api.DeadLetter) {
 		if *only {
 			_, _ = w.Write(d.Payload())
@@ -139,28 +145,32 @@ const retryPage = 500
 
 func (a *app) deadRetryCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "retry QUEUE SEQ... | --all",
+		Use:   "retry QUEUE SEQ... | --id ID | --all",
 		Short: "Put dead letters back into their queue",
 		Long: `Put dead letters back into their queue, as new messages with their key, headers and payload, and their attempts at zero. They
 go to --priority, or else to the queue's dead_letters.retry_priority, or else where they were. A dead letter is taken out only
 after its message was stored; it comes once, also if it is retried twice. What could not be put back, because the queue is
-full for instance, is told and stays a dead letter; then the exit code is 1.`,
+full for instance, is told and stays a dead letter; then the exit code is 1. That includes a version that a newer one has replaced.`,
 		Example: `  fairlead dead retry orders 1796000000000017
   fairlead dead retry orders 1796000000000017 1796000000000018 --priority 2
-  fairlead dead retry orders --all`,
+  fairlead dead retry orders --id order-17 --key acme
+  fairlead dead retry orders --all --key acme --reason max_attempts`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	all := command.Flags().Bool("all", false, "all dead letters of the queue")
+	all := command.Flags().Bool("all", false, "all dead letters of the queue, or all that --key and --reason select")
+	filter := addDeadFilter(command)
 	priority := command.Flags().String("priority", "", "level: a number, 0 the highest, or a name")
 	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
-		if *all == (len(args) > 1) {
-			return usagef("say which: either the SEQs of dead letters, or --all")
+		q := filter()
+		selected := *all || q != api.DeadQuery{}
+		if selected == (len(args) > 1) || command.Flags().Changed("id") && q.ID == "" {
+			return usagef("say which: either the SEQs of dead letters, or --all, --id, --key or --reason")
 		}
 		seqs, err := sequences(args[1:])
 		if err != nil {
 			return err
 		}
-		r := api.DeadRetry{Seqs: seqs, All: *all}
+		r := api.DeadRetry{Seqs: seqs, All: selected && q.ID == "", ID: q.ID, Key: q.Key, Reason: q.Reason}
 		if command.Flags().Changed("priority") {
 			if r.Priority, err = json.Marshal(*priority); err != nil {
 				return err
@@ -193,8 +203,10 @@ type retriedSummary struct {
 // retryDead puts dead letters back, page by page, and reports those that stay.
 func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r api.DeadRetry) error {
 	total := int64(len(r.Seqs))
-	if r.All {
-		r.Max = retryPage
+	if total == 0 {
+		r.Max, total = retryPage, -1
+	}
+	if r.All && r.Key == nil && r.Reason == "" {
 		if list, err := c.Dead(ctx, queue, 1); err == nil {
 			total = int64(list.Total)
 		}
@@ -220,7 +232,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 			full = full || f.Error.Code == api.CodeQueueFull && f.Error.Reason != "max_messages_per_key"
 		}
 		_ = bar.Add(done.Retried + len(done.Failed))
-		if r.From, r.Until = done.Next, done.Until; !r.All || r.From == 0 {
+		if r.From, r.Until = done.Next, done.Until; r.From == 0 {
 			break
 		}
 		if full {

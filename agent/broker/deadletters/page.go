@@ -1,0 +1,101 @@
+package deadletters
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// scanMost bounds how many headers one scan of a page reads.
+const scanMost = 20_000
+
+// Filter selects dead letters. The zero value selects all.
+type Filter struct {
+	Key    *string // nil: of every tenant
+	Reason string
+	ID     string
+}
+
+// Matches reports whether the filter selects a dead letter.
+func (f Filter) Matches(d *api.DeadLetter) bool {
+	return (f.Key == nil || *f.Key == d.Key) && (f.Reason == "" || f.Reason == d.Reason) && (f.ID == "" || f.ID == d.ID)
+}
+
+// Describe reads a stored dead letter, without its payload. ok is false for any other message.
+func (l *Letters) Describe(queue string, s *wire.Stored) (_ api.DeadLetter, ok bool) {
+	d, ok := l.read(queue, s)
+	if !ok {
+		return api.DeadLetter{}, false
+	}
+	return d.DeadLetter, true
+}
+
+// Page returns the first most dead letters that a filter selects from a position on, without their payloads. JetStream filters
+// by tenant, and the rest is decided from headers. Errors wrap [wire.ErrUnavailable] or [names.ErrInvalidKey].
+func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64, most int) (page []*Letter, err error) {
+	look := wire.Look{Seq: max(from, 1), Filter: l.Names.DeadPrefix(queue) + ">"}
+	if f.Key != nil {
+		token, err := names.EncodeKey(*f.Key)
+		if err != nil {
+			return nil, err
+		}
+		look.Filter = l.Names.DeadPrefix(queue) + "*." + token + ".*"
+	}
+	take := func(s *wire.Stored) {
+		look.Seq = s.Seq + 1
+		if d, ok := l.read(queue, s); ok && len(page) < most && f.Matches(&d.DeadLetter) {
+			d.data = nil
+			page = append(page, d)
+		}
+	}
+	// Only the stream's leader can say that there are no more. Its reads also serve when the server gives no consumer.
+	for scan := most; len(page) < most; scan = min(2*scan, scanMost) {
+		next, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), look)
+		if errors.Is(err, wire.ErrStreamMissing) {
+			return nil, nil
+		}
+		if next == nil {
+			return page, err
+		}
+		take(next)
+		rest := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: look.Seq, FilterSubject: look.Filter}
+		if scan > 0 && len(page) < most && l.Wire.Scan(ctx, l.Names.DeadStream(queue), rest, scan, take) != nil {
+			scan = 0
+		}
+	}
+	return page, nil
+}
+
+// At returns the dead letter at a position, ready for Retry; nil if it is gone. Errors wrap [wire.ErrUnavailable].
+func (l *Letters) At(ctx context.Context, queue string, position uint64) (*Letter, error) {
+	s, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), wire.Look{Seq: position})
+	if s == nil {
+		return nil, err
+	}
+	d, _ := l.read(queue, s)
+	return d, nil
+}
+
+// Holder names the dead letter's message for a question about its id.
+func (d *Letter) Holder() queue.Holder { return queue.Holder{Seq: d.Seq, ID: d.token + ":" + d.ID} }
+
+// replacement returns the header that lets a later version replace the retried copy; nil if the original was no version. It names
+// the current turn instead of the next, so that a version published at the same moment wins.
+func (d *Letter) replacement() []string {
+	if d.ID == "" || d.header.Get(headers.Replace) == "" {
+		return nil
+	}
+	r := queue.Replacement{ID: d.Holder().ID}
+	r.Turn, r.Since = d.Turn, time.Now()
+	text, _ := json.Marshal(r) // cannot fail: numbers, strings and times
+	return []string{string(text)}
+}

@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/finder"
+	"github.com/fairlead/fairlead/agent/internal/tracker"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/loop"
+)
+
+// reportWait bounds how long the leader may take to accept a report.
+const reportWait = time.Second
+
+// Tracking returns what starts the tracker of a queue whose member runs on a loop.
+func (c *Client) Tracking(loop *loop.Loop) func(leader.Term) leader.Tracker {
+	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Warn: c.throttled.Warn}
+	return func(term leader.Term) leader.Tracker { return tracker.New(parts, term) }
+}
+
+// initJobs makes the finder. Its subscription ends with the connection.
+func (c *Client) initJobs() error {
+	lead := func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error) {
+		return c.Lead(ctx, queue, d)
+	}
+	c.Jobs = &finder.Finder{Lead: lead, Inbox: c.wire.NC.NewInbox()}
+	if _, err := c.wire.NC.Listen(c.Jobs.Inbox, func(m *nats.Msg) { c.Jobs.Notice(m.Data) }); err != nil {
+		return fmt.Errorf("broker: %w", err)
+	}
+	c.Notify(func(up bool) {
+		if up {
+			c.Jobs.Wake("")
+		}
+	})
+	c.Delays.Ended = func(queue string, jobs []api.Job) {
+		if err := c.report(queue, tracker.Query{Ended: jobs}); err != nil {
+			c.throttled.Warn("the queue's leader was not told that delayed jobs have ended: a history will lack them", "queue", queue, "error", err)
+		}
+	}
+	return nil
+}
+
+// report tells a queue's tracker something.
+func (c *Client) report(queue string, q tracker.Query) error {
+	if c.Lead == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), reportWait)
+	defer cancel()
+	_, err := c.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
+	return err
+}
+
+// shedHistory has a queue's history, if it has one, give up room after a full store has refused a job. It does not block.
+func (c *Client) shedHistory(queue string) {
+	if _, busy := c.shedding.LoadOrStore(queue, true); busy {
+		return
+	}
+	go func() {
+		_ = c.report(queue, tracker.Query{StoreFull: true}) // the next refusal asks again
+		time.AfterFunc(reportWait, func() { c.shedding.Delete(queue) })
+	}()
+}

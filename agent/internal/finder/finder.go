@@ -1,0 +1,173 @@
+package finder
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/tracker"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	defaultPage = 100
+	// pageBytes ends a page early whose jobs have large outputs.
+	pageBytes = 16 << 20
+	// stuckAfter is how long a query may stay at one place, while the leader builds an index.
+	stuckAfter = 2 * time.Minute
+	// stuckPause is the pause before it is asked again then.
+	stuckPause = 5 * time.Millisecond
+)
+
+// ErrOldLeader says that the queue's leader runs a version without a tracker. Nothing was done.
+var ErrOldLeader = &api.Error{
+	Code:    api.CodeBroker,
+	Message: "the queue's leader runs an older version of Fairlead, which cannot find single jobs: finish the upgrade",
+}
+
+// Finder finds the jobs of an agent's queues. Its fields do not change. It is safe for several goroutines.
+type Finder struct {
+	// Lead asks a queue's leader; while there is none, for a few seconds.
+	Lead func(ctx context.Context, queue string, d leader.Do) (*leader.Answer, error)
+	// Inbox is the subject whose messages are given to Notice.
+	Inbox string
+
+	waiters waiters
+}
+
+// Ask sends one query to a queue's tracker. Errors are *api.Error.
+func (f *Finder) Ask(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
+	answer, err := f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
+	if err != nil {
+		return r, err
+	}
+	if answer.Jobs == nil {
+		return r, ErrOldLeader
+	}
+	if err := json.Unmarshal(answer.Jobs, &r); err != nil {
+		r.Error = "the leader's answer cannot be read: " + err.Error()
+	}
+	if r.Error != "" {
+		return r, &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s: %s; try again in a moment", queue, r.Error)}
+	}
+	return r, nil
+}
+
+// gather asks until it has q.Max jobs, or there are no more. Its counts of cancelled jobs hold also with an error.
+func (f *Finder) gather(ctx context.Context, queue string, q tracker.Query) (all tracker.Result, err error) {
+	most, size, moved := q.Max, 0, time.Now()
+	for {
+		q.Max = most + 1 - len(all.Found) // one more shows whether there is a next page
+		r, err := f.Ask(ctx, queue, q)
+		all.Cancelled.Waiting += r.Cancelled.Waiting
+		all.Cancelled.Running += r.Cancelled.Running
+		for _, found := range r.Found {
+			if n := len(all.Found); n == most || size > pageBytes {
+				all.Next = new(all.Found[n-1].At)
+				return all, nil
+			}
+			size += len(found.Job.Output)
+			all.Found = add(all.Found, found)
+		}
+		switch {
+		case err != nil || r.Next == nil:
+			return all, err
+		case *r.Next != q.After:
+			q.After, moved = *r.Next, time.Now()
+		case ctx.Err() != nil:
+			return all, ctx.Err()
+		case time.Since(moved) > stuckAfter:
+			return all, &api.Error{Code: api.CodeOverloaded, Message: "the leader of queue " + queue + " is still indexing its jobs: try again"}
+		default:
+			time.Sleep(stuckPause)
+		}
+	}
+}
+
+// add appends a job. One that has moved on between two reads takes the place of its earlier self.
+func add(list []tracker.Found, next tracker.Found) []tracker.Found {
+	for i := range list {
+		if same(&list[i].Job, &next.Job) {
+			list = slices.Delete(list, i, i+1)
+			break
+		}
+	}
+	return append(list, next)
+}
+
+func same(a, b *api.Job) bool {
+	if a.Seq > 0 && b.Seq > 0 {
+		return a.Seq == b.Seq
+	}
+	return a.Delayed != "" && a.Delayed == b.Delayed
+}
+
+// Job returns the job with a sequence, after waiting up to so long for its end. If ctx ends during the wait, it returns the job as
+// it was last seen.
+func (f *Finder) Job(ctx context.Context, def config.Queue, seq uint64, wait time.Duration) (*api.Job, error) {
+	if seq > 0 {
+		r, err := f.await(ctx, def.Name, tracker.Query{Seq: seq, Max: 1}, wait)
+		if err != nil {
+			return nil, err
+		}
+		if len(r.Found) > 0 {
+			return &jobsOf(r)[0], nil
+		}
+	}
+	return nil, &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %d; %s", def.Name, seq, retention(&def))}
+}
+
+// Jobs returns a page of jobs. It waits as Job does.
+func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*api.JobList, error) {
+	after, ok := tracker.ParseCursor(q)
+	if !ok {
+		return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(
+			`after=%.64q is not a cursor of this list: pass the "next" of the previous page, with the same filters`, q.After)}
+	}
+	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Max: cmp.Or(q.Max, defaultPage), After: after}
+	r, err := f.await(ctx, def.Name, query, q.Wait)
+	if err != nil {
+		return nil, err
+	}
+	list := &api.JobList{Jobs: jobsOf(r)}
+	if r.Next != nil {
+		list.Next = r.Next.String()
+	}
+	if q.ID != "" { // the tracker puts delayed jobs first
+		slices.SortStableFunc(list.Jobs, func(a, b api.Job) int { return b.EnqueuedAt.Compare(a.EnqueuedAt) })
+	}
+	if len(list.Jobs) == 0 && (q.State == "" || q.State.Ended() && q.State != api.JobDead) {
+		list.Note = retention(&def)
+	}
+	return list, nil
+}
+
+// Cancel cancels the unfinished jobs of an id, of one tenant or with a nil key of all. The counts hold also with an error.
+func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api.Cancelled, error) {
+	r, err := f.gather(ctx, queue, tracker.Query{ID: id, Key: key, Cancel: true, Max: defaultPage})
+	return r.Cancelled, err
+}
+
+func jobsOf(r tracker.Result) []api.Job {
+	jobs := make([]api.Job, len(r.Found))
+	for i := range r.Found {
+		jobs[i] = r.Found[i].Job
+		if jobs[i].Attempts == nil {
+			jobs[i].Attempts = []api.JobAttempt{}
+		}
+	}
+	return jobs
+}
+
+// retention says why an ended job may not be found.
+func retention(def *config.Queue) string {
+	if def.History == nil {
+		return "jobs that have ended are not kept: set history on the queue to keep them, such as history: 24h"
+	}
+	return fmt.Sprintf("the history keeps the latest %d ended jobs, for %s", def.History.MaxJobs, def.History.MaxAge)
+}

@@ -1,0 +1,147 @@
+package tracker
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// decided follows a decision of the queue.
+func (t *Tracker) decided(c queue.Transition) {
+	if c.Op == nil { // a timer
+		return
+	}
+	switch c.Op.Kind {
+	case journal.Out:
+		t.started(&c)
+	case journal.Back:
+		t.returned(&c)
+	case journal.Done:
+		t.ended(&c)
+	case journal.Replace:
+		t.newVersion(c.Op)
+	}
+}
+
+func (t *Tracker) started(c *queue.Transition) {
+	if c.Out.Line != "" { // another agent has adopted it
+		return
+	}
+	now := time.Now()
+	if c.Op.Attempt > 1 && t.stories.pasts[c.Seq].size == 0 { // the journal now forgets the last error
+		t.stories.remember(new(t.before(now, c)))
+	}
+	r := run{origin: originOf(c.Message), started: now, agent: t.stories.agents[c.Op.Boot].name}
+	t.stories.running[c.Seq] = r
+	t.step(c.Seq, api.JobRunning, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: now, Agent: r.agent})
+}
+
+func (t *Tracker) returned(c *queue.Transition) {
+	now, op := time.Now(), c.Op
+	job := t.before(now, c)
+	switch last := len(job.Attempts) - 1; {
+	case job.State != api.JobRunning:
+	case op.Attempt < job.Attempt: // snoozed, or never delivered: no attempt
+		job.Attempts = job.Attempts[:last]
+	default:
+		t.endAttempt(now, &job, op.Why)
+		t.step(op.Seq, api.JobRetrying, job.Attempts[last])
+	}
+	t.stories.remember(&job)
+}
+
+// endAttempt ends the attempt of a running job. The app's own reason is longer than the journal's.
+func (t *Tracker) endAttempt(now time.Time, job *api.Job, why string) {
+	if s := t.settling; s != nil && s.Seq == job.Seq && s.Result != queue.Ack && len(s.Reason) > len(why) {
+		why = s.Reason
+	}
+	a := &job.Attempts[len(job.Attempts)-1]
+	a.EndedAt, a.Error = now.UTC(), history.Clip(why, errorBytes)
+}
+
+func (t *Tracker) ended(c *queue.Transition) {
+	op := c.Op
+	defer t.stories.forget(op.Seq)
+	t.finishedSinceSweep = true
+	if t.q.Definition().History == nil && len(t.watches.all) == 0 && !journal.Withdraws(op.Why) {
+		return
+	}
+	now := time.Now()
+	job := t.before(now, c)
+	if job.State == api.JobRunning {
+		t.endAttempt(now, &job, "")
+	}
+	job.State, job.EndedAt = api.JobState(op.Why), now.UTC()
+	job.NextAt = time.Time{}
+	if op.Why == journal.Acked {
+		job.State = api.JobDone
+		t.attachOutput(&job, t.settling)
+	}
+	t.record(history.Entry{Job: job})
+	t.notify(&job)
+	if journal.Withdraws(op.Why) && job.Delayed != "" && job.ID != "" {
+		t.ids.releases = append(t.ids.releases, job)
+	}
+}
+
+// attachOutput gives a job the output of its ack. The agent that took the ack may know an older definition.
+func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
+	switch h := t.q.Definition().History; {
+	case s == nil || s.Output == "" && !s.OutputDropped:
+	case s.OutputDropped || h == nil || int64(len(s.Output)) > h.MaxOutput:
+		job.OutputDropped = true
+	default:
+		job.Output = json.RawMessage(s.Output)
+	}
+}
+
+func (t *Tracker) step(seq uint64, state api.JobState, a api.JobAttempt) {
+	if t.q.Definition().History != nil {
+		t.record(history.Entry{Job: api.Job{Seq: seq, State: state, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}}})
+	}
+}
+
+// Settle has the queue decide a settlement, and records its output and its reason.
+func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status {
+	repeated := s.Output != "" && t.q.State().Finished.Has(s.Seq)
+	dropped := t.recorder.dropped
+	t.settling = s
+	status := t.q.Settle(now, s)
+	t.settling = nil
+	if status != queue.OK || s.Output == "" {
+		return status
+	}
+	if repeated { // the leader that took the first ack may have failed to store its output
+		job := api.Job{Seq: s.Seq, State: api.JobDone, EndedAt: now.UTC()}
+		t.attachOutput(&job, s)
+		t.record(history.Entry{Job: job})
+	}
+	if t.recorder.dropped > dropped {
+		return queue.Unavailable
+	}
+	return status
+}
+
+// Secure returns a function that calls answer once the outputs of the settlements are stored. If they are not stored in time, it
+// first changes the statuses of those acks to unavailable. Call Secure right after the settlements were decided.
+func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
+	if t.q.Definition().History == nil || !slices.ContainsFunc(list, func(s queue.Settlement) bool { return s.Output != "" }) {
+		return answer
+	}
+	mark := t.recorder.recorded
+	return func() {
+		t.whenWritten(mark, func(written bool) {
+			for i := range list {
+				if !written && list[i].Output != "" && statuses[i] == queue.OK {
+					statuses[i] = queue.Unavailable
+				}
+			}
+			answer()
+		})
+	}
+}

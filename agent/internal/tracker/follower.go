@@ -1,0 +1,261 @@
+package tracker
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+const (
+	// readsAtATime bounds the single reads of one task.
+	readsAtATime = 8
+	// pageRows is how many messages are indexed in one step of the loop.
+	pageRows = 512
+	// worthAScan is the gap from which a consumer that brings only headers is cheaper than single reads.
+	worthAScan = 8
+	// scanPause is how long messages are read singly after the server refused a consumer.
+	scanPause = 10 * time.Second
+	// earlyRows bounds the notices that are kept while the index catches up.
+	earlyRows = 1 << 16
+	// idleIndex is how long an index that nobody uses is kept.
+	idleIndex = time.Hour
+)
+
+// sink is an index that a follower fills.
+type sink[R any] interface {
+	Add(seq uint64, row R)
+	DropBelow(seq uint64)
+}
+
+type numbered[R any] struct {
+	seq uint64
+	row R
+}
+
+// follower keeps an index complete up to a sequence of a stream. Notices extend it for free; any gap is read from the stream.
+type follower[R any] struct {
+	t      *Tracker
+	stream string
+	scans  bool                 // agents may make consumers on the stream
+	parse  func(*wire.Stored) R // runs off the loop
+
+	// Owned by the loop.
+	index sink[R]
+	next  uint64 // every stored message below it is indexed; 0 while nobody has asked
+	epoch int    // counts resets, so that a read from before one is discarded
+	used  time.Time
+	round *round        // nil unless the follower is catching up
+	early []numbered[R] // consecutive notices beyond next
+}
+
+// round is the time until a follower has indexed more, or has stopped.
+type round struct {
+	over chan struct{} // closed by the loop; queries wait on it
+	err  error
+}
+
+// heard takes the notice of a stored message.
+func (f *follower[R]) heard(seq uint64, row R) {
+	switch n := len(f.early); {
+	case seq == f.next:
+		f.index.Add(seq, row)
+		f.next++
+	case seq < f.next || f.round == nil:
+	case n == earlyRows || n > 0 && f.early[n-1].seq+1 != seq:
+		f.early = append(f.early[:0], numbered[R]{seq, row})
+	default:
+		f.early = append(f.early, numbered[R]{seq, row})
+	}
+}
+
+// reset empties the index. The next query builds it again.
+func (f *follower[R]) reset() {
+	f.index.DropBelow(f.next)
+	f.next, f.early = 0, nil
+	f.epoch++
+	f.endRound(nil)
+}
+
+func (f *follower[R]) dropIfIdle(now time.Time) {
+	if f.next > 0 && now.Sub(f.used) > idleIndex {
+		f.reset()
+	}
+}
+
+func (f *follower[R]) endRound(err error) {
+	if f.round != nil {
+		f.round.err = err
+		close(f.round.over)
+		f.round = nil
+	}
+}
+
+// sync waits until the index has all that the stream holds now, or until enough, which may be nil, returns true on the loop.
+// It returns how many messages the stream holds. At the deadline it returns errAskAgain, and the index goes on warming.
+func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uint64, err error) {
+	var before uint64
+	if err := f.t.on(func() { before = f.next }); err != nil {
+		return 0, err
+	}
+	info, err := f.t.Wire.Info(f.t.ctx, f.stream, "", 0)
+	if errors.Is(err, wire.ErrStreamMissing) {
+		return 0, f.t.on(f.reset)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if info.State.LastSeq+1 < before { // the stream was made anew, or has lost its end
+		f.t.post(f.reset)
+	}
+	for {
+		var r *round
+		if err := f.t.on(func() { r = f.reach(info.State.FirstSeq, info.State.LastSeq, enough) }); err != nil || r == nil {
+			return info.State.Messages, err
+		}
+		select {
+		case <-r.over:
+			if r.err != nil {
+				return 0, r.err
+			}
+		case <-time.After(time.Until(deadline)):
+			return 0, errAskAgain
+		case <-f.t.ctx.Done():
+		}
+	}
+}
+
+// reach starts to catch up with a stream's ends. It returns the round to wait for; nil if there is no need.
+func (f *follower[R]) reach(first, last uint64, enough func() bool) *round {
+	f.used = time.Now()
+	f.next = max(f.next, first, 1)
+	f.index.DropBelow(first)
+	if f.next > last || enough != nil && enough() {
+		return nil
+	}
+	if f.round == nil {
+		f.round = &round{over: make(chan struct{})}
+		go (&catchUp[R]{follower: f, epoch: f.epoch, from: f.next, last: last}).run()
+	}
+	return f.round
+}
+
+// extend indexes what was read up to a sequence, and the notices that follow it.
+func (f *follower[R]) extend(rows []numbered[R], next uint64) {
+	for _, r := range rows {
+		if r.seq >= f.next {
+			f.index.Add(r.seq, r.row)
+		}
+	}
+	f.next = max(f.next, next)
+	if early := f.early; len(early) > 0 && early[0].seq <= f.next {
+		f.early = nil
+		for _, r := range early {
+			f.heard(r.seq, r.row)
+		}
+	}
+	f.endRound(nil)
+	f.round = &round{over: make(chan struct{})}
+}
+
+// catchUp reads a range of a stream into its index, off the loop.
+type catchUp[R any] struct {
+	*follower[R]
+	epoch      int
+	from, last uint64
+}
+
+func (c *catchUp[R]) run() {
+	var err error
+	var scanned time.Time
+	for c.from <= c.last && err == nil {
+		if c.scans && c.last-c.from >= worthAScan && time.Since(scanned) > scanPause {
+			if from := c.from; c.scan() == nil || c.from == from {
+				scanned = time.Now() // only the stream's leader can say what a replica's consumer has missed
+			}
+			continue
+		}
+		err = c.readPage()
+	}
+	c.t.post(func() {
+		if c.epoch == c.follower.epoch {
+			c.endRound(err)
+		}
+	})
+}
+
+// apply hands rows to the loop. The range ends early if the index was reset, or the term is over.
+func (c *catchUp[R]) apply(rows []numbered[R], next uint64) {
+	reached := uint64(math.MaxUint64)
+	err := c.t.on(func() {
+		if c.epoch == c.follower.epoch {
+			c.extend(rows, next)
+			reached = c.next
+		}
+	})
+	c.from = math.MaxUint64
+	if err == nil {
+		c.from = reached
+	}
+}
+
+// scan reads headers through a consumer.
+func (c *catchUp[R]) scan() error {
+	var rows []numbered[R]
+	flush := func() {
+		if len(rows) > 0 {
+			c.apply(rows, rows[len(rows)-1].seq+1)
+			rows = nil
+		}
+	}
+	defer flush()
+	from := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: c.from}
+	return c.t.Wire.Scan(c.t.ctx, c.stream, from, int(min(c.last-c.from+1, math.MaxInt32)), func(s *wire.Stored) {
+		if rows = append(rows, numbered[R]{s.Seq, c.parse(s)}); len(rows) == pageRows {
+			flush()
+		}
+	})
+}
+
+// readPage reads messages one by one, in several ranges side by side. The last range finds where the next page begins.
+func (c *catchUp[R]) readPage() error {
+	const width = pageRows / readsAtATime
+	ranges := min((c.last-c.from)/width+1, readsAtATime)
+	rows, nexts := make([][]numbered[R], ranges), make([]uint64, ranges)
+	var reads errgroup.Group
+	for i := range ranges {
+		from := c.from + i*width
+		reads.Go(func() (err error) {
+			rows[i], nexts[i], err = c.readRange(from, min(from+width, c.last+1))
+			return err
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return err
+	}
+	for _, more := range rows[1:] {
+		rows[0] = append(rows[0], more...)
+	}
+	c.apply(rows[0], nexts[ranges-1])
+	return nil
+}
+
+// readRange reads the messages from one sequence up to another. There is none from there up to next.
+func (c *catchUp[R]) readRange(from, end uint64) (rows []numbered[R], next uint64, err error) {
+	for from < end {
+		s, err := c.t.Wire.Read(c.t.ctx, c.stream, wire.Look{Seq: from, Filter: ">"})
+		if s == nil {
+			return rows, c.last + 1, err
+		}
+		if s.Seq >= end {
+			return rows, s.Seq, nil
+		}
+		rows = append(rows, numbered[R]{s.Seq, c.parse(s)})
+		from = s.Seq + 1
+	}
+	return rows, end, nil
+}

@@ -1,0 +1,187 @@
+package tracker
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/internal/jobindex"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// stepRows bounds the rows that one page of a list looks at on the loop.
+const stepRows = 1 << 15
+
+// reads reports whether the query concerns a source, and the queue has it. A list of dead jobs is a list of dead letters, unless the
+// queue keeps none.
+func (s *search) reads(from source) bool {
+	switch {
+	case !from.holds(s.State):
+		return false
+	case from == fromDead:
+		return s.def.DeadLetters.Enabled
+	case from == fromHistory:
+		return s.def.History != nil && (s.State != api.JobDead || !s.def.DeadLetters.Enabled)
+	}
+	return true
+}
+
+// syncSource brings a source's index up to date; see follower.sync.
+func (s *search) syncSource(from source, enough func() bool) (err error) {
+	switch from {
+	case fromDelayed:
+		err = s.syncDelayed(enough)
+	case fromQueue:
+		_, err = s.queued.sync(s.deadline, enough)
+	case fromDead:
+		err = s.syncSide(&s.dead, &s.deadRows, s.deadline, enough)
+	case fromHistory:
+		if err = s.settled(); err == nil {
+			err = s.catalogued()
+		}
+	}
+	return err
+}
+
+// syncDelayed looks twice if it had to read: a job that falls due meanwhile moves to the end of its stream, once.
+func (s *search) syncDelayed(enough func() bool) error {
+	behind := false
+	err := s.syncSide(&s.delayed, &s.delayedRows, s.deadline, func() bool {
+		behind = true
+		return enough != nil && enough()
+	})
+	if err != nil || !behind {
+		return err
+	}
+	return s.syncSide(&s.delayed, &s.delayedRows, s.deadline, enough)
+}
+
+// pageOfList returns the next places of a list, all from one source. A list need not wait until its index is complete.
+func (s *search) pageOfList() (page, error) {
+	at := s.After
+	for ; at.Source <= fromHistory && !s.reads(at.Source); at.Pos = 0 {
+		at.Source++
+	}
+	if at.Source > fromHistory {
+		return page{}, nil
+	}
+	var p page
+	fill := func() bool {
+		p = s.collect(at)
+		return p.next != nil
+	}
+	if s.State != api.JobRunning && s.State != api.JobRetrying { // those are in the job table
+		if err := s.syncSource(at.Source, fill); err != nil {
+			return page{}, err
+		}
+	}
+	if p.next == nil {
+		if err := s.on(func() { fill() }); err != nil {
+			return page{}, err
+		}
+	}
+	for later := at.Source + 1; p.next == nil && later <= fromHistory; later++ {
+		if s.reads(later) {
+			p.next = &Cursor{Source: later}
+		}
+	}
+	return p, nil
+}
+
+// collect runs on the loop. The page has no next if the source's index has no more rows.
+func (s *search) collect(after Cursor) (p page) {
+	looked := 0
+	for r, wanted := range s.rows(after) {
+		r.source = after.Source
+		r.at = Cursor{Source: after.Source, Pos: cmp.Or(r.pos, r.seq)}
+		if wanted {
+			p.refs = append(p.refs, r)
+		}
+		if looked++; len(p.refs) == s.Max || looked == stepRows {
+			p.next = new(r.at)
+			break
+		}
+	}
+	return p
+}
+
+// rows yields the places behind a cursor, and whether the query may want each.
+func (s *search) rows(after Cursor) iter.Seq2[ref, bool] {
+	switch {
+	case after.Source == fromDelayed:
+		return s.sideRows(&s.delayedRows, after.Pos)
+	case after.Source == fromDead:
+		return s.sideRows(&s.deadRows, after.Pos)
+	case after.Source == fromHistory:
+		return s.endedRows(cmp.Or(after.Pos, math.MaxUint64))
+	case s.State == api.JobRunning:
+		return s.tableRows(jobs.Running, after.Pos)
+	case s.State == api.JobRetrying:
+		return s.tableRows(jobs.BackingOff, after.Pos)
+	default:
+		return s.unfinishedRows(after.Pos)
+	}
+}
+
+func (s *search) sideRows(index *sideIndex, after uint64) iter.Seq2[ref, bool] {
+	ofTenant := jobindex.OfTenant(s.Key)
+	return func(yield func(ref, bool) bool) {
+		for r := range index.From(after + 1) {
+			if !yield(ref{seq: r.Value, pos: r.Pos}, ofTenant(r.Group)) {
+				return
+			}
+		}
+	}
+}
+
+func (s *search) unfinishedRows(after uint64) iter.Seq2[ref, bool] {
+	ofTenant, now := jobindex.OfTenant(s.Key), time.Now()
+	return func(yield func(ref, bool) bool) {
+		for r := range s.queuedRows.From(after + 1) {
+			wanted := ofTenant(r.Group) && !s.q.State().Finished.Has(r.Pos) && (s.State == "" || s.q.Ready(now, r.Pos))
+			if !yield(ref{seq: r.Pos}, wanted) {
+				return
+			}
+		}
+	}
+}
+
+func (s *search) tableRows(in jobs.State, after uint64) iter.Seq2[ref, bool] {
+	state := s.q.State()
+	return func(yield func(ref, bool) bool) {
+		for job := range s.q.Jobs().Ascend(in, after) {
+			line := cmp.Or(state.Out[job.Seq].Line, state.Back[job.Seq].Line)
+			if !yield(ref{seq: job.Seq}, s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key) {
+				return
+			}
+		}
+	}
+}
+
+func (s *search) endedRows(below uint64) iter.Seq2[ref, bool] {
+	ofTenant, states := jobindex.OfTenant(s.Key), []api.JobState{s.State}
+	if s.State == "" { // the dead letters were listed before
+		states = slices.DeleteFunc(api.JobStates(), func(state api.JobState) bool { return state == api.JobDead && s.def.DeadLetters.Enabled })
+	}
+	return func(yield func(ref, bool) bool) {
+		for e := range s.catalog.Below(below) {
+			wanted := ofTenant(e.Tenant) && slices.Contains(states, e.State) && s.catalog.Lists(e)
+			if !yield(ref{seq: seqOf(e), pos: e.Pos}, wanted && (e.Delayed || s.q.State().Finished.Has(e.Seq))) {
+				return
+			}
+		}
+	}
+}
+
+// seqOf returns the sequence of an ended job; 0 if it never had one.
+func seqOf(e history.End) uint64 {
+	if e.Delayed {
+		return 0
+	}
+	return e.Seq
+}

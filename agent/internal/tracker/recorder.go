@@ -1,0 +1,251 @@
+package tracker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	// writePatience is how long the journal, and after it an ack, waits for the history. Both together stay well below the time
+	// after which agents replace a silent leader.
+	writePatience = 500 * time.Millisecond
+	// retryPause is the pause after a write that failed.
+	retryPause = time.Second
+	// unwrittenBytes bounds the entries in memory while the history cannot be written, or not fast enough.
+	unwrittenBytes = 32 << 20
+)
+
+// recorder writes entries to the history in order, with one write under way. Entries are numbered from 1.
+type recorder struct {
+	pending  []history.Entry // not under way
+	size     int             // of all unwritten entries
+	recorded uint64
+	written  uint64
+	dropped  uint64 // found no room in memory, and have no number
+	writing  bool   // a write is under way, or pauses after a failure
+	slow     bool   // somebody has given up waiting for that write
+	failure  error  // of the last write
+	waiting  []writeWaiter
+	shed     time.Time // when a publisher last had the history give up room
+	timing   bool      // a timer for waiting runs
+}
+
+type writeWaiter struct {
+	mark  uint64
+	until time.Time
+	then  func(written bool)
+}
+
+func (t *Tracker) record(e history.Entry) {
+	r := &t.recorder
+	switch {
+	case t.q.Definition().History == nil:
+	case r.size > unwrittenBytes && (r.slow || r.failure != nil):
+		r.dropped++
+		t.Warn("the history cannot keep up: jobs end without an entry in it", "queue", t.name, "dropped", r.dropped)
+	default:
+		r.pending = append(r.pending, e)
+		r.size += e.Size()
+		r.recorded++
+	}
+}
+
+// Before calls proceed when the journal may write all that was decided so far: when the history has it, or is in trouble.
+func (t *Tracker) Before(proceed func()) {
+	if len(t.ids.releases) > 0 {
+		proceed = t.release(proceed)
+	}
+	if r := &t.recorder; r.written == r.recorded || r.slow {
+		proceed()
+		return
+	}
+	t.whenRecorded(func(bool) { proceed() })
+}
+
+// whenRecorded is whenWritten for all entries so far.
+func (t *Tracker) whenRecorded(then func(written bool)) { t.whenWritten(t.recorder.recorded, then) }
+
+// whenWritten calls then when the entries up to a number are stored, or when waiting for that is of no use.
+func (t *Tracker) whenWritten(mark uint64, then func(written bool)) {
+	r := &t.recorder
+	if r.written >= mark || r.failure != nil {
+		then(r.written >= mark)
+		return
+	}
+	r.waiting = append(r.waiting, writeWaiter{mark, time.Now().Add(writePatience), then})
+	t.timeWaiters()
+	t.flush()
+}
+
+func (t *Tracker) timeWaiters() {
+	r := &t.recorder
+	if r.timing || len(r.waiting) == 0 {
+		return
+	}
+	r.timing = true
+	t.after(time.Until(r.waiting[0].until), func() {
+		r.timing = false
+		t.releaseWaiters()
+	})
+}
+
+func (t *Tracker) releaseWaiters() {
+	r, now := &t.recorder, time.Now()
+	var released []writeWaiter
+	r.waiting = slices.DeleteFunc(r.waiting, func(w writeWaiter) bool {
+		over := r.written >= w.mark || r.failure != nil || !now.Before(w.until)
+		if over {
+			released = append(released, w)
+		}
+		return over
+	})
+	for _, w := range released {
+		r.slow = r.slow || r.written < w.mark
+		w.then(r.written >= w.mark)
+	}
+	t.timeWaiters()
+}
+
+// flush starts to write the pending entries, unless a write is under way.
+func (t *Tracker) flush() {
+	r := &t.recorder
+	if r.writing || len(r.pending) == 0 {
+		return
+	}
+	const usualMost = 1024
+	entries, size, def := r.pending, r.size, *t.q.Definition()
+	r.pending = make([]history.Entry, 0, min(len(entries), usualMost))
+	r.writing = true
+	go func() {
+		n, err := t.write(&def, entries)
+		t.post(func() {
+			r.written += uint64(n)
+			r.size -= size
+			t.wrote(entries[n:], err)
+		})
+	}()
+}
+
+// wrote ends a write. After an error, left has the entries that were not stored.
+func (t *Tracker) wrote(left []history.Entry, err error) {
+	r := &t.recorder
+	behind := r.slow || r.failure != nil // the journal went on without asking for later entries
+	r.failure, r.slow = err, false
+	if err == nil {
+		r.writing = false
+		t.releaseWaiters()
+		if behind || len(r.waiting) > 0 {
+			t.flush()
+		}
+		return
+	}
+	t.Warn("the history cannot be written: jobs still run, but acks with an output are answered unavailable",
+		"queue", t.name, "stream", t.history.stream, "error", err)
+	for i := range left {
+		r.size += left[i].Size()
+	}
+	r.pending = append(left, r.pending...)
+	t.releaseWaiters()
+	t.after(retryPause, func() {
+		r.writing = false
+		t.flush()
+	})
+}
+
+// room is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.
+func (t *Tracker) room() int { return int(min(t.Wire.MaxPayload()/2, unwrittenBytes)) }
+
+// write stores entries, and returns how many are done with. It runs off the loop.
+func (t *Tracker) write(def *config.Queue, entries []history.Entry) (n int, err error) {
+	if def.History == nil { // switched off since
+		return len(entries), nil
+	}
+	t.identify(def, entries)
+	for n < len(entries) {
+		batch := history.Pack(t.term.Number, entries[n:], t.room())
+		seq, err := t.store(batch)
+		if errors.Is(err, wire.ErrStoreFull) && t.halveHistory() == nil {
+			seq, err = t.store(batch)
+		}
+		if err != nil {
+			return n, err
+		}
+		t.post(func() { t.history.heard(seq, batch.Contents) })
+		n += len(batch.Summaries)
+	}
+	return n, nil
+}
+
+// identify reads the ids of ended jobs whose messages this leader never had. They are still stored, because the journal waits.
+// An entry whose message cannot be read is found by its sequence only.
+func (t *Tracker) identify(def *config.Queue, entries []history.Entry) {
+	var reads errgroup.Group
+	reads.SetLimit(readsAtATime)
+	for i := range entries {
+		if job := &entries[i].Job; job.State.Ended() && job.EnqueuedAt.IsZero() {
+			reads.Go(func() error {
+				m, err := t.message(job.Seq)
+				if m != nil {
+					describe(def, job, m)
+				}
+				return err
+			})
+		}
+	}
+	if err := reads.Wait(); err != nil && t.ctx.Err() == nil {
+		t.Warn("a job enters the history without its id", "queue", t.name, "error", err)
+	}
+}
+
+// store writes one batch. It does not queue behind this agent's publishes, because the journal waits for it.
+func (t *Tracker) store(b history.Batch) (seq uint64, err error) {
+	ctx, cancel := context.WithTimeout(t.ctx, wire.Wait(int64(len(b.Body))))
+	defer cancel()
+	m := &nats.Msg{Subject: t.Names.HistorySubject(t.name), Header: nats.Header{history.Header: {b.String()}}, Data: b.Body}
+	answer, err := wire.Permitted(ctx, t.Wire, m.Subject, func(ctx context.Context) (*nats.Msg, error) {
+		return t.Wire.NC.RequestMsgWithContext(ctx, m)
+	})
+	if errors.Is(err, nats.ErrNoResponders) {
+		return 0, errNoHistory
+	}
+	if err != nil {
+		return 0, wire.Translate(err)
+	}
+	ack, err := wire.ParseAck(answer)
+	return ack.Sequence, err
+}
+
+var errNoHistory = errors.New("its stream is missing or has no leader: run setup if this goes on")
+
+// shed halves the history for a publisher that a full store has refused, unless that has just happened.
+func (t *Tracker) shed() {
+	if t.q.Definition().History == nil || time.Since(t.recorder.shed) < retryPause {
+		return
+	}
+	t.recorder.shed = time.Now()
+	go func() {
+		if err := t.halveHistory(); err != nil {
+			t.Warn("the history cannot give up room in a full store", "queue", t.name, "error", err)
+		}
+	}()
+}
+
+// halveHistory makes room in a full store, which the queue needs more than its history does.
+func (t *Tracker) halveHistory() error {
+	info, err := t.Wire.Info(t.ctx, t.history.stream, "", 0)
+	if err != nil || info.State.Messages == 0 {
+		return err
+	}
+	t.Warn("JetStream's store is full: dropping the older half of the history", "queue", t.name)
+	_, err = t.Wire.Purge(t.ctx, t.history.stream, info.State.FirstSeq+(info.State.Messages+1)/2, "")
+	return err
+}

@@ -1,0 +1,160 @@
+package tracker
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	// pageJobs bounds the jobs of one result.
+	pageJobs = 128
+	// jobsAtATime is how many jobs a query reads together.
+	jobsAtATime = 4
+)
+
+// errMoved says that a delayed job or a dead letter is not where its index said. It may be in the queue by now.
+var errMoved = errors.New("tracker: the job has moved")
+
+// search answers one query, off the loop.
+type search struct {
+	*Tracker
+	Query
+	def      config.Queue
+	deadline time.Time
+	watch    *watch // owned by the loop
+
+	catalogued func() error // syncs the catalog, once
+	batches    sync.Map     // sequence -> func() (*wire.Stored, error): the jobs of a page share batches
+}
+
+// ref is a place where a job of the answer may be.
+type ref struct {
+	source source
+	seq    uint64 // of the job; 0 if it has none
+	pos    uint64 // in the source's stream, unless that is the queue
+	at     Cursor
+}
+
+// page is the next places to look at, and where the search goes on after them; nil at its end.
+type page struct {
+	refs []ref
+	next *Cursor
+}
+
+func (s *search) run() Result {
+	select {
+	case s.turns <- struct{}{}:
+		defer func() { <-s.turns }()
+	case <-time.After(answerWithin / 2):
+		return Result{Next: &s.After}
+	}
+	s.Max = min(max(s.Max, 1), pageJobs)
+	s.catalogued = sync.OnceValue(func() error { return s.syncHistory(s.deadline) })
+	var r Result
+	p, err := s.page()
+	if err == nil && s.Cancel {
+		r, err = s.cancel(p)
+	} else if err == nil {
+		r, err = s.show(p)
+	}
+	switch {
+	case errors.Is(err, errAskAgain), errors.Is(err, errMoved):
+		return Result{Next: &s.After, Cancelled: r.Cancelled}
+	case err != nil:
+		return Result{Error: err.Error(), Cancelled: r.Cancelled}
+	}
+	return r
+}
+
+func (s *search) page() (page, error) {
+	switch {
+	case s.Seq > 0:
+		return page{refs: []ref{{source: fromQueue, seq: s.Seq}}}, nil
+	case s.ID != "":
+		return s.pageOfID()
+	default:
+		return s.pageOfList()
+	}
+}
+
+// show reads the jobs of a page, as far as time and the size of a message allow.
+func (s *search) show(p page) (Result, error) {
+	r, size := Result{}, 0
+	for refs := range slices.Chunk(p.refs, jobsAtATime) {
+		if r.Next != nil && time.Until(s.deadline) < answerWithin/2 {
+			return r, nil
+		}
+		found, err := s.readAll(refs)
+		if err != nil {
+			return r, err
+		}
+		for i, f := range found {
+			if f != nil && s.matches(&f.Job) {
+				size += s.finish(f, refs[i].at)
+				if len(r.Found) > 0 && size > s.room() {
+					return r, nil
+				}
+				r.Found = append(r.Found, *f)
+			}
+			r.Next = &refs[i].at
+		}
+	}
+	r.Next = p.next
+	return r, nil
+}
+
+func (s *search) readAll(refs []ref) ([]*Found, error) {
+	found := make([]*Found, len(refs))
+	var reads errgroup.Group
+	for i := range refs {
+		reads.Go(func() (err error) {
+			found[i], err = s.read(refs[i])
+			if errors.Is(err, errMoved) && s.ID == "" { // a list need not chase it
+				return nil
+			}
+			return err
+		})
+	}
+	return found, reads.Wait()
+}
+
+// matches confirms what the indexes know only by hashes, or knew a moment ago.
+func (s *search) matches(job *api.Job) bool {
+	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State)
+}
+
+// finish completes a job for the result, and returns its size there.
+func (s *search) finish(f *Found, at Cursor) int {
+	f.At, f.Job.Queue = at, s.name
+	size := len(Encode(f))
+	if size > s.room() {
+		f.Job = history.Shortened(f.Job)
+	}
+	return size
+}
+
+// settled waits until the journal and the history have all that was decided so far.
+func (s *search) settled() error {
+	pending := false
+	err := s.await(func(done func()) {
+		mark := s.recorder.recorded
+		s.term.Commit(func() {
+			s.whenWritten(mark, func(written bool) {
+				pending = !written && s.recorder.failure == nil
+				done()
+			})
+		})
+	})
+	if err == nil && pending {
+		return errAskAgain
+	}
+	return err
+}

@@ -1,0 +1,159 @@
+package tracker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// errorBytes is how much of an attempt's error is kept.
+	errorBytes = 4 << 10
+	// pastBytes bounds the memory for the failed attempts of unfinished jobs. Beyond it, the history and the journal tell them.
+	pastBytes = 16 << 20
+	// sweptPasts is how many of those one round of upkeep checks.
+	sweptPasts = 1024
+	// forgetAgent is how long the name of a silent agent is kept.
+	forgetAgent = 10 * time.Minute
+)
+
+// origin is what only a job's message says. It is unknown while stored is zero.
+type origin struct {
+	id, handle string
+	stored     time.Time
+}
+
+func originOf(m *queue.Message) origin {
+	if m == nil || m.Stored.IsZero() {
+		return origin{}
+	}
+	o := origin{id: m.ID, stored: m.Stored}
+	if content, ok := m.Content.(*nats.Msg); ok {
+		o.handle = content.Header.Get(headers.Delayed)
+	}
+	return o
+}
+
+// fill completes a job that lacks its origin.
+func (o origin) fill(job *api.Job) {
+	if job.EnqueuedAt.IsZero() && !o.stored.IsZero() {
+		job.ID, job.Delayed, job.EnqueuedAt = o.id, o.handle, o.stored.UTC()
+	}
+}
+
+// run is the attempt that a job is in.
+type run struct {
+	origin
+	started time.Time
+	agent   string
+}
+
+// past is the attempts that an unfinished job has behind it.
+type past struct {
+	origin
+	attempts []api.JobAttempt
+	size     int
+}
+
+type agent struct {
+	name  string
+	heard time.Time
+}
+
+// stories holds what this leader has seen of unfinished jobs, beyond what the journal keeps.
+type stories struct {
+	running map[uint64]run
+	pasts   map[uint64]past
+	size    int              // of pasts
+	agents  map[string]agent // by boot
+}
+
+func newStories() stories {
+	return stories{running: map[uint64]run{}, pasts: map[uint64]past{}, agents: map[string]agent{}}
+}
+
+// remember keeps the story of a job that came back, if there is room.
+func (s *stories) remember(job *api.Job) {
+	s.forget(job.Seq)
+	size := (&history.Entry{Job: *job}).Size()
+	if s.size+size > pastBytes {
+		return
+	}
+	s.size += size
+	s.pasts[job.Seq] = past{origin{strings.Clone(job.ID), strings.Clone(job.Delayed), job.EnqueuedAt}, job.Attempts, size}
+}
+
+func (s *stories) forget(seq uint64) {
+	delete(s.running, seq)
+	s.size -= s.pasts[seq].size
+	delete(s.pasts, seq)
+}
+
+// sweep forgets silent agents, and samples for jobs that left the stream without a decision.
+func (s *stories) sweep(now time.Time, finished *journal.Set) {
+	maps.DeleteFunc(s.agents, func(_ string, a agent) bool { return now.Sub(a.heard) > forgetAgent })
+	left := sweptPasts
+	for seq := range s.pasts {
+		if finished.Has(seq) {
+			s.forget(seq)
+		}
+		if left--; left == 0 {
+			return
+		}
+	}
+}
+
+// Heard notes the name of an agent, which the journal knows only by its boot.
+func (t *Tracker) Heard(now time.Time, boot, name string) { t.stories.agents[boot] = agent{name, now} }
+
+// before returns a job as it was before a transition.
+func (t *Tracker) before(now time.Time, c *queue.Transition) api.Job {
+	job := t.story(now, c.Seq, cmp.Or(c.Out.Line, c.Back.Line, c.Op.Line), &c.Out, &c.Back)
+	originOf(c.Message).fill(&job)
+	return job
+}
+
+// story returns an unfinished job as memory has it. out and back are the journal's entries, or zero values.
+func (t *Tracker) story(now time.Time, seq uint64, line string, out *journal.Running, back *journal.Returned) api.Job {
+	p, at := t.stories.pasts[seq], queue.AddressOf(t.q.Definition(), line)
+	job := api.Job{Seq: seq, Key: at.Key, Priority: at.Level, State: api.JobWaiting, Attempts: slices.Clone(p.attempts)}
+	p.fill(&job)
+	switch {
+	case out.Line != "":
+		r := t.stories.running[seq]
+		r.fill(&job)
+		job.State, job.Attempt = api.JobRunning, out.Attempt
+		agent := cmp.Or(r.agent, t.stories.agents[out.Token().Boot].name)
+		job.Attempts = append(job.Attempts, api.JobAttempt{Attempt: out.Attempt, StartedAt: r.started.UTC(), Agent: agent})
+		job.Attempts = job.Attempts[max(len(job.Attempts)-api.MaxJobAttempts, 0):]
+	case back.Line != "":
+		job.State, job.Attempt, job.Reason = stateOf(now, back), back.Attempt, back.Final
+		history.MergeAttempt(&job, api.JobAttempt{Attempt: back.Attempt, Error: back.Why})
+		if job.State == api.JobRetrying {
+			job.NextAt = back.Until.UTC()
+		}
+	}
+	return job
+}
+
+// stateOf returns the state of a job that came back.
+func stateOf(now time.Time, back *journal.Returned) api.JobState {
+	switch {
+	case back.Final != "":
+		return api.JobDead
+	case back.Until.After(now):
+		return api.JobRetrying
+	default:
+		return api.JobWaiting
+	}
+}

@@ -1,0 +1,153 @@
+package tracker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/delays"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// upkeepEvery is the time between two rounds of trimming and sweeping.
+	upkeepEvery = time.Second
+	// answerWithin is how long a query waits for its turn and for indexes. Agents wait twice as long for the leader.
+	answerWithin = time.Second
+	// queriesAtATime bounds the queries that read from NATS together, and with them the payloads in memory.
+	queriesAtATime = 8
+)
+
+// errAskAgain ends a query that cannot be answered yet. Its agent repeats it.
+var errAskAgain = errors.New("tracker: ask again")
+
+// Parts are the parts of an agent that a tracker uses.
+type Parts struct {
+	Wire   *wire.Wire
+	Names  names.Names
+	Dead   *deadletters.Letters
+	Delays *delays.Delays
+	Loop   *loop.Loop // the leader's
+	// Warn logs what can happen often.
+	Warn func(text string, args ...any)
+}
+
+// Tracker follows the jobs of a queue for one term of its leader.
+type Tracker struct {
+	Parts
+	name  string
+	ctx   context.Context // ends with the term, and with it every goroutine of the tracker
+	stop  context.CancelFunc
+	turns chan struct{} // holds one for each query under way
+
+	// Owned by the loop.
+	q        *queue.Queue
+	term     leader.Term
+	settling *queue.Settlement // that the queue is deciding about
+	stories  stories
+	recorder recorder
+	watches  watches
+	ids      ids
+	indexes
+}
+
+// New starts to track a queue that a leader has recovered. Stop ends the tracker.
+func New(p Parts, term leader.Term) *Tracker {
+	q := term.Queue
+	t := &Tracker{
+		Parts: p, name: q.Definition().Name, term: term, turns: make(chan struct{}, queriesAtATime),
+		q: q, ids: ids{tidied: time.Now()}, stories: newStories(), watches: newWatches(),
+	}
+	t.ctx, t.stop = context.WithCancel(context.Background())
+	t.makeIndexes()
+	q.Observe(t.decided)
+	t.after(upkeepEvery, t.upkeep)
+	return t
+}
+
+// Stop ends the tracker with its term. Open queries are not answered: their agents ask the next leader.
+func (t *Tracker) Stop() { t.stop() }
+
+// post calls f on the loop, unless the term is over by then.
+func (t *Tracker) post(f func()) { t.after(0, f) }
+
+func (t *Tracker) after(d time.Duration, f func()) {
+	t.Loop.After(d, func() {
+		if t.ctx.Err() == nil {
+			f()
+		}
+	})
+}
+
+// on calls f on the loop and waits for it. It fails if the term is over; the caller must then leave alone what f writes.
+func (t *Tracker) on(f func()) error {
+	return t.await(func(done func()) {
+		f()
+		done()
+	})
+}
+
+// await calls start on the loop, and waits until done is called or the term is over.
+func (t *Tracker) await(start func(done func())) error {
+	over := make(chan struct{})
+	t.post(func() { start(func() { close(over) }) })
+	select {
+	case <-over:
+		return nil
+	case <-t.ctx.Done():
+		return t.ctx.Err()
+	}
+}
+
+func (t *Tracker) upkeep() {
+	t.after(upkeepEvery, t.upkeep)
+	now := time.Now()
+	t.watches.expire(now)
+	t.stories.sweep(now, &t.q.State().Finished)
+	t.sweepIndexes(now)
+	t.trimHistory()
+	t.tidyIDs(now)
+}
+
+// Ask answers an encoded [Query] with an encoded [Result], later.
+func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
+	s := &search{Tracker: t, def: *t.q.Definition(), deadline: time.Now().Add(answerWithin)}
+	if err := json.Unmarshal(query, &s.Query); err != nil {
+		reply(Encode(Result{Error: "the leader cannot read the query: " + err.Error()}))
+		return
+	}
+	if s.StoreFull {
+		t.shed()
+	}
+	if len(s.Ended) > 0 || s.StoreFull {
+		t.delayedEnded(s.Ended)
+		t.whenRecorded(func(bool) { reply(Encode(Result{})) })
+		return
+	}
+	t.followLevels()
+	s.watch = t.watches.begin(&s.Query, time.Now())
+	go func() {
+		result := s.run()
+		encoded := Encode(result)
+		t.post(func() {
+			t.watches.answered(s.watch, &s.Query, &result)
+			reply(encoded)
+		})
+	}()
+}
+
+// delayedEnded records jobs that were cancelled, replaced or found expired before they entered the queue.
+func (t *Tracker) delayedEnded(jobs []api.Job) {
+	for _, job := range jobs {
+		t.record(history.Entry{Job: job, Rank: t.q.Known()})
+		t.notify(&job)
+	}
+}

@@ -1,0 +1,181 @@
+package tracker
+
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/jobindex"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// read returns the job at a place; nil if there is none.
+func (s *search) read(r ref) (*Found, error) {
+	var job *api.Job
+	var err error
+	switch {
+	case r.source == fromDelayed:
+		return s.readDelayed(r.pos)
+	case r.source == fromQueue:
+		return s.readQueued(r.seq)
+	case r.source == fromDead:
+		job, err = s.readDead(r.pos)
+	case r.seq == 0:
+		job, err = s.entry(r.pos)
+	default:
+		job, err = s.fromHistory(r.seq)
+	}
+	return ended(job), err
+}
+
+func ended(job *api.Job) *Found {
+	if job == nil {
+		return nil
+	}
+	return &Found{Job: *job}
+}
+
+// readSide reads a delayed job or a dead letter. If it is gone, its row goes too, and the error is errMoved.
+func (t *Tracker) readSide(stream string, rows *sideIndex, pos uint64) (*wire.Stored, error) {
+	stored, err := t.Wire.Read(t.ctx, stream, wire.Look{Seq: pos})
+	if stored == nil && err == nil {
+		t.post(func() { rows.Delete(pos) })
+		return nil, errMoved
+	}
+	return stored, err
+}
+
+func (s *search) readDelayed(pos uint64) (*Found, error) {
+	stored, err := s.readSide(s.delayed.stream, &s.delayedRows, pos)
+	if err != nil {
+		return nil, err
+	}
+	return &Found{Job: s.Delays.Job(s.def, stored), Open: true}, nil
+}
+
+// message reads a message of the queue, and keeps only its headers; nil if there is none.
+func (t *Tracker) message(seq uint64) (*queue.Message, error) {
+	s, err := t.Wire.Read(t.ctx, t.queued.stream, wire.Look{Seq: seq})
+	if s == nil {
+		return nil, err
+	}
+	return &queue.Message{
+		Seq: seq, Stored: s.Time, Line: t.lineOf(s), ID: headers.Read(s.Header).ID,
+		Expires: headers.ParseExpiry(s.Header.Get(headers.Expires)), Content: &nats.Msg{Header: s.Header},
+	}, nil
+}
+
+// describe completes a job from its message.
+func describe(def *config.Queue, job *api.Job, m *queue.Message) {
+	originOf(m).fill(job)
+	at := queue.AddressOf(def, m.Line)
+	job.Key, job.Priority = at.Key, at.Level
+}
+
+// readQueued returns the job with a sequence, wherever it is.
+func (s *search) readQueued(seq uint64) (*Found, error) {
+	job, err := s.inspect(seq, nil)
+	if job != nil && job.EnqueuedAt.IsZero() {
+		job, err = s.inspectStored(seq)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if job == nil {
+		job, err = s.readEnded(seq)
+		return ended(job), err
+	}
+	switch job.State {
+	case api.JobWaiting:
+		err = s.countAhead(job)
+	case api.JobDead:
+		err = s.settled()
+	}
+	if err == nil {
+		err = s.complete(job)
+	}
+	return &Found{Job: *job, Open: true}, err
+}
+
+// inspectStored is inspect for a job whose message has to be read.
+func (s *search) inspectStored(seq uint64) (*api.Job, error) {
+	m, err := s.message(seq)
+	if m == nil {
+		return nil, err
+	}
+	return s.inspect(seq, m)
+}
+
+// inspect asks the loop about a job, and has the query's watch follow it; nil if it is finished. m may be nil.
+func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
+	var found *api.Job
+	err := s.on(func() {
+		now, line := time.Now(), ""
+		s.watches.follow(s.watch, seq)
+		if m != nil {
+			line = m.Line
+			s.expire(now, m)
+		}
+		if s.q.State().Finished.Has(seq) {
+			return
+		}
+		out, back := s.q.State().Out[seq], s.q.State().Back[seq]
+		line = cmp.Or(out.Line, back.Line, line)
+		job := s.story(now, seq, line, &out, &back)
+		if progress := s.term.Progress(seq); progress != "" {
+			job.Progress = json.RawMessage(progress)
+		}
+		originOf(m).fill(&job)
+		if job.State == api.JobWaiting && line != "" {
+			job.HeldBack = s.q.HeldBackFor(now, seq, line)
+		}
+		found = &job
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// countAhead counts the jobs of the same tenant and level that wait before a job. A full count needs no complete index.
+func (s *search) countAhead(job *api.Job) error {
+	group, ahead, known := jobindex.GroupOf(job.Key, job.Priority), 0, false
+	count := func() bool {
+		now := time.Now()
+		ahead = 0
+		s.queued.used = now
+		for r := range s.queuedRows.ByGroup(group, job.Seq) {
+			if s.q.Ready(now, r.Pos) {
+				ahead++
+			}
+			if ahead == api.MaxJobsAhead {
+				break
+			}
+		}
+		known = ahead == api.MaxJobsAhead || s.queued.next >= job.Seq
+		return known
+	}
+	err := s.on(func() { count() })
+	if err == nil && !known {
+		_, err = s.queued.sync(s.deadline, count)
+	}
+	if err == nil && !known {
+		err = s.on(func() { count() })
+	}
+	job.Ahead = &ahead
+	return err
+}
+
+// expire finishes a waiting job whose time is over. The queue would notice only at the job's turn, and show it as waiting until then.
+func (t *Tracker) expire(now time.Time, m *queue.Message) {
+	if !m.Expires.IsZero() && !m.Expires.After(now) && m.Seq <= t.q.State().Seen.Seq && t.q.Remove(m, journal.Expired) {
+		t.term.Commit(nil)
+	}
+}

@@ -1,0 +1,150 @@
+package tracker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/history"
+)
+
+// waiter names a caller that waits at some agent.
+type waiter struct {
+	inbox  string
+	number uint64
+}
+
+// watch is a waiter's interest in jobs. It begins before its query reads anything, so no end falls between the answer and the watch.
+type watch struct {
+	waiter
+	until time.Time
+	id    string // "" for a watch by sequence
+	key   *string
+	seqs  []uint64 // the unfinished jobs that it is known to concern
+}
+
+func (w *watch) concerns(key string) bool { return w.key == nil || *w.key == key }
+
+// watches finds who waits for a job.
+type watches struct {
+	all     map[waiter]*watch
+	bySeq   map[uint64][]*watch
+	byID    map[string][]*watch // for delayed jobs, which have no sequence yet
+	notices []*nats.Msg         // about to wait for the journal
+}
+
+func newWatches() watches {
+	return watches{all: map[waiter]*watch{}, bySeq: map[uint64][]*watch{}, byID: map[string][]*watch{}}
+}
+
+// begin returns the watch of a query; nil if it asks for none.
+func (ws *watches) begin(q *Query, now time.Time) *watch {
+	if q.Watch == nil {
+		return nil
+	}
+	who := waiter{q.Watch.Inbox, q.Watch.Waiter}
+	w := ws.all[who]
+	if w == nil {
+		w = &watch{waiter: who, id: q.ID, key: q.Key}
+		ws.all[who] = w
+		if q.ID != "" {
+			ws.byID[q.ID] = append(ws.byID[q.ID], w)
+		}
+	}
+	w.until = now.Add(q.Watch.For)
+	return w
+}
+
+// follow adds an unfinished job to a watch, which may be nil or over.
+func (ws *watches) follow(w *watch, seq uint64) {
+	if w != nil && ws.all[w.waiter] == w && !slices.Contains(w.seqs, seq) {
+		w.seqs = append(w.seqs, seq)
+		ws.bySeq[seq] = append(ws.bySeq[seq], w)
+	}
+}
+
+// entered lets those who wait for an id follow a job that has entered the queue.
+func (ws *watches) entered(seq uint64, id, key string) {
+	for _, w := range ws.byID[id] {
+		if w.concerns(key) {
+			ws.follow(w, seq)
+		}
+	}
+}
+
+// answered ends a watch whose query has found, in a single result, that there is nothing to wait for.
+func (ws *watches) answered(w *watch, q *Query, r *Result) {
+	whole := q.After == Cursor{} && r.Next == nil
+	if w != nil && whole && !slices.ContainsFunc(r.Found, func(f Found) bool { return f.Open }) {
+		ws.remove(w)
+	}
+}
+
+func (ws *watches) expire(now time.Time) {
+	for _, w := range ws.all {
+		if now.After(w.until) {
+			ws.remove(w)
+		}
+	}
+}
+
+func (ws *watches) remove(w *watch) {
+	if ws.all[w.waiter] != w {
+		return
+	}
+	delete(ws.all, w.waiter)
+	unlist(ws.byID, w.id, w)
+	for _, seq := range w.seqs {
+		unlist(ws.bySeq, seq, w)
+	}
+}
+
+func unlist[K comparable](lists map[K][]*watch, key K, w *watch) {
+	lists[key] = slices.DeleteFunc(lists[key], func(other *watch) bool { return other == w })
+	if len(lists[key]) == 0 {
+		delete(lists, key)
+	}
+}
+
+// notify tells those who wait for a job that it has ended, once the journal says so.
+func (t *Tracker) notify(job *api.Job) {
+	ws := &t.watches
+	if len(ws.all) == 0 {
+		return
+	}
+	told := ws.bySeq[job.Seq]
+	delete(ws.bySeq, job.Seq)
+	for _, w := range ws.byID[job.ID] {
+		if w.concerns(job.Key) && !slices.Contains(w.seqs, job.Seq) {
+			told = append(told, w)
+		}
+	}
+	if len(told) == 0 {
+		return
+	}
+	short := history.Shortened(*job)
+	short.Queue, short.Output = t.name, nil
+	for _, w := range told {
+		t.tell(w, &short)
+	}
+}
+
+// tell sends a notice later, because the queue may be in the middle of a decision.
+func (t *Tracker) tell(w *watch, job *api.Job) {
+	ws := &t.watches
+	ws.notices = append(ws.notices, &nats.Msg{Subject: w.inbox, Data: Encode(Notice{Waiter: w.number, Job: *job})})
+	if len(ws.notices) > 1 {
+		return
+	}
+	t.post(func() {
+		notices := ws.notices
+		ws.notices = nil
+		t.term.Commit(func() {
+			for _, m := range notices {
+				_ = t.Wire.NC.PublishMsg(m) // a lost connection ends the term, and then every waiter asks again
+			}
+		})
+	})
+}

@@ -1,0 +1,62 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/finder"
+	"github.com/fairlead/fairlead/agent/leader"
+)
+
+func (e engine) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
+	def, _ := e.followed(queue)
+	return e.client.Jobs.Job(ctx, def, seq, wait)
+}
+
+func (e engine) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
+	def, _ := e.followed(queue)
+	return e.client.Jobs.Jobs(ctx, def, q)
+}
+
+func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
+	var done api.Cancelled
+	var err error
+	if r.ID != "" {
+		done, err = e.client.Jobs.Cancel(ctx, queue, r.ID, r.Key)
+	}
+	if r.ID == "" || errors.Is(err, finder.ErrOldLeader) {
+		done, err = e.cancelByReading(ctx, queue, r)
+	}
+	log := e.log.With("queue", queue, "id", r.ID, "seq", r.Seq)
+	if r.Key != nil {
+		log = log.With("key", *r.Key)
+	}
+	log.Info("cancelled", "waiting", done.Waiting, "running", done.Running)
+	if err != nil {
+		return nil, purgeError(err, done.Waiting+done.Running)
+	}
+	return &done, nil
+}
+
+// cancelByReading cancels without the id index. Delayed jobs come first: one that enters the queue meanwhile is found there.
+func (e engine) cancelByReading(ctx context.Context, queue string, r api.CancelRequest) (done api.Cancelled, err error) {
+	p := leader.Purge{Key: r.Key, ID: r.ID, From: r.Seq, Until: max(r.Seq, r.Until), Cancel: true}
+	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
+	if p.Until == 0 {
+		def, _ := e.followed(queue)
+		done.Waiting, err = e.client.Delays.CancelAll(ctx, def, r)
+		if done.More = full(); err != nil || done.More {
+			return done, err
+		}
+	}
+	p.Most = max(r.Max-done.Waiting, 0)
+	answer, err := e.purge(ctx, queue, p)
+	done.Waiting += answer.Removed
+	done.Running = answer.Running
+	if done.More = full(); done.More {
+		done.Until = answer.Until
+	}
+	return done, err
+}

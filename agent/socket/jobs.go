@@ -1,0 +1,133 @@
+package socket
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// maxQueryID bounds an id that is asked for. A plain NATS publisher can give a longer one than an agent accepts.
+const maxQueryID = 4096
+
+// JobFinder is the part of an [Agent] that answers questions about single jobs. When ctx ends during a wait, its methods return what
+// they saw last.
+type JobFinder interface {
+	// Job returns a job, after waiting up to so long for its end.
+	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
+	// Jobs returns a page of jobs. It checks the query's cursor.
+	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
+}
+
+// job answers with one job.
+func (x *exchange) job() (any, error) {
+	seq, err := strconv.ParseUint(x.names[1], 10, 64)
+	if err != nil {
+		return nil, badRequest("%.64q is not a sequence: use the seq that publish answered, or look an id up with /jobs?id=", x.names[1])
+	}
+	wait := x.query.duration("wait", 0, maxWait, 0)
+	return x.findJobs(func(ctx context.Context) (any, error) { return x.Agent.Job(ctx, x.queue.Name, seq, wait) })
+}
+
+// jobs answers with the jobs of an id, or with a page of a list.
+func (x *exchange) jobs() (any, error) {
+	q := api.JobQuery{
+		ID: x.query.id(), Key: x.query.key(), After: x.query.Get("after"),
+		State: api.JobState(strings.ToLower(x.query.Get("state"))),
+		Max:   x.query.integer("max", 1, api.MaxJobsPage, 0),
+		Wait:  x.query.duration("wait", 0, maxWait, 0),
+	}
+	if q.State == "canceled" {
+		q.State = api.JobCancelled
+	}
+	switch {
+	case q.State != "" && !q.State.Valid():
+		states := strings.ReplaceAll(strings.Trim(fmt.Sprint(api.JobStates()), "[]"), " ", ", ")
+		return nil, badRequest("state=%.64q is not a state of a job: use one of %s", x.query.Get("state"), states)
+	case q.Wait > 0 && (q.ID == "" || q.State != ""):
+		return nil, badRequest("wait needs an id and no state: it waits until the jobs with that id have ended")
+	}
+	return x.findJobs(func(ctx context.Context) (any, error) { return x.Agent.Jobs(ctx, x.queue.Name, q) })
+}
+
+// findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops.
+func (x *exchange) findJobs(find func(context.Context) (any, error)) (any, error) {
+	if x.query.wrong != nil {
+		return nil, x.query.wrong
+	}
+	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
+		return nil, refusal
+	}
+	ctx, cancel := context.WithCancel(x.r.Context())
+	defer cancel()
+	defer context.AfterFunc(x.stopping, cancel)()
+	return find(ctx)
+}
+
+// cancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
+func (x *exchange) cancelJob() (any, error) {
+	const hint = `send {"id":"order-17","key":"acme"} or {"seq":17}`
+	if x.Face == App && !x.queue.AppCancel {
+		return nil, refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: set app_cancel: true on it, or use the admin socket", x.queue.Name)
+	}
+	if err := x.mayPublish(); err != nil {
+		return nil, err
+	}
+	var body struct {
+		ID  string `json:"id"`
+		Key string `json:"key"`
+		Seq uint64 `json:"seq"`
+	}
+	if err := x.command(&body, hint); err != nil {
+		return nil, err
+	}
+	if (body.ID == "") == (body.Seq == 0) || body.Seq > 0 && body.Key != "" {
+		return nil, badRequest("name one job: %s", hint)
+	}
+	if err := checkFilter(body.ID, &body.Key); err != nil {
+		return nil, err
+	}
+	r := api.CancelRequest{ID: body.ID, Seq: body.Seq}
+	if r.ID != "" {
+		r.Key = &body.Key
+	}
+	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
+}
+
+// checkFilter checks an id and a key that select jobs; "" and nil are none.
+func checkFilter(id string, key *string) error {
+	if len(id) > maxQueryID {
+		return badRequest("the id has %d bytes: no job has one of more than %d", len(id), maxQueryID)
+	}
+	if key == nil {
+		return nil
+	}
+	return checkKey(*key)
+}
+
+// id returns the parameter id. An empty one is refused: it is likely an unset variable, and would select every job.
+func (p *parameters) id() string {
+	id := p.Get("id")
+	if p.wrong == nil && p.Has("id") && id == "" {
+		p.wrong = badRequest("id is empty: give the id that the job was published with, or leave the parameter out")
+	}
+	if p.wrong == nil {
+		p.wrong = checkFilter(id, nil)
+	}
+	return id
+}
+
+// key returns the parameter key: nil if it is absent, and "" for the jobs without a key.
+func (p *parameters) key() *string {
+	if !p.Has("key") {
+		return nil
+	}
+	key := p.Get("key")
+	if p.wrong == nil {
+		p.wrong = checkKey(key)
+	}
+	return &key
+}

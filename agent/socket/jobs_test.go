@@ -1,0 +1,40 @@
+package socket
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+func (f *fakeAgent) Job(_ context.Context, queue string, seq uint64, _ time.Duration) (*api.Job, error) {
+	return &api.Job{Queue: queue, Seq: seq, State: api.JobWaiting, Attempts: []api.JobAttempt{}}, nil
+}
+
+func (f *fakeAgent) Jobs(context.Context, string, api.JobQuery) (*api.JobList, error) {
+	return &api.JobList{Jobs: []api.Job{}}, nil
+}
+
+func TestMalformedJobCallsAreNamed(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.Face = Admin })
+	for _, c := range []struct{ method, path, body, names string }{
+		{"GET", "/order-17", "", "not a sequence"},
+		{"GET", "/17?wait=soon", "", "wait="},
+		{"GET", "/17?wait=6m", "", "wait="},
+		{"GET", "?state=busy", "", "state="},
+		{"GET", "?max=0", "", "max="},
+		{"GET", "?id=", "", "id is empty"},
+		{"GET", "?key=%ff", "", "key"},
+		{"GET", "?wait=1s", "", "wait needs an id"},
+		{"POST", "/cancel", `{"key":"acme"}`, "name one job"},
+		{"POST", "/cancel", `{"id":"a","seq":1}`, "name one job"},
+	} {
+		a := r.call(c.method, "/v1/queues/orders/jobs"+c.path, c.body)
+		if a.StatusCode != http.StatusBadRequest || !strings.Contains(a.body, c.names) {
+			t.Errorf("%s %s: %d %s, want a 400 with %q", c.path, c.body, a.StatusCode, a.body, c.names)
+		}
+	}
+}

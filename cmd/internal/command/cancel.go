@@ -1,0 +1,80 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+func (a *app) cancelCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "cancel QUEUE",
+		Short: "Cancel jobs by id, sequence or tenant, also while they run",
+		Long: `Cancel a job by its id and its tenant's key, or by its sequence, or cancel all jobs of a tenant.
+Ids belong to a tenant: --id without --key cancels the jobs with that id in every tenant.
+
+Waiting and delayed jobs are removed. An app that works on one is told, and its result does not count. This cannot be undone, but the
+id can be published again.`,
+		Example: `  fairlead cancel orders --id order-17 --key acme
+  fairlead cancel orders --id order-17 --key ''    # published without a key
+  fairlead cancel orders --key acme                # all jobs of this tenant`,
+		Args: cobra.ExactArgs(1),
+	}
+	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
+	var r api.CancelRequest
+	command.Flags().StringVar(&r.ID, "id", "", "the id that its publisher gave it; without --key, in every tenant")
+	command.Flags().Uint64Var(&r.Seq, "seq", 0, "its sequence, as publish, pull and peek print it")
+	command.MarkFlagsOneRequired("id", "seq", "key")
+	command.MarkFlagsMutuallyExclusive("id", "seq")
+	command.MarkFlagsMutuallyExclusive("key", "seq")
+	command.ValidArgsFunction = completeQueue(socket)
+	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
+		if command.Flags().Changed("id") && r.ID == "" {
+			return usagef("--id is empty: give the job's id, or leave the flag out to cancel all jobs of the tenant")
+		}
+		r.Key = key()
+		sum, err := a.cancelAll(ctx, c, args[0], r)
+		if err != nil {
+			return err
+		}
+		return show(a, output, sum, func(w io.Writer, got api.Cancelled) {
+			fmt.Fprintf(w, "cancelled %s that waited, and %d that apps worked on\n", count(got.Waiting, "message"), got.Running)
+			if r.ID != "" && r.Key == nil {
+				fmt.Fprintf(w, "this covered the id %s in every tenant; --key limits it to one\n", quote(r.ID))
+			}
+		})
+	})
+	return command
+}
+
+// cancelAll cancels a whole tenant in batches, and anything else in one call.
+func (a *app) cancelAll(ctx context.Context, c *client.Client, queue string, r api.CancelRequest) (sum api.Cancelled, err error) {
+	if r.ID == "" && r.Seq == 0 {
+		r.Max = purgePiece
+	}
+	bar := a.progress(-1, "cancelling")
+	defer func() { _ = bar.Finish() }()
+	for {
+		piece, cancel := context.WithTimeoutCause(ctx, indexTime, errSlow)
+		got, err := c.Cancel(piece, queue, r)
+		cancel()
+		if err != nil {
+			if n := sum.Waiting + sum.Running; n > 0 {
+				err = fmt.Errorf("%w; %s cancelled by the calls before it", err, count(n, "job"))
+			}
+			return sum, err
+		}
+		sum.Waiting += got.Waiting
+		sum.Running += got.Running
+		if !got.More {
+			return sum, nil
+		}
+		_ = bar.Add(got.Waiting + got.Running)
+		r.Until = got.Until
+	}
+}

@@ -1,0 +1,240 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+// indexTime bounds a call for which the queue's leader may first have to index a deep backlog.
+const indexTime = 3 * time.Minute
+
+func (a *app) jobCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "job QUEUE SEQ | --id ID",
+		Short: "Tell what happened to a job, or why it still waits",
+		Long: `Show a job's state, attempts, errors, progress and output. Ids belong to a tenant: without --key, this shows the jobs with
+that id in every tenant, newest first. A job that has ended is found if it is a dead letter, or if the queue has a history.
+With -o json, a SEQ prints the job, and --id prints {"jobs": […]}. The exit code is 1 if there is no such job.`,
+		Example: `  fairlead job orders --id order-17 --key acme
+  fairlead job orders 1796000000000017 --wait -o json | jq .output`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	socket, output, key := a.addSocketFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
+	id := command.Flags().String("id", "", "the id that its publisher gave it")
+	wait := command.Flags().Bool("wait", false, "wait until the job has ended")
+	command.ValidArgsFunction = completeQueue(socket)
+	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
+		ref, err := jobRef(args[1:], *id, key())
+		if err != nil {
+			return err
+		}
+		list, err := findJobs(ctx, c, args[0], ref, *wait)
+		if err != nil {
+			return err
+		}
+		if ref.ID == "" {
+			return show(a, output, &list.Jobs[0], printJob)
+		}
+		return show(a, output, list, printStories)
+	})
+	return command
+}
+
+// jobRef reads which job a command line names.
+func jobRef(args []string, id string, key *string) (client.JobRef, error) {
+	ref := client.JobRef{ID: id, Key: key}
+	if (len(args) == 0) == (id == "") || len(args) > 0 && key != nil {
+		return ref, usagef("say which job: either its SEQ, or --id with --key")
+	}
+	if id == "" {
+		var err error
+		if ref.Seq, err = strconv.ParseUint(args[0], 10, 64); err != nil || ref.Seq == 0 {
+			return ref, usagef("%s is no SEQ: use the number that publish printed, or --id", quote(args[0]))
+		}
+	}
+	return ref, nil
+}
+
+// findJobs returns at least one job.
+func findJobs(ctx context.Context, c *client.Client, queue string, ref client.JobRef, wait bool) (*api.JobList, error) {
+	find := c.Wait
+	if !wait {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, indexTime, errSlow)
+		defer cancel()
+		find = c.Job
+	}
+	job, err := find(ctx, queue, ref)
+	if err != nil {
+		return nil, err
+	}
+	if ref.ID != "" {
+		list, err := c.Jobs(ctx, queue, api.JobQuery{ID: ref.ID, Key: ref.Key})
+		// Without a history, only the caller that waited knows how the job ended.
+		if err != nil || len(list.Jobs) > 0 && !list.Jobs[0].EnqueuedAt.Before(job.EnqueuedAt) {
+			return list, err
+		}
+	}
+	return &api.JobList{Jobs: []api.Job{*job}}, nil
+}
+
+func printStories(w io.Writer, list *api.JobList) {
+	for i := range list.Jobs {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		printJob(w, &list.Jobs[i])
+	}
+	if list.Next != "" {
+		fmt.Fprintln(w, "\nmore jobs have this id: narrow it down with --key, or page through them with fairlead jobs --id")
+	}
+}
+
+func printJob(w io.Writer, j *api.Job) {
+	const indent = "\n            "
+	line := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(w, "%-11s %s\n", name, strings.ReplaceAll(printableText(strings.TrimRight(value, "\n")), "\n", indent))
+		}
+	}
+	line("queue", j.Queue)
+	line("seq", seqOf(j))
+	line("id", j.ID)
+	line("key", keyName(j.Key))
+	line("level", strconv.Itoa(j.Priority))
+	line("state", string(j.State))
+	line("reason", j.Reason)
+	line("ahead", aheadOf(j))
+	if j.HeldBack != nil {
+		line("held back", j.HeldBack.Because+": "+j.HeldBack.Says)
+	}
+	line("handle", j.Delayed)
+	line("enqueued", moment(j.EnqueuedAt))
+	for _, attempt := range j.Attempts {
+		line("attempt "+strconv.Itoa(attempt.Attempt), describeAttempt(attempt))
+		line("  error", attempt.Error)
+	}
+	line("progress", string(j.Progress))
+	line("next at", moment(j.NextAt))
+	line("ended", moment(j.EndedAt))
+	line("output", string(j.Output))
+	if j.OutputDropped {
+		line("output", "dropped: larger than history.max_output, or than NATS takes")
+	}
+}
+
+func describeAttempt(a api.JobAttempt) string {
+	text := cmp.Or(moment(a.StartedAt), "start not recorded")
+	if a.Agent != "" {
+		text += " at " + a.Agent
+	}
+	if !a.StartedAt.IsZero() && !a.EndedAt.IsZero() {
+		text += ", ran " + a.EndedAt.Sub(a.StartedAt).Round(time.Millisecond).String()
+	}
+	return text
+}
+
+// moment shows a time to the millisecond; "" for the zero time.
+func moment(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+func seqOf(j *api.Job) string {
+	if j.Seq == 0 {
+		return "-"
+	}
+	return strconv.FormatUint(j.Seq, 10)
+}
+
+func aheadOf(j *api.Job) string {
+	switch {
+	case j.Ahead == nil:
+		return ""
+	case *j.Ahead >= api.MaxJobsAhead:
+		return strconv.Itoa(*j.Ahead) + " or more"
+	default:
+		return strconv.Itoa(*j.Ahead)
+	}
+}
+
+func (a *app) jobsCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "jobs QUEUE",
+		Short: "List a queue's jobs, by state and tenant",
+		Long: `List a queue's jobs, a page at a time. Unfinished jobs and dead letters come oldest first, and the history newest first.
+The states are delayed, waiting, running, retrying and dead, and with a history done, cancelled, expired, evicted, purged and replaced.`,
+		Example: `  fairlead jobs orders --state running
+  fairlead jobs orders --state retrying --key acme -o json`,
+		Args: cobra.ExactArgs(1),
+	}
+	var q api.JobQuery
+	socket, key := a.addSocketFlag(command), addKeyFlag(command)
+	most := addNumberFlag(command, "max", 100, api.MaxJobsPage, "how many on a page")
+	state := command.Flags().String("state", "", "only jobs in this state")
+	command.Flags().StringVar(&q.ID, "id", "", "only jobs with this id")
+	command.Flags().StringVar(&q.After, "after", "", "the cursor that the previous page printed")
+	command.ValidArgsFunction = completeQueue(socket)
+	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
+		q.State, q.Key, q.Max = api.JobState(*state), key(), *most
+		return c.Jobs(ctx, args[0], q)
+	}, printJobs)
+	return command
+}
+
+func printJobs(w io.Writer, list *api.JobList) {
+	const detailWidth = 70
+	t := newTable(w, "SEQ", "STATE", "LEVEL", "KEY", "ID", "ATTEMPT", "AGE", "DETAIL")
+	for i := range list.Jobs {
+		j, age := &list.Jobs[i], "-"
+		if !j.EnqueuedAt.IsZero() {
+			age = seconds(time.Since(j.EnqueuedAt).Seconds())
+		}
+		t.row(seqOf(j), j.State, j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), j.Attempt, age, shorten(detailOf(j), detailWidth))
+	}
+	t.flush()
+	if list.Next != "" {
+		fmt.Fprintf(w, "next page: --after %s\n", printable(list.Next))
+	}
+	if list.Note != "" {
+		fmt.Fprintln(w, printable(list.Note))
+	}
+}
+
+// detailOf returns what matters most about a job in its state.
+func detailOf(j *api.Job) string {
+	var last api.JobAttempt
+	if n := len(j.Attempts); n > 0 {
+		last = j.Attempts[n-1]
+	}
+	switch {
+	case j.HeldBack != nil:
+		return aheadOf(j) + " ahead, held back by " + j.HeldBack.Because
+	case j.Ahead != nil:
+		return aheadOf(j) + " ahead"
+	case !j.NextAt.IsZero():
+		return strings.TrimSuffix("in "+seconds(max(time.Until(j.NextAt), 0).Seconds())+": "+summaryLine(last.Error), ": ")
+	case j.State == api.JobRunning:
+		return strings.TrimSpace(last.Agent + " " + string(j.Progress))
+	default:
+		return cmp.Or(string(j.Output), summaryLine(last.Error), j.Reason)
+	}
+}
+
+// summaryLine returns an error without its traceback.
+func summaryLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
+}
