@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -150,6 +151,27 @@ func (q *Queue) spend(t *tenant, p pace, cost int64) {
 		b.spend(&a, q.at, cost)
 		q.save(t, t.key, a)
 	}
+}
+
+// refund takes back the start of a job that no app has seen. At ten an hour, it would otherwise cost six minutes.
+func (q *Queue) refund(j *jobs.Job) {
+	t, ago, ledger := shareOfJob(j).tenant, max(q.at.Sub(j.Since), 0), &q.state.Ledger
+	if a := q.accountOf(t.key); t.pace.refund(&a, ago) {
+		q.save(t, t.key, a)
+		q.refreshTenant(t)
+	}
+	if q.pace.every == 0 {
+		return
+	}
+	q.pace.refund(&ledger.Queue, ago)
+	for i, s := range ledger.Starts {
+		if s.First <= j.Since && j.Since <= s.Last && s.Count > 0 {
+			ledger.Starts[i].Count--
+			q.accounts.stretch = min(cmp.Or(q.accounts.stretch, s.First), s.First)
+		}
+	}
+	q.accounts.queueChanged = true
+	q.reckonQueue()
 }
 
 // correct replaces the declared cost of a job that still has its slot with the actual one.

@@ -18,6 +18,7 @@ type census struct {
 	byHeld   ranking  // tenants that a limit holds, by what waits
 	byAge    ranking  // tenants with runnable jobs, by the oldest one
 	snoozed  []string // the keys that were snoozed last, where tenants are not told apart
+	unkeyed  keyCount
 }
 
 // The rankings in which a tenant has a standing.

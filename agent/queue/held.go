@@ -30,6 +30,8 @@ type Pulse struct {
 	Acked    uint64 `json:"acked,omitempty"`
 	Failed   uint64 `json:"failed,omitempty"`
 	Held     []Held `json:"held,omitempty"`
+	// Suggestion is a sentence about a setting that would share the workers better; "" is none.
+	Suggestion string `json:"suggestion,omitempty"`
 }
 
 // Pulse returns it, with what the most important limits hold back.
@@ -37,7 +39,7 @@ func (q *Queue) Pulse(now time.Time) *Pulse {
 	held, u := q.HeldBack(now, 1), q.usage.queue
 	return &Pulse{
 		Waiting: q.waitingFrom(0), Later: later(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
-		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held,
+		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, Suggestion: q.suggestion(),
 	}
 }
 

@@ -307,3 +307,15 @@ func TestNothingNewIsJournalledForAnOlderFleet(t *testing.T) {
 		}
 	}
 }
+
+func TestAStartThatNoAppSawIsRefunded(t *testing.T) {
+	rate := config.Rate{Starts: 1, Per: time.Hour}
+	f := newFleet(t, config.Queue{Limits: config.Limits{Rate: rate}, Plans: map[string]config.Plan{"default": {Rate: rate}}}, 0, 0)
+	f.publish("p0.a", "p0.a")
+	f.expect(1, api.HeldByRate)
+	f.now = f.now.Add(time.Second)
+	f.failover()
+	f.q.Beat(f.now, &Beat{Boot: "b", Open: f.take + 1})
+	f.failover()
+	f.expect(1, api.HeldByRate)
+}

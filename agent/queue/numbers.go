@@ -2,9 +2,7 @@ package queue
 
 import (
 	"cmp"
-	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/backlog"
@@ -19,14 +17,23 @@ type Numbers struct {
 	Held   []Held         `json:"held,omitempty"`
 	Odd    int            `json:"odd"`   // messages on subjects that no publisher of Fairlead's writes
 	Bytes  uint64         `json:"bytes"` // of the stream
+
+	// An older leader leaves out the rest, and Usage is nil.
+	Usage      *Usage       `json:"usage,omitempty"`
+	Busiest    []KeyNumbers `json:"busiest,omitempty"` // those with the most recent worker time first
+	Suggestion string       `json:"suggestion,omitempty"`
+	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
+	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }
 
 // LevelNumbers are those of a level.
 type LevelNumbers struct {
 	Waiting  int       `json:"waiting"`
 	InFlight int       `json:"in_flight"`
-	Later    int       `json:"later"`           // wait to be tried again
-	Oldest   time.Time `json:"oldest,omitzero"` // when the first one that waits was stored, if that is known
+	Later    int       `json:"later"`              // wait to be tried again
+	Oldest   time.Time `json:"oldest,omitzero"`    // when the first one that waits was stored, if that is known
+	Runnable int       `json:"runnable,omitempty"` // could start now, given enough workers
+	Usage    *Usage    `json:"usage,omitempty"`
 }
 
 // KeyNumbers are those of a tenant.
@@ -36,57 +43,73 @@ type KeyNumbers struct {
 	InFlight int    `json:"in_flight"`
 	Later    int    `json:"later"`
 	Plan     string `json:"plan,omitempty"`
+	Runnable int    `json:"runnable,omitempty"`
+	Usage    *Usage `json:"usage,omitempty"`
 }
 
-// Numbers counts, from how many messages there are of each subject. The result has at most so many tenants.
-func (q *Queue) Numbers(now time.Time, stored map[string]int, keys int) *Numbers {
-	q.Due(now)
-	n := &Numbers{Levels: make([]LevelNumbers, q.def.Levels)}
-	byKey := map[string]*KeyNumbers{}
-	add := func(line string, waiting, out, later int) {
-		a := AddressOf(&q.def, line)
-		k := byKey[a.Key]
-		if k == nil {
-			k = &KeyNumbers{Key: a.Key}
-			byKey[a.Key] = k
+// busiestKeys bounds Numbers.Busiest.
+const busiestKeys = 32
+
+// Numbers returns the queue's figures with at most so many tenants, from what the leader has in memory. The ages come from
+// [Queue.Oldest] and [Queue.OldestRunnable].
+func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
+	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
+	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
+	room, runnable := q.startable(), 0
+	for level := range q.def.Levels {
+		if limits := &q.def.Limits; level == 1 && limits.Headroom > 0 {
+			room = min(room, limits.InFlight-limits.Headroom-q.jobs.InFlight())
 		}
-		l := &n.Levels[a.Level]
-		l.Waiting, l.InFlight, l.Later = l.Waiting+waiting, l.InFlight+out, l.Later+later
-		k.Waiting, k.InFlight, k.Later = k.Waiting+waiting, k.InFlight+out, k.Later+later
-		if a.Odd {
-			n.Odd += waiting
-		}
+		counts := q.jobs.Level(level)
+		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: later(counts), Usage: q.usage.levels[level].read(q.at)}
+		l.Runnable = max(min(q.census.runnable[level], room-runnable), 0)
+		runnable += l.Runnable
+		n.Levels = append(n.Levels, l)
 	}
-	for line, count := range stored {
-		add(line, count, 0, 0)
+	var largest []string
+	largest, n.Total = q.largestKeys(keys)
+	for _, key := range largest {
+		n.Keys = append(n.Keys, q.keyNumbers(key, runnable))
 	}
-	for line, count := range q.state.Remains.Lines() {
-		add(line, -count, 0, 0)
+	for _, m := range q.usage.busiest(q.at, min(keys, busiestKeys)) {
+		n.Busiest = append(n.Busiest, q.keyNumbers(m.key, runnable))
 	}
-	for _, r := range q.state.Out {
-		add(r.Line, -1, 1, 0)
-	}
-	for _, b := range q.state.Back {
-		if b.Final != "" || b.Until.After(now) {
-			add(b.Line, -1, 0, 1)
-		}
-	}
-	for i := range n.Levels {
-		n.Levels[i].Waiting = max(n.Levels[i].Waiting, 0)
-	}
-	for _, k := range slices.SortedFunc(maps.Values(byKey), func(a, b *KeyNumbers) int {
-		return cmp.Or(cmp.Compare(b.Waiting+b.InFlight+b.Later, a.Waiting+a.InFlight+a.Later), cmp.Compare(a.Key, b.Key))
-	}) {
-		if k.Waiting+k.InFlight+k.Later <= 0 {
-			break
-		}
-		if n.Total++; len(n.Keys) < keys {
-			k.Plan = q.PlanOf(k.Key)
-			n.Keys = append(n.Keys, *k)
-		}
-	}
-	n.Held = q.HeldBack(now, max(keys, 1))
 	return n
+}
+
+// startable returns how many jobs the limits of the whole queue let start now, at most.
+func (q *Queue) startable() int {
+	n := q.pace.atOnce(math.MaxInt)
+	switch {
+	case q.paused || !q.room():
+		return 0
+	case q.def.SingleActiveConsumer:
+		return 1
+	case q.def.Limits.InFlight > 0:
+		return min(n, q.def.Limits.InFlight-q.jobs.InFlight())
+	}
+	return n
+}
+
+// OldestRunnable is like [Queue.Oldest] for the jobs of all levels that no limit of their tenant holds.
+func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
+	q.recount()
+	if q.census.byAge.Len() == 0 {
+		return at, r, true
+	}
+	t := q.census.byAge.tenants[0]
+	seq := uint64(math.MaxInt64 - t.standings[ageRanking].score)
+	for _, s := range t.shares {
+		if !s.awake || s.order != seq {
+			continue
+		}
+		if m, l := q.first(s); m != nil {
+			return m.Stored, r, true
+		} else if l != nil {
+			return at, Read{Filter: l.Name, From: seq, Max: 1}, false
+		}
+	}
+	return at, Read{From: seq, Max: 1}, false // it came back
 }
 
 // Oldest returns when the first waiting message of a level was stored, or which read tells that.

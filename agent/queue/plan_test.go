@@ -158,11 +158,7 @@ func TestWhatIsHeldBack(t *testing.T) {
 	s.publish(repeat(3, "p0.a")...)
 	s.publish("p1.a", "p0.slow", "p0.slow", "p0.b", "p0.b")
 	said := func(keys int) (text string) {
-		stored := map[string]int{}
-		for _, m := range s.messages {
-			stored[m.Line]++
-		}
-		for _, h := range s.q.Numbers(s.now, stored, keys).Held {
+		for _, h := range s.q.Numbers(s.now, keys).Held {
 			text += fmt.Sprintln(h.Says, h.Because, h.Limit, h.Per)
 		}
 		return text

@@ -46,6 +46,15 @@ func (p pace) start(a *journal.Account, now journal.Instant) {
 	}
 }
 
+// refund returns the token of a start, and reports whether it did. After the time between two starts the bucket may have replaced it.
+func (p pace) refund(a *journal.Account, ago time.Duration) bool {
+	if ago >= p.every || a.Full == 0 {
+		return false
+	}
+	a.Full = a.Full.Add(-p.every)
+	return true
+}
+
 // follow adapts a bucket to a new pace, under which it is empty at worst. It reports whether that changed anything.
 func (p pace) follow(a *journal.Account, now journal.Instant) bool {
 	empty := now.Add(p.burst)

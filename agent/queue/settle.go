@@ -86,6 +86,7 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 	key, cost := q.keyOf(s, r.Line), r.Terms.Cost()
 	if how.Result == Unused {
 		cost = 0
+		q.refund(j)
 	} else if how.Cost != nil {
 		cost = max(*how.Cost, 0)
 	}

@@ -7,33 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Usage is what a queue, a level or a tenant has done on all agents. The counters only grow, from Since on; take differences for rates.
-type Usage struct {
-	Since    time.Time `json:"since,omitzero"`     // when the leader began, or began to count this tenant
-	Started  uint64    `json:"started,omitempty"`  // deliveries
-	Ended    uint64    `json:"ended,omitempty"`    // deliveries that freed their slot, for any reason
-	Acked    uint64    `json:"acked,omitempty"`    // of those
-	Failed   uint64    `json:"failed,omitempty"`   // of those: nacked, rejected, lost or timed out
-	TimedOut uint64    `json:"timeouts,omitempty"` // of the failed
-	Crashed  uint64    `json:"crashed,omitempty"`  // of the failed: ended with their session or agent
-	Snoozed  uint64    `json:"snoozed,omitempty"`  // of the ended
-	Cost     uint64    `json:"cost,omitempty"`     // of the ended, as corrected
-
-	WorkerSeconds float64 `json:"worker,omitempty"` // slots held, including by jobs that still run
-	RunSeconds    float64 `json:"run,omitempty"`    // the durations of the ended
-	// WaitSeconds adds up how long the started had waited since they were stored, or since they could be retried.
-	WaitSeconds float64 `json:"wait,omitempty"`
-	// AgeSeconds adds up the time since the started were stored, including earlier attempts and backoffs.
-	AgeSeconds float64 `json:"age,omitempty"`
-
-	// RecentSeconds and RecentStarts are WorkerSeconds and Started with a half-life of half a minute. Divide a tenant's by the queue's for
-	// its current share.
-	RecentSeconds float64 `json:"recent_worker,omitempty"`
-	RecentStarts  float64 `json:"recent_started,omitempty"`
-}
+// Usage is what a queue, a level or a tenant has done, as status shows it.
+type Usage = api.Usage
 
 const (
 	halfLife = 30 * time.Second
@@ -71,12 +50,14 @@ func (m *meter) update(now journal.Instant) {
 	m.at = now
 }
 
-func (m *meter) read(now journal.Instant) Usage {
+// read returns a copy of the counters; nil if there is no meter.
+func (m *meter) read(now journal.Instant) *Usage {
 	if m == nil {
-		return Usage{}
+		return nil
 	}
 	m.update(now)
-	return m.Usage
+	u := m.Usage
+	return &u
 }
 
 // meters count for the queue, its levels and its busiest tenants, also where tenants are not told apart.

@@ -1,0 +1,142 @@
+package queue
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+// keyCount is the jobs of each key in a queue that does not tell tenants apart, and so keeps no index of them.
+type keyCount struct {
+	byKey   map[string]*KeyNumbers
+	largest []*KeyNumbers
+	expires journal.Instant
+}
+
+// A count of more than smallCount subjects and jobs is shared by all who ask within countLife.
+const (
+	smallCount = 4096
+	countLife  = 5 * time.Second
+)
+
+func (k *KeyNumbers) size() int { return k.Waiting + k.InFlight + k.Later }
+
+// largestKeys returns the n keys with the most jobs, and how many keys have any.
+func (q *Queue) largestKeys(n int) (keys []string, total int) {
+	if q.keyed {
+		for _, t := range q.census.bySize.top(n) {
+			keys = append(keys, t.key)
+		}
+		return keys, q.census.bySize.Len()
+	}
+	c := &q.census.unkeyed
+	if small := len(q.waiting.bySubject)+len(q.state.Out)+len(q.state.Back) <= smallCount; small || c.expires <= q.at {
+		if *c = q.countKeys(); !small {
+			c.expires = q.at.Add(countLife)
+		}
+	}
+	for _, k := range c.largest[:min(len(c.largest), max(n, 0))] {
+		keys = append(keys, k.Key)
+	}
+	return keys, len(c.largest)
+}
+
+func (q *Queue) countKeys() keyCount {
+	c := keyCount{byKey: make(map[string]*KeyNumbers, len(q.waiting.bySubject))}
+	of := func(subject string) *KeyNumbers {
+		key := AddressOf(&q.def, subject).Key
+		k := c.byKey[key]
+		if k == nil {
+			k = &KeyNumbers{Key: key}
+			c.byKey[key], c.largest = k, append(c.largest, k)
+		}
+		return k
+	}
+	for subject, n := range q.waiting.bySubject { // sorted below
+		if n > 0 {
+			of(subject).Waiting += n
+		}
+	}
+	for j := range q.inFlight() {
+		of(q.subjectOf(j.Seq)).InFlight++
+	}
+	for _, b := range q.state.Back {
+		if b.Final != "" || q.instant(b.Until) > q.at {
+			of(b.Line).Later++
+		} else {
+			of(b.Line).Waiting++
+		}
+	}
+	slices.SortFunc(c.largest, func(a, b *KeyNumbers) int { return cmp.Or(b.size()-a.size(), cmp.Compare(a.Key, b.Key)) })
+	return c
+}
+
+// keyNumbers returns the figures of a key, in a queue in which so many jobs could start.
+func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
+	k := KeyNumbers{Key: key}
+	if counted := q.census.unkeyed.byKey[key]; counted != nil {
+		if k = *counted; q.accountOf(key).Snoozed <= q.at {
+			k.Runnable = k.Waiting
+		}
+	} else if t := q.tenants[key]; t != nil && q.keyed {
+		k.Waiting, k.InFlight, k.Later = t.waiting(), t.inFlight(), t.sum(later)
+		for _, s := range t.shares {
+			k.Runnable += s.runnable
+		}
+	}
+	k.Runnable = min(k.Runnable, runnable)
+	k.Plan, k.Usage = q.PlanOf(key), q.usage.tenants[key].read(q.at)
+	return k
+}
+
+const (
+	// Sharing by time is suggested when the busiest tenant's jobs are so many times as long, and its time per weight so many times as
+	// much, as those of a tenant that waits.
+	slowFactor = 4
+	// That takes so many recent seconds of the one, and starts of the other.
+	evidenceSeconds = 2
+	evidenceStarts  = 2
+)
+
+// suggestion says when turns give a tenant far more time than its weight. The census must be up to date.
+func (q *Queue) suggestion() string {
+	if !q.def.FairShare.Enabled || q.def.FairShare.By != config.ShareByTurns || q.census.byAge.Len() == 0 {
+		return ""
+	}
+	busiest := q.usage.busiest(q.at, 1)
+	if len(busiest) == 0 || busiest[0].RecentSeconds < evidenceSeconds || q.tenants[busiest[0].key] == nil {
+		return ""
+	}
+	slow := busiest[0]
+	for _, t := range q.census.byAge.top(busiestKeys) {
+		u := q.usage.tenants[t.key].read(q.at)
+		if u == nil || u.RecentStarts < evidenceStarts || !q.waitsBeside(t, slow.key) {
+			continue
+		}
+		longer := slow.RecentSeconds*u.RecentStarts > slowFactor*u.RecentSeconds*slow.RecentStarts
+		if longer && slow.RecentSeconds/q.setWeight(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.setWeight(t) {
+			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait, because turns ignore how long jobs take; "+
+				"set fair_share: {by: time}", q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds)
+		}
+	}
+	return ""
+}
+
+// waitsBeside reports whether a tenant waits in a level in which another one waits or runs.
+func (q *Queue) waitsBeside(t *tenant, other string) bool {
+	return slices.ContainsFunc(t.shares, func(s *share) bool {
+		o := q.shares[shareKey{s.level, other}]
+		return s.awake && o != nil && (o.awake || o.jobs.Count(jobs.Running) > 0)
+	})
+}
+
+func (q *Queue) setWeight(t *tenant) float64 {
+	w, _ := q.given(t)
+	return float64(cmp.Or(w, fairshare.One))
+}
