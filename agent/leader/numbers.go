@@ -1,0 +1,70 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// The numbers wait for notices of stored messages so many times, for so long each.
+const (
+	noticeTries = 50
+	noticePause = 5 * time.Millisecond
+)
+
+// numbers answers from memory. It first looks at the end of the stream, so that they include every publish that has been answered.
+func (l *leader) numbers(keys int, reply func(*Answer)) {
+	l.w.Look(func(ends Ends, err error) {
+		if err == nil { // otherwise the asker times out and asks again
+			l.numbersUpTo(ends, noticeTries, keys, reply)
+		}
+	})
+}
+
+func (l *leader) numbersUpTo(ends Ends, tries, keys int, reply func(*Answer)) {
+	switch {
+	case l.stopped():
+	case tries > 0 && (l.q.Known() < ends.Last || l.listing):
+		l.w.After(noticePause, func() { l.numbersUpTo(ends, tries-1, keys, reply) })
+	case !l.q.HasListing():
+		reply(l.answer(Answer{State: Wait}))
+	default:
+		n := l.q.Numbers(l.w.Now(), keys)
+		n.Bytes = ends.Bytes
+		l.addAges(n, func() { reply(l.answer(Answer{Numbers: n})) })
+	}
+}
+
+// addAges fills in when the oldest messages were stored, and reads those that are not in memory. After a failed read the age stays unknown.
+func (l *leader) addAges(n *queue.Numbers, then func()) {
+	open := 1
+	done := func() {
+		if open--; open == 0 {
+			then()
+		}
+	}
+	find := func(into *time.Time, at time.Time, r queue.Read, known bool) {
+		if *into = at; known {
+			return
+		}
+		open++
+		l.w.Read(r, func(m []*queue.Message, _ bool, _ error) {
+			if len(m) > 0 {
+				*into = m[0].Stored
+			}
+			done()
+		})
+	}
+	runnable := 0
+	for i := range n.Levels {
+		level := &n.Levels[i]
+		runnable += level.Runnable
+		at, r, known := l.q.Oldest(i)
+		find(&level.Oldest, at, r, known || level.Waiting == 0)
+	}
+	if runnable > 0 {
+		at, r, known := l.q.OldestRunnable()
+		find(&n.OldestRunnable, at, r, known)
+	}
+	done()
+}
