@@ -31,7 +31,7 @@
 //
 // # Non-guarantees
 //
-//   - A turn is a message, not the time that it takes to work on.
+//   - A turn is a message, not the time that it takes to work on. [TimePicker] shares time, and [Picker.ChargeCost] a declared cost.
 //   - Keys that come for the first time start level with all others. A stream of ever new keys that by itself is more than the workers can do
 //     is served before the second turn of old ones.
 //   - A changed weight prices the turns to come. What was delivered before is paid at the weight it had.

@@ -50,45 +50,6 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 	}
 }
 
-// numbers counts the stored messages, at a moment when none is being removed.
-func (l *leader) numbers(keys int, reply func(*Answer)) {
-	if l.cleaning {
-		l.waiting = append(l.waiting, func() { l.numbers(keys, reply) })
-		return
-	}
-	l.w.List(func(list *Listing, err error) {
-		if l.stopped() || err != nil {
-			return // whoever asked does not wait for ever
-		}
-		if l.cleaning {
-			l.numbers(keys, reply)
-			return
-		}
-		n := l.q.Numbers(l.w.Now(), list.Lines, keys)
-		n.Bytes = list.Bytes
-		open := 1
-		done := func() {
-			if open--; open == 0 {
-				reply(l.answer(Answer{Numbers: n}))
-			}
-		}
-		for level := range n.Levels {
-			at, r, known := l.q.Oldest(level)
-			if n.Levels[level].Oldest = at; known || n.Levels[level].Waiting == 0 {
-				continue
-			}
-			open++
-			l.w.Read(r, func(m []*queue.Message, _ bool, _ error) {
-				if len(m) > 0 {
-					n.Levels[level].Oldest = m[0].Stored
-				}
-				done()
-			})
-		}
-		done()
-	})
-}
-
 // readOne reads a message by its sequence, and repeats that until the stream answers. nil means that there is none.
 func (l *leader) readOne(seq uint64, then func(*queue.Message)) {
 	l.w.Read(queue.Read{From: seq, Max: 1}, func(m []*queue.Message, complete bool, err error) {

@@ -48,6 +48,7 @@ type simHeld struct {
 	token   journal.Delivery
 	fence   uint64
 	since   time.Duration // when it was given to the app, or adopted
+	asked   time.Duration // when its take was sent
 	ends    time.Duration // the handler does
 	result  queue.Result
 	delay   time.Duration
@@ -220,7 +221,7 @@ func (a *simAgent) pull() {
 func (a *simAgent) deliver(m queue.Taken, take uint64, sent time.Duration, fence uint64) {
 	s := a.s
 	h := &simHeld{a: a, at: a, of: m.Content.(*fate), seq: m.Seq, key: m.Key, token: journal.Delivery{Boot: a.boot, Take: take}, fence: fence, since: s.now,
-		result: queue.Ack, excused: s.check.power > sent}
+		asked: sent, result: queue.Ack, excused: s.check.power > sent}
 	if a.draining || s.w.sac && (!s.lease.trusted(a) || s.lease.fence != fence) {
 		h.result = queue.Unused
 		a.unused++
@@ -253,6 +254,7 @@ func (a *simAgent) deliver(m queue.Taken, take uint64, sent time.Duration, fence
 	case s.p(s.w.nack / 10):
 		h.result = queue.Reject
 	}
+	a.misbehave(h)
 	s.at(h.ends, func() { a.run(func() { h.settle() }) })
 }
 
@@ -274,7 +276,8 @@ func (h *simHeld) settle() {
 }
 
 func (h *simHeld) settlement() []queue.Settlement {
-	return []queue.Settlement{{Seq: h.seq, Delivery: h.token, Result: h.result, Delay: h.delay, Fence: h.fence}}
+	return []queue.Settlement{{Seq: h.seq, Delivery: h.token, Result: h.result, Delay: h.delay, Fence: h.fence,
+		WholeKey: h.result == queue.Snooze, Crashed: h.result == queue.Lost}}
 }
 
 // orphan has an app whose agent crashed go to another one, or to the next run of the same.
@@ -317,6 +320,9 @@ func (a *simAgent) revoke(list []queue.Holding) {
 		if h := a.held[r.Seq]; h != nil && !h.settles {
 			a.s.log("%s is told that message %d is not its any more", a.boot, h.of.id)
 			a.s.check.refused(h, "revoked")
+			if r.Keep {
+				continue // its handler goes on, and settles
+			}
 			h.over = true
 			delete(a.held, r.Seq)
 		}

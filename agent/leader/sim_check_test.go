@@ -21,29 +21,31 @@ type check struct {
 	terms     int
 	fails     []string
 	starts    map[string][]time.Duration // by key; "": of all
+	snoozes   map[string]simSnooze
 	turns
 }
 
 // fate is what becomes of a message.
 type fate struct {
-	id       int
-	seq      uint64
-	at       time.Duration
-	line     string
-	acked    bool // an app said so
-	finished bool // the journal says so
-	doneIn   uint64
-	ok       bool // an ack of it was answered
-	dead     bool // its dead letter is stored
-	deadOld  bool // it was, before the power failed
-	off      bool // cut off with the end of the stream
-	poison   bool // it kills its agent
-	given    int  // to apps
-	outs     int  // decided
+	id        int
+	seq       uint64
+	at        time.Duration
+	line      string
+	acked     bool // an app said so
+	finished  bool // the journal says so
+	doneIn    uint64
+	ok        bool // an ack of it was answered
+	dead      bool // its dead letter is stored
+	deadOld   bool // it was, before the power failed
+	off       bool // cut off with the end of the stream
+	poison    bool // it kills its agent
+	cancelled bool // somebody has asked for that
+	given     int  // to apps
+	outs      int  // decided
 }
 
 func newCheck(s *sim) *check {
-	return &check{s: s, bySeq: map[uint64]*fate{}, lastFirst: map[string]int{}, starts: map[string][]time.Duration{}}
+	return &check{s: s, snoozes: map[string]simSnooze{}, bySeq: map[uint64]*fate{}, lastFirst: map[string]int{}, starts: map[string][]time.Duration{}}
 }
 
 func (c *check) fail(what, f string, a ...any) {
@@ -102,7 +104,7 @@ func (c *check) buried(f *fate) {
 // trusted reports whether a message is an app's: nobody else may have it then.
 func (c *check) trusted(h *simHeld) bool {
 	switch {
-	case h.over || h.excused || h.settles && h.result != queue.Ack:
+	case h.over || h.excused || h.settles && (h.result != queue.Ack || c.revocable(h)):
 		return false
 	case c.s.w.sac:
 		return c.s.lease.trusted(h.a) && c.s.lease.fence == h.fence
@@ -119,6 +121,7 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 	}
 	s.log("   -> %s message %d (seq %d %s) take %d attempt %d", h.a.boot, f.id, m.Seq, m.Line, h.token.Take, m.Attempt)
 	f.given++
+	c.judgeSnooze(h)
 	switch since, paused := s.paused[m.Key]; {
 	case f.ok:
 		c.fail("delivered after ok", "message %d", f.id)
@@ -172,6 +175,7 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 func (c *check) answered(h *simHeld, status queue.Status) {
 	f := h.of
 	c.s.log("   <- %s %s of message %d take %d: %s", h.at.boot, h.result, f.id, h.token.Take, status)
+	c.noteSnooze(h, status)
 	switch {
 	case h.excused || h.result != queue.Ack:
 	case h.twice && status == queue.AlreadySettled && f.finished: // the first time may have counted
@@ -189,7 +193,7 @@ func (c *check) answered(h *simHeld, status queue.Status) {
 
 // refused is called when an app hears that a message is not its any more.
 func (c *check) refused(h *simHeld, why queue.Status) {
-	if c.trusted(h) && (c.s.w.sole || !h.a.silent(h.since)) {
+	if c.trusted(h) && !c.revocable(h) && (c.s.w.sole || !h.a.silent(h.since)) {
 		c.fail("refused", "message %d, that %s speaks for: %s", h.of.id, h.a.boot, why)
 	}
 }

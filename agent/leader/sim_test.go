@@ -60,6 +60,7 @@ type weather struct {
 	total           int     // messages at a time
 	plans           bool    // two tenants are premium ones
 	rates           bool    // for all, and for each tenant
+	unruly          bool    // see the function of that name
 	credit          int     // messages of an app at a time
 	define          func(*config.Queue)
 }
@@ -97,6 +98,8 @@ var weathers = []struct {
 	{"rates", func(w *weather) { w.rates, w.only, w.messages = true, "crash", 4 }},
 	{"rates, pauses", func(w *weather) { w.rates, w.only, w.messages = true, "pause", 4 }},
 	{"ordered", func(w *weather) { w.ordered = true }},
+	{"unruly, ordered", func(w *weather) { unruly(w); w.ordered = true }},
+	{"unruly, capped", func(w *weather) { unruly(w); w.limit, w.total = 2, 5 }},
 	{"single", func(w *weather) { w.sac = true }},
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
 	{"operators", func(w *weather) { w.operators, w.limit, w.messages = true, 2, 2 }},

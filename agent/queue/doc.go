@@ -27,10 +27,12 @@
 // Each call that decides something changes the [journal.State] at once, and [Queue.Decided] returns the operations. The caller
 // writes them down, and lets them take effect only when that is confirmed.
 //
+// A job that has left the backlog is in the table of package jobs until it ends. DESIGN.md explains rates, revocation and crash isolation.
+//
 // # Guarantees
 //
 //   - Levels are strict, or guarded, as package priority says; shares inside a level are fair, as package fairshare says.
-//   - A message that came back is handed out before those of its share that nobody had.
+//   - A message that came back is handed out before those of its share that nobody had, unless it has to be isolated.
 //   - All together, and each tenant over all levels, have at most as many messages in flight as they may. A tenant at its limit is
 //     skipped. So is one that has to wait for its rate.
 //   - Where order matters, a message that is out, or waits to be tried again, holds up the rest of its share.
@@ -40,5 +42,5 @@
 // # Non-guarantees
 //
 //   - A Queue is not safe for several goroutines.
-//   - The shares start afresh with each leader, and rates as if each burst were spent, but for the first leader of a queue.
+//   - Shares reset when the leader changes. Rates, budgets and snoozes are in the journal, and do not.
 package queue
