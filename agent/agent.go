@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/problems"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/metrics"
 	"github.com/fairlead/fairlead/agent/overview"
@@ -64,6 +65,9 @@ type Agent struct {
 	defs     *definer
 	leases   *candidates
 	roster   atomic.Pointer[roster] // never nil; replaced by grow
+
+	balance   leader.Balance   // shared by the seats
+	readAhead leader.ReadAhead // likewise
 
 	probes          *tcp.Server // nil without an address for it
 	addressWarnings []string    // of default addresses that other processes have; set by Start

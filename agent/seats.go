@@ -67,6 +67,8 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 				a.capsule(cc.Name).Advise(q.Name, advice)
 			}
 		},
+		Problem: func(reason, message string) { a.problems.Report(q.Name, reason, message) },
+		Balance: &a.balance, ReadAhead: &a.readAhead,
 		Finished: func(why string, at queue.Address) {
 			a.counters.Finished.Add(1)
 			switch level := strconv.Itoa(at.Level); why {
@@ -122,4 +124,14 @@ func (a *Agent) control(name string) {
 	if s := a.seat(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Control(a.controls.Queue(name)) })
 	}
+}
+
+// upgradeNotice returns a warning if a feature of a queue waits for older agents.
+func (a *Agent) upgradeNotice(queue string) []string {
+	if s := a.seat(queue); s != nil {
+		if notice := s.Position().Notice; notice != "" {
+			return []string{"queue " + queue + ": " + notice}
+		}
+	}
+	return nil
 }
