@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
@@ -21,10 +23,17 @@ type definer struct {
 	reachable chan struct{}       // written when NATS is there (again), read by until
 	effective map[string]string   // hash of the definition in effect and how many capsules have it, by queue
 	bucket    config.Coordination // as the bucket was last set up
+
+	blindness sync.Mutex
+	blind     bool // the members were told that the bucket cannot be watched
 }
 
 func (d *definer) run() {
-	if !d.until("coordination bucket", d.join) || !d.until("queues", d.define) {
+	if !d.until("coordination bucket", d.join) {
+		return
+	}
+	d.a.loops.Go(d.a.barWhileBlind)
+	if !d.until("queues", d.define) {
 		return
 	}
 	close(d.ready)
@@ -127,7 +136,16 @@ func (d *definer) define(ctx context.Context) error {
 			continue
 		}
 		delete(d.effective, def.Name) // a stream that could not be changed may have been
-		if err := d.a.client.Streams.Ensure(ctx, def); err != nil {
+		err := d.a.client.Streams.Ensure(ctx, def)
+		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a stream with old settings can be led too
+			d.a.seat(def.Name).Post(func(m *leader.Member) {
+				if err == nil {
+					m.Define(def)
+				}
+				m.Hold(starting, "")
+			})
+		}
+		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -135,7 +153,6 @@ func (d *definer) define(ctx context.Context) error {
 			d.a.leases.define(def, cc)
 			d.a.capsule(cc.Name).Define(def)
 		}
-		d.a.seat(def.Name).Post(func(m *leader.Member) { m.Define(def) })
 		d.a.applied.Store(def.Name, def)
 		d.effective[def.Name] = hash
 	}

@@ -54,7 +54,7 @@ func (a *Agent) ready() error {
 	case !closed(a.defs.ready):
 		return errors.New("the queues are not set up in NATS yet; see the warnings in fairlead status")
 	}
-	return nil
+	return a.client.Bucket().Blind()
 }
 
 func closed(c <-chan struct{}) bool {

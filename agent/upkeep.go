@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/streams"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -17,7 +18,15 @@ const (
 	// auditsAtOnce bounds the queues that are audited together.
 	auditsAtOnce = 16
 
-	sharedPrefix = "shared_prefix" // a queue's problem: another JetStream domain has the same subjects
+	// blindInterval is the time between two looks at the bucket's watch.
+	blindInterval = 250 * time.Millisecond
+)
+
+// Reasons for which an agent must not lead a queue.
+const (
+	starting        = "starting"         // it does not know the pauses and definitions yet
+	bucketUnwatched = "bucket_unwatched" // it would not hear of them
+	sharedPrefix    = "shared_prefix"    // another JetStream domain has the same subjects
 )
 
 // auditStreams checks for what operators have changed underneath, until the agent stops. Only a queue's leader looks, and an agent that
@@ -67,6 +76,34 @@ func (a *Agent) bar(queue, reason string, err error) {
 		why = err.Error()
 	}
 	a.problems.Report(queue, reason, why)
+	a.seat(queue).Post(func(m *leader.Member) { m.Hold(reason, why) })
+}
+
+// barWhileBlind keeps this agent from leading whenever it cannot watch the bucket, until it stops.
+func (a *Agent) barWhileBlind() {
+	tick := time.NewTicker(blindInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			a.defs.reviewBlindness()
+		case <-a.background.Done():
+			return
+		}
+	}
+}
+
+func (d *definer) reviewBlindness() {
+	d.blindness.Lock()
+	defer d.blindness.Unlock()
+	err := d.a.client.Bucket().Blind()
+	if err == nil && !d.blind {
+		return
+	}
+	d.blind = err != nil
+	for name := range d.a.roster.Load().seats { // each by itself
+		d.a.bar(name, bucketUnwatched, err)
+	}
 }
 
 // bucketSettings returns the coordination settings with the replicas of the definitions in force.
@@ -110,5 +147,6 @@ func (d *definer) prepare(ctx context.Context, defs []config.Queue) error {
 		return err
 	}
 	d.a.client.Streams.Expect(defs)
+	d.reviewBlindness()
 	return d.ensureBucket(ctx)
 }
