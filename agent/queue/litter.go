@@ -132,8 +132,8 @@ func (q *Queue) cleanLitter(kept func(uint64, journal.Remain) bool, all bool, li
 		return op, false
 	}
 	for _, w := range v.subjects {
-		// Where the class as a whole could go, it was spared for a reason that holds for its subjects too.
-		if w.count >= purgeWorth && w.last >= w.class.below && w.last-w.first <= spread {
+		// A purge far back stalls publishers, so it waits until single deletes have fallen behind.
+		if w.count >= purgeWorth && (q.Known()-w.first <= spread || v.scattered > 0 && n > litter.Most/2) {
 			q.purges = append(q.purges, w.purge())
 		}
 	}

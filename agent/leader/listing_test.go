@@ -1,0 +1,103 @@
+package leader
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/backlog"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// listingWorld lets a test answer listings and fire timers.
+type listingWorld struct {
+	still
+	answer func(*Listing, error)
+	timers []func()
+}
+
+func (w *listingWorld) List(done func(*Listing, error))    { w.answer = done }
+func (w *listingWorld) After(_ time.Duration, f func())    { w.timers = append(w.timers, f) }
+func (w *listingWorld) Chance(time.Duration) time.Duration { return 0 }
+
+func (w *listingWorld) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
+	done(slices.DeleteFunc(slices.Clone(w.has), func(m *queue.Message) bool { return m.Seq < r.From }), true, nil)
+}
+
+func (w *listingWorld) fire() {
+	timers := w.timers
+	w.timers = nil
+	for _, f := range timers {
+		f()
+	}
+}
+
+func TestAFailedListingKeepsTheOrder(t *testing.T) {
+	for _, reload := range []bool{true, false} {
+		w := &listingWorld{}
+		for seq := range uint64(3) {
+			w.has = append(w.has, &queue.Message{Seq: seq + 1, Line: "p0.a", Content: "text"})
+		}
+		l := leaderOf(w, journal.NewState())
+		l.q.Listed("p0.a", 2, 2)
+		l.q.Begin(w.Now(), 1, 2)
+		if reload {
+			l.q.Define(config.Queue{Levels: 1, OrderedKeys: true})
+		}
+		l.list()
+		w.answer(nil, errors.New("timeout"))
+		l.stored(w.has[2])
+		l.take(&Request{Boot: "b", Take: &Take{Max: 1}}, func(*Answer) {}, nil)
+		l.pump()
+		if served := len(l.q.State().Out) > 0; served == reload {
+			t.Errorf("reload %t: served from the old listing: %t", reload, served)
+		}
+		w.answer = nil
+		w.fire()
+		w.answer(&Listing{Ends: Ends{First: 1, Last: 3}, Lines: map[string]int{"p0.a": 3}}, nil)
+		if _, first := l.q.State().Out[1]; !first {
+			t.Errorf("reload %t: handed out is %v", reload, l.q.State().Out)
+		}
+	}
+}
+
+func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
+	const tenants = listStep + 1
+	w, list := &listingWorld{}, &Listing{Ends: Ends{First: 1, Last: tenants}, Lines: map[string]int{}}
+	for i := range tenants {
+		list.Lines[fmt.Sprint("p0.t", i)] = 1
+	}
+	l := leaderOf(w, journal.NewState())
+	l.list()
+	w.answer(list, nil)
+	if n := l.q.ListedSoFar(); n != listStep || l.q.HasListing() {
+		t.Errorf("one step has taken in %d subjects", n)
+	}
+	l.q.Define(config.Queue{Levels: 2})
+	w.fire()
+	w.fire()
+	if n := l.q.Size(); n != tenants {
+		t.Errorf("%d of %d are counted", n, tenants)
+	}
+}
+
+func TestQueuesShareAnAgentsReadAhead(t *testing.T) {
+	var pool ReadAhead
+	shares, sum := make([]readShare, 50), 0
+	for i := range shares {
+		shares[i].update(&pool, true)
+	}
+	for i := range shares {
+		sum += shares[i].update(&pool, true)
+	}
+	for i := range shares {
+		shares[i].update(&pool, false)
+	}
+	if alone := shares[0].update(&pool, true); sum > agentReadAhead || alone != backlog.DefaultLimit {
+		t.Errorf("50 busy queues get %d bytes, and one among idle ones %d", sum, alone)
+	}
+}
