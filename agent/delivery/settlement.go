@@ -70,7 +70,7 @@ func read(a *api.Settlement) (Settlement, error) {
 		}
 		d, err := parse.Duration(a.Delay)
 		if err != nil || d < 0 || d > MaxDelay {
-			return s, fmt.Errorf("delay %.32q: %s%suse a duration such as 5s, from 0s to %v", a.Delay, parse.Cause(err), parse.Cause(err), MaxDelay)
+			return s, fmt.Errorf("delay %.32q: %suse a duration such as 5s, from 0s to %v", a.Delay, parse.Cause(err), MaxDelay)
 		}
 		s.delay = d
 	}
@@ -80,7 +80,7 @@ func read(a *api.Settlement) (Settlement, error) {
 		}
 		d, err := parse.Duration(a.Lease)
 		if err != nil || d < MinLease || d > MaxLease {
-			return s, fmt.Errorf("lease %.32q: %s%suse a duration such as 60s, from %v to %v", a.Lease, parse.Cause(err), parse.Cause(err), MinLease, MaxLease)
+			return s, fmt.Errorf("lease %.32q: %suse a duration such as 60s, from %v to %v", a.Lease, parse.Cause(err), MinLease, MaxLease)
 		}
 		s.lease = d
 	}

@@ -16,7 +16,7 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 		l.rooms = append(l.rooms, &roomFor{Room: *d.Room, reply: reply})
 		l.makeRoom()
 	case d.Numbers != nil:
-		l.numbers(*d.Numbers, reply)
+		l.numbers(*d.Numbers, l.withDelayed(d, reply))
 	case d.Progress != nil:
 		l.noteProgress(d.Progress)
 		reply(l.answer(Answer{}))

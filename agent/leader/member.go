@@ -32,6 +32,8 @@ type Options struct {
 	Track func(Term) Tracker
 	// NewLeader tells that a new term has begun, here or elsewhere; nil is nobody.
 	NewLeader func()
+	// CountDelayed counts the delayed messages by level, and calls done on the member's goroutine, with nil if that fails. It may be nil.
+	CountDelayed func(done func([]uint64))
 	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
 	Advised func(queue.Advice)
 

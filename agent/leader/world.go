@@ -165,6 +165,8 @@ type Do struct {
 	Where   uint64  `json:"where,omitempty"`  // asks for a message: its line, and when it was stored
 	// Replace has a stored message replace others. It is answered when the journal has that.
 	Replace *queue.Replacement `json:"replace,omitempty"`
+	// Delayed goes with Numbers, and asks for the delayed messages too. Older leaders ignore it.
+	Delayed bool `json:"delayed,omitempty"`
 	// Progress reports how far running jobs are.
 	Progress []Progress `json:"progress,omitempty"`
 	// Jobs is a query for the [Tracker], and Standings asks about the holders of ids. Send both as [Do.Optional].
@@ -192,9 +194,10 @@ type Answer struct {
 	Statuses []queue.Status  `json:"-"`
 	Revoked  []queue.Holding `json:"revoked,omitempty"`
 	Work     bool            `json:"work,omitempty"`
-	Tight    bool            `json:"-"`                // to a take: a settlement may make room for more
-	Pulse    *queue.Pulse    `json:"pulse,omitempty"`  // to a beat
-	Advice   queue.Advice    `json:"advice,omitempty"` // to a take and a beat
+	Tight    bool            `json:"-"`                 // to a take: a settlement may make room for more
+	Pulse    *queue.Pulse    `json:"pulse,omitempty"`   // to a beat
+	Delayed  []uint64        `json:"delayed,omitempty"` // by level; nil if they were not counted
+	Advice   queue.Advice    `json:"advice,omitempty"`  // to a take and a beat
 	Numbers  *queue.Numbers  `json:"numbers,omitempty"`
 	Plan     string          `json:"plan,omitempty"`
 	Refused  Refusal         `json:"refused,omitempty"`

@@ -56,7 +56,7 @@ func TestPullHandsOutEveryField(t *testing.T) {
 	delete(first, "token")
 	want := map[string]any{
 		"queue": "orders", "priority": 1.0, "key": "acme", "seq": 17.0, "attempt": 2.0, "id": "order-17",
-		"enqueued_at": "2026-11-29T12:00:00.123Z", "fence": 0.0, "content_type": "application/json",
+		"enqueued_at": "2026-11-29T12:00:00.123Z", "fence": 0.0, "cost": 1.0, "max_attempts": 0.0, "snoozes": 0.0, "content_type": "application/json",
 		"headers": map[string]any{"traceparent": "00-1", "x-tenant": "Ä"}, "data": `{"order":17}`,
 	}
 	if !reflect.DeepEqual(first, want) || token == "" {

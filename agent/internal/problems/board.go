@@ -53,7 +53,10 @@ func (b *Board) Report(queue, reason, message string) {
 	if !news {
 		return
 	}
-	log := b.log.With("queue", cmp.Or(queue, "*"), "reason", reason, "lasted", lasted.Round(time.Second).String())
+	log := b.log.With("queue", cmp.Or(queue, "*"), "reason", reason)
+	if lasted > 0 {
+		log = log.With("lasted", lasted.Round(time.Second).String())
+	}
 	if message == "" {
 		log.Info("a problem of the queue is over")
 		return
