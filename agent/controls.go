@@ -116,6 +116,7 @@ func withoutEffect(def config.Queue, c api.QueueControls) []string {
 func (a *Agent) keyStat(def config.Queue, k queue.KeyNumbers) api.KeyStat {
 	w := a.weightOf(def, k.Key, k.Plan)
 	s := api.KeyStat{Key: k.Key, Waiting: uint64(max(k.Waiting, 0)), InFlight: uint64(k.InFlight), Plan: k.Plan, Weight: w.Weight, From: w.From}
+	s.Retrying, s.Runnable, s.Usage = uint64(k.Later), uint64(k.Runnable), k.Usage
 	if def.KeysApart() {
 		_, s.Paused = a.controls.Get(controls.Pause(def.Name, &k.Key))
 	}

@@ -25,6 +25,9 @@ func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*a
 	}
 	q := statusOf(def, answer.Numbers, later)
 	q.Leader = answer.Leader
+	for _, k := range answer.Numbers.Busiest {
+		q.Busiest = append(q.Busiest, a.keyStat(def, k))
+	}
 	for _, k := range answer.Numbers.Keys {
 		q.Keys = append(q.Keys, a.keyStat(def, k))
 	}
@@ -42,6 +45,11 @@ func statusOf(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueSt
 	for i, l := range n.Levels {
 		one := &q.LevelStats[min(i, def.Levels-1)]
 		one.Waiting, one.InFlight, one.Delayed = one.Waiting+uint64(l.Waiting), one.InFlight+uint64(l.InFlight), one.Delayed+uint64(l.Later)
+		if n.Usage == nil { // an older leader does not know what could run
+			l.Runnable = l.Waiting
+		}
+		one.Runnable, one.Usage = one.Runnable+uint64(l.Runnable), l.Usage
+		q.Runnable += uint64(l.Runnable)
 		q.Stored += uint64(l.Waiting + l.InFlight + l.Later)
 		if !l.Oldest.IsZero() {
 			one.OldestAgeSeconds = max(one.OldestAgeSeconds, time.Since(l.Oldest).Seconds())
@@ -55,6 +63,14 @@ func statusOf(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueSt
 		}
 		q.Waiting, q.InFlight, q.Delayed = q.Waiting+l.Waiting, q.InFlight+l.InFlight, q.Delayed+l.Delayed
 		q.OldestAgeSeconds = max(q.OldestAgeSeconds, l.OldestAgeSeconds)
+	}
+	if q.Usage = n.Usage; n.Usage == nil {
+		q.OldestRunnableSeconds = q.OldestAgeSeconds
+	} else if !n.OldestRunnable.IsZero() {
+		q.OldestRunnableSeconds = max(time.Since(n.OldestRunnable).Seconds(), 0)
+	}
+	if n.Suggestion != "" {
+		q.Warnings = append(q.Warnings, n.Suggestion)
 	}
 	return q
 }

@@ -44,6 +44,9 @@ func (a *Agent) warnings() []string {
 	all := slices.Concat([]string{*a.warn.Load()}, a.addressWarnings, a.client.Missing(), []string{a.client.OldServer()}, pending, a.group.Warnings())
 	for _, def := range a.group.Definitions() {
 		all = append(all, a.sourceProblems(def.Name)...)
+		if seat := a.seat(def.Name); seat != nil {
+			all = append(all, seat.Position().Suggestion)
+		}
 		all = append(all, a.upgradeNotice(def.Name)...)
 	}
 	return slices.DeleteFunc(all, empty)
@@ -89,7 +92,7 @@ func (e engine) Queue(ctx context.Context, name string, keys int) (*api.QueueSta
 	set := e.controls.Queue(name)
 	q.Definition, q.Limits, q.Paused, q.Controls = def, limits(def), set.Paused != nil, set
 	q.Problems = e.problems.Of(name)
-	q.Warnings = slices.Concat(problemWarnings(q.Problems), withoutEffect(def, set), e.sourceProblems(name), e.upgradeNotice(name))
+	q.Warnings = slices.Concat(problemWarnings(q.Problems), withoutEffect(def, set), e.sourceProblems(name), q.Warnings, e.upgradeNotice(name))
 	for _, s := range def.Schedules {
 		q.Schedules = append(q.Schedules, api.Upcoming{Name: s.Name, Next: schedules.Next(s, time.Now())})
 	}

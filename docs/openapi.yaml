@@ -1033,6 +1033,10 @@ components:
         levels: {type: array, items: {$ref: "#/components/schemas/LevelStat"}}
         keys: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: largest first}
         keys_total: {type: integer}
+        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        oldest_runnable_seconds: {type: number}
+        usage: {$ref: "#/components/schemas/Usage"}
+        busiest: {type: array, items: {$ref: "#/components/schemas/KeyStat"}, description: up to 32 tenants by recent worker time}
         oldest_age_seconds: {type: number}
         limits: {type: object, description: of the definition, additionalProperties: true}
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: what waits because of a limit}
@@ -1058,6 +1062,28 @@ components:
         in_flight: {type: integer}
         delayed: {type: integer}
         oldest_age_seconds: {type: number}
+        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        usage: {$ref: "#/components/schemas/Usage"}
+    Usage:
+      type: object
+      description: Sums over all agents. They restart when the leader changes.
+      required: [since, started, ended, acked, failed, timed_out, crashed, snoozed, cost, worker_seconds, run_seconds, wait_seconds, age_seconds, recent_worker_seconds, recent_started]
+      properties:
+        since: {type: string, format: date-time}
+        started: {type: integer, description: "deliveries"}
+        ended: {type: integer, description: "deliveries that freed their slot"}
+        acked: {type: integer, description: "of the ended"}
+        failed: {type: integer, description: "nacked, rejected, lost or timed out"}
+        timed_out: {type: integer, description: "of the failed"}
+        crashed: {type: integer, description: "of the failed: ended with their session or agent"}
+        snoozed: {type: integer, description: "of the ended"}
+        cost: {type: integer, description: "of the ended, as corrected"}
+        worker_seconds: {type: number, description: "slots held, including by running jobs"}
+        run_seconds: {type: number, description: "durations of the ended"}
+        wait_seconds: {type: number, description: "of the started, since they were stored or could be retried"}
+        age_seconds: {type: number, description: "of the started, since they were stored"}
+        recent_worker_seconds: {type: number, description: "worker_seconds, halved every 30 s"}
+        recent_started: {type: number, description: "started, halved every 30 s"}
     HeldBack:
       type: object
       required: [waiting, because, limit, says]
@@ -1088,6 +1114,9 @@ components:
         weight_from: {$ref: "#/components/schemas/WeightFrom"}
         plan: {type: string, description: the tenant's}
         paused: {type: boolean}
+        retrying: {type: integer, description: back off or are snoozed}
+        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        usage: {$ref: "#/components/schemas/Usage"}
     WeightFrom: {description: "override: an operator. config: the definition in force. plan: the tenant's plan. messages: each message's own, else 1", enum: [override, config, plan, messages]}
     Peeked:
       type: object

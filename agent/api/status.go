@@ -121,6 +121,12 @@ type QueueStatus struct {
 	Leader           string        `json:"leader"` // the agent that decides for the queue, and knows these numbers
 	Warnings         []string      `json:"warnings,omitempty"`
 	Stored           uint64        `json:"-"` // messages that the queue's limit counts
+
+	// Runnable is how many waiting jobs could start now, given enough workers: no pause, limit or snooze holds them.
+	Runnable              uint64    `json:"runnable"`
+	OldestRunnableSeconds float64   `json:"oldest_runnable_seconds"`
+	Usage                 *Usage    `json:"usage,omitempty"`   // nil while an older agent leads
+	Busiest               []KeyStat `json:"busiest,omitempty"` // the tenants with the most recent worker time first
 }
 
 // Upcoming says when a schedule publishes its next message.
@@ -137,6 +143,8 @@ type LevelStat struct {
 	InFlight         uint64  `json:"in_flight"`
 	Delayed          uint64  `json:"delayed"`
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
+	Runnable         uint64  `json:"runnable"`
+	Usage            *Usage  `json:"usage,omitempty"`
 }
 
 // The limits that hold back messages.
@@ -169,6 +177,9 @@ type KeyStat struct {
 	From     string  `json:"weight_from"`
 	Plan     string  `json:"plan,omitempty"`
 	Paused   bool    `json:"paused,omitempty"`
+	Retrying uint64  `json:"retrying,omitempty"` // back off or are snoozed
+	Runnable uint64  `json:"runnable,omitempty"`
+	Usage    *Usage  `json:"usage,omitempty"` // nil unless it has run jobs under this leader
 }
 
 // QueueList is GET /v1/queues.
