@@ -39,12 +39,16 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	if closed(a.drainBegan) && (len(added) > 0 || len(cfg.Capsules) > len(old.Capsules)) {
 		return nil, fmt.Errorf("%w: the agent is draining, and adds no queues or capsules", ErrReload)
 	}
+	a.client.SetQueues(cfg.Queues)
 	if err := a.grow(cfg); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrReload, err)
 	}
 	for _, q := range added {
 		a.numbers.AddQueue(q)
 		a.control(q.Name) // it may have been paused through another agent
+	}
+	if ttl := cfg.Coordination.LeaseTTL; ttl != old.Coordination.LeaseTTL {
+		a.log.Warn("coordination.lease_ttl changed with the replicas: existing single active consumers keep the old one until a restart", "lease_ttl", ttl.String())
 	}
 	a.moveDue(added)
 	a.group.SetCapsules(cfg.Capsules)
@@ -92,7 +96,12 @@ func needRestart(old, new *config.Config) []string {
 	check("agent.poll_interval", old.Agent.PollInterval, new.Agent.PollInterval)
 	check("nats", old.NATS, new.NATS)
 	check("listen", old.Listen, new.Listen)
-	check("coordination", old.Coordination, new.Coordination)
+	coordination := new.Coordination
+	if coordination.Replicas != old.Coordination.Replicas {
+		// Both follow from the queues, unless the file sets lease_ttl. See applyLocked.
+		coordination.Replicas, coordination.LeaseTTL = old.Coordination.Replicas, old.Coordination.LeaseTTL
+	}
+	check("coordination", old.Coordination, coordination)
 	check("log", old.Log, new.Log)
 	check("metrics", old.Metrics, new.Metrics)
 	check("readiness", old.Readiness, new.Readiness)

@@ -75,6 +75,7 @@ func TestReloadNamesWhatIsGone(t *testing.T) {
 		"a queue more":          {file("[{name: b, storage: {type: memory}}, {name: a}]", ""), nil},
 		"a capsule instead":     {file("[{name: a}]", "[{name: work, queues: [a]}]"), nil},
 		"a queue more in one":   {file("[{name: a}, {name: b}]", "[{name: a, queues: [a, b]}]"), nil},
+		"a replicated queue":    {file("[{name: a}, {name: b, storage: {replicas: 3}}]", ""), nil},
 		"another queue":         {file("[{name: b}]", ""), []string{"the existing queues (gone: a)", "the existing capsules (gone: a)"}},
 		"a queue moved":         {file("[{name: a}, {name: b}]", "[{name: a, queues: [b]}, {name: c, queues: [a]}]"), []string{"the existing queues of capsule a (gone: a)"}},
 	} {

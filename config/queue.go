@@ -43,7 +43,7 @@ type Queue struct {
 	Limits Limits `yaml:"limits"`
 	// Limits and weights for tenants, by the plan's name. `default` is for tenants without another plan.
 	Plans map[string]Plan `yaml:"plans" keys:"plan" items:"0 1000 plans"`
-	// Names of plans by tenant key. Absent: the plan that the publisher names, else default.
+	// Names of plans by tenant key. The file may have 1 MiB, which holds about 20,000 UUIDs; for more, let publishers send Fairlead-Plan. Absent: the plan that the publisher names, else default.
 	Tenants map[string]string `yaml:"tenants" keys:"tenant" as:"plan" items:"0 100000 tenants"`
 	// Retries of failed messages.
 	Retry Retry `yaml:"retry"`

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
 )
 
 func wantText(t *testing.T, got string, wants ...string) {
@@ -26,10 +27,12 @@ func TestDevNeedsNoFileAndNoVariable(t *testing.T) {
 	typed := func(args ...string) *process {
 		return start(t, args[0], exec.Command(fairlead, args...), "TMPDIR="+tmp)
 	}
-	a := typed("run", "--dev", "--no-dashboard").devAgent(t)
-	if strings.Contains(a.out.String(), "comes first") {
+	if _, err := os.Stat(client.DefaultSocket); err == nil {
 		t.Skip("an agent is installed on this machine")
 	}
+	early := typed("wait")
+	a := typed("run", "--dev", "--no-dashboard").devAgent(t)
+	equal(t, "exit code of a wait that began before the agent", early.wait(patience), 0)
 	second := typed("run", "--dev", "--no-dashboard").devAgent(t)
 	wantText(t, second.out.String(), "another dev agent is running")
 

@@ -67,7 +67,7 @@ type Client struct {
 	server     *embedded.Server // nil unless embedded
 	wire       *wire.Wire
 	bucket     *bucket.Bucket
-	queues     []config.Queue
+	queues     atomic.Pointer[[]config.Queue]
 	agent      string        // this agent's id
 	boot       string        // unique to this run of this agent
 	ready      chan struct{} // closed when init is done: callbacks of the connection wait for it
@@ -95,7 +95,7 @@ type Client struct {
 func Connect(ctx context.Context, o Options) (*Client, error) {
 	c := &Client{
 		names: names.New(o.NATS.Prefix, o.Bucket), log: o.Logger, throttled: logthrottle.New(o.Logger), counters: o.Counters,
-		queues: o.Queues, agent: o.Agent, boot: rand.Text()[:16], ready: make(chan struct{}), broken: make(chan struct{}, 1),
+		agent: o.Agent, boot: rand.Text()[:16], ready: make(chan struct{}), broken: make(chan struct{}, 1),
 	}
 	if c.counters == nil {
 		c.counters = new(counters.Counters)
@@ -137,8 +137,9 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 
 func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	defer close(c.ready)
+	c.SetQueues(o.Queues)
 	c.wire, err = wire.NewInDomain(nc, names.Domain(o.NATS.Domain), func(dir rights.Direction, subject string) rights.Permission {
-		return rights.Wanted(c.names, c.queues, dir, subject)
+		return rights.Wanted(c.names, *c.queues.Load(), dir, subject)
 	})
 	if err != nil {
 		return err
@@ -271,6 +272,9 @@ func (c *Client) Connection() api.BrokerStatus {
 	c.mu.Unlock()
 	return s
 }
+
+// SetQueues replaces Options.Queues, so that a refusal by the server names the permission that a new queue lacks.
+func (c *Client) SetQueues(queues []config.Queue) { c.queues.Store(&queues) }
 
 // MaxPayload is the largest message, headers included, that the server takes, in bytes.
 func (c *Client) MaxPayload() int64 { return c.wire.MaxPayload() }

@@ -13,24 +13,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/client"
-	"github.com/fairlead/fairlead/internal/devagent"
 )
 
-// socket returns the path of an agent's socket. A bad address is a usage error.
+// socket returns the path of an agent's socket; "" lets the client look for it whenever it connects. A bad address is a usage error.
 type socket func() (path string, err error)
 
 // addSocketFlag adds the choice of the app socket: --socket, else FAIRLEAD_SOCKET, else the default path, else a dev agent.
 func (a *app) addSocketFlag(command *cobra.Command) socket {
 	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+", else your run --dev)")
-	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", foundSocket()) }
-}
-
-// foundSocket returns the default socket, or, if there is none, that of this user's dev agent.
-func foundSocket() string {
-	if path, ok := devagent.Find(); ok && defaultSocketMissing() {
-		return path
-	}
-	return client.DefaultSocket
+	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", "") }
 }
 
 func defaultSocketMissing() bool {
@@ -47,6 +38,7 @@ func (a *app) addAdminFlag(command *cobra.Command) socket {
 			return path, err
 		}
 		path, err := beside()
+		path = client.New(path).Socket()
 		admin := filepath.Join(filepath.Dir(path), "admin.sock")
 		if _, missing := os.Stat(admin); err == nil && errors.Is(missing, fs.ErrNotExist) {
 			if _, err := os.Stat(path); err == nil {
