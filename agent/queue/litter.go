@@ -133,7 +133,9 @@ func (q *Queue) cleanLitter(kept func(uint64, journal.Remain) bool, all bool, li
 	}
 	for _, w := range v.subjects {
 		// A purge far back stalls publishers, so it waits until single deletes have fallen behind.
-		if w.count >= purgeWorth && (q.Known()-w.first <= spread || v.scattered > 0 && n > litter.Most/2) {
+		affordable := q.Known()-w.first <= spread || n > litter.Most/2
+		blocked := w.last >= w.class.below // else its class could go as a whole, and was spared above
+		if w.count >= purgeWorth && blocked && affordable {
 			q.purges = append(q.purges, w.purge())
 		}
 	}
