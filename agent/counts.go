@@ -15,13 +15,15 @@ func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*a
 	if len(a.problems.Of(def.Name)) > 0 && a.seat(def.Name).Position().Leader == "" {
 		return nil, a.leaderSilent(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
 	}
-	answer, err := a.askLeader(ctx, def.Name, leader.Do{Numbers: &keys})
+	answer, err := a.askLeader(ctx, def.Name, leader.Do{Numbers: &keys, Delayed: true})
 	if err != nil {
 		return nil, err
 	}
-	later, err := a.client.Delays.Counts(ctx, def)
-	if err != nil {
-		return nil, err
+	later := answer.Delayed
+	if len(later) != def.Levels { // the leader is an older version, follows another definition, or could not count
+		if later, err = a.client.Delays.Counts(ctx, def); err != nil {
+			return nil, err
+		}
 	}
 	q := statusOf(def, answer.Numbers, later)
 	q.Leader = answer.Leader

@@ -79,3 +79,17 @@ func TestStartsBesideManyLedQueues(t *testing.T) {
 		startAgent(t, settings{nats: server.url, yaml: yaml}).stop()
 	}
 }
+
+func TestMetricsLeaveOutWorkThatCannotRun(t *testing.T) {
+	t.Parallel()
+	const runnable = "fairlead_runnable_messages{priority=0,queue=jobs}"
+	address := fmt.Sprint("127.0.0.1:", freePort(t))
+	a := startAgent(t, settings{probes: address, yaml: "queues: [{name: jobs, fair_share: true, concurrency_per_key: 2}]\n"})
+	a.must("pause", "jobs", "--key", "paused")
+	a.batch("jobs", notes(10, "m", note{Key: "paused"})...)
+	a.batch("jobs", notes(10, "m", note{Key: "capped"})...)
+	a.shows(address, numbers{runnable: 2, "fairlead_waiting_messages{priority=0,queue=jobs}": 20})
+	held := a.app("jobs").hold(2)
+	a.must("cancel", "jobs", "--seq", fmt.Sprint(held[0].Seq))
+	a.shows(address, numbers{runnable: 0, "fairlead_oldest_runnable_age_seconds{queue=jobs}": 0, "fairlead_overdue_messages{queue=jobs}": 1})
+}

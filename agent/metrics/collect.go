@@ -175,10 +175,13 @@ func (m *Metrics) collectSamples(out sink) {
 		for _, l := range s.LevelStats {
 			level := strconv.Itoa(l.Priority)
 			out.count(waiting, l.Waiting, s.Name, level)
+			out.count(runnable, l.Runnable, s.Name, level)
 			out.count(inFlight, l.InFlight, s.Name, level)
 			out.count(delayed, l.Delayed, s.Name, level)
 			out.add(oldest, l.OldestAgeSeconds, s.Name, level)
 		}
+		out.add(oldestReady, s.OldestRunnableSeconds, s.Name)
+		m.collectUsage(out, s.QueueStatus)
 		out.count(deadLetters, s.Dead, s.Name)
 		out.count(storedNow, s.Stored, s.Name)
 		out.count(bytes, s.Bytes, s.Name)
@@ -196,6 +199,19 @@ func (m *Metrics) collectSamples(out sink) {
 		for _, k := range s.Keys[:min(m.o.TopKeys, len(s.Keys))] {
 			out.count(keyWaiting, k.Waiting, s.Name, k.Key)
 			out.count(keyInFlight, k.InFlight, s.Name, k.Key)
+		}
+	}
+}
+
+// collectUsage shows worker time, which older leaders do not measure.
+func (m *Metrics) collectUsage(out sink, q *api.QueueStatus) {
+	if q.Usage == nil {
+		return
+	}
+	out.add(workerTime, q.Usage.WorkerSeconds, q.Name)
+	for _, k := range q.Busiest[:min(m.o.TopKeys, len(q.Busiest))] {
+		if k.Usage != nil && q.Usage.RecentSeconds > 0 {
+			out.add(keyShare, min(k.Usage.RecentSeconds/q.Usage.RecentSeconds, 1), q.Name, k.Key)
 		}
 	}
 }

@@ -113,10 +113,13 @@ var (
 
 // Sampled.
 var (
-	waiting       = gauge("fairlead_waiting_messages", "Messages that can be delivered now. This metric and the next ones describe the whole queue, over all agents.", "queue", "priority")
+	waiting       = gauge("fairlead_waiting_messages", "Messages that are due, including those that a pause or a limit holds. This metric and the next ones describe the whole queue, over all agents.", "queue", "priority")
 	inFlight      = gauge("fairlead_in_flight_messages", "Messages that apps hold.", "queue", "priority")
 	delayed       = gauge("fairlead_delayed_messages", "Messages published for later, and failed ones that back off.", "queue", "priority")
 	oldest        = gauge("fairlead_oldest_age_seconds", "Age of the oldest waiting message; 0 without any.", "queue", "priority")
+	runnable      = gauge("fairlead_runnable_messages", "Waiting messages that could start now, given enough workers: no pause, limit or snooze holds them. Scale workers on this.", "queue", "priority")
+	oldestReady   = gauge("fairlead_oldest_runnable_age_seconds", "Age of the oldest of those; 0 without any.", "queue")
+	workerTime    = counter("fairlead_worker_seconds_total", "Time that jobs have held slots, including jobs that still run. It restarts with each leader.", "queue")
 	deadLetters   = gauge("fairlead_dead_letters", "Dead letters.", "queue")
 	storedNow     = gauge("fairlead_stored_messages", "Messages in the queue's stream, which max_messages limits.", "queue")
 	bytes         = gauge("fairlead_stored_bytes", "Bytes in the queue's stream, which max_bytes limits.", "queue")
@@ -126,6 +129,7 @@ var (
 	heldBack      = gauge("fairlead_held_back_messages", "Messages that could be delivered but for a limit on what runs, by limit: in_flight, rate, cost_rate, headroom, snoozed or isolation.", "queue", "reason")
 	keyWaiting    = gauge("fairlead_key_waiting_messages", "Messages of one tenant that can be delivered now. Only for the metrics.top_keys largest tenants.", "queue", "key")
 	keyInFlight   = gauge("fairlead_key_in_flight_messages", "Messages of one tenant that apps hold. For the same tenants.", "queue", "key")
+	keyShare      = gauge("fairlead_key_worker_share_ratio", "One tenant's share of recent worker time, from 0 to 1. Only for the metrics.top_keys busiest tenants.", "queue", "key")
 	sampleAge     = gauge("fairlead_sample_age_seconds", "Age of the figures above. Without recent ones, the agent leaves them out.", "queue")
 	sampleFailure = counter("fairlead_sample_failures_total", "Requests for these figures that failed.")
 )

@@ -56,6 +56,7 @@ func held() []overview.Sample {
 	key := func(key string, n uint64) api.KeyStat { return api.KeyStat{Key: key, Waiting: n} }
 	return []overview.Sample{{At: time.Now(), NoisyTenants: 1, NoisyWaiting: 100, Noisy: map[string]bool{"bigcorp": true}, QueueStatus: &api.QueueStatus{
 		QueueSummary: api.QueueSummary{Name: "jobs", Waiting: 108, InFlight: 1, Dead: 6, Bytes: 4711}, Stored: 109, KeysTotal: 4,
+		Usage: &api.Usage{WorkerSeconds: 60, RecentSeconds: 8}, Busiest: []api.KeyStat{{Key: "bigcorp", Usage: &api.Usage{RecentSeconds: 6}}},
 		LevelStats: []api.LevelStat{{Waiting: 8, InFlight: 1, OldestAgeSeconds: 1.5}, {Priority: 1, Waiting: 100, Delayed: 9}},
 		Keys:       []api.KeyStat{key("bigcorp", 100), key("zebra\"\n\\", 4), key("small", 3), key("", 1)},
 	}}}
