@@ -137,3 +137,13 @@ func (p *pinned) compare(before *Ends, now Ends) error {
 	}
 	return nil
 }
+
+// reused reports whether a new message has a sequence that the journal knows of an earlier one. The term must end before it hears
+// of a message beyond the old end: that would erase the evidence that the next leader needs.
+func (l *leader) reused(m *queue.Message) bool {
+	if l.q == nil || l.m.breaks(ruleCut) {
+		return false
+	}
+	seen := l.q.State().Seen
+	return m.Seq <= seen.Seq && m.Stored.After(seen.At)
+}

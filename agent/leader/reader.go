@@ -35,6 +35,10 @@ const recountEvery = 5 * time.Second
 
 // Stored implements Server.
 func (l *leader) Stored(m *queue.Message) {
+	if l.reused(m) {
+		l.stop(errReplaced.Error())
+		return
+	}
 	l.tracked().Stored(m)
 	if m.Replaces != nil {
 		l.replaces(m.Replaces)

@@ -204,7 +204,7 @@ func (a *simAgent) pull() {
 	}
 	a.pulling, a.called = true, false
 	sent := a.s.now
-	a.member.Take(Take{Max: free, Fence: fence}, func(r TakeResult) {
+	a.member.Take(Take{Max: free, Park: a.s.w.distance > 0, Fence: fence}, func(r TakeResult) {
 		a.pulling = false
 		for _, m := range r.Taken {
 			a.deliver(m, r.No, sent, fence)
@@ -212,7 +212,7 @@ func (a *simAgent) pull() {
 		switch {
 		case r.State == Wait:
 			a.after(a.s.between(10*ms, 30*ms), a.pull)
-		case r.State == "", a.called:
+		case r.State == "", r.Parks && a.s.w.distance > 0, a.called:
 			a.pull()
 		}
 	})

@@ -22,6 +22,8 @@ type simServer struct {
 	leading int64            // the term of the last record that began one
 	syncedQ func()           // goes back to what was synced
 	syncedJ func()
+
+	journalBytes int // its max_bytes; 0: none
 }
 
 // simMessage is a message of the queue's stream.
@@ -98,6 +100,9 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 	}
 	if v.full() {
 		return 0, ErrNoRoom
+	}
+	if v.atLimit(len(data)) {
+		return 0, ErrAtLimit
 	}
 	r, err := journal.Decode(data)
 	if err != nil {

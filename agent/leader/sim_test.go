@@ -62,7 +62,10 @@ type weather struct {
 	rates           bool    // for all, and for each tenant
 	unruly          bool    // see the function of that name
 	credit          int     // messages of an app at a time
-	define          func(*config.Queue)
+
+	distance time.Duration // added to every packet's way; members park their takes
+	script   func(*sim)    // schedules further faults
+	define   func(*config.Queue)
 }
 
 // fair is the weather of most runs.
@@ -104,6 +107,12 @@ var weathers = []struct {
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
 	{"operators", func(w *weather) { w.operators, w.limit, w.messages = true, 2, 2 }},
 	{"ring", func(w *weather) { w.ring, w.slow, w.messages = 8, 0.3, 3 }},
+	{"journal purged", tampered((*sim).purgeJournals)},
+	{"journal capped", tampered((*sim).capJournal)},
+	{"restored", tampered((*sim).restoreBackups)},
+	{"held", func(w *weather) { w.script = (*sim).holdLeaders }},
+	{"parked", func(w *weather) { w.distance = ms }},
+	{"parked, calm", func(w *weather) { calm(w); w.distance = ms }},
 	{"power", func(w *weather) { w.power = true }},
 	{"power only", func(w *weather) { w.power, w.only, w.nack = true, "server", 0.5 }},
 	{"full", func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
@@ -191,6 +200,9 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 		}
 	}
 	s.at(s.between(100*ms, 3*sec), s.fault)
+	if w.script != nil {
+		w.script(s)
+	}
 	if w.power {
 		s.syncs()
 	}

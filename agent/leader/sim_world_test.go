@@ -47,7 +47,7 @@ func (s *sim) lat() time.Duration {
 	case s.p(0.02):
 		return s.between(1*ms, 20*ms)
 	}
-	return s.between(50*time.Microsecond, 400*time.Microsecond)
+	return s.w.distance + s.between(50*time.Microsecond, 400*time.Microsecond)
 }
 
 // way is what an agent cannot reach, and in which direction.
@@ -151,6 +151,9 @@ func (a *simAgent) Ask(r *Request, done func(*Answer, error), work func()) {
 				}
 				copied := *r
 				answer := func(x *Answer) {
+					if a.dead && x.Undelivered != nil {
+						b.after(s.lat(), x.Undelivered)
+					}
 					back(func() {
 						if r.Beat != nil && x.State != Wait && x.State != Gone { // that it trusts
 							a.hears(sent)
