@@ -48,7 +48,7 @@ func (q *trackedQueue) overhear(subject, text string) (messages, bytes *atomic.I
 	return messages, bytes
 }
 
-func outputOf(bytes int) api.JSON { return api.JSON(`"` + strings.Repeat("<", bytes-2) + `"`) }
+func outputOf(bytes int) api.JSON { return api.JSON(`"` + strings.Repeat("x", bytes-2) + `"`) }
 
 // All agents are killed after a failure, during the last attempt, and after the end.
 func TestJobStorySurvivesAllAgents(t *testing.T) {
@@ -155,7 +155,7 @@ func TestMissingJobHistoryStopsNothing(t *testing.T) {
 	}
 	equal(t, "an ack", a.say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
 	equal(t, "an ack with an output", a.say(held[1], api.Settlement{Result: api.Ack, Output: "17"}), api.StatusUnavailable)
-	eventually(t, "the log says why", patience, func() bool { return strings.Contains(q.leader.out.String(), "history cannot be written") })
+	eventually(t, "the log says why", patience, func() bool { return strings.Contains(q.leader.errs.String(), "history cannot be written") })
 	if _, err := q.jetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}

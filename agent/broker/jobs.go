@@ -45,6 +45,15 @@ func (c *Client) initJobs() error {
 	return nil
 }
 
+// LastSeq returns the sequence of the newest message that a queue has stored. Its leader may not have heard of that yet.
+func (c *Client) LastSeq(ctx context.Context, queue string) (uint64, error) {
+	info, err := c.wire.Info(ctx, c.names.Stream(queue), "", 0)
+	if err != nil {
+		return 0, err
+	}
+	return info.State.LastSeq, nil
+}
+
 // report tells a queue's tracker something.
 func (c *Client) report(queue string, q tracker.Query) error {
 	if c.Lead == nil {

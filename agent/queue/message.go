@@ -18,6 +18,7 @@ type Message struct {
 	Plan    string           // that it names for its tenant; "": none
 	Expires time.Time        // not to be handed out from then on; the zero time is never
 	ID      string           // of its publisher's; "": none
+	Delayed string           // the handle that it had while it was delayed; "": none
 	Size    int              // of what is kept in memory
 	Cost    *int64           // declared by its publisher; nil: 1
 	Timeout time.Duration    // of one attempt; 0: the queue's

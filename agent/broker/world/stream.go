@@ -44,6 +44,8 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 			q.Plan = values[0]
 		case strings.EqualFold(name, headers.ID):
 			q.ID = values[0]
+		case strings.EqualFold(name, headers.Delayed):
+			q.Delayed = values[0]
 		case strings.EqualFold(name, headers.Expires):
 			q.Expires = headers.ParseExpiry(values[0])
 		}

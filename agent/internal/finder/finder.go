@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -18,6 +19,10 @@ const (
 	defaultPage = 100
 	// pageBytes ends a page early whose jobs have large outputs.
 	pageBytes = 16 << 20
+	// queriesAtATime bounds the queries to one leader. A crowd of callers queues here, where it costs nothing.
+	queriesAtATime = 8
+	// turnWithin is how long a query may queue.
+	turnWithin = 25 * time.Second
 	// stuckAfter is how long a query may stay at one place, while the leader builds an index.
 	stuckAfter = 2 * time.Minute
 	// stuckPause is the pause before it is asked again then.
@@ -38,10 +43,21 @@ type Finder struct {
 	Inbox string
 
 	waiters waiters
+	turns   sync.Map // queue -> chan struct{}, which holds one for each query under way
 }
 
-// Ask sends one query to a queue's tracker. Errors are *api.Error.
-func (f *Finder) Ask(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
+// ask sends one query to a queue's tracker.
+func (f *Finder) ask(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
+	found, _ := f.turns.LoadOrStore(queue, make(chan struct{}, queriesAtATime))
+	turns := found.(chan struct{})
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+	case <-time.After(turnWithin):
+		return r, &api.Error{Code: api.CodeOverloaded, Message: "too many lookups wait for the leader of queue " + queue + ": try again"}
+	case <-ctx.Done():
+		return r, ctx.Err()
+	}
 	answer, err := f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
 	if err != nil {
 		return r, err
@@ -63,7 +79,7 @@ func (f *Finder) gather(ctx context.Context, queue string, q tracker.Query) (all
 	most, size, moved := q.Max, 0, time.Now()
 	for {
 		q.Max = most + 1 - len(all.Found) // one more shows whether there is a next page
-		r, err := f.Ask(ctx, queue, q)
+		r, err := f.ask(ctx, queue, q)
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {

@@ -3,7 +3,6 @@ package tracker
 import (
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
@@ -135,10 +134,9 @@ func (s *search) merge(job *api.Job, positions []uint64) error {
 
 // entry reads an entry of the history; nil if it was dropped.
 func (s *search) entry(pos uint64) (*api.Job, error) {
-	read, _ := s.batches.LoadOrStore(history.BatchOf(pos), sync.OnceValues(func() (*wire.Stored, error) {
+	batch, err := s.batches.read(history.BatchOf(pos), func() (*wire.Stored, error) {
 		return s.Wire.Read(s.ctx, s.history.stream, wire.Look{Seq: history.BatchOf(pos)})
-	}))
-	batch, err := read.(func() (*wire.Stored, error))()
+	})
 	if batch == nil {
 		return nil, err
 	}

@@ -68,6 +68,9 @@ func (t *Tracker) ended(c *queue.Transition) {
 	op := c.Op
 	defer t.stories.forget(op.Seq)
 	t.finishedSinceSweep = true
+	if op.Why == journal.Dead {
+		t.dead.outdate()
+	}
 	if t.q.Definition().History == nil && len(t.watches.all) == 0 && !journal.Withdraws(op.Why) {
 		return
 	}

@@ -22,6 +22,8 @@ const (
 	scanPause = 10 * time.Second
 	// earlyRows bounds the notices that are kept while the index catches up.
 	earlyRows = 1 << 16
+	// trustFor is how long an index of a stream that only the leader writes counts as complete, without a look at the stream.
+	trustFor = time.Second
 	// idleIndex is how long an index that nobody uses is kept.
 	idleIndex = time.Hour
 )
@@ -42,6 +44,7 @@ type follower[R any] struct {
 	t      *Tracker
 	stream string
 	scans  bool                 // agents may make consumers on the stream
+	own    bool                 // only the leader adds to the stream, and it calls heard or outdate
 	parse  func(*wire.Stored) R // runs off the loop
 
 	// Owned by the loop.
@@ -49,9 +52,19 @@ type follower[R any] struct {
 	next  uint64 // every stored message below it is indexed; 0 while nobody has asked
 	epoch int    // counts resets, so that a read from before one is discarded
 	used  time.Time
+	trust trust
 	round *round        // nil unless the follower is catching up
 	early []numbered[R] // consecutive notices beyond next
 }
+
+// trust says whether an index is known to be complete.
+type trust struct {
+	checked  time.Time // when the last sync began that reached the stream's end
+	outdated time.Time // when the stream last got a message that the index may lack
+	messages uint64    // in the stream when it was checked
+}
+
+func (f *follower[R]) outdate() { f.trust.outdated = time.Now() }
 
 // round is the time until a follower has indexed more, or has stopped.
 type round struct {
@@ -61,6 +74,9 @@ type round struct {
 
 // heard takes the notice of a stored message.
 func (f *follower[R]) heard(seq uint64, row R) {
+	if seq > f.next {
+		f.outdate()
+	}
 	switch n := len(f.early); {
 	case seq == f.next:
 		f.index.Add(seq, row)
@@ -78,6 +94,7 @@ func (f *follower[R]) reset() {
 	f.index.DropBelow(f.next)
 	f.next, f.early = 0, nil
 	f.epoch++
+	f.outdate()
 	f.endRound(nil)
 }
 
@@ -99,8 +116,13 @@ func (f *follower[R]) endRound(err error) {
 // It returns how many messages the stream holds. At the deadline it returns errAskAgain, and the index goes on warming.
 func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uint64, err error) {
 	var before uint64
-	if err := f.t.on(func() { before = f.next }); err != nil {
+	var known trust
+	if err := f.t.on(func() { before, known = f.next, f.trust }); err != nil {
 		return 0, err
+	}
+	began := time.Now()
+	if f.own && known.checked.After(known.outdated) && began.Sub(known.checked) < trustFor {
+		return known.messages, nil
 	}
 	info, err := f.t.Wire.Info(f.t.ctx, f.stream, "", 0)
 	if errors.Is(err, wire.ErrStreamMissing) {
@@ -114,7 +136,7 @@ func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uin
 	}
 	for {
 		var r *round
-		if err := f.t.on(func() { r = f.reach(info.State.FirstSeq, info.State.LastSeq, enough) }); err != nil || r == nil {
+		if err := f.t.on(func() { r = f.reach(info, began, enough) }); err != nil || r == nil {
 			return info.State.Messages, err
 		}
 		select {
@@ -129,12 +151,17 @@ func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uin
 	}
 }
 
-// reach starts to catch up with a stream's ends. It returns the round to wait for; nil if there is no need.
-func (f *follower[R]) reach(first, last uint64, enough func() bool) *round {
+// reach starts to catch up with a stream as it was when asked. It returns the round to wait for; nil if there is no need.
+func (f *follower[R]) reach(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
+	first, last := info.State.FirstSeq, info.State.LastSeq
 	f.used = time.Now()
 	f.next = max(f.next, first, 1)
 	f.index.DropBelow(first)
-	if f.next > last || enough != nil && enough() {
+	if f.next > last {
+		f.trust.checked, f.trust.messages = asked, info.State.Messages
+		return nil
+	}
+	if enough != nil && enough() {
 		return nil
 	}
 	if f.round == nil {

@@ -75,8 +75,8 @@ func (t *Tracker) makeIndexes() {
 	t.queuedRows.q = t.q
 	t.queued = follower[queuedRow]{t: t, stream: t.Names.Stream(t.name), scans: true, parse: t.parseQueued, index: &t.queuedRows}
 	t.delayed = follower[*sideRow]{t: t, stream: t.Names.DelayStream(t.name), parse: t.parseDelayed, index: &t.delayedRows}
-	t.dead = follower[*sideRow]{t: t, stream: t.Names.DeadStream(t.name), scans: true, parse: t.parseDead, index: &t.deadRows}
-	t.history = follower[history.Contents]{t: t, stream: t.Names.History(t.name), scans: true, parse: t.parseBatch, index: &t.catalog}
+	t.dead = follower[*sideRow]{t: t, stream: t.Names.DeadStream(t.name), scans: true, own: true, parse: t.parseDead, index: &t.deadRows}
+	t.history = follower[history.Contents]{t: t, stream: t.Names.History(t.name), scans: true, own: true, parse: t.parseBatch, index: &t.catalog}
 }
 
 func (t *Tracker) lineOf(s *wire.Stored) string {

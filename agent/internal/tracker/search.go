@@ -32,7 +32,6 @@ type search struct {
 	watch    *watch // owned by the loop
 
 	catalogued func() error // syncs the catalog, once
-	batches    sync.Map     // sequence -> func() (*wire.Stored, error): the jobs of a page share batches
 }
 
 // ref is a place where a job of the answer may be.

@@ -7,10 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/internal/history"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -37,11 +34,7 @@ func originOf(m *queue.Message) origin {
 	if m == nil || m.Stored.IsZero() {
 		return origin{}
 	}
-	o := origin{id: m.ID, stored: m.Stored}
-	if content, ok := m.Content.(*nats.Msg); ok {
-		o.handle = content.Header.Get(headers.Delayed)
-	}
-	return o
+	return origin{id: m.ID, handle: m.Delayed, stored: m.Stored}
 }
 
 // fill completes a job that lacks its origin.

@@ -43,10 +43,11 @@ type Parts struct {
 // Tracker follows the jobs of a queue for one term of its leader.
 type Tracker struct {
 	Parts
-	name  string
-	ctx   context.Context // ends with the term, and with it every goroutine of the tracker
-	stop  context.CancelFunc
-	turns chan struct{} // holds one for each query under way
+	name    string
+	ctx     context.Context // ends with the term, and with it every goroutine of the tracker
+	stop    context.CancelFunc
+	turns   chan struct{} // holds one for each query under way
+	batches batchCache
 
 	// Owned by the loop.
 	q        *queue.Queue
@@ -114,6 +115,7 @@ func (t *Tracker) upkeep() {
 	t.stories.sweep(now, &t.q.State().Finished)
 	t.sweepIndexes(now)
 	t.trimHistory()
+	t.batches.clear()
 	t.tidyIDs(now)
 }
 

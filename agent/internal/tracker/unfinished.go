@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -60,7 +58,7 @@ func (s *search) readDelayed(pos uint64) (*Found, error) {
 	return &Found{Job: s.Delays.Job(s.def, stored), Open: true}, nil
 }
 
-// message reads a message of the queue, and keeps only its headers; nil if there is none.
+// message reads a message of the queue, without its content; nil if there is none.
 func (t *Tracker) message(seq uint64) (*queue.Message, error) {
 	s, err := t.Wire.Read(t.ctx, t.queued.stream, wire.Look{Seq: seq})
 	if s == nil {
@@ -68,7 +66,7 @@ func (t *Tracker) message(seq uint64) (*queue.Message, error) {
 	}
 	return &queue.Message{
 		Seq: seq, Stored: s.Time, Line: t.lineOf(s), ID: headers.Read(s.Header).ID,
-		Expires: headers.ParseExpiry(s.Header.Get(headers.Expires)), Content: &nats.Msg{Header: s.Header},
+		Expires: headers.ParseExpiry(s.Header.Get(headers.Expires)), Delayed: s.Header.Get(headers.Delayed),
 	}, nil
 }
 

@@ -14,6 +14,7 @@ type Case struct {
 
 	tenants  int    // of the backlog, on each of three levels
 	whale    int    // messages of one more tenant, stored before all others
+	ids      bool   // every message has one
 	single   bool   // one message a request; false: as package client does it
 	settings string // more of the queue's
 	by       string // what tenants share; "" is turns
@@ -29,6 +30,8 @@ var Cases = []Case{
 	{Name: "Work/tenants=10/time", Shows: "the same, sharing worker time", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, by: "time"},
 	{Name: "Work/tenants=10/limits", Shows: "the same with limits that never bind", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
 		settings: "limits: {in_flight: 100000, rate: 1000000/s}, plans: {default: {in_flight: 100000, rate: 1000000/s}}"},
+	{Name: "Work/tenants=10/history", Shows: "the same with a history, and an id on every job", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
+		settings: "history: 24h", ids: true},
 	{Name: "Work/tenants=10/active", Shows: "the same with a single active consumer", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
 		settings: "single_active_consumer: true"},
 	{Name: "Work/tenants=10/pull=1", Shows: "the same, and apps ask for one message at a time", measure: (*bench).queue, beside: "Work/plain", tenants: 10, single: true},

@@ -123,7 +123,11 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case) error {
 			levels = 1 // none but the whale's level
 		}
 		for i := range b.Messages {
-			fmt.Fprintf(out, "{\"data\":%q,\"priority\":%d,\"key\":\"tenant-%d\"}\n", data, i%levels, i/levels%c.tenants)
+			id := ""
+			if c.ids {
+				id = fmt.Sprintf(`,"id":"order-%d"`, i)
+			}
+			fmt.Fprintf(out, "{\"data\":%q,\"priority\":%d,\"key\":\"tenant-%d\"%s}\n", data, i%levels, i/levels%c.tenants, id)
 		}
 		_ = out.Close()
 	}()
