@@ -960,8 +960,10 @@ components:
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
     LevelOverview:
       type: object
-      required: [priority, waiting, in_flight, delayed, oldest_age_seconds, delivered_per_second]
+      required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds, delivered_per_second]
       properties:
+        runnable: {type: integer}
+        usage: {$ref: "#/components/schemas/Usage"}
         priority: {type: integer}
         name: {type: string}
         waiting: {type: integer}
@@ -1019,7 +1021,7 @@ components:
       properties: {queues: {type: array, items: {$ref: "#/components/schemas/QueueSummary"}}}
     QueueStatus:
       type: object
-      required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, definition, levels, keys, keys_total, oldest_age_seconds, limits, held_back, controls, leader]
+      required: [runnable, oldest_runnable_seconds, name, priority_levels, waiting, in_flight, delayed, dead, bytes, definition, levels, keys, keys_total, oldest_age_seconds, limits, held_back, controls, leader]
       properties:
         name: {type: string}
         priority_levels: {type: integer}
@@ -1054,7 +1056,7 @@ components:
         next: {type: string, format: date-time, description: when it publishes its next message}
     LevelStat:
       type: object
-      required: [priority, waiting, in_flight, delayed, oldest_age_seconds]
+      required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds]
       properties:
         priority: {type: integer}
         name: {type: string}

@@ -41,6 +41,7 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 		switch ours := out && r.Boot == b.Boot; {
 		case ours && r.Take == h.Take:
 			if agreed++; !h.Keep && q.revoking(h.Seq) {
+				q.jobs.Get(h.Seq).Told = true
 				revoked = append(revoked, q.revocation(h.Seq, h.Take))
 			}
 		case !ours || r.Take < b.Open: // otherwise the answer is on its way
@@ -65,7 +66,7 @@ func (q *Queue) reclaim(b *Beat) {
 	for seq := range q.jobs.HeldBy(b.Boot) {
 		switch r, _ := q.delivery(seq); {
 		case r.Take >= b.Open || takes[seq] == r.Take:
-		case q.revoking(seq): // an older agent lets go of it as soon as it is told
+		case q.jobs.Get(seq).Told: // an older agent lets go of it as soon as it is told
 			q.end(&r, Settlement{Seq: seq, Result: TimedOut})
 		default:
 			q.end(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})

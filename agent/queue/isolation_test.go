@@ -319,3 +319,12 @@ func TestAStartThatNoAppSawIsRefunded(t *testing.T) {
 	f.failover()
 	f.expect(1, api.HeldByRate)
 }
+
+func TestAJobThatNeverArrivedDoesNotTimeOut(t *testing.T) {
+	s := newStream(t, config.Queue{Timeout: time.Second, Retry: config.Retry{MaxAttempts: 1}})
+	s.publish("p0.a")
+	s.next(1)
+	s.now = s.now.Add(3 * time.Second)
+	s.q.Beat(s.now, &Beat{Boot: "b", Open: s.take + 1})
+	s.expect(1, "")
+}

@@ -30,11 +30,12 @@ const (
 // HasSlot reports whether a job in this state counts as in flight.
 func (s State) HasSlot() bool { return s == Running || s == Revoking }
 
-// Job is an entry of the table. The table's owner may set Ticket, and nothing else.
+// Job is an entry of the table. The table's owner may set Told and Ticket, and nothing else.
 type Job struct {
 	Seq       uint64
 	State     State
 	Isolation journal.Isolation
+	Told      bool // a beat has named the running attempt, and was answered with its revocation
 	Group     *Group
 	Since     journal.Instant  // when it started; if it waits, from when on it may start
 	Ticket    fairshare.Ticket // of the running attempt

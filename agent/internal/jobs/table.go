@@ -138,7 +138,7 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		t.jobs[seq] = j
 	}
 	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise it is still the same attempt
-		j.Isolation = min(f.isolation, journal.Alone)
+		j.Isolation, j.Told = min(f.isolation, journal.Alone), false
 		if j.Since = f.since; j.Since == 0 {
 			j.Since = now
 		}
