@@ -69,6 +69,7 @@ func (r *release) python() error {
 	top := name + "-" + version + "/"
 	files := []entry{
 		{name: top + "PKG-INFO", data: about, mode: 0o644}, {name: top + "pyproject.toml", data: text, mode: 0o644},
+		{name: top + "build_backend.py", path: filepath.Join(source, "build_backend.py"), mode: 0o644},
 		{name: top + "LICENSE", path: filepath.Join(r.source, "LICENSE"), mode: 0o644}, {name: top + p.Readme, path: filepath.Join(source, p.Readme), mode: 0o644},
 	}
 	for _, f := range module {
