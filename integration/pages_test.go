@@ -96,6 +96,8 @@ func read(t *testing.T, p *page) {
 		"PYTHONPATH=clients/python", "PYTHONPATH=$REPOSITORY/clients/python",
 		"npm install --no-save ./clients/node", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
 		"pip install fairlead-client", "export PYTHONPATH=$REPOSITORY/clients/python",
+		"pip install /path/to/fairlead/clients/python", "export PYTHONPATH=$REPOSITORY/clients/python",
+		"npm install git+file:///path/to/fairlead", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
 		"go run worker.go", "go run $PWD/worker.go",
 		"npm install fairlead", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
 		"127.0.0.1:9464", fmt.Sprintf("127.0.0.1:%d", freePort(t)),
@@ -107,6 +109,12 @@ func read(t *testing.T, p *page) {
 		case "nats":
 			url = startNATSWith(t, `server_name: "nats-0"`).url
 			replaced = append(replaced, "nats://nats:4222", url)
+		case "flask":
+			if _, err := exec.LookPath("flask"); err != nil {
+				unavailable(t, err.Error())
+			}
+			port := freePort(t)
+			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port))
 		case "examples":
 			if err := os.CopyFS(filepath.Join(r.dir, "examples"), os.DirFS("../examples")); err != nil {
 				t.Fatal(err)
