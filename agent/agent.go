@@ -176,6 +176,8 @@ func (a *Agent) start(ctx context.Context) error {
 	}
 	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
 	a.group.Notify(a.groupChanged)
+	a.defs.takeover = newTakeover(a)
+	a.loops.Go(a.defs.takeover.run)
 	a.loops.Go(a.defs.run)
 	a.moveDue(cfg.Queues)
 	a.loops.Go(a.watchProblems)

@@ -18,6 +18,7 @@ import (
 // tries again until NATS does what the definitions say. One goroutine, so that a newer definition never loses to an older.
 type definer struct {
 	a         *Agent
+	takeover  *takeover
 	ready     chan struct{}       // closed when every queue was put into effect once
 	changed   chan struct{}       // written when other definitions are in force, read by run
 	reachable chan struct{}       // written when NATS is there (again), read by until
@@ -138,6 +139,7 @@ func (d *definer) define(ctx context.Context) error {
 		delete(d.effective, def.Name) // a stream that could not be changed may have been
 		err := d.a.client.Streams.Ensure(ctx, def)
 		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a stream with old settings can be led too
+			d.takeover.guard(def.Name)
 			d.a.seat(def.Name).Post(func(m *leader.Member) {
 				if err == nil {
 					m.Define(def)

@@ -1,0 +1,148 @@
+package legacy
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/nats-io/nats.go"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/bucket"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// AttemptsPrefix begins the keys of the records that [Store.Migrate] moves.
+const AttemptsPrefix = "attempts."
+
+// parallelRequests bounds the reads and deletions under way. JetStream's API has few workers.
+const parallelRequests = 16
+
+// attempt is the record attempts.<queue>.<seq> of a job that an old agent returned to its queue.
+type attempt struct {
+	Tries     int    `json:"tries"`
+	NotBefore int64  `json:"not_before"` // Unix milliseconds; 0 is at once
+	Error     string `json:"error"`
+	Dead      string `json:"dead"` // why the job was given up, if its dead letter may not be stored yet
+}
+
+// Store is the part of NATS that a migration touches. It needs only the rights of an agent that may lead.
+type Store struct {
+	Wire   *wire.Wire
+	Names  names.Names
+	Bucket *bucket.Bucket // must be loaded
+	Log    hclog.Logger
+}
+
+// Pending reports whether the bucket holds records of a queue's attempts.
+func (s Store) Pending(queue string) bool { return len(s.Bucket.List(AttemptsPrefix+queue+".")) > 0 }
+
+// Migrate moves a queue's attempts and backoffs from the bucket into its journal. It sends no request if there are none.
+// No old agent may be live. After an error, call it again before this agent leads.
+func (s Store) Migrate(ctx context.Context, queue string) error {
+	entries := s.Bucket.List(AttemptsPrefix + queue + ".")
+	if len(entries) == 0 {
+		return nil
+	}
+	last, err := s.Wire.Read(ctx, s.Names.Journal(queue), wire.Look{Last: s.Names.JournalSubject(queue)})
+	if err != nil {
+		return err
+	}
+	tail := journal.Entry{Record: &journal.Record{}}
+	if last != nil {
+		tail.Seq = last.Seq
+		if tail.Record, err = journal.Decode(last.Data); err != nil {
+			return err
+		}
+	}
+	if tail.Term == 0 { // otherwise the queue has had a leader, whose journal is newer than these records
+		ops, err := s.operations(ctx, queue, entries)
+		if err != nil {
+			return err
+		}
+		if err := s.write(ctx, queue, tail, ops); err != nil {
+			return fmt.Errorf("legacy: writing the journal: %w", err)
+		}
+		s.Log.Info("migrated attempts and backoffs into the journal", "queue", queue, "jobs", len(ops))
+	}
+	return inParallel(ctx, len(entries), func(ctx context.Context, i int) error { return s.Bucket.Delete(ctx, entries[i].Key) })
+}
+
+// operations translates the records of jobs that are still stored.
+func (s Store) operations(ctx context.Context, queue string, entries []bucket.Entry) ([]journal.Op, error) {
+	found := make([]*journal.Op, len(entries))
+	err := inParallel(ctx, len(entries), func(ctx context.Context, i int) (err error) {
+		found[i], err = s.operation(ctx, queue, entries[i])
+		return err
+	})
+	var ops []journal.Op
+	for _, op := range found {
+		if op != nil {
+			ops = append(ops, *op)
+		}
+	}
+	return ops, err
+}
+
+// operation translates one record, or returns nil if it describes no stored job.
+func (s Store) operation(ctx context.Context, queue string, e bucket.Entry) (*journal.Op, error) {
+	var old attempt
+	seq, err := strconv.ParseUint(e.Key[strings.LastIndexByte(e.Key, '.')+1:], 10, 64)
+	if err != nil || seq == 0 || json.Unmarshal(e.Value, &old) != nil {
+		s.Log.Warn("a record of attempts cannot be read; its job starts again at attempt 1", "key", e.Key)
+		return nil, nil
+	}
+	// The record names a consumer's lane, which need not be the job's subject.
+	job, err := s.Wire.Read(ctx, s.Names.Stream(queue), wire.Look{Seq: seq})
+	if job == nil {
+		return nil, err
+	}
+	op := &journal.Op{
+		Kind: journal.Back, Seq: seq, Line: strings.TrimPrefix(job.Subject, s.Names.SubjectPrefix(queue)),
+		Attempt: old.Tries, Why: old.Error, Final: old.Dead,
+	}
+	if old.NotBefore > 0 {
+		op.Until = time.UnixMilli(old.NotBefore)
+	}
+	return op, nil
+}
+
+// write appends operations behind the journal's last record. The records have no term, since nobody leads yet.
+func (s Store) write(ctx context.Context, queue string, tail journal.Entry, ops []journal.Op) error {
+	last := tail.Seq
+	for len(ops) > 0 {
+		count := 0
+		for room := int(s.Wire.NC.MaxPayload() / 4); room > 0 && count < len(ops); count++ {
+			room -= ops[count].Size()
+		}
+		record := journal.Record{From: tail.From, Ops: ops[:count]}
+		m := &nats.Msg{Subject: s.Names.JournalSubject(queue), Header: wire.ExpectLast(last), Data: record.Encode(nil)}
+		ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.Wire.Write(m, done) })
+		if err != nil {
+			return err
+		}
+		last, ops = ack.Sequence, ops[count:]
+	}
+	return nil
+}
+
+// inParallel runs a step for each index below n, and stops at the first error.
+func inParallel(ctx context.Context, n int, step func(context.Context, int) error) error {
+	steps, ctx := errgroup.WithContext(ctx)
+	steps.SetLimit(parallelRequests)
+	for i := range n {
+		steps.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return step(ctx, i)
+		})
+	}
+	return steps.Wait()
+}
