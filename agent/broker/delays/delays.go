@@ -138,7 +138,7 @@ func (d *Delays) List(ctx context.Context, q config.Queue, most int) (*api.Delay
 // under lists the delayed messages of a queue whose subjects match a filter, the earliest first. It also returns the server's time.
 func (d *Delays) under(ctx context.Context, queue, filter string) ([]names.Delayed, time.Time, error) {
 	prefix := d.Names.DelayPrefix(queue)
-	info, err := d.Wire.Subjects(ctx, d.Names.DelayStream(queue), prefix+filter)
+	info, err := d.Wire.SubjectsAnywhere(ctx, d.Names.DelayStream(queue), prefix+filter)
 	if err != nil {
 		return nil, time.Time{}, err
 	}

@@ -50,6 +50,7 @@ func Call(verb, stream, may string) Right {
 // nobody does; both show the right.
 func consumerCall(verb, stream, may string) Right {
 	r := Right{Subject: "$JS.API.CONSUMER." + verb + "." + stream + ".*", May: may, Body: refused}
+	r.Silent = verb == "MSG.NEXT" // behind a leaf node nothing says that nobody is there
 	if verb == "CREATE" {
 		r.Subject = "$JS.API.CONSUMER.CREATE." + stream + ".>"
 	}
