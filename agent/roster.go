@@ -59,6 +59,7 @@ func (a *Agent) grow(cfg *config.Config) error {
 func (r *roster) closeSeats() {
 	for _, s := range r.seats { // each by itself
 		s.Close()
+		s.counting.Wait()
 		s.world.Close()
 	}
 }

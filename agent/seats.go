@@ -2,6 +2,7 @@ package agent
 
 import (
 	"strconv"
+	"sync"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
@@ -18,7 +19,8 @@ import (
 // seat is this agent's part in a queue.
 type seat struct {
 	*leader.Seat
-	world *world.World
+	world    *world.World
+	counting sync.WaitGroup // counts of delayed messages that are under way
 }
 
 // joinQueues takes part in all queues of the file.
@@ -62,6 +64,12 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 		NewLeader: func() { a.client.Jobs.Wake(q.Name) },
 		Revoked:   func(list []queue.Holding) { a.book.Lose(q.Name, list) },
 		Work:      func() { a.work(q.Name) },
+		CountDelayed: func(done func([]uint64)) {
+			s.counting.Go(func() {
+				levels := a.countDelayed(q.Name)
+				loop.Post(func() { done(levels) })
+			})
+		},
 		Advised: func(advice queue.Advice) {
 			for _, cc := range a.readers(q.Name) {
 				a.capsule(cc.Name).Advise(q.Name, advice)
