@@ -62,6 +62,7 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 		Definition: q, Agent: a.settings().Agent.ID, Boot: a.client.Boot(), Watch: !a.settings().Coordination.Lead, World: w, Logger: a.log.Named("leader").With("queue", q.Name),
 		Track:     a.client.Tracking(loop),
 		NewLeader: func() { a.client.Jobs.Wake(q.Name) },
+		Holds:     map[string]string{starting: "this agent has not set the queue up yet"},
 		Revoked:   func(list []queue.Holding) { a.book.Lose(q.Name, list) },
 		Work:      func() { a.work(q.Name) },
 		CountDelayed: func(done func([]uint64)) {
