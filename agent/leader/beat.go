@@ -37,7 +37,7 @@ func (m *Member) sendBeat() {
 		b.Open = 0 // so that none is taken for lost
 	}
 	self := Peer{Features: journal.KnownFeatures(), Watch: m.o.Watch, Leads: m.o.Balance.add(0)}
-	self.Willing = m.mayLead() && m.defined > 0 && m.w.Now().Sub(m.election.failed) > keepBeats*m.o.Beat
+	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.failed) > keepBeats*m.o.Beat
 	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.beatAnswered, m.sendBeat)
 }
 

@@ -10,6 +10,11 @@
 //	                             │                  ├─────> journal         what was decided
 //	                             └─ nobody? leads   └─────> stream          reads, removals
 //
+// A term passes through named phases. DESIGN.md lists the parts that act in them.
+//
+//	candidate ──> recovering ──> serving ──> resigning ──> resigned
+//	    └─────────────┴─────────────┴────────────┴───────> stopped
+//
 // # The fence
 //
 // Each record of the journal says which one it follows, and JetStream refuses it when that is not the last one. So whoever is not

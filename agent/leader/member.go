@@ -83,7 +83,8 @@ type Member struct {
 	outbox   outbox
 	lull     lull
 	distance time.Duration // the shortest round trip to this leader; 0: not measured
-	defined  int           // calls of Define
+	defined  int           // changes of the definition
+	setUp    bool          // Define was called, so the agent has checked the streams
 	controls api.QueueControls
 	odd      map[string]bool // subjects that were warned of
 
@@ -329,6 +330,10 @@ func (m *Member) Control(set api.QueueControls) {
 
 // Define changes the definition that is in force.
 func (m *Member) Define(def config.Queue) {
+	m.setUp = true
+	if def.Hash() == m.o.Definition.Hash() { // as at every start; a change makes a leader index all its jobs again
+		return
+	}
 	m.o.Definition = def
 	m.defined++
 	if m.lead != nil && m.lead.q != nil {

@@ -60,11 +60,15 @@ func (q *Queue) Begin(now time.Time, first, last uint64) {
 	for subject, count := range q.state.Remains.Lines() {
 		notWaiting(subject, count)
 	}
-	for _, r := range q.state.Out { // counts only
-		notWaiting(r.Line, 1)
+	inHand := map[string]int{} // summed up first: there are far fewer subjects than jobs
+	for _, r := range q.state.Out {
+		inHand[r.Line]++
 	}
 	for _, b := range q.state.Back {
-		notWaiting(b.Line, 1)
+		inHand[b.Line]++
+	}
+	for subject, count := range inHand { // counts only
+		notWaiting(subject, count)
 	}
 	q.waiting, q.listing = q.listing, subjectCounts{}
 	q.backlog.Commit(q.state.Finished.Floor(), last, q.state.Begins)

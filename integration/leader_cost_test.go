@@ -1,0 +1,157 @@
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// overhear counts the messages that a server routes in a while, by the first tokens of their subjects.
+func overhear(t *testing.T, server *natsServer, during time.Duration) (total int, kinds map[string]int) {
+	t.Helper()
+	nc := server.connect()
+	defer nc.Close()
+	sub, err := nc.SubscribeSync(">")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds = map[string]int{}
+	for end := time.Now().Add(during); time.Now().Before(end); {
+		if m, err := sub.NextMsg(time.Until(end)); err == nil {
+			kind := strings.TrimRight(m.Subject, "0123456789")
+			if strings.HasPrefix(kind, nats.InboxPrefix) {
+				kind = "answers"
+			}
+			kinds[kind]++
+			total++
+		}
+	}
+	return total, kinds
+}
+
+func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
+	slow(t)
+	const queues, window = 50, 10
+	var names []string
+	for i := range queues {
+		names = append(names, fmt.Sprint("q", i))
+	}
+	yaml := "queues: [{name: " + strings.Join(names, "}, {name: ") + "}]\ncapsules: [{name: c, queues: [" + strings.Join(names, ", ") + "]}]\n"
+	server := startNATS(t)
+	first := startAgent(t, settings{id: "first", nats: server.url, yaml: yaml})
+	first.app("c").empty()
+	var apps sync.WaitGroup
+	t.Cleanup(apps.Wait)
+	agents := append(startPool(t, server, 2, yaml).runs, first)
+	for _, a := range agents[:2] {
+		apps.Go(func() {
+			for app := a.app("c"); t.Context().Err() == nil; {
+				_, _ = app.tryPull(1, 5*time.Second)
+			}
+		})
+	}
+	began, led := time.Now(), map[string]int{}
+	eventually(t, "leadership is even", 45*time.Second, func() bool {
+		time.Sleep(time.Second)
+		clear(led)
+		for _, name := range names {
+			led[first.queue(name).Leader]++
+		}
+		return slices.Max(slices.Collect(maps.Values(led))) < queues/3+4
+	})
+	t.Logf("after %v: %v", time.Since(began), led)
+	time.Sleep(5 * time.Second) // the members of a moved queue poll for a while
+	total, kinds := overhear(t, server, window*time.Second)
+	t.Logf("%.1f messages a second for each queue: %v", float64(total)/queues/window, kinds)
+	if total >= 10*queues*window {
+		t.Error("that is not under 10")
+	}
+	for _, a := range agents[:2] {
+		equal(t, "queues that moved twice", strings.Count(a.errs.String(), "handing the queue over"), 0)
+	}
+}
+
+// distantPair starts a leader and a member, each a round trip away from the server.
+func distantPair(t *testing.T, server *natsServer, yaml string, trip time.Duration) (lead, member *agent) {
+	t.Helper()
+	network := server.link(t)
+	lead = startAgent(t, settings{id: "lead", nats: network.url, yaml: yaml})
+	lead.app("c").empty()
+	network.change(linkState{delay: trip / 2})
+	return lead, startAgent(t, settings{id: "member", nats: network.url, yaml: yaml})
+}
+
+// awaitParked starts a pull, and returns when its take is on its way to be parked.
+func awaitParked(t *testing.T, nc *nats.Conn, a *agent) <-chan []api.Delivery {
+	t.Helper()
+	sub, err := nc.SubscribeSync("fl.lead.q")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	got := make(chan []api.Delivery, 1)
+	go func() {
+		all, _ := a.app("c").tryPull(1, patience)
+		got <- all
+	}()
+	eventually(t, "a take is parked", patience, func() bool {
+		m, err := sub.NextMsg(time.Second)
+		return err == nil && strings.Contains(string(m.Data), `"park"`)
+	})
+	return got
+}
+
+// A job that goes to the parked take of a dead agent comes back at once, and has used no attempt.
+func TestParkedTakeOfAKilledAgent(t *testing.T) {
+	t.Parallel()
+	server := startNATS(t)
+	lead, member := distantPair(t, server, strings.Replace(journalYAML, "name: q", "name: q, ack_wait: 10m", 1), 2*time.Millisecond)
+	nc := server.connect()
+	sub, err := nc.SubscribeSync("fl.lead.q")
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitParked(t, nc, member)
+	request, err := sub.NextMsg(patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	member.kill()
+	eventually(t, "the server has noticed", patience, func() bool {
+		_, err := nc.Request(request.Reply, nil, 50*time.Millisecond)
+		return errors.Is(err, nats.ErrNoResponders)
+	})
+	lead.publish("q", "job")
+	equal(t, "attempt", lead.app("c").take(1, 1)[0].Attempt, 1)
+}
+
+func TestParkedTakeSavesRoundTrips(t *testing.T) {
+	slow(t)
+	const trip = 100 * time.Millisecond
+	server := startNATS(t)
+	_, member := distantPair(t, server, journalYAML, trip)
+	nc := server.connect()
+	var took []time.Duration
+	for range 7 {
+		got := awaitParked(t, nc, member)
+		time.Sleep(2 * trip)
+		began := time.Now()
+		member.publish("q", "job")
+		all := <-got
+		took = append(took, time.Since(began))
+		member.say(all[0], api.Settlement{Result: api.Ack})
+	}
+	t.Logf("from publish to delivery: %v", took)
+	if slices.Min(took) > 4*trip { // the link delays packets that follow each other twice
+		t.Errorf("more than four round trips of %v", trip)
+	}
+}
