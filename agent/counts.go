@@ -97,6 +97,9 @@ func (a *Agent) askLeader(ctx context.Context, name string, d leader.Do) (*leade
 
 // purge finishes what waits, and with Cancel what apps have, part by part. It returns what was finished, also before an error.
 func (a *Agent) purge(ctx context.Context, name string, p leader.Purge) (done leader.Answer, err error) {
+	if p.Until == 0 {
+		p.Until, _ = a.client.LastSeq(ctx, name) // without it, the leader takes the newest that it knows
+	}
 	for most := p.Most; ; p.Most = max(most-done.Removed-done.Running, 0) {
 		answer, err := a.askLeader(ctx, name, leader.Do{Purge: &p})
 		if err != nil {

@@ -267,3 +267,57 @@ func TestJobWaitOutlastsTheLeaderAndADelay(t *testing.T) {
 	a.must("delayed", "cancel", "q", handle)
 	end("later:cancelled")
 }
+
+func TestJobHistoryWithPrintedPermissions(t *testing.T) {
+	t.Parallel()
+	const yaml = "queues: [{name: q, history: {max_jobs: 10}}]\n"
+	server := startNATSWith(t, fmt.Sprintf(
+		"authorization: {users: [{user: owner, password: owner}, {user: setup, password: setup, %s}, {user: worker, password: worker, %s}]}",
+		permissionsOf(t, yaml, "--setup"), permissionsOf(t, yaml)), nats.UserInfo("owner", "owner"))
+	q, worker := &trackedQueue{t: t, server: server}, signedIn(t, "worker", server.url, yaml)
+	for _, args := range [][]string{{"setup", "--config", signedIn(t, "setup", server.url, yaml).file}, {"validate", "--connect", "--config", worker.file}} {
+		if _, stderr, code := command(t, nil, args...); code != 0 {
+			t.Fatalf("%s: exit code %d, %s", args[0], code, stderr)
+		}
+	}
+	for round := range 2 { // the second agent has to index what the first one wrote
+		a := worker.run(t)
+		equal(t, "jobs in the history", len(a.listJobs("state=done")), 10*round)
+		a.submit("later", api.HeaderDelay, "1h")
+		a.must("cancel", "q", "--id", "later")
+		for i := range 12 {
+			a.submit(fmt.Sprint(round, "-", i))
+			a.runNext(api.Settlement{Result: api.Ack, Output: "1"})
+		}
+		eventually(t, "the history is trimmed", patience, func() bool { return q.historyStream().State.Msgs <= 20 })
+		a.stop()
+		if log := a.errs.String(); strings.Contains(strings.ToLower(log), "permissions violation") {
+			t.Errorf("a right is missing:\n%s", tail(log))
+		}
+	}
+	equal(t, "rights for a history that is off", strings.Contains(strings.ToLower(permissions(t)), "history"), false)
+}
+
+func TestJobHistoryOnAClusterThatLosesAServer(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	c := startCluster(t)
+	q := startTrackedOn(t, c.natsServer, "history: 1h, storage: {replicas: 3}")
+	for i := range 30 {
+		id := strconv.Itoa(i)
+		q.member.submit(id)
+		equal(t, "after its publish", q.member.states("id="+id), id+":waiting")
+		seq := q.member.runNext(api.Settlement{Result: api.Ack, Output: api.JSON(id)}).Seq
+		equal(t, "after its ack", string(q.member.jobBySeq(seq).Output), id)
+	}
+	leads := q.historyStream().Cluster.Leader
+	for _, n := range c.nodes {
+		if n.name == leads {
+			n.kill()
+		}
+	}
+	q.crash()
+	var list api.JobList
+	eventually(t, "the history answers", patience, func() bool { return q.member.operate("GET", jobsPath+"?state=done", "", &list) == nil })
+	equal(t, "jobs in the history", len(list.Jobs), 30)
+}

@@ -160,3 +160,24 @@ func TestCancelByIDReadsOneJob(t *testing.T) {
 		t.Errorf("%d reads and %d consumers for two cancellations", reads.Load(), consumers.Load())
 	}
 }
+
+func TestJobCallsUnderAReleasedLeader(t *testing.T) {
+	t.Parallel()
+	q := &trackedQueue{t: t, server: startNATS(t), yaml: "queues: [{name: q}]\n"}
+	q.leader = startAgent(t, settings{id: "old", nats: q.server.url, yaml: q.yaml, binary: releasedAgent(t, journalV1)})
+	q.startMember()
+	a := q.member
+	a.submit("dead")
+	a.runNext(api.Settlement{Result: api.Reject})
+	a.awaitDead("q", 1)
+	a.submit("x", api.HeaderDelay, "1h")
+	a.submit("x")
+	equal(t, "a duplicate", a.submit("x").Duplicate, true)
+	a.refusesJobCall("GET", jobsPath+"?id=x", "", api.CodeBroker, "older version")
+	equal(t, "cancel", a.must("cancel", "q", "--id", "x", "--key", "acme"), "cancelled 2 messages that waited, and 0 that apps worked on\n")
+	equal(t, "delayed jobs at the old agent", q.leader.queue("q").Delayed, 0)
+	a.must("dead", "retry", "q", "--id", "dead")
+	q.leader.stop()
+	q.startLeader()
+	equal(t, "after the upgrade", a.states(""), "dead:waiting")
+}

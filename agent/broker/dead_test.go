@@ -41,7 +41,7 @@ func newDeadRig(t *testing.T, change func(*config.Queue)) *rig {
 // dead lists the dead letters.
 func (r *rig) dead() []api.DeadLetter {
 	r.t.Helper()
-	list, err := r.Dead.List(within(r.t), r.q.Name, 1000)
+	list, err := r.firstDead(1000)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestHostileHeadersOfADeadMessage(t *testing.T) {
 	if _, err := r.Dead.Get(within(t), "orders", 1); !errors.Is(err, deadletters.ErrNotFound) {
 		t.Error(err)
 	}
-	if d, err := r.Dead.Next(within(t), "orders", 0); err != nil || d.Seq != seq {
+	if d, err := r.nextDead(0); err != nil || d.Seq != seq {
 		t.Error(d, err)
 	}
 }

@@ -204,13 +204,13 @@ func TestListAndPurge(t *testing.T) {
 	if got := seqs(r.dead()); !slices.Equal(got, want) {
 		t.Errorf("listed %v, want %v", got, want)
 	}
-	some, err := r.Dead.List(within(t), "orders", 7)
+	some, err := r.firstDead(7)
 	if err != nil || !slices.Equal(seqs(some), want[:7]) {
 		t.Errorf("the first 7: %v, %v", seqs(some), err)
 	}
 	var walked []uint64
 	for at := uint64(0); ; {
-		d, err := r.Dead.Next(within(t), "orders", at)
+		d, err := r.nextDead(at)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,7 +243,7 @@ func none[N int | uint64](n N, err error) error {
 func TestNoDeadLetterStream(t *testing.T) {
 	r := newRig(t, nil)
 	for what, ask := range map[string]func() error{
-		"list":  func() error { list, err := r.Dead.List(within(t), "orders", 1000); return none(len(list), err) },
+		"list":  func() error { list, err := r.firstDead(1000); return none(len(list), err) },
 		"count": func() error { n, err := r.Dead.Count(within(t), "orders"); return none(n, err) },
 		"one": func() error {
 			if _, err := r.Dead.Get(within(t), "orders", 1); !errors.Is(err, deadletters.ErrNotFound) {
@@ -252,7 +252,7 @@ func TestNoDeadLetterStream(t *testing.T) {
 			return nil
 		},
 		"next": func() error {
-			d, err := r.Dead.Next(within(t), "orders", 0)
+			d, err := r.nextDead(0)
 			if d != nil {
 				return none(1, err)
 			}
@@ -292,4 +292,22 @@ func TestARetryIsANewMessage(t *testing.T) {
 	if !again.Expires.IsZero() || again.Delayed != "" || again.Weight != 3000 || again.Headers["x-up"] != "1" {
 		t.Errorf("%+v", again)
 	}
+}
+
+// firstDead lists the oldest dead letters.
+func (r *rig) firstDead(most int) (list []api.DeadLetter, err error) {
+	page, err := r.Dead.Page(within(r.t), r.q.Name, deadletters.Filter{}, 0, most)
+	for _, d := range page {
+		list = append(list, d.DeadLetter)
+	}
+	return list, err
+}
+
+// nextDead returns the first dead letter from a position on, or nil.
+func (r *rig) nextDead(at uint64) (*deadletters.Letter, error) {
+	page, err := r.Dead.Page(within(r.t), r.q.Name, deadletters.Filter{}, at, 1)
+	if len(page) == 0 {
+		return nil, err
+	}
+	return page[0], nil
 }

@@ -78,15 +78,6 @@ func (l *Letters) read(queue string, s *wire.Stored) (d *Letter, ok bool) {
 	return d, true
 }
 
-// listMost is the most dead letters that one list has.
-const listMost = 1000
-
-// List returns a queue's dead letters without their payloads, the oldest first: at most most of them, 1 to 1,000. A queue whose
-// dead-letter stream does not exist has none. Errors wrap [wire.ErrUnavailable].
-func (l *Letters) List(ctx context.Context, queue string, most int) ([]api.DeadLetter, error) {
-	return l.list(ctx, queue, jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverAllPolicy}, min(max(most, 1), listMost))
-}
-
 // Latest returns the dead letters that died last, the last one first, at most most of them, without their payloads. It looks no further
 // back than four times as far: where many were taken out since, there can be fewer than there are. Errors wrap [wire.ErrUnavailable].
 func (l *Letters) Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error) {
@@ -129,12 +120,6 @@ func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, e
 	d.Content = headers.Show(d.data, headers.Read(d.header), 0)
 	d.Size = int64(len(d.Payload()))
 	return d, nil
-}
-
-// Next returns the first dead letter at or behind a position in the order in which they died. Positions begin at 0. It is nil when there
-// are no more. Errors wrap [wire.ErrUnavailable].
-func (l *Letters) Next(ctx context.Context, queue string, at uint64) (*Letter, error) {
-	return l.first(ctx, queue, wire.Look{Seq: max(at, 1), Filter: l.Names.DeadPrefix(queue) + ">"})
 }
 
 // first returns the first dead letter from a place on, or nil.

@@ -59,6 +59,13 @@ func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64,
 	}
 	// Only the stream's leader can say that there are no more. Its reads also serve when the server gives no consumer.
 	for scan := most; len(page) < most; scan = min(2*scan, scanMost) {
+		rest := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: look.Seq, FilterSubject: look.Filter}
+		if scan > 0 && l.Wire.Scan(ctx, l.Names.DeadStream(queue), rest, scan, take) != nil {
+			scan = 0
+		}
+		if len(page) == most {
+			break
+		}
 		next, err := l.Wire.Read(ctx, l.Names.DeadStream(queue), look)
 		if errors.Is(err, wire.ErrStreamMissing) {
 			return nil, nil
@@ -67,10 +74,6 @@ func (l *Letters) Page(ctx context.Context, queue string, f Filter, from uint64,
 			return page, err
 		}
 		take(next)
-		rest := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: look.Seq, FilterSubject: look.Filter}
-		if scan > 0 && len(page) < most && l.Wire.Scan(ctx, l.Names.DeadStream(queue), rest, scan, take) != nil {
-			scan = 0
-		}
 	}
 	return page, nil
 }

@@ -50,11 +50,12 @@ func (a *app) deadListCommand() *cobra.Command {
 		q := filter()
 		q.Max, q.After = *limit, *after
 		return c.DeadPage(ctx, args[0], q)
-	}, printDead)
+	}, func(w io.Writer, list *api.DeadList) { printDead(w, list, *after == "" && filter() == api.DeadQuery{}) })
 	return command
 }
 
-func printDead(w io.Writer, list *api.DeadList) {
+// printDead prints a page. Only for the first of an unfiltered list is it known how many follow.
+func printDead(w io.Writer, list *api.DeadList, first bool) {
 	t := newTable(w, "SEQ", "LEVEL", "KEY", "ID", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
 	for i := range list.Dead {
 		d := &list.Dead[i]
@@ -62,8 +63,11 @@ func printDead(w io.Writer, list *api.DeadList) {
 			shorten(summaryLine(d.LastError), 60))
 	}
 	t.flush()
+	if more := list.Total - uint64(len(list.Dead)); first && more > 0 {
+		fmt.Fprintf(w, "and %d more\n", more)
+	}
 	if list.Next != "" {
-		fmt.Fprintf(w, "%d of the queue's %d; next page: --after %s\n", len(list.Dead), list.Total, printable(list.Next))
+		fmt.Fprintf(w, "next page: --after %s\n", printable(list.Next))
 	}
 }
 
