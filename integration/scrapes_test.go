@@ -1,0 +1,62 @@
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+)
+
+// However many agents are scraped, JetStream is not asked to list tenants or delayed jobs for each of them.
+func TestScrapedAgentsShareOneCount(t *testing.T) {
+	t.Parallel()
+	agents, tenants, delayed := often(30, 4), often(100_000, 2000), often(20_000, 2000)
+	server := startNATS(t)
+	fleet := map[string]*agent{}
+	var first *agent
+	for i := range agents {
+		address := fmt.Sprint("127.0.0.1:", freePort(t))
+		fleet[address] = startAgent(t, settings{id: fmt.Sprint("agent", i), nats: server.url, probes: address, yaml: fairLevels})
+		if i == 0 {
+			first = fleet[address]
+		}
+	}
+	server.flood(tenants, func(i int) string { return fmt.Sprint("fl.q.jobs.p0.t", i) }, func(int) string { return "x" })
+	first.batchText("jobs", []byte(strings.Repeat(`{"data":"x","priority":0,"delay":"1h"}`+"\n", delayed)))
+	want := numbers{"fairlead_tenants{queue=jobs}": float64(tenants), "fairlead_delayed_messages{priority=0,queue=jobs}": float64(delayed)}
+	eventually(t, "everything is counted", patience, func() bool {
+		q := first.queue("jobs")
+		return q.KeysTotal == tenants && q.Delayed == uint64(delayed)
+	})
+	leader := first.queue("jobs").Leader
+
+	listings := countListings(t, server)
+	var scrapes sync.WaitGroup
+	for address := range fleet {
+		scrapes.Go(func() { _, _, _ = probe(address, "/metrics") }) // all at once; the figures are checked next
+	}
+	scrapes.Wait()
+	for address, a := range fleet {
+		a.shows(address, want)
+	}
+	equal(t, "listings", listings.Load(), 0)
+	equal(t, "the leader", first.queue("jobs").Leader, leader)
+}
+
+// countListings counts the requests that list the subjects of a stream, but for the search for delayed jobs that are due.
+func countListings(t *testing.T, server *natsServer) *atomic.Int64 {
+	t.Helper()
+	n, nc := new(atomic.Int64), server.connect()
+	_, err := nc.Subscribe("$JS.API.STREAM.INFO.*", func(m *nats.Msg) {
+		if text := string(m.Data); strings.Contains(text, `"subjects_filter":"fl.`) && !strings.Contains(text, ".due.") {
+			n.Add(1)
+		}
+	})
+	if err != nil || nc.Flush() != nil {
+		t.Fatalf("cannot watch JetStream's API: %v", err)
+	}
+	return n
+}
