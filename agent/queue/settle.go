@@ -139,7 +139,9 @@ func (q *Queue) setback(r *journal.Running, how Settlement) journal.Op {
 		if how.Result == TimedOut {
 			op.Why = cmp.Or(op.Why, "timeout: the attempt took longer than "+r.Terms.Timeout.String())
 		}
-		if how.Result == TimedOut || how.Crashed && r.Past.Losses >= suspectLosses {
+		// With a single active consumer, a backoff would stall the standby that takes over from a crashing app.
+		suspect := how.Crashed && r.Past.Losses >= suspectLosses && !q.def.SingleActiveConsumer
+		if how.Result == TimedOut || suspect {
 			delay = q.delay(&how, r.Attempt)
 		}
 	}
