@@ -14,7 +14,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// Shares of worker time are measured inside the handlers, after a warm-up.
+// Shares of worker time are measured inside the handlers, after a warm-up. That needs a quiet machine: the leader also charges a job for
+// its way to the handler and back, which must be short against 10 ms.
 const (
 	shareWarmUp = 2 * time.Second
 	shareSpan   = 20 * time.Second
@@ -123,6 +124,9 @@ func (r *shareRig) share(prefix string, least, most float64) {
 		if all += d; strings.HasPrefix(run.key, prefix) {
 			own += d
 		}
+	}
+	for _, k := range r.agents[1].queue("q").Busiest {
+		r.t.Logf("the leader counts %.1f s for %d jobs of %s", k.Usage.WorkerSeconds, k.Usage.Started, k.Key)
 	}
 	r.within("percent of worker time for "+prefix, 100*own/all, least, most)
 }

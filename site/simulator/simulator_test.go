@@ -39,3 +39,13 @@ func TestOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowJobsWinOnlyByTurns(t *testing.T) {
+	for workers := 1; workers <= 6; workers++ {
+		byTurns, byTime := SlowJobs(workers, 8)
+		percent := func(rounds [][]int) int { return 100 * strings.Count(names(rounds), "a") / (workers * len(rounds)) }
+		if turns, time := percent(byTurns), percent(byTime); turns < 85 || time < 45 || time > 58 {
+			t.Errorf("%d workers: the slow tenant has %d %% by turns and %d %% by time", workers, turns, time)
+		}
+	}
+}

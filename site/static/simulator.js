@@ -4,7 +4,7 @@ const tenants = [
   { name: 'globex', jobs: 6, level: 1, weight: 1, limit: 7 },
   { name: 'initech', jobs: 2, level: 2, weight: 1, limit: 7 },
 ];
-const queue = { workers: 4 };
+const queue = { workers: 4, seconds: 8 };
 
 const levels = ['low', 'medium', 'high'];
 const unlimited = 7;
@@ -13,6 +13,7 @@ const fields = {
   level: { label: 'Priority', min: 0, max: 2, says: (n) => levels[n] },
   weight: { label: 'Weight', min: 1, max: 5 },
   limit: { label: 'At once', min: 1, max: unlimited, says: (n) => (n === unlimited ? 'any' : `${n} at most`) },
+  seconds: { label: 'acme’s jobs take', min: 1, max: 10, says: (n) => `${n} s, globex’s 1 s` },
   workers: { label: 'Workers', min: 1, max: 6 },
 };
 
@@ -66,6 +67,11 @@ function draw() {
   simulator.querySelector('.verdict').textContent = gains[most] > 0
     ? `${tenants[most].name}’s first job comes ${ordinal(after[most])}, not ${ordinal(before[most])}.`
     : 'Nobody is held up here. Give acme more jobs.';
+  const [byTurns, byTime] = globalThis.slowJobs(queue.workers, queue.seconds);
+  show('#by-turns', byTurns);
+  show('#by-time', byTime);
+  const [turns, time] = [byTurns.flat(), byTime.flat()].map((all) => Math.round((100 * all.filter((i) => i === 0).length) / all.length));
+  simulator.querySelector('.slow .verdict').textContent = `acme holds ${turns} % of the worker time by turns, and ${time} % by time.`;
 }
 
 const program = new Go();
@@ -75,4 +81,5 @@ settings.append(
   ...tenants.map((t, i) => element('fieldset', {}, element('legend', {}, square(i), ` ${t.name}`), ...['jobs', 'level', 'weight', 'limit'].map((name) => slider(t, name)))),
   element('fieldset', {}, element('legend', {}, 'All together'), slider(queue, 'workers')),
 );
+simulator.querySelector('.slow .settings').append(slider(queue, 'seconds'));
 draw();

@@ -1,7 +1,7 @@
 //go:build js
 
 // Command wasm is the simulator for a browser. It gives the page two functions, which take how many workers there are, and for
-// each tenant an array [jobs, level, weight, limit]. They return an array of rounds.
+// each tenant an array [jobs, level, weight, limit]. They return an array of rounds. A third one wraps simulator.SlowJobs.
 package main
 
 import (
@@ -13,6 +13,10 @@ import (
 func main() {
 	js.Global().Set("arrival", function(simulator.Arrival))
 	js.Global().Set("fairlead", function(simulator.Fairlead))
+	js.Global().Set("slowJobs", js.FuncOf(func(_ js.Value, args []js.Value) any {
+		byTurns, byTime := simulator.SlowJobs(args[0].Int(), args[1].Int())
+		return []any{array(byTurns), array(byTime)}
+	}))
 	select {}
 }
 
@@ -23,14 +27,17 @@ func function(simulate func(int, []simulator.Tenant) [][]int) js.Func {
 			t := args[1].Index(i)
 			tenants[i] = simulator.Tenant{Jobs: t.Index(0).Int(), Level: t.Index(1).Int(), Weight: t.Index(2).Int(), Limit: t.Index(3).Int()}
 		}
-		var rounds []any
-		for _, round := range simulate(args[0].Int(), tenants) {
-			var jobs []any
-			for _, i := range round {
-				jobs = append(jobs, i)
-			}
-			rounds = append(rounds, jobs)
-		}
-		return rounds
+		return array(simulate(args[0].Int(), tenants))
 	})
+}
+
+func array(rounds [][]int) (converted []any) {
+	for _, round := range rounds {
+		var jobs []any
+		for _, i := range round {
+			jobs = append(jobs, i)
+		}
+		converted = append(converted, jobs)
+	}
+	return converted
 }

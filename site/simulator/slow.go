@@ -1,0 +1,62 @@
+package simulator
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/fairlead/fairlead/fairshare"
+)
+
+// slowRounds is how many seconds SlowJobs shows.
+const slowRounds = 60
+
+// SlowJobs returns which tenant holds each worker in each second, when they share by turns and by time. Both tenants have a backlog. The
+// jobs of tenant 0 take so many seconds, and those of tenant 1 take one.
+func SlowJobs(workers, seconds int) (byTurns, byTime [][]int) {
+	var turns fairshare.Picker
+	var times fairshare.TimePicker
+	lengths := []time.Duration{time.Duration(max(seconds, 1)) * time.Second, time.Second}
+	for i := range lengths {
+		turns.Wake(strconv.Itoa(i), uint64(i))
+		times.Wake(0, strconv.Itoa(i), uint64(i))
+	}
+	byTurns = occupy(workers, lengths, func(_ time.Duration, j *job) {
+		j.key, _ = turns.Next()
+		turns.Serve(fairshare.One)
+	})
+	byTime = occupy(workers, lengths, func(now time.Duration, j *job) {
+		if j.key != "" {
+			times.End(now, j.key, j.ticket, lengths[j.tenant])
+		}
+		j.key, _ = times.Next(now)
+		j.ticket = times.Start(now, j.key, fairshare.One)
+	})
+	return byTurns, byTime
+}
+
+// job is what a worker does.
+type job struct {
+	key    string
+	tenant int
+	ticket fairshare.Ticket
+	ends   time.Duration
+}
+
+// occupy keeps all workers busy. next replaces the key of a job that has ended.
+func occupy(workers int, lengths []time.Duration, next func(now time.Duration, j *job)) (rounds [][]int) {
+	jobs := make([]job, workers)
+	for now := time.Duration(0); len(rounds) < slowRounds; now += time.Second {
+		round := make([]int, workers)
+		for i := range jobs {
+			j := &jobs[i]
+			if j.ends == now {
+				next(now, j)
+				j.tenant, _ = strconv.Atoi(j.key) // the keys are indexes
+				j.ends = now + lengths[j.tenant]
+			}
+			round[i] = j.tenant
+		}
+		rounds = append(rounds, round)
+	}
+	return rounds
+}
