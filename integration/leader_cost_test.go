@@ -48,7 +48,7 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 	yaml := "queues: [{name: " + strings.Join(names, "}, {name: ") + "}]\ncapsules: [{name: c, queues: [" + strings.Join(names, ", ") + "]}]\n"
 	server := startNATS(t)
 	first := startAgent(t, settings{id: "first", nats: server.url, yaml: yaml})
-	first.app("c").empty()
+	eventually(t, "the first agent leads all", patience, func() bool { return termsOf(first) >= queues })
 	var apps sync.WaitGroup
 	t.Cleanup(apps.Wait)
 	agents := append(startPool(t, server, 2, yaml).runs, first)

@@ -241,8 +241,21 @@ func (m *Member) abandonBefore(t time.Time) {
 func (m *Member) sweepLater() {
 	if !m.sweeping {
 		m.sweeping = true
-		m.w.After(m.o.Patience, m.sweep)
+		m.sweepIn(m.o.Patience)
 	}
+}
+
+// sweepIn schedules the next sweep. If its timer fires late, this agent stood still or is flooded, and the answers may be waiting
+// behind it: they get a moment more.
+func (m *Member) sweepIn(d time.Duration) {
+	due, grace := m.w.Now().Add(d), m.o.Beat/4
+	m.w.After(d, func() {
+		if m.w.Now().Sub(due) > grace {
+			m.w.After(grace, m.sweep)
+			return
+		}
+		m.sweep()
+	})
 }
 
 // sweep gives up requests that were not answered in time.
@@ -263,7 +276,7 @@ func (m *Member) sweep() {
 	for _, q := range late {
 		if done := q.done; done != nil {
 			q.done = nil
-			if !q.slow {
+			if !q.slow && now.Sub(m.outbox.answered) > m.o.Patience/2 { // a leader that confirms settlements is busy, not gone
 				m.unanswered(q.sent)
 			}
 			done(nil)
@@ -271,7 +284,7 @@ func (m *Member) sweep() {
 	}
 	if len(m.asked) > 0 && !m.sweeping {
 		m.sweeping = true
-		m.w.After(max(m.asked[0].until.Sub(m.w.Now()), time.Millisecond), m.sweep)
+		m.sweepIn(max(m.asked[0].until.Sub(m.w.Now()), time.Millisecond))
 	}
 }
 
@@ -330,6 +343,9 @@ func (m *Member) Control(set api.QueueControls) {
 
 // Define changes the definition that is in force.
 func (m *Member) Define(def config.Queue) {
+	if !m.setUp && m.term == 0 { // the streams were missing only because they were still being made
+		m.failures.clear(leading)
+	}
 	m.setUp = true
 	if def.Hash() == m.o.Definition.Hash() { // as at every start; a change makes a leader index all its jobs again
 		return

@@ -3,6 +3,7 @@ package leader
 import (
 	"encoding/base64"
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -21,7 +22,8 @@ const (
 // failure may wait for its dead letter, and an ack must not wait with it.
 type outbox struct {
 	acks, rejects, others lane
-	soon                  bool // a flush is scheduled
+	soon                  bool      // a flush is scheduled
+	answered              time.Time // when the leader last confirmed some
 }
 
 type lane struct {
@@ -143,6 +145,7 @@ func (m *Member) settled(n *lane, calls []settling, count int, a *Answer) {
 		return
 	}
 	n.flights--
+	m.outbox.answered = m.w.Now()
 	answers := a.Statuses
 	for _, c := range calls {
 		for i := range c.list {

@@ -135,7 +135,10 @@ func (m *Member) reportProblems() {
 		m.reports.relayed = m.lead.problems()
 	}
 	before := m.reports.told
-	m.reports.told = append(m.failures.problems(m.w.Now(), m.o.Beat), m.reports.relayed...)
+	m.reports.told = m.reports.relayed
+	if m.setUp { // until then the agent says what it is waiting for
+		m.reports.told = append(m.failures.problems(m.w.Now(), m.o.Beat), m.reports.relayed...)
+	}
 	if m.o.Problem == nil {
 		return
 	}
