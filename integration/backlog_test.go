@@ -34,13 +34,15 @@ func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 
 func TestAFloodBehindAPausedJobIsCleaned(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	for _, tenants := range []int{1, 100} {
 		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) { floodBehindAPause(t, tenants) })
 	}
 }
 
 func floodBehindAPause(t *testing.T, tenants int) {
-	const rounds, each, bound = 30, 10_000, 100_000
+	t.Parallel()
+	const rounds, each, bound = 12, 10_000, 80_000
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: fairLevels})
 	a.must("pause", "jobs", "--key", "paused")

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -61,8 +62,11 @@ capsules: [{name: main, queues: [q], concurrency: 256}]
 			t.Fatalf("%d of %d jobs arrived", len(done), n)
 		}
 		for _, d := range got {
-			if done[d.Seq] || d.Attempt == 1 && d.Seq < newest[d.Key] {
-				t.Fatalf("job %d of %q came twice or was skipped at first", d.Seq, d.Key)
+			if done[d.Seq] {
+				t.Fatalf("job %d came twice", d.Seq)
+			}
+			if d.Attempt == 1 && d.Seq < newest[d.Key] && !server.tookBack(d.Seq) {
+				t.Fatalf("job %d of %q was overtaken by %d", d.Seq, d.Key, newest[d.Key])
 			}
 			newest[d.Key] = max(newest[d.Key], d.Seq)
 			if d.Attempt == 1 && d.Seq%failEvery == 0 {
@@ -75,6 +79,32 @@ capsules: [{name: main, queues: [q], concurrency: 256}]
 	}
 	app.flush()
 	equal(t, "tenants", len(newest), tenants)
+	if strings.Contains(a.errs.String(), "a read has skipped") {
+		t.Error("only the search at the stream's leader has saved a job")
+	}
+}
+
+// tookBack reports whether the journal of queue q has taken a job back. A hand-out that does not reach the app in time is no
+// attempt, and is the only legitimate reason for a first attempt to come late.
+func (s *natsServer) tookBack(seq uint64) bool {
+	s.t.Helper()
+	js, err := jetstream.New(s.connect())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	stream, err := js.Stream(s.t.Context(), "FL_J_q")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	state := stream.CachedInfo().State
+	for at := state.LastSeq; at >= state.FirstSeq; at-- {
+		record, err := stream.GetMsg(s.t.Context(), at)
+		if err == nil && strings.Contains(string(record.Data), fmt.Sprintf(`"back":%d`, seq)) {
+			s.t.Logf("job %d was taken back unused", seq)
+			return true
+		}
+	}
+	return false
 }
 
 func TestARingEvictsReturnedJobsFirst(t *testing.T) {

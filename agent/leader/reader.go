@@ -12,6 +12,7 @@ import (
 
 // reader is the leader's state for listing and reading the stream.
 type reader struct {
+	skipped time.Time // when a skipped message was last logged
 	ends    Ends
 	looking bool   // at the ends of the stream
 	unheard uint64 // the last message of the stream when it was looked at, if nothing had been heard of that
@@ -184,6 +185,7 @@ func (l *leader) read() {
 			}
 			for _, m := range messages {
 				l.saw(m)
+				l.warnOfSkipped(r, m)
 			}
 			l.q.Got(r, messages, complete)
 			l.pump()
@@ -211,6 +213,14 @@ func (l *leader) miscounted(ends Ends) bool {
 		l.miscount = int(ends.Messages) - l.q.Size()
 	}
 	return l.miscount != 0 && l.miscount == before
+}
+
+// warnOfSkipped logs, at most once a minute, that a search has found a message that the reads had passed.
+func (l *leader) warnOfSkipped(r queue.Read, m *queue.Message) {
+	if r.Sure && m.Seq <= r.Last && l.q.Waits(m.Seq) && l.w.Now().Sub(l.skipped) > time.Minute {
+		l.skipped = l.w.Now()
+		l.m.log.Warn("a read has skipped a job; it is delivered late", "seq", m.Seq)
+	}
 }
 
 // saw notes a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.

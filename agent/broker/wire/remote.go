@@ -79,6 +79,12 @@ func (w *Wire) locate(ctx context.Context, stream string) (location, error) {
 	return w.lastLocation(stream), nil
 }
 
+// Local reports whether a stream is known to be in this agent's own cluster. It does not block.
+func (w *Wire) Local(stream string) bool {
+	at := w.lastLocation(stream)
+	return !at.remote && at.server == w.NC.ConnectedServerName()
+}
+
 // SawSize tells the wire of a stored message of so many bytes, headers included.
 func (w *Wire) SawSize(bytes int) {
 	if bytes > directHeaders && int64(bytes) > w.MaxPayload()-directHeaders {

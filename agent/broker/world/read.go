@@ -42,7 +42,8 @@ const (
 // a message does not name its sender, so only the stream's leader can confirm it.
 func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	x := &reading{Read: r, next: r.From, done: done}
-	if r.Sure {
+	// An agent that does not lead reads only large payloads, by sequence, and has yet to find out where the stream is.
+	if r.Sure || r.Filter == "" && !w.Wire.Local(w.Names.Stream(w.name)) {
 		w.confirm(x)
 		return
 	}

@@ -48,7 +48,7 @@ func (b *Backlog) search(reads []Read, c *Class) []Read {
 		return reads
 	}
 	c.searching = true
-	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Sure: true, upTo: c.disputed - 1, class: c})
+	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Last: c.disputed - 1, Sure: true, upTo: c.disputed - 1, class: c})
 }
 
 // gotSearch takes the answer of the stream's leader, and puts a skipped message in its place in the window.
