@@ -136,6 +136,7 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 	if err := d.Decode(&b); err != nil {
 		return err
 	}
+	b.Line, b.From, b.Why = shared(b.Line), shared(b.From), shared(b.Why)
 	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unique"
 )
 
 // rememberFinishers bounds for how many messages it is known which delivery finished them.
@@ -140,7 +141,7 @@ func (s *State) Apply(op *Op) {
 		} else {
 			r.Delivery = s.Back[op.Seq].From // it is put off again without another delivery
 		}
-		s.Back[op.Seq] = Returned{line, r.Token(), op.Attempt, op.Until, op.Why, op.Final, r.Plain || op.Plain, op.Past}
+		s.Back[op.Seq] = Returned{shared(line), r.Token(), op.Attempt, op.Until, shared(op.Why), op.Final, r.Plain || op.Plain, op.Past}
 	case Use, Revoke, Release:
 		s.applyIsolation(op)
 	case Fence:
@@ -166,6 +167,9 @@ func (s *State) Apply(op *Op) {
 		s.Begins[op.Line] = op.Seq
 	}
 }
+
+// shared returns one copy of a text for the many returned messages that have it. The original may be a slice of all their headers.
+func shared(text string) string { return unique.Make(text).Value() }
 
 // forget drops the older half of a map that has more entries than are remembered.
 func forget[T any](all map[string]T, age func(T) uint64) {
