@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test short race fuzz faults lint bench deploy release site ci clean
+.PHONY: help build run demo docs test short race fuzz faults torture lint bench deploy release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -33,6 +33,11 @@ fuzz: ## every fuzz target for 30 seconds
 
 faults: ## every fault that is to be survived, with a table; takes long
 	go run ./integration/faults
+
+SEED ?= 1
+FAULTS ?= 8
+torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
+	FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
 
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...

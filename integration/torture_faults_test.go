@@ -1,0 +1,252 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/client"
+)
+
+// tortureFaults are drawn without replacement. Each undoes what an operator would have to undo.
+var tortureFaults = []struct {
+	name   string
+	inject func(*torture)
+}{
+	{"kill a queue's leader", func(r *torture) { r.killAgent(r.leaderOf(r.anyQueue())) }},
+	{"kill all agents", (*torture).killAllAgents},
+	{"restart an agent cleanly", (*torture).restartAgent},
+	{"freeze a queue's leader", func(r *torture) { r.freeze(r.agents[r.leaderOf(r.anyQueue())].process) }},
+	{"kill a worker", (*torture).killWorker},
+	{"freeze a worker", func(r *torture) { r.freeze(r.workers[r.random.IntN(len(r.workers))]) }},
+	{"kill a NATS server", (*torture).killServer},
+	{"cut off a NATS server", (*torture).cutServer},
+	{"make a stream's leader step down", (*torture).stepDown},
+	{"purge a journal under its leader", (*torture).purgeJournal},
+	{"purge a journal but for one record, and kill its leader", (*torture).truncateJournal},
+	{"cap a journal", func(r *torture) { r.capStream("FL_J_"+r.anyQueue(), 4<<10) }},
+	{"cap the delayed jobs", func(r *torture) { r.capStream("FL_DELAY_fair", 16<<10) }},
+	{"cap the dead letters", func(r *torture) { r.capStream("FL_DEAD_"+r.anyQueue(), 4<<10) }},
+	{"lower max_payload", (*torture).lowerMaxPayload},
+	{"restore a queue from a backup", (*torture).restoreQueue},
+}
+
+// last lets a fault last for between half of a duration and all of it.
+func (r *torture) last(most time.Duration) {
+	time.Sleep(most/2 + time.Duration(r.random.Int64N(int64(most/2))))
+}
+
+func (r *torture) anyQueue() string { return tortureQueues[r.random.IntN(len(tortureQueues))] }
+
+// anyServer waits for a healthy cluster, since it promises to survive the loss of only one server.
+func (r *torture) anyServer() *node {
+	r.cluster.awaitHealthy()
+	return r.cluster.nodes[r.random.IntN(clusterSize)]
+}
+
+// leaderOf returns the index of the agent that leads a queue.
+func (r *torture) leaderOf(queue string) (index int) {
+	r.insist("finding the leader of "+queue, func(ctx context.Context) error {
+		q, err := r.clients[0].Queue(ctx, queue, 0)
+		if err != nil {
+			return err
+		}
+		if index = slices.Index(clientLanguages, q.Leader); index < 0 {
+			return errors.New("nobody leads")
+		}
+		return nil
+	})
+	return index
+}
+
+func (r *torture) onStream(name string, act func(context.Context, jetstream.Stream) error) {
+	r.insist("operating on "+name, func(ctx context.Context) error {
+		stream, err := r.js.Stream(ctx, name)
+		if err != nil {
+			return err
+		}
+		return act(ctx, stream)
+	})
+}
+
+func (r *torture) killAgent(i int) {
+	r.alive(r.agents[i].process)
+	r.agents[i].kill()
+	r.last(time.Second)
+	r.agents[i] = startAgent(r.t, r.files[i])
+}
+
+func (r *torture) killAllAgents() {
+	r.withoutAgents(func() { r.last(time.Second) })
+}
+
+func (r *torture) withoutAgents(act func()) {
+	for _, a := range r.agents {
+		r.alive(a.process)
+		a.kill()
+	}
+	act()
+	for i, file := range r.files {
+		r.agents[i] = startAgent(r.t, file)
+	}
+}
+
+func (r *torture) restartAgent() {
+	i := r.random.IntN(len(r.agents))
+	r.agents[i].signal(sigterm)
+	r.agents[i].wait(2 * patience)
+	r.agents[i] = startAgent(r.t, r.files[i])
+}
+
+func (r *torture) freeze(p *process) {
+	p.signal(syscall.SIGSTOP)
+	r.last(7 * time.Second) // around ack_wait
+	p.signal(syscall.SIGCONT)
+}
+
+func (r *torture) killWorker() {
+	i := r.random.IntN(len(r.workers))
+	r.alive(r.workers[i])
+	r.workers[i].kill()
+	r.workers[i] = startClientWorker(r.t, r.agents[i], "..", clientLanguages[i], r.log)
+}
+
+func (r *torture) killServer() {
+	n := r.anyServer()
+	n.kill()
+	r.last(4 * time.Second)
+	n.again()
+}
+
+func (r *torture) cutServer() {
+	n := r.anyServer()
+	n.cut(r.random.IntN(2) == 0)
+	r.last(6 * time.Second)
+	n.heal()
+}
+
+func (r *torture) stepDown() {
+	streams := []string{"FL_Q_fair", "FL_J_fair", "FL_Q_ordered", "FL_J_ordered", "FL_DELAY_fair"}
+	subject := "$JS.API.STREAM.LEADER.STEPDOWN." + streams[r.random.IntN(len(streams))]
+	r.insist(subject, func(ctx context.Context) error {
+		_, err := r.js.Conn().RequestWithContext(ctx, subject, nil)
+		return err
+	})
+}
+
+// mirrorAndFlood attaches a mirror to every queue for the whole run, and publishes faster than one of them follows.
+func (r *torture) mirrorAndFlood() {
+	for _, queue := range tortureQueues {
+		r.insist("mirroring "+queue, func(ctx context.Context) error {
+			_, err := r.js.CreateStream(ctx, jetstream.StreamConfig{Name: "COPY_" + queue, Mirror: &jetstream.StreamSource{Name: "FL_Q_" + queue}})
+			return err
+		})
+	}
+	const flood = 3000
+	r.cluster.flood(flood, func(int) string { return "fl.q.plain.d.whale" }, func(i int) string { return fmt.Sprint("flood-", i, " quick") })
+	for i := range flood {
+		r.ledger.accept(ledgerJob{id: fmt.Sprint("flood-", i), kind: "quick"})
+	}
+}
+
+// mayForget allows every job that a queue's stream still holds to run once more.
+func (r *torture) mayForget(queue string) {
+	r.onStream("FL_Q_"+queue, func(_ context.Context, s jetstream.Stream) error {
+		r.forgotten += int(s.CachedInfo().State.Msgs)
+		return nil
+	})
+}
+
+// purgeJournal forgets nothing, because the leader lives until it has written its state again.
+func (r *torture) purgeJournal() {
+	queue := r.anyQueue()
+	r.cluster.awaitHealthy()
+	r.leaderOf(queue)
+	r.onStream("FL_J_"+queue, func(ctx context.Context, s jetstream.Stream) error { return s.Purge(ctx) })
+	r.onStream("FL_J_"+queue, func(_ context.Context, s jetstream.Stream) error {
+		if s.CachedInfo().State.Msgs < 3 {
+			return errors.New("the journal is not written again")
+		}
+		return nil
+	})
+}
+
+func (r *torture) truncateJournal() {
+	queue := r.anyQueue()
+	leader := r.leaderOf(queue)
+	r.mayForget(queue)
+	r.onStream("FL_J_"+queue, func(ctx context.Context, s jetstream.Stream) error { return s.Purge(ctx, jetstream.WithPurgeKeep(1)) })
+	r.killAgent(leader)
+}
+
+// capStream leaves a stream little room for a while. A cap below its contents would have NATS itself delete them.
+func (r *torture) capStream(name string, room int64) {
+	limit := func(maxBytes func(held int64) int64) {
+		r.onStream(name, func(ctx context.Context, s jetstream.Stream) error {
+			info := s.CachedInfo()
+			info.Config.MaxBytes = maxBytes(int64(info.State.Bytes))
+			_, err := r.js.UpdateStream(ctx, info.Config)
+			return err
+		})
+	}
+	limit(func(held int64) int64 { return held + room })
+	r.last(4 * time.Second)
+	limit(func(int64) int64 { return -1 })
+}
+
+// lowerMaxPayload reloads the servers, and has every agent publish more than they now take.
+func (r *torture) lowerMaxPayload() {
+	for _, n := range r.cluster.nodes {
+		file := n.flags[1]
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = os.WriteFile(file, append(text, "max_payload: 256KB\n"...), 0o600)
+		}
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		n.signal(syscall.SIGHUP)
+	}
+	r.last(time.Second)
+	for i, c := range r.clients {
+		id := fmt.Sprint("large-", i)
+		if _, err := c.Publish(r.t.Context(), "plain", client.Message{Data: fmt.Appendf(nil, "%s %0300000d", id, 0)}); err == nil {
+			r.ledger.accept(ledgerJob{id: id, kind: "quick"})
+		}
+	}
+}
+
+// restoreQueue puts back a complete backup after the agents have worked on a new, empty stream.
+func (r *torture) restoreQueue() {
+	const stream = "FL_Q_plain"
+	r.cluster.awaitHealthy()
+	r.publishing.Lock()
+	defer r.publishing.Unlock()
+	operator := streamOperator{r.t, r.js.Conn()}
+	var saved streamCopy
+	r.withoutAgents(func() {
+		prefix := fmt.Sprint("saved-", r.random.Uint32(), "-")
+		r.cluster.flood(100, func(int) string { return "fl.q.plain.d.saved" }, func(i int) string { return fmt.Sprint(prefix, i, " quick") })
+		for i := range 100 {
+			r.ledger.accept(ledgerJob{id: fmt.Sprint(prefix, i), kind: "quick"})
+		}
+		r.mayForget("plain")
+		saved = operator.backup(stream)
+		operator.request("$JS.API.STREAM.DELETE."+stream, nil)
+	})
+	id := fmt.Sprint("between-", r.random.Uint32())
+	r.insist("a job on the new stream", func(ctx context.Context) error {
+		_, err := r.clients[0].Publish(ctx, "plain", client.Message{ID: id, Data: []byte(id + " quick")})
+		if err == nil && !slices.Contains(succeededJobs(r.log), id) {
+			return errors.New("it has not run")
+		}
+		return err
+	})
+	r.withoutAgents(func() { operator.restore(saved) })
+}
