@@ -12,6 +12,11 @@ const (
 	depositPart = 4
 	// meanOf is the number of jobs over which that mean moves.
 	meanOf = 8
+	// A key that yields ranks higher by the time of yieldJobs typical jobs, or by maxYield.
+	yieldJobs = 16
+	maxYield  = second / 4
+	// typicalOf is the number of jobs over which the mean of all keys moves.
+	typicalOf = 64
 	// Passes saturate at maxPass, and the origin moves up well before.
 	maxPass    = 1 << 61
 	rebaseTime = maxPass / 2
@@ -29,6 +34,7 @@ type TimePicker struct {
 	resting accounts // neither waiting nor running, and in debt; by pass
 	busy    accounts // the keys with jobs in flight; only their being there matters
 
+	typical int64 // the mean duration over all keys
 	virtual int64
 	round   uint64 // lasts as long as any key waits
 	began   int64  // when it began
@@ -48,6 +54,7 @@ type account struct {
 	since   int64 // when the pass was last updated
 	round   uint64
 	waits   bool
+	yields  bool
 
 	inRank, inPass, inBusy int // positions in the heaps; inPass also serves for resting
 }
@@ -83,10 +90,27 @@ func (p *TimePicker) Sleep(key string) {
 	if a == nil || !a.waits {
 		return
 	}
-	a.waits = false
+	a.waits, a.yields = false, false
 	p.byRank.remove(a.inRank)
 	p.byPass.remove(a.inPass)
 	p.rest(a)
+}
+
+// Yield lets keys that are nearly level with a waiting key go first, until [TimePicker.Insist] or Sleep. Use it while the key's next job
+// is costly to fetch. It acts as a deposit of at most a quarter of a second, so the key loses none of its share.
+func (p *TimePicker) Yield(key string) {
+	if a := p.keys[key]; a != nil && a.waits {
+		a.yields = true
+		p.place(a)
+	}
+}
+
+// Insist undoes [TimePicker.Yield].
+func (p *TimePicker) Insist(key string) {
+	if a := p.keys[key]; a != nil && a.yields {
+		a.yields = false
+		p.place(a)
+	}
 }
 
 // Waiting returns the number of keys that wait.
@@ -129,6 +153,7 @@ func (p *TimePicker) End(now time.Duration, key string, t Ticket, held time.Dura
 	if t != (Ticket{}) && !t.contested { // using idle workers leaves a debt of one job at most
 		a.pass = min(a.pass, p.virtual+weighed(1, d)/a.weight)
 	}
+	p.typical += (d - p.typical) / typicalOf
 	if a.mean == 0 {
 		a.mean = d
 	}
@@ -186,6 +211,9 @@ func (p *TimePicker) meter(a *account, now int64) {
 // place computes a key's rank, and moves it in the heaps.
 func (p *TimePicker) place(a *account) {
 	a.rank = a.pass + weighed(a.running, second+a.mean/depositPart)/a.weight
+	if a.yields {
+		a.rank += weighed(1, min(yieldJobs*p.typical, maxYield)) / a.weight
+	}
 	if a.waits {
 		p.byRank.fix(a.inRank, a.rank, a.order)
 		p.byPass.fix(a.inPass, a.pass, p.byPass[a.inPass].tie)

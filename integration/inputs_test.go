@@ -112,10 +112,18 @@ func TestInputOfPlainNATSPublishers(t *testing.T) {
 	publish("fl.q.q.d.a", "fresh", "Fairlead-TTL", "1d", "Fairlead-Header-Region", "eu", "Fairlead-Plan", "GOLD")
 	d := a.app("q").take(1, 1)[0]
 	equal(t, "payload and header", string(d.Payload())+" "+d.Headers["region"], "fresh eu")
+	sent := time.Now()
+	publish("fl.q.q.d.a", "in an hour", "Fairlead-At", sent.Add(time.Hour).Format(time.RFC3339))
+	publish("fl.q.q.d.a", "soon", "fairlead-delay", "500ms")
+	d = a.app("q").take(1, 1)[0]
+	if waited := time.Since(sent); string(d.Payload()) != "soon" || d.Attempt != 1 || waited < 500*time.Millisecond {
+		t.Errorf("attempt %d of %q came after %v", d.Attempt, d.Payload(), waited)
+	}
+	equal(t, "delayed", a.queue("q").Delayed, 1)
 	equal(t, "warnings of headers that work", strings.Count(a.errs.String(), "has no effect"), 0)
 
 	for name, value := range map[string]string{
-		"Delay": "1h", "At": "2030-01-01T00:00:00Z", "Priority": "0", "Key": "b", "Replace": "true", "Compress": "gzip", "Plan": "none",
+		"Delay": "-1h", "At": "2999-01-01T00:00:00Z", "Priority": "0", "Key": "b", "Replace": "true", "Compress": "gzip", "Plan": "none",
 		"Expires": "2020-01-01", "TTL": "30", "Weight": "1,5", "Cost": "-1", "Timeout": "soon", "Prority": "0",
 	} {
 		publish("fl.q.q.d.a", name, "Fairlead-"+name, value)

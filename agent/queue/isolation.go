@@ -136,10 +136,10 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 	return nil, nil, journal.Shared
 }
 
-// putOff sets aside the next message of a share if it must not start as it is: it needs more isolation than it has, or its key is snoozed
-// in a queue that cannot skip tenants. That is no attempt.
+// putOff sets aside the next message of a share if it must not start as it is: it needs more isolation than it has, it is not due, or
+// its key is snoozed in a queue that cannot skip tenants. That is no attempt.
 func (q *Queue) putOff(s *share, m *Message) bool {
-	if q.state.Ledger.Queue.Crashed == 0 && (q.keyed || len(q.state.Ledger.Tenants) == 0) {
+	if m.Delay == 0 && q.state.Ledger.Queue.Crashed == 0 && (q.keyed || len(q.state.Ledger.Tenants) == 0) {
 		return false
 	}
 	a, b := q.accountOf(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
@@ -149,8 +149,12 @@ func (q *Queue) putOff(s *share, m *Message) bool {
 	if q.quarantines(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < returnedAhead) {
 		op.Past.Isolation = journal.Alone
 	}
-	if a.Snoozed > q.at {
-		op.Until = q.timeOf(a.Snoozed)
+	until := a.Snoozed
+	if m.Delay > 0 {
+		until = max(until, q.instant(m.Stored).Add(m.Delay))
+	}
+	if until > q.at {
+		op.Until = q.timeOf(until)
 	} else if op.Past == b.Past {
 		return false
 	}

@@ -328,3 +328,23 @@ func TestAJobThatNeverArrivedDoesNotTimeOut(t *testing.T) {
 	s.q.Beat(s.now, &Beat{Boot: "b", Open: s.take + 1})
 	s.expect(1, "")
 }
+
+func TestManyTenantsThatShareTimeAreReadInBulk(t *testing.T) {
+	const tenants, all = 10_000, 30_000
+	def := fair(1)
+	def.FairShare.By = config.ShareByTime
+	s := newStream(t, def)
+	for i := range all {
+		s.store(fmt.Sprint("p0.t", i%tenants))
+	}
+	s.list()
+	for taken := 0; taken < all; {
+		got := s.next(32)
+		s.now = s.now.Add(time.Duration((0.5 + share01(s.take, 0)) * float64(time.Millisecond)))
+		s.ack(got)
+		taken += len(got)
+	}
+	if s.reads > all/100 {
+		t.Errorf("%d reads for %d jobs", s.reads, all)
+	}
+}

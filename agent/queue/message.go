@@ -22,6 +22,7 @@ type Message struct {
 	Size    int              // of what is kept in memory
 	Cost    *int64           // declared by its publisher; nil: 1
 	Timeout time.Duration    // of one attempt; 0: the queue's
+	Delay   time.Duration    // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
 	// Replaces is set for a message that is to replace others of its id.
 	Replaces *Replacement
 	Content  any // for whoever hands it out

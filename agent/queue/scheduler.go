@@ -32,12 +32,28 @@ func newScheduler(def *config.Queue) *scheduler {
 func (c *scheduler) wake(now time.Duration, s *share) {
 	if c.times != nil {
 		c.times[s.level].Wake(now, s.key, s.order)
+		if s.yields && !s.unread {
+			s.yields = false
+			c.times[s.level].Insist(s.key)
+		}
 		return
 	}
 	c.turns[s.level].Wake(s.key, s.order)
 }
 
+// crowd is how many tenants have to wait in a level before reading for each of them alone becomes costly.
+const crowd = 256
+
+// yield lets others go first while the next message of a share that was just served is unread; see [fairshare.TimePicker.Yield].
+func (c *scheduler) yield(s *share) {
+	if c.times != nil && s.awake && s.unread && c.times[s.level].Waiting() > crowd {
+		s.yields = true
+		c.times[s.level].Yield(s.key)
+	}
+}
+
 func (c *scheduler) sleep(s *share) {
+	s.yields = false
 	if c.times != nil {
 		c.times[s.level].Sleep(s.key)
 		return

@@ -18,6 +18,8 @@ type share struct {
 	inLane   [journal.Alone + 1]bool // see isolation
 	runnable int                     // see census
 	awake    bool                    // takes part
+	unread   bool                    // its next message is in the backlog, and not in memory
+	yields   bool                    // see scheduler.yield
 	missing  bool                    // is in the queue's list
 	order    uint64                  // the sequence of its next message; as long as that is not known, the lowest that it can be
 }
@@ -132,7 +134,9 @@ func (q *Queue) ready(s *share) bool {
 
 func (q *Queue) wake(s *share) {
 	var order uint64
-	if m, l := q.first(s); m != nil {
+	m, l := q.first(s)
+	s.unread = m == nil && l != nil
+	if m != nil {
 		order = m.Seq
 	} else if l != nil {
 		order = l.Seen() + 1

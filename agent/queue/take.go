@@ -61,13 +61,17 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 
 // choose returns the share whose turn it is, its message if that was read, and the message's isolation.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
-	for {
+	for steps := 0; ; steps++ {
 		if s, m, degree := q.peekIsolated(accepts); s != nil {
 			return s, m, degree
 		}
 		s, m := q.peek(q.now)
 		if s == nil {
 			return q.peekIsolated(accepts) // they may have yielded to work that was not there
+		}
+		if steps == turnSteps {
+			q.yielded = true
+			return s, nil, journal.Shared
 		}
 		if m == nil || !q.putOff(s, m) {
 			return s, m, journal.Shared
@@ -84,7 +88,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	}
 	age := max(q.at.Sub(journal.InstantOf(m.Stored)), 0)
 	wait := age
-	if b.From.Boot != "" {
+	if b.From.Boot != "" || b.Line != "" && m.Delay > 0 {
 		wait = q.at.Sub(q.jobs.Get(m.Seq).Since)
 	}
 	q.usage.start(q.at, s.level, got.Key, wait, age)
@@ -108,6 +112,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	} else {
 		q.refresh(s)
 	}
+	q.sched.yield(s)
 	return got
 }
 

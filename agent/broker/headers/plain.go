@@ -30,6 +30,32 @@ func ParseLifetime(value string) (time.Duration, error) {
 	return ttl, err
 }
 
+// longestDelay is the same as on the socket.
+const longestDelay = 365 * 24 * time.Hour
+
+// IsDelay reports whether a header is Fairlead-Delay or Fairlead-At.
+func IsDelay(name string) bool {
+	return strings.EqualFold(name, api.HeaderDelay) || strings.EqualFold(name, api.HeaderAt)
+}
+
+// ParseDelay returns how long after it was stored such a header makes a message due. After an error it returns 0.
+func ParseDelay(name, value string, stored time.Time) (delay time.Duration, err error) {
+	if strings.EqualFold(name, api.HeaderAt) {
+		var at time.Time
+		at, err = parse.Time(value)
+		delay = max(at.Sub(stored), 0)
+	} else {
+		delay, err = parse.Duration(value)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if delay < 0 || delay > longestDelay {
+		return 0, errors.New("a delay must be between 0s and a year")
+	}
+	return delay, nil
+}
+
 // applicationName returns x-name for Fairlead-Header-X-Name. It returns "" for other headers, and for names that no publisher may give.
 func applicationName(name string) string {
 	if !hasPrefixFold(name, api.HeaderPrefix) {
@@ -62,7 +88,8 @@ func Unheeded(name, value string) (err error) {
 	case is(Timeout):
 		_, err = ParseTimeout(value)
 	case is(Replace) && strings.HasPrefix(value, "{"): // an agent's record
-	case is(Replace), is(api.HeaderDelay), is(api.HeaderAt):
+	case IsDelay(name): // ParseDelay checks it, against the time at which the message was stored
+	case is(Replace):
 		err = errSocketOnly
 	case is(api.HeaderPriority), is(api.HeaderKey):
 		err = errInSubject

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -18,6 +19,7 @@ import (
 // heedPlainPublisher applies the Fairlead-* headers that an agent would have translated before storing
 // the message, and warns of each one that has no effect. The message is delivered either way.
 func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.Header) {
+	var ttl time.Duration
 	for name, values := range h {
 		if len(values) == 0 || !headers.IsOwn(name) {
 			continue
@@ -26,10 +28,13 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 		switch {
 		case err != nil:
 		case strings.EqualFold(name, headers.Lifetime):
-			ttl, _ := headers.ParseLifetime(values[0])
-			if end := m.Stored.Add(ttl); m.Expires.IsZero() || end.Before(m.Expires) {
-				m.Expires = end
-			}
+			ttl, _ = headers.ParseLifetime(values[0])
+		case headers.IsDelay(name) && def.SingleActiveConsumer:
+			err = errors.New("it would hold up the single active consumer: publish on the agent's socket")
+		case headers.IsDelay(name):
+			var delay time.Duration
+			delay, err = headers.ParseDelay(name, values[0], m.Stored)
+			m.Delay = max(m.Delay, delay)
 		case strings.EqualFold(name, headers.Plan):
 			m.Plan, err = planNamed(def, m.Plan)
 		}
@@ -39,6 +44,9 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 		if err != nil {
 			w.warnOfHeader(m.Seq, name, values[0], err)
 		}
+	}
+	if end := m.Stored.Add(m.Delay).Add(ttl); ttl > 0 && (m.Expires.IsZero() || end.Before(m.Expires)) {
+		m.Expires = end
 	}
 	// Agents give every message a Nats-Msg-Id, and warn by themselves.
 	if def.FairShare.KeyFrom != nil && h.Get(headers.MsgID) == "" && queue.AddressOf(def, m.Line).Key == "" {
