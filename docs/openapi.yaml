@@ -945,7 +945,11 @@ components:
         levels: {type: array, items: {$ref: "#/components/schemas/LevelOverview"}}
         oldest_age_seconds: {type: number}
         window_seconds: {type: number, description: of what time the rates are; 0 in the first overview}
-        deliveries: {type: integer, description: "by this agent, within the window"}
+        deliveries: {type: integer, description: "by all agents, within the window"}
+        local: {type: boolean, description: "an older agent leads, so deliveries and waits are this agent's only"}
+        leader: {type: string}
+        share_by: {type: string, enum: [turns, time, cost]}
+        work: {$ref: "#/components/schemas/Work"}
         delivered_per_second: {type: number}
         tenants: {type: array, description: "those with the most waiting, and those that got the most", items: {$ref: "#/components/schemas/TenantOverview"}}
         tenants_active: {type: integer}
@@ -976,7 +980,10 @@ components:
       required: [key, noisy, waiting, in_flight, weight, delivered_per_second, share, fair_share, waited_seconds, longest_wait_seconds, oldest_age_seconds]
       properties:
         key: {type: string}
-        noisy: {type: boolean, description: "it has far more waiting than others, or had within the window"}
+        noisy: {type: boolean, description: "it has far more waiting or far more worker time than others, or had within the window"}
+        retrying: {type: integer}
+        plan: {type: string}
+        work: {$ref: "#/components/schemas/Work"}
         paused: {type: boolean}
         waiting: {type: integer}
         in_flight: {type: integer}
@@ -984,7 +991,7 @@ components:
         delivered_per_second: {type: number}
         share: {type: number, description: "of the deliveries, 0 to 1"}
         fair_share: {type: number, description: "of the weights of all active tenants, 0 to 1"}
-        waited_seconds: {type: number, description: how long its deliveries had waited on average}
+        waited_seconds: {type: number, description: "the mean time from publish to delivery, retries included"}
         longest_wait_seconds: {type: number}
         oldest_age_seconds: {type: number, description: "of its oldest message; -1: not looked at"}
     TenantsOverview:
@@ -1000,6 +1007,17 @@ components:
         waited_seconds: {type: number}
         longest_wait_seconds: {type: number}
         oldest_age_seconds: {type: number, description: "-1: not looked at"}
+        work: {$ref: "#/components/schemas/Work"}
+    Work:
+      type: object
+      description: Recent attempts on all agents, with a half-life of 30 seconds.
+      required: [time_share, cost_share, measured, failure_rate, run_seconds]
+      properties:
+        time_share: {type: number, description: "of the queue's worker time, 0 to 1"}
+        cost_share: {type: number, description: "of the cost settled within the window, 0 to 1"}
+        measured: {type: boolean, description: false if no attempt has ended for minutes}
+        failure_rate: {type: number, description: "of the attempts that ended, 0 to 1"}
+        run_seconds: {type: number, description: their mean duration}
     QueueSummary:
       type: object
       required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, held_back]
@@ -1085,6 +1103,11 @@ components:
         wait_seconds: {type: number, description: "of the started, since they were stored or could be retried"}
         age_seconds: {type: number, description: "of the started, since they were stored"}
         recent_worker_seconds: {type: number, description: "worker_seconds, halved every 30 s"}
+        recent_ended: {type: number, description: ended with a half-life of 30 seconds}
+        recent_failed: {type: number, description: failed with the same half-life}
+        recent_run_seconds: {type: number, description: run_seconds with the same half-life}
+        peak_wait_seconds: {type: number, description: the longest wait among the starts of the last 2 to 4 seconds}
+        peak_age_seconds: {type: number, description: the greatest age among them}
         recent_started: {type: number, description: "started, halved every 30 s"}
     HeldBack:
       type: object

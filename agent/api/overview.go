@@ -13,7 +13,7 @@ type Overview struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// QueueOverview is one queue of an overview. Its deliveries are those of this agent.
+// QueueOverview is one queue of an overview. Its figures cover all agents, unless Local is set.
 type QueueOverview struct {
 	QueueSummary
 	FairShare        bool            `json:"fair_share"`
@@ -27,18 +27,35 @@ type QueueOverview struct {
 	TenantsActive      int              `json:"tenants_active"` // with messages, or deliveries within the window
 	Rest               TenantsOverview  `json:"rest"`           // the tenants that are not listed
 	Quiet              TenantsOverview  `json:"quiet"`
-	Noisy              TenantsOverview  `json:"noisy"`  // those with far more waiting than others, and at least 10 messages
+	Noisy              TenantsOverview  `json:"noisy"`  // those with far more waiting, or far more worker time, than others
 	Latest             []DeadLetter     `json:"latest"` // dead letters, the last one first; on the dashboard only
 	AsOf               time.Time        `json:"as_of"`  // older than the overview when the queue could not be looked at since
 	Warnings           []string         `json:"warnings,omitempty"`
+	ShareBy            string           `json:"share_by,omitempty"` // turns, time or cost; "" without fair share
+	Leader             string           `json:"leader,omitempty"`
+	// Local is true while an older agent leads: deliveries and waits are then this agent's only, and Work is empty.
+	Local bool `json:"local,omitempty"`
+	Work  Work `json:"work,omitzero"`
 }
 
-// Moment is what a queue did at a time, over all agents.
+// Work describes the recent attempts of a queue or of some of its tenants, with a half-life of half a minute.
+type Work struct {
+	TimeShare float64 `json:"time_share"` // of the queue's worker time, 0 to 1
+	CostShare float64 `json:"cost_share"` // of the cost that was settled within the overview's window, 0 to 1
+	// Measured is false if no attempt has ended for minutes. FailureRate and RunSeconds are 0 then.
+	Measured    bool    `json:"measured"`
+	FailureRate float64 `json:"failure_rate"` // of the attempts that ended, 0 to 1
+	RunSeconds  float64 `json:"run_seconds"`  // their mean duration
+}
+
+// Moment is what a queue did since the moment before, over all agents. The counts are the peaks of that time.
 type Moment struct {
 	At                 time.Time `json:"at"`
 	Waiting            int       `json:"waiting"`
 	InFlight           int       `json:"in_flight"`
-	DeliveredPerSecond float64   `json:"delivered_per_second"` // since the moment before
+	DeliveredPerSecond float64   `json:"delivered_per_second"`
+	FailedPerSecond    float64   `json:"failed_per_second"`
+	Retrying           int       `json:"retrying"`
 }
 
 // LevelOverview is one level of a queue.
@@ -59,14 +76,17 @@ type TenantOverview struct {
 	// Share is its part of the deliveries within the window, Fair its part of the weights of all tenants that are active.
 	Share float64 `json:"share"`
 	Fair  float64 `json:"fair_share"`
-	// WaitedSeconds is how long its deliveries within the window had waited on average, LongestSeconds the longest;
-	// OldestAgeSeconds is the age of its oldest message that is not finished, -1 when it was not looked at.
+	// WaitedSeconds is how long its deliveries within the window had waited since they were published, on average, retries included;
+	// LongestSeconds is the longest; OldestAgeSeconds is the age of its oldest message that is not finished, -1 when it was not looked at.
 	WaitedSeconds    float64 `json:"waited_seconds"`
 	LongestSeconds   float64 `json:"longest_wait_seconds"`
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
+	Retrying         uint64  `json:"retrying,omitempty"` // back off or are snoozed
+	Plan             string  `json:"plan,omitempty"`
+	Work             Work    `json:"work,omitzero"`
 }
 
-// TenantsOverview is several tenants together.
+// TenantsOverview is several tenants together. The waits of the quiet and the noisy leave out backoffs, which no neighbour causes.
 type TenantsOverview struct {
 	Tenants          int     `json:"tenants"`
 	Waiting          uint64  `json:"waiting"`
@@ -77,4 +97,5 @@ type TenantsOverview struct {
 	WaitedSeconds    float64 `json:"waited_seconds"`
 	LongestSeconds   float64 `json:"longest_wait_seconds"`
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"` // of those that are listed; -1 when none was looked at
+	Work             Work    `json:"work,omitzero"`
 }

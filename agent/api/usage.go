@@ -25,4 +25,11 @@ type Usage struct {
 	// its current share.
 	RecentSeconds float64 `json:"recent_worker_seconds"`
 	RecentStarts  float64 `json:"recent_started"`
+	// RecentEnded, RecentFailed and RecentRunSeconds decay in the same way. Their ratios are the current failure rate and running time.
+	RecentEnded      float64 `json:"recent_ended,omitempty"`
+	RecentFailed     float64 `json:"recent_failed,omitempty"`
+	RecentRunSeconds float64 `json:"recent_run_seconds,omitempty"`
+	// PeakWaitSeconds and PeakAgeSeconds are the largest terms that WaitSeconds and AgeSeconds gained in the last two to four seconds.
+	PeakWaitSeconds float64 `json:"peak_wait_seconds,omitempty"`
+	PeakAgeSeconds  float64 `json:"peak_age_seconds,omitempty"`
 }

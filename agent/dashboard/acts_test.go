@@ -32,7 +32,7 @@ func startActing(t *testing.T) *acting {
 	}
 	a := &acting{t: t}
 	a.Server = Start(l, Options{
-		Address: "127.0.0.1:9465", Overviews: fakeOverviews{},
+		Address: "127.0.0.1:9465", Overviews: fakeOverviews{}, Jobs: fakeJobs{},
 		Logger: hclog.New(&hclog.LoggerOptions{Output: &a.log}),
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)

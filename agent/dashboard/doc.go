@@ -1,8 +1,10 @@
-// Package dashboard shows an agent in a browser: one page, live, without anything from elsewhere.
+// Package dashboard shows an agent in a browser: live, without anything from elsewhere.
 //
-//	/                 the page, with /app.js, /app.css and /icon.svg
+//	/                 the page, also at /queues/…, /search and /agent, with its scripts and styles
 //	/overview         what it shows, asked for once a second
 //	/history          the last hour
+//	/tenant           the figures of one tenant
+//	/jobs             one job, or a page of jobs
 //	/enter/SECRET     the link that fairlead dashboard prints
 //	/v1/queues/…      the calls of the admin socket, for browsers that opened such a link
 //
@@ -19,7 +21,7 @@
 //
 // # Guarantees
 //
-//   - Without a session, nothing that is asked here changes anything or shows a payload.
+//   - Without a session, nothing that is asked here changes anything or shows a payload, an output or a job's progress.
 //   - The page loads nothing from elsewhere and runs no code but its own: its Content-Security-Policy says so to the browser.
 //   - Keys, reasons and whatever else comes from messages and files reaches the page as text, never as HTML.
 //   - All who look are shown the same overviews. While nobody looks, none is taken.
@@ -28,7 +30,7 @@
 //
 // # Non-guarantees
 //
-//   - There is no TLS and no sign-in: whoever reaches the address sees tenants' keys, what apps said of failed messages, and
+//   - There is no TLS and no sign-in: whoever reaches the address sees tenants' keys, job ids, what apps said of failed messages, and
 //     how much work there is. It is loopback unless the file says otherwise.
 //   - Browsers send a cookie to all ports of a host. Another server on the same host name that the operator visits could take the session over.
 package dashboard

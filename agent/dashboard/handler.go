@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -17,7 +18,11 @@ var files embed.FS
 // kinds are the content types of the page's files, which hosts do not agree on.
 var kinds = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
+	".txt": "text/plain; charset=utf-8",
 }
+
+// pages matches the addresses that index.html answers. Its script picks the view: see page/routes.js.
+var pages = regexp.MustCompile(`^/(agent|search|queues/[^/]+(/tenant|/delayed|/jobs(/[0-9]+)?)?)?$`)
 
 // policy lets the page load its own files and ask its own server, and nothing else; and nobody may put it into a frame.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -27,7 +32,8 @@ const mayActHeader = "Fairlead-May-Act"
 
 type handler struct {
 	Options
-	hosts hosts
+	hosts   hosts
+	lookups chan struct{} // holds one element for each job lookup under way
 
 	links, sessions secrets
 	origin          http.CrossOriginProtection
@@ -67,20 +73,32 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/history":
 		writeJSON(w, h.Overviews.History())
 		return
+	case r.URL.Path == "/tenant" && h.Tenants != nil:
+		h.tenant(w, r)
+		return
+	case r.URL.Path == "/jobs" && h.Jobs != nil:
+		h.jobs(w, r)
+		return
 	}
 	if link, ok := strings.CutPrefix(r.URL.Path, enterPath); ok {
 		h.enter(w, r, link)
 		return
 	}
+	serveFile(w, r)
+}
+
+// serveFile answers with an embedded file of a known kind, and never lists a folder.
+func serveFile(w http.ResponseWriter, r *http.Request) {
 	file := "page" + r.URL.Path
-	if r.URL.Path == "/" {
+	if pages.MatchString(r.URL.Path) {
 		file = "page/index.html"
 	}
-	if _, err := fs.Stat(files, file); err != nil || r.URL.Path == "/index.html" {
-		http.Error(w, "there is one page here: /", http.StatusNotFound)
+	kind := kinds[path.Ext(file)]
+	if _, err := fs.Stat(files, file); err != nil || kind == "" || r.URL.Path == "/index.html" {
+		http.Error(w, "there is no such page: start at /", http.StatusNotFound)
 		return
 	}
-	header.Set("Content-Type", kinds[path.Ext(file)])
+	w.Header().Set("Content-Type", kind)
 	http.ServeFileFS(w, r, files, file)
 }
 

@@ -39,6 +39,8 @@ type Options struct {
 	// Address is the one of the file, host:port. Its host may be asked for, beside loopback.
 	Address   string
 	Overviews Overviews
+	Tenants   Tenants      // nil: there is no /tenant
+	Jobs      Jobs         // nil: there is no /jobs
 	Admin     http.Handler // answers as the admin socket does: for browsers that came by a link
 	Logger    hclog.Logger
 }
@@ -51,7 +53,7 @@ type Server struct {
 
 // Start begins to answer on l, which Stop closes.
 func Start(l net.Listener, o Options) *Server {
-	h := &handler{Options: o, hosts: hostsOf(o.Address)}
+	h := &handler{Options: o, hosts: hostsOf(o.Address), lookups: make(chan struct{}, lookupsAtATime)}
 	return &Server{tcp.Serve(l, h, bounds, o.Logger, "the dashboard is not shown any more"), h}
 }
 

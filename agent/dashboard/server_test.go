@@ -85,7 +85,11 @@ func TestPaths(t *testing.T) {
 		{"HEAD", "/", 200, "text/html; charset=utf-8", ""},
 		{"GET", "/overview", 200, "application/json", `"problem":"`},
 		{"GET", "/history", 200, "application/json", `{"orders":[{"at":`},
-		{"GET", "/index.html", 404, "text/plain; charset=utf-8", "there is one page"},
+		{"GET", "/index.html", 404, "text/plain; charset=utf-8", "no such page"},
+		{"GET", "/queues/orders/jobs/17", 200, "text/html; charset=utf-8", "<title>Fairlead</title>"},
+		{"GET", "/queues/orders/tenant?key=..", 200, "text/html; charset=utf-8", "<title>Fairlead</title>"},
+		{"GET", "/third_party/uplot/LICENSE.txt", 200, "text/plain; charset=utf-8", "MIT"},
+		{"GET", "/third_party", 404, "text/plain; charset=utf-8", "no such page"},
 		{"GET", "/page/app.js", 404, "text/plain; charset=utf-8", ""},
 		{"GET", "/v1/status", 404, "text/plain; charset=utf-8", ""},
 		{"POST", "/", 405, "text/plain; charset=utf-8", "read-only"},
@@ -109,7 +113,9 @@ func TestPaths(t *testing.T) {
 
 // The page is what its policy says: no code or style inside of the HTML, nothing from elsewhere, and nothing is made HTML of.
 func TestThePageKeepsItsPolicy(t *testing.T) {
-	list, err := fs.Glob(files, "page/*")
+	list, err := fs.Glob(files, "page/*.*")
+	views, _ := fs.Glob(files, "page/views/*")
+	list = append(list, views...)
 	if err != nil || len(list) < 6 {
 		t.Fatalf("%q, %v", list, err)
 	}
@@ -153,7 +159,7 @@ func TestHosts(t *testing.T) {
 		}
 	}
 	s := serve(t, "127.0.0.1:9465")
-	for _, path := range []string{"/", "/app.js", "/overview", "/history"} {
+	for _, path := range []string{"/", "/app.js", "/overview", "/history", "/jobs", "/tenant"} {
 		status, body, _ := request(t, s, "GET", path, "evil.example:9465")
 		if status != http.StatusMisdirectedRequest || !strings.Contains(body, "listen.dashboard_http") {
 			t.Errorf("%s under a foreign name: %d %s", path, status, body)

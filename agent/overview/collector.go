@@ -32,12 +32,13 @@ type collector struct {
 
 // observed is what is remembered of a queue.
 type observed struct {
-	trend  trend
-	shown  *api.QueueOverview // the last time that it could be looked at
-	sample Sample             // the same
-	dead   uint64             // dead letters when latest was read
-	read   time.Time          // when that was
-	latest []api.DeadLetter
+	trend    trend
+	counters counters
+	shown    *api.QueueOverview // the last time that it could be looked at
+	sample   Sample             // the same
+	dead     uint64             // dead letters when latest was read
+	read     time.Time          // when that was
+	latest   []api.DeadLetter
 }
 
 // take takes an overview, queue by queue. Without viewers it leaves out the figures that only people read.
@@ -100,6 +101,7 @@ func (r *observed) take(ctx context.Context, source Source, def config.Queue, p 
 		p = newPage()
 	}
 	p.at = time.Now()
+	p = r.counters.advance(held, p)
 	for key, g := range p.tenants { // one by one
 		if weight, set := source.FixedWeight(def, key); set {
 			g.weight = weight
@@ -109,6 +111,10 @@ func (r *observed) take(ctx context.Context, source Source, def config.Queue, p 
 	q := &api.QueueOverview{
 		QueueSummary: held.QueueSummary, FairShare: def.FairShare.Enabled, OldestAgeSeconds: held.OldestAgeSeconds,
 		LevelStats: []api.LevelOverview{}, Tenants: []api.TenantOverview{}, AsOf: p.at.UTC(), Warnings: held.Warnings,
+		Leader: held.Leader, Local: held.Usage == nil,
+	}
+	if q.FairShare {
+		q.ShareBy = def.FairShare.Mode()
 	}
 	noisy := r.trend.add(q, held, p, min(max(MaxRows/queues, LeastRows), MostRows))
 	r.sample = Sample{QueueStatus: held, At: p.at, NoisyTenants: q.Noisy.Tenants, NoisyWaiting: q.Noisy.Waiting, Noisy: noisy}
@@ -133,7 +139,7 @@ func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int)
 			at = n - 1 - i/2
 		}
 		t, class := &q.Tenants[at], &q.Quiet
-		if t.Waiting+t.InFlight == 0 {
+		if t.Waiting+t.InFlight+t.Retrying == 0 {
 			continue
 		}
 		if t.Noisy {

@@ -2,7 +2,7 @@
 //
 //   - A [Ledger] hears of every delivery and keeps, while somebody looks, what each tenant got since it was asked last.
 //   - A [Watcher] takes an [api.Overview] when somebody asks for one, and keeps it for a moment for others who do. It asks
-//     the leaders what their queues hold, takes what the ledger has, and makes rates and shares of both. For metrics it
+//     the leaders what their queues hold and have delivered, and turns the differences into rates and shares. For metrics it
 //     takes a [Sample] of each queue, without what only people read.
 //   - [Watcher.Remember] has it note twice a minute what each queue does, as the agent knows it anyway. So the last hour is there for who
 //     comes to look.
@@ -15,7 +15,8 @@
 //     fair share, without having to wait; what it leaves goes to the others.
 //   - A tenant is noisy while it has a quarter more waiting than the mean of all tenants that have messages, or more than twice
 //     the median of all that are active, and at least [NoisyFrom] messages; and for a window more, in which what it gets has waited for its
-//     own backlog. All others are quiet.
+//     own backlog. It is also noisy while its long jobs hold more than its fair share of the worker time, and another tenant waits
+//     that gets far less. All others are quiet.
 //
 // # Guarantees
 //
@@ -28,7 +29,9 @@
 //
 // # Non-guarantees
 //
-//   - Deliveries are those of this agent, since somebody began to look. What waits is all agents'.
+//   - Under a leader without counters, deliveries are those of this agent, and the overview says so. A weight that only messages carry
+//     is known to the agents that deliver them.
+//   - The leader names its largest and its busiest tenants. The deliveries of all others count towards the rest.
 //   - A tenant's fair share is right within a level only: who has work at a higher one comes first, whatever its weight is.
 //   - The numbers of one overview were read one after the other.
 package overview

@@ -2,29 +2,38 @@ package overview
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/queue"
 )
 
 const (
 	// HistoryStep is the time between two moments of a queue's history, and HistoryLength how far that goes back.
 	HistoryStep   = 30 * time.Second
 	HistoryLength = time.Hour
+	// pulseStep is the time between the readings whose peaks make a moment.
+	pulseStep = 2 * time.Second
 )
 
 // history is what each queue did, the oldest moment first.
 type history struct {
-	mu      sync.Mutex
-	queues  map[string][]api.Moment
-	started map[string]uint64 // that were handed out by the last moment
+	mu     sync.Mutex
+	queues map[string]*timeline
+}
+
+// timeline is the history of one queue.
+type timeline struct {
+	moments  []api.Moment
+	last     queue.Pulse   // at the last moment
+	next     api.Moment    // the peaks since then
+	readings time.Duration // how much of the next moment has been read
 }
 
 // Remember notes what all queues do, also while nobody looks, until ctx ends. It asks no server.
 func (w *Watcher) Remember(ctx context.Context) {
-	ticker := time.NewTicker(HistoryStep)
+	ticker := time.NewTicker(pulseStep)
 	defer ticker.Stop()
 	for {
 		select {
@@ -41,8 +50,8 @@ func (w *Watcher) History() map[string][]api.Moment {
 	w.past.mu.Lock()
 	defer w.past.mu.Unlock()
 	all := make(map[string][]api.Moment, len(w.past.queues))
-	for name, list := range w.past.queues {
-		all[name] = slices.Clone(list)
+	for name, t := range w.past.queues {
+		all[name] = append([]api.Moment{}, t.moments...)
 	}
 	return all
 }
@@ -51,16 +60,30 @@ func (h *history) note(now time.Time, source Source) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, def := range source.Definitions() {
-		p := source.Pulse(def.Name)
-		began, known := h.started[def.Name]
-		if p.Started < began {
-			began = 0 // another agent leads the queue, and counts anew
+		if h.queues[def.Name] == nil {
+			h.queues[def.Name] = &timeline{}
 		}
-		m := api.Moment{At: now.UTC(), Waiting: p.Waiting, InFlight: p.InFlight}
-		if known {
-			m.DeliveredPerSecond = float64(p.Started-began) / HistoryStep.Seconds()
-		}
-		list := append(h.queues[def.Name], m)
-		h.queues[def.Name], h.started[def.Name] = list[max(len(list)-int(HistoryLength/HistoryStep), 0):], p.Started
+		h.queues[def.Name].note(now, source.Pulse(def.Name))
 	}
+}
+
+func (t *timeline) note(now time.Time, p queue.Pulse) {
+	m := &t.next
+	m.Waiting = max(m.Waiting, p.Waiting)
+	m.InFlight = max(m.InFlight, p.InFlight)
+	m.Retrying = max(m.Retrying, p.Later)
+	if t.readings += pulseStep; t.readings < HistoryStep {
+		return
+	}
+	if p.Started < t.last.Started || p.Failed < t.last.Failed {
+		t.last = queue.Pulse{} // another agent leads the queue, and counts anew
+	}
+	m.At = now.UTC()
+	if n := len(t.moments); n > 0 {
+		elapsed := m.At.Sub(t.moments[n-1].At).Seconds()
+		m.DeliveredPerSecond = ratio(float64(p.Started-t.last.Started), elapsed)
+		m.FailedPerSecond = ratio(float64(p.Failed-t.last.Failed), elapsed)
+	}
+	list := append(t.moments, *m)
+	*t = timeline{moments: list[max(len(list)-int(HistoryLength/HistoryStep), 0):], last: p}
 }

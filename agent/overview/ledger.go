@@ -13,7 +13,8 @@ import (
 // ledgerTenants is how many tenants of a queue are told apart between two looks.
 const ledgerTenants = 20_000
 
-// Ledger counts the deliveries of each tenant, while somebody looks at the dashboard. The zero value is ready, and
+// Ledger counts this agent's deliveries to each tenant, while somebody looks. It supplies the weights on messages, and stands in for the
+// counters that an older leader lacks. The zero value is ready, and
 // notes nothing. It is a [delivery.Observer], and safe for several goroutines.
 type Ledger struct {
 	on atomic.Bool
@@ -47,18 +48,24 @@ func (p *page) add(o *page) {
 // got counts the deliveries of one tenant, or of several.
 type got struct {
 	deliveries uint64
-	// waits is how many of them were first attempts, waited how long those had waited together, and longest how long the one that had
-	// waited longest. What was returned has waited for its backoff, too, and does not count.
+	// waits is how many of them have a known wait, waited how long those had waited together, and longest how long the one that had
+	// waited longest. A backoff is no wait, so the ledger counts first attempts only.
 	waits   uint64
 	waited  time.Duration
 	longest time.Duration
 	weight  float64 // with which it was delivered last; 0 is unknown
+	// aged and oldest are like waited and longest, for all deliveries and from the time of their publish.
+	aged, oldest time.Duration
+	cost         uint64
 }
 
 func (g *got) add(o got) {
 	g.deliveries += o.deliveries
 	g.waits += o.waits
 	g.waited += o.waited
+	g.aged += o.aged
+	g.oldest = max(g.oldest, o.oldest)
+	g.cost += o.cost
 	g.longest = max(g.longest, o.longest)
 	g.weight = cmp.Or(o.weight, g.weight)
 }
@@ -87,8 +94,9 @@ func (l *Ledger) noteLocked(m *broker.Message, now time.Time) {
 	}
 	p.levels[m.Level]++
 	one := got{deliveries: 1, weight: float64(m.Weight) / 1000} // what is set for the tenant counts more
+	waited := max(now.Sub(m.EnqueuedAt), 0)
+	one.aged, one.oldest = waited, waited
 	if m.Attempt <= 1 {
-		waited := max(now.Sub(m.EnqueuedAt), 0)
 		one.waits, one.waited, one.longest = 1, waited, waited
 	}
 	sum, known := p.tenants[m.Key]

@@ -18,8 +18,9 @@ const (
 
 // trend remembers what a queue's tenants got lately, and which of them were noisy. The zero value remembers nothing.
 type trend struct {
-	pages []*page              // the oldest first; what is in the first one was delivered before the window
-	noisy map[string]time.Time // when each tenant was noisy last, up to a window ago
+	pages []*page                       // the oldest first; what is in the first one was delivered before the window
+	noisy map[string]time.Time          // when each tenant was noisy last, up to a window ago
+	rows  map[string]api.TenantOverview // of all tenants that the last look knew of, listed or not
 }
 
 // tally is what one tenant, or several together, have waiting and got within the window.
@@ -28,10 +29,12 @@ type tally struct {
 	tenants int
 	waiting uint64
 	weight  float64
+	recent  recent
 }
 
 func (t *tally) add(o tally) {
 	t.got.add(o.got)
+	t.recent = t.recent.plus(o.recent)
 	t.tenants, t.waiting, t.weight = t.tenants+o.tenants, t.waiting+o.waiting, t.weight+o.weight
 }
 
@@ -41,7 +44,14 @@ func (t tally) overview(all tally, window float64) api.TenantsOverview {
 		Tenants: t.tenants, Waiting: t.waiting, Deliveries: t.deliveries, PerSecond: ratio(float64(t.deliveries), window),
 		Share: ratio(float64(t.deliveries), float64(all.deliveries)), Fair: ratio(t.weight, all.weight),
 		WaitedSeconds: ratio(t.waited.Seconds(), float64(t.waits)), LongestSeconds: t.longest.Seconds(), OldestAgeSeconds: -1,
+		Work: t.work(all),
 	}
+}
+
+// sincePublish returns the tally with waits that include earlier attempts and backoffs, which is how a tenant experiences them.
+func (t tally) sincePublish() tally {
+	t.waits, t.waited, t.longest = t.deliveries, t.aged, t.oldest
+	return t
 }
 
 // tenant is one that is active.
@@ -50,9 +60,18 @@ type tenant struct {
 	tally
 }
 
-// add takes what a queue holds now, and what was delivered since the last time. It completes the overview of the queue, with at most rows
-// tenants, and returns the keys of those that are noisy.
-func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows int) (isNoisy map[string]bool) {
+// row describes the tenant as a part of all, over a window in seconds.
+func (t tenant) row(all tally, window float64) api.TenantOverview {
+	c := t.sincePublish().overview(all, window)
+	return api.TenantOverview{
+		Key: t.Key, Paused: t.Paused, Plan: t.Plan, Waiting: c.Waiting, InFlight: t.InFlight, Retrying: t.Retrying, Weight: cmp.Or(t.weight, t.Weight),
+		PerSecond: c.PerSecond, Share: c.Share, Fair: c.Fair, Work: c.Work,
+		WaitedSeconds: c.WaitedSeconds, LongestSeconds: c.LongestSeconds, OldestAgeSeconds: -1,
+	}
+}
+
+// slide adds a page, and returns the length of the window in seconds and the sum of its pages.
+func (t *trend) slide(p *page) (window float64, sum *page) {
 	if n := len(t.pages); n > 0 && p.at.Sub(t.pages[n-1].at) > 4*Window {
 		*t = trend{}
 	}
@@ -60,19 +79,30 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 	for len(t.pages) > 2 && p.at.Sub(t.pages[1].at) >= Window {
 		t.pages = slices.Delete(t.pages, 0, 1)
 	}
-	window, sum := p.at.Sub(t.pages[0].at).Seconds(), newPage()
+	sum = newPage()
 	for _, p := range t.pages[1:] {
 		sum.add(p)
 	}
+	return p.at.Sub(t.pages[0].at).Seconds(), sum
+}
 
-	all := activeTenants(held.Keys, sum.tenants)
+// add takes what a queue holds now, and what was delivered since the last time. It completes the overview of the queue, with at most rows
+// tenants, and returns the keys of those that are noisy.
+func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows int) (isNoisy map[string]bool) {
+	window, sum := t.slide(p)
+	all := activeTenants(held, sum.tenants)
 	// Tenants without a line in held that got nothing here. Each is taken for one of weight 1.
-	hidden := tally{got: sum.others, tenants: max(held.KeysTotal-len(all), 0), waiting: held.Waiting}
+	hidden := tally{got: sum.others, tenants: max(held.KeysTotal-len(all), 0), waiting: held.Waiting, recent: recentOf(held.Usage)}
 	hidden.weight = float64(hidden.tenants)
 	for _, one := range all {
 		hidden.waiting -= min(one.waiting, hidden.waiting)
+		hidden.recent = hidden.recent.minus(one.recent)
 	}
 	t.markNoisy(all, held, hidden, p.at)
+	hogs := noisyByTime(all, hidden)
+	for _, key := range hogs {
+		t.noisy[key] = p.at
+	}
 	isNoisy = map[string]bool{}
 	for key := range t.noisy {
 		isNoisy[key] = true
@@ -88,19 +118,25 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 	}
 	total := quiet
 	total.add(noisy)
-	shown, rest := pick(all, rows)
+	shown, rest := pick(all, rows, hogs)
 	rest.add(hidden)
 
 	of := func(t tally) api.TenantsOverview { return t.overview(total, window) }
 	everybody := of(total)
 	q.WindowSeconds, q.Deliveries, q.DeliveredPerSecond, q.TenantsActive = window, everybody.Deliveries, everybody.PerSecond, everybody.Tenants
-	q.Quiet, q.Noisy, q.Rest = of(quiet), of(noisy), of(rest)
+	q.Quiet, q.Noisy, q.Rest = of(quiet), of(noisy), of(rest.sincePublish())
+	q.Work = everybody.Work
+	t.rows = make(map[string]api.TenantOverview, len(all))
+	for _, k := range held.Busiest { // an idle tenant still has a failure rate and a running time
+		t.rows[k.Key] = tenant{k, tally{recent: recentOf(k.Usage)}}.row(total, window)
+	}
+	for _, one := range all {
+		row := one.row(total, window)
+		row.Noisy = isNoisy[one.Key]
+		t.rows[one.Key] = row
+	}
 	for _, one := range shown {
-		c := of(one.tally)
-		q.Tenants = append(q.Tenants, api.TenantOverview{
-			Key: one.Key, Noisy: isNoisy[one.Key], Paused: one.Paused, Waiting: c.Waiting, InFlight: one.InFlight, Weight: one.weight, PerSecond: c.PerSecond,
-			Share: c.Share, Fair: c.Fair, WaitedSeconds: c.WaitedSeconds, LongestSeconds: c.LongestSeconds, OldestAgeSeconds: -1,
-		})
+		q.Tenants = append(q.Tenants, t.rows[one.Key])
 	}
 	for _, l := range held.LevelStats {
 		q.LevelStats = append(q.LevelStats, api.LevelOverview{LevelStat: l, DeliveredPerSecond: ratio(float64(sum.levels[l.Priority]), window)})
@@ -109,13 +145,24 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 }
 
 // activeTenants returns those that have messages, or got some, by what waits and then by what they got.
-func activeTenants(keys []api.KeyStat, got map[string]got) (all []tenant) {
-	for _, k := range keys {
-		all = append(all, tenant{k, tally{got[k.Key], 1, k.Waiting, cmp.Or(got[k.Key].weight, k.Weight, 1)}})
-		delete(got, k.Key)
+func activeTenants(held *api.QueueStatus, got map[string]got) (all []tenant) {
+	seen := make(map[string]bool, len(held.Keys))
+	add := func(k api.KeyStat) {
+		if g := got[k.Key]; !seen[k.Key] {
+			seen[k.Key] = true
+			all = append(all, tenant{k, tally{g, 1, k.Waiting, cmp.Or(g.weight, k.Weight, 1), recentOf(k.Usage)}})
+		}
 	}
-	for key, g := range got { // sorted below
-		all = append(all, tenant{api.KeyStat{Key: key}, tally{g, 1, 0, cmp.Or(g.weight, 1)}})
+	for _, k := range held.Keys {
+		add(k)
+	}
+	for _, k := range held.Busiest {
+		if _, served := got[k.Key]; served || k.Waiting+k.InFlight+k.Retrying > 0 {
+			add(k)
+		}
+	}
+	for key := range got { // sorted below
+		add(api.KeyStat{Key: key})
 	}
 	slices.SortFunc(all, func(a, b tenant) int {
 		return cmp.Or(cmp.Compare(b.waiting, a.waiting), cmp.Compare(b.deliveries, a.deliveries), cmp.Compare(a.Key, b.Key))
@@ -148,15 +195,23 @@ func (t *trend) markNoisy(all []tenant, held *api.QueueStatus, hidden tally, now
 	}
 }
 
-// pick chooses the tenants that get a row: half of them are those with the most waiting, and the others those that got the most, so that a
-// crowd with backlogs does not hide who works along without one.
-func pick(all []tenant, rows int) (shown []tenant, rest tally) {
+// pick chooses the tenants that get a row: half of them are those with the most waiting, and the others those that hog the workers
+// or got the most, so that a crowd with backlogs does not hide who works along without one.
+func pick(all []tenant, rows int, hogs []string) (shown []tenant, rest tally) {
 	if len(all) <= rows {
 		return all, rest
 	}
 	half := (rows + 1) / 2
 	others := slices.Clone(all[half:])
-	slices.SortStableFunc(others, func(a, b tenant) int { return cmp.Compare(b.deliveries, a.deliveries) })
+	hogged := func(t tenant) float64 {
+		if slices.Contains(hogs, t.Key) {
+			return t.recent.held
+		}
+		return 0
+	}
+	slices.SortStableFunc(others, func(a, b tenant) int {
+		return cmp.Or(cmp.Compare(hogged(b), hogged(a)), cmp.Compare(b.deliveries, a.deliveries))
+	})
 	for _, one := range others[rows-half:] {
 		rest.add(one.tally)
 	}

@@ -70,7 +70,7 @@ type Watcher struct {
 // NewWatcher returns one that nobody looks through. The ledger's notes are for it alone.
 func NewWatcher(source Source, ledger *Ledger) *Watcher {
 	w := &Watcher{source: source, ledger: ledger, turn: make(chan struct{}, 1), idle: time.AfterFunc(Linger, func() { ledger.note(false) })}
-	w.past.queues, w.past.started = map[string][]api.Moment{}, map[string]uint64{}
+	w.past.queues = map[string]*timeline{}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -85,6 +85,21 @@ func (w *Watcher) Overview(ctx context.Context) (*api.Overview, error) {
 		w.last = w.collector.take(w.ctx, w.source, w.ledger, true)
 	}
 	return w.last, nil
+}
+
+// Tenant returns a tenant's figures as of the last look, even if the overview has no row for it. It returns nil for a tenant that is
+// neither among the largest nor among the busiest of its queue.
+func (w *Watcher) Tenant(ctx context.Context, queue, key string) (*api.TenantOverview, error) {
+	if err := w.enter(ctx); err != nil {
+		return nil, err
+	}
+	defer w.leave()
+	if r := w.collector.queues[queue]; r != nil {
+		if row, known := r.trend.rows[key]; known {
+			return &row, nil
+		}
+	}
+	return nil, nil
 }
 
 // Samples counts the messages of all queues, for the metrics. When that takes too long, it returns what was counted before. It leaves out

@@ -26,6 +26,7 @@ type meter struct {
 	key     string
 	running int
 	at      journal.Instant // up to when the slots are counted
+	peaks   peaks
 }
 
 func newMeter(now journal.Instant, key string) *meter {
@@ -43,6 +44,9 @@ func (m *meter) update(now journal.Instant) {
 	if halvings := now/period - m.at/period; halvings > 0 {
 		left := math.Ldexp(1, -int(halvings))
 		m.RecentStarts *= left
+		m.RecentEnded *= left
+		m.RecentFailed *= left
+		m.RecentRunSeconds *= left
 		m.RecentSeconds = (m.RecentSeconds+held(period-m.at%period))*left + held(period)*(1-2*left)
 		m.at = now - now%period
 	}
@@ -57,6 +61,7 @@ func (m *meter) read(now journal.Instant) *Usage {
 	}
 	m.update(now)
 	u := m.Usage
+	u.PeakWaitSeconds, u.PeakAgeSeconds = m.peaks.read(now)
 	return &u
 }
 
@@ -152,6 +157,7 @@ func (u *meters) start(now journal.Instant, level int, key string, wait, age tim
 		m.RecentStarts++
 		m.WaitSeconds += wait.Seconds()
 		m.AgeSeconds += age.Seconds()
+		m.peaks.note(now, wait, age)
 	}
 }
 
@@ -160,6 +166,8 @@ func (u *meters) end(now journal.Instant, level int, key string, held time.Durat
 		m.running--
 		m.Ended++
 		m.RunSeconds += held.Seconds()
+		m.RecentEnded++
+		m.RecentRunSeconds += held.Seconds()
 	}
 }
 
@@ -175,8 +183,10 @@ func (u *meters) settle(now journal.Instant, level int, key string, s *Settlemen
 		case TimedOut:
 			m.TimedOut++
 			m.Failed++
+			m.RecentFailed++
 		case Nack, Reject, Lost:
 			m.Failed++
+			m.RecentFailed++
 		}
 		if s.Crashed {
 			m.Crashed++

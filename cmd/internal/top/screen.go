@@ -185,7 +185,7 @@ func totals(o *api.Overview) string {
 			oldest = max(oldest, q.OldestAgeSeconds)
 		}
 	}
-	return fmt.Sprintf("%d waiting · %d in flight · %.1f delivered/s by this agent · oldest %s · %d dead",
+	return fmt.Sprintf("%d waiting · %d in flight · %.1f delivered/s · oldest %s · %d dead",
 		waiting, inFlight, rate, span(oldest, waiting+inFlight > 0).text, dead)
 }
 
@@ -197,6 +197,9 @@ func findings(o *api.Overview) (list []string) {
 	}
 	for i := range o.Queues {
 		q := &o.Queues[i]
+		if q.Local {
+			list = append(list, plain.Text(q.Name+": its leader is an older version, so deliveries are this agent's only"))
+		}
 		if len(q.HeldBack) > 0 {
 			list = append(list, plain.Text(q.Name+": "+q.HeldBack[0].Says))
 		}
@@ -209,7 +212,11 @@ func findings(o *api.Overview) (list []string) {
 				who = plain.Key(t.Key) + " is noisy"
 			}
 		}
-		said := fmt.Sprintf("%s: %s, %d waiting, %.0f%% of the deliveries (fair %.0f%%)", q.Name, who, q.Noisy.Waiting, 100*q.Noisy.Share, 100*q.Noisy.Fair)
+		share := fmt.Sprintf("%.0f%% of the deliveries", 100*q.Noisy.Share)
+		if q.Noisy.Work.TimeShare > 0 {
+			share = fmt.Sprintf("%.0f%% of the worker time, %s", 100*q.Noisy.Work.TimeShare, share)
+		}
+		said := fmt.Sprintf("%s: %s, %d waiting, %s (fair %.0f%%)", q.Name, who, q.Noisy.Waiting, share, 100*q.Noisy.Fair)
 		if q.Quiet.Deliveries > 0 {
 			said += "; quiet tenants waited " + span(q.Quiet.WaitedSeconds, true).text
 		}

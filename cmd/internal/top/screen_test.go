@@ -19,6 +19,7 @@ var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 // example is an agent with a noisy neighbour.
 func example() *api.Overview {
 	acme := "acme"
+	flood := api.Work{TimeShare: 0.9, Measured: true, FailureRate: 0.03, RunSeconds: 0.09}
 	level := func(p int, name string, waiting, inFlight uint64, rate float64) api.LevelOverview {
 		return api.LevelOverview{LevelStat: api.LevelStat{Priority: p, Name: name, Waiting: waiting, InFlight: inFlight, OldestAgeSeconds: 3.5}, DeliveredPerSecond: rate}
 	}
@@ -37,12 +38,13 @@ func example() *api.Overview {
 					HeldBack: []api.HeldBack{{Key: &acme, Waiting: 1, Because: api.HeldByInFlight, Limit: 1, Says: "3 of acme wait: 1 of 1 in flight"}}}, FairShare: true, OldestAgeSeconds: 63, DeliveredPerSecond: 120.5, TenantsActive: 15,
 				LevelStats: []api.LevelOverview{level(0, "high", 4, 1, 20), level(1, "medium", 700, 7, 100.5), level(2, "low", 300, 0, 0)},
 				Tenants: []api.TenantOverview{
-					{Key: "flood", Noisy: true, Waiting: 1000, InFlight: 6, Weight: 1, PerSecond: 80, Share: 0.66, Fair: 0.05, WaitedSeconds: 12, LongestSeconds: 63, OldestAgeSeconds: 63},
+					{Key: "flood", Noisy: true, Waiting: 1000, InFlight: 6, Weight: 1, PerSecond: 80, Share: 0.66, Fair: 0.05, WaitedSeconds: 12, LongestSeconds: 63, OldestAgeSeconds: 63, Work: flood},
 					{Key: "acme", Waiting: 3, InFlight: 1, Weight: 3, PerSecond: 30, Share: 0.25, Fair: 0.15, WaitedSeconds: 0.012, LongestSeconds: 0.2, OldestAgeSeconds: 0.1},
 					{Key: "", Waiting: 1, InFlight: 1, Weight: 1, PerSecond: 1, Share: 0.01, Fair: 0.05, Paused: true, OldestAgeSeconds: -1},
 				},
 				Rest:  api.TenantsOverview{Tenants: 12, PerSecond: 9.5, Deliveries: 40, Share: 0.08, Fair: 0.75, WaitedSeconds: 0.02},
-				Quiet: api.TenantsOverview{Tenants: 14, Deliveries: 100, WaitedSeconds: 0.012}, Noisy: api.TenantsOverview{Tenants: 1, Waiting: 1000, Deliveries: 300, Share: 0.66, Fair: 0.05, WaitedSeconds: 12},
+				Quiet: api.TenantsOverview{Tenants: 14, Deliveries: 100, WaitedSeconds: 0.012}, Noisy: api.TenantsOverview{Tenants: 1, Waiting: 1000, Deliveries: 300, Share: 0.66, Fair: 0.05, WaitedSeconds: 12, Work: flood},
+				Work: api.Work{TimeShare: 1, Measured: true, FailureRate: 0.02, RunSeconds: 0.066},
 			},
 			{QueueSummary: api.QueueSummary{Name: "ledger", Levels: 1, Paused: true}, LevelStats: []api.LevelOverview{level(0, "", 0, 0, 0)}},
 		},

@@ -22,9 +22,9 @@ type table struct {
 
 // tables are in the order of their keys.
 var tables = []table{
-	{"queues", []string{"QUEUE", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "/S", "OLDEST", "TENANTS", "NOISY", "QUIET WAITED", "NOISY WAITED"}, perQueue(queueRow)},
+	{"queues", []string{"QUEUE", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "/S", "OLDEST", "TENANTS", "NOISY", "QUIET WAITED", "NOISY WAITED", "FAILED", "RAN"}, perQueue(queueRow)},
 	{"levels", []string{"QUEUE", "LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "/S", "OLDEST"}, perQueue(levelRows)},
-	{"tenants", []string{"QUEUE", "TENANT", "WAITING", "IN FLIGHT", "WEIGHT", "/S", "SHARE", "FAIR", "WAITED", "LONGEST", "OLDEST"}, perQueue(tenantRows)},
+	{"tenants", []string{"QUEUE", "TENANT", "WAITING", "IN FLIGHT", "WEIGHT", "/S", "SHARE", "FAIR", "WAITED", "LONGEST", "OLDEST", "TIME", "FAILED", "RAN"}, perQueue(tenantRows)},
 	{"capsules", []string{"CAPSULE", "QUEUE", "IN FLIGHT", "OF", "CREDIT", "DELIVERED", "NOW"}, perCapsule(capsuleRow)},
 	{"leases", []string{"QUEUE", "HOLDER", "FENCE", "FOR", "CAPSULE", "PART"}, perCapsule(leaseRow)},
 	{"peers", []string{"PEER", "CAPSULE", "PRIORITY", "ROLE", "HEARD", "QUEUES"}, peerRows},
@@ -69,6 +69,23 @@ func span(seconds float64, there bool) cell {
 	return cell{plain.Seconds(seconds), seconds, true}
 }
 
+func ran(w api.Work) cell { return span(w.RunSeconds, w.Measured) }
+
+func failed(w api.Work) cell {
+	if !w.Measured {
+		return span(0, false)
+	}
+	return percent(w.FailureRate)
+}
+
+// timeShare is a part of the queue's worker time, or a dash if none was measured.
+func timeShare(q *api.QueueOverview, w api.Work) cell {
+	if q.Work.TimeShare == 0 {
+		return span(0, false)
+	}
+	return percent(w.TimeShare)
+}
+
 func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
 	return func(o *api.Overview) (all []row) {
 		for i := range o.Queues {
@@ -92,6 +109,7 @@ func queueRow(q *api.QueueOverview) []row {
 		name, number(q.Waiting), number(q.InFlight), number(q.Delayed), number(q.Dead),
 		perSecond(q.DeliveredPerSecond), span(q.OldestAgeSeconds, q.Waiting+q.InFlight > 0), number(q.TenantsActive), number(q.Noisy.Tenants),
 		span(q.Quiet.WaitedSeconds, q.Quiet.Deliveries > 0), span(q.Noisy.WaitedSeconds, q.Noisy.Deliveries > 0),
+		failed(q.Work), ran(q.Work),
 	}}
 }
 
@@ -117,6 +135,7 @@ func tenantRows(q *api.QueueOverview) (rows []row) {
 		rows = append(rows, row{
 			word(q.Name), name, number(t.Waiting), number(t.InFlight), number(t.Weight),
 			perSecond(t.PerSecond), percent(t.Share), percent(t.Fair), span(t.WaitedSeconds, got), span(t.LongestSeconds, got), span(t.OldestAgeSeconds, true),
+			timeShare(q, t.Work), failed(t.Work), ran(t.Work),
 		})
 	}
 	if r := q.Rest; r.Tenants > 0 {
@@ -124,6 +143,7 @@ func tenantRows(q *api.QueueOverview) (rows []row) {
 		rows = append(rows, row{
 			word(q.Name), word(fmt.Sprintf("(%d more)", r.Tenants)), number(r.Waiting), none, none,
 			perSecond(r.PerSecond), percent(r.Share), percent(r.Fair), span(r.WaitedSeconds, got), span(r.LongestSeconds, got), none,
+			timeShare(q, r.Work), failed(r.Work), ran(r.Work),
 		})
 	}
 	return rows

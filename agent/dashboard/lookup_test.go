@@ -1,0 +1,61 @@
+package dashboard
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
+)
+
+// fakeJobs knows job 17 of the queue orders.
+type fakeJobs struct{}
+
+func (fakeJobs) Definition(queue string) (config.Queue, bool) {
+	return config.Queue{}, queue == "orders"
+}
+
+func (fakeJobs) Job(_ context.Context, _ string, seq uint64, _ time.Duration) (*api.Job, error) {
+	if seq != 17 {
+		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "set history"}
+	}
+	return &api.Job{Seq: seq, ID: "order-17", Output: []byte(`"secret"`), Progress: []byte(`"secret"`)}, nil
+}
+
+func (f fakeJobs) Jobs(ctx context.Context, queue string, _ api.JobQuery) (*api.JobList, error) {
+	job, err := f.Job(ctx, queue, 17, 0)
+	return &api.JobList{Jobs: []api.Job{*job}}, err
+}
+
+func TestJobLookups(t *testing.T) {
+	a := startActing(t)
+	operator, viewer := a.browser(), a.browser()
+	a.call(operator, "GET", a.Link(), "")
+	for _, c := range []struct {
+		browser         *http.Client
+		query, says     string
+		status, secrets int
+	}{
+		{operator, "queue=orders&seq=17", "order-17", 200, 2},
+		{viewer, "queue=orders&seq=17", `"withheld":true`, 200, 0},
+		{viewer, "queue=orders&id=order-17", "order-17", 200, 0},
+		{viewer, "queue=orders&seq=18", "set history", 200, 0},
+		{viewer, "queue=orders&seq=x", `seq="x"`, 400, 0},
+		{viewer, "queue=orders&state=x", `state="x"`, 400, 0},
+		{viewer, "queue=x", `queue="x"`, 400, 0},
+	} {
+		answer, err := c.browser.Get(a.URL() + "jobs?" + c.query)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(answer.Body)
+		answer.Body.Close()
+		if answer.StatusCode != c.status || !strings.Contains(string(body), c.says) || strings.Count(string(body), "secret") != c.secrets {
+			t.Errorf("%s: %d %s", c.query, answer.StatusCode, body)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package overview
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// counted returns a queue whose leader has counted the usage of these tenants.
+func counted(since time.Time, keys ...api.KeyStat) *api.QueueStatus {
+	q := queueOf("orders", keys...)
+	u := &api.Usage{Since: since}
+	for _, k := range keys {
+		k.Usage.Since = since
+		u.Started += k.Usage.Started
+		u.AgeSeconds += k.Usage.AgeSeconds
+		u.RecentSeconds += k.Usage.RecentSeconds
+		u.RecentStarts += k.Usage.RecentStarts
+	}
+	q.Usage, q.LevelStats[0].Usage, q.Busiest = u, u, keys
+	return q
+}
+
+// An agent that delivers nothing shows the whole queue, through a change of leader.
+func TestFiguresComeFromTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeAgent{}
+		w := NewWatcher(f, &Ledger{})
+		defer w.Stop()
+		read := func(since time.Time, started uint64) api.QueueOverview {
+			u := &api.Usage{Started: started, AgeSeconds: 120 * float64(started), PeakAgeSeconds: 130, RecentEnded: 8, RecentFailed: 2, RecentRunSeconds: 4}
+			f.queues = []*api.QueueStatus{counted(since, api.KeyStat{Key: "retries", Retrying: 3, Usage: u})}
+			return look(t, w).Queues[0]
+		}
+		first := time.Now()
+		read(first, 5000)
+		for _, q := range []api.QueueOverview{read(first, 5010), read(first.Add(2*time.Second), 10)} {
+			row := q.Tenants[0]
+			near(t, "rate of the queue", q.DeliveredPerSecond, 10)
+			near(t, "rate of the level", q.LevelStats[0].DeliveredPerSecond, 10)
+			near(t, "rate of the tenant", row.PerSecond, 10)
+			near(t, "its wait, with backoffs", row.WaitedSeconds, 120)
+			near(t, "its longest", row.LongestSeconds, 130)
+			near(t, "the wait for a worker", q.Quiet.WaitedSeconds, 0)
+			near(t, "failure rate", row.Work.FailureRate, 0.25)
+			near(t, "running time", row.Work.RunSeconds, 0.5)
+		}
+		f.queues = []*api.QueueStatus{queueOf("orders")}
+		if !look(t, w).Queues[0].Local {
+			t.Error("the overview does not say that the leader has no counters")
+		}
+	})
+}
+
+func TestATenantThatEntersTheListBringsNoOldDeliveries(t *testing.T) {
+	var c counters
+	unnamed := counted(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 900}})
+	unnamed.Keys, unnamed.Busiest = nil, nil
+	c.advance(unnamed, &page{at: start.Add(time.Hour)})
+	p := c.advance(counted(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 903}}), &page{at: start.Add(time.Hour + time.Second)})
+	if len(p.tenants) != 0 || p.others.deliveries != 3 {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestNoisyByWorkerTime(t *testing.T) {
+	uses := func(key string, waiting uint64, weight, seconds, starts float64) api.KeyStat {
+		return api.KeyStat{Key: key, Waiting: waiting, InFlight: 1, Weight: weight, Usage: &api.Usage{RecentSeconds: seconds, RecentStarts: starts}}
+	}
+	slow, quick := uses("slow", 5, 1, 100, 100), uses("quick", 5, 1, 1, 100)
+	for name, c := range map[string]struct {
+		keys []api.KeyStat
+		want string
+	}{
+		"equal turns, unequal jobs": {[]api.KeyStat{slow, quick}, "map[slow:true]"},
+		"two of three":              {[]api.KeyStat{slow, uses("too", 5, 1, 90, 100), quick}, "map[slow:true too:true]"},
+		"hung jobs hold every slot": {[]api.KeyStat{uses("new", 5, 1, 0, 0), uses("hung", 0, 1, 200, 4)}, "map[hung:true]"},
+		"equal time":                {[]api.KeyStat{slow, uses("quick", 5, 1, 95, 9500)}, "map[]"},
+		"nobody else waits":         {[]api.KeyStat{slow, uses("quick", 0, 1, 1, 100)}, "map[]"},
+		"its weight allows it":      {[]api.KeyStat{uses("slow", 5, 100, 100, 100), quick}, "map[]"},
+		"a newcomer":                {[]api.KeyStat{slow, uses("new", 5, 1, 0, 0)}, "map[]"},
+	} {
+		var q trend
+		if got := fmt.Sprint(q.add(&api.QueueOverview{}, counted(start, c.keys...), newPage(), MostRows)); got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+	crowd := []api.KeyStat{slow}
+	for i := range 50 {
+		crowd = append(crowd, uses(fmt.Sprint(i), 8, 1, 1, 100))
+	}
+	if v := new(trend).cut(0, LeastRows, counted(start, crowd...), newPage()); names(v.Tenants) != "[0 1 slow]" {
+		t.Errorf("the noisy tenant has no row: %s", names(v.Tenants))
+	}
+}
+
+func TestHistoryKeepsAPeakBetweenMoments(t *testing.T) {
+	var line timeline
+	line.note(start, queue.Pulse{Waiting: 284})
+	for at := pulseStep; at < 2*HistoryStep; at += pulseStep {
+		line.note(start.Add(at), queue.Pulse{Waiting: 17})
+	}
+	if m := line.moments; len(m) != 2 || m[0].Waiting != 284 || m[1].Waiting != 17 {
+		t.Errorf("%+v", m)
+	}
+}

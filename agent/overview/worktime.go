@@ -1,0 +1,85 @@
+package overview
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+const (
+	// faded is what remains of one attempt after three minutes. Less than that is no longer recent.
+	faded = 1.0 / 64
+
+	// A tenant crowds another out if its jobs are hogFactor times as long, and it has hogFactor times the worker time per weight.
+	hogFactor = 4
+	// It needs at least hogSeconds of recent worker time and hogShare of the queue's, which also bounds the comparisons.
+	hogSeconds = 2
+	hogShare   = 0.05
+	// assumedSeconds stands in for the job length of a tenant that has not been given a worker.
+	assumedSeconds = 1
+)
+
+// recent holds the leader's decaying counters for one tenant or several. They need no earlier reading, and are the same at every agent.
+type recent struct {
+	held, ran              float64 // seconds: of all slots, and of the attempts that ended
+	started, ended, failed float64
+}
+
+func recentOf(u *api.Usage) recent {
+	if u == nil {
+		return recent{}
+	}
+	return recent{u.RecentSeconds, u.RecentRunSeconds, u.RecentStarts, u.RecentEnded, u.RecentFailed}
+}
+
+func (r recent) plus(o recent) recent {
+	return recent{r.held + o.held, r.ran + o.ran, r.started + o.started, r.ended + o.ended, r.failed + o.failed}
+}
+
+func (r recent) minus(o recent) recent {
+	return recent{max(r.held-o.held, 0), max(r.ran-o.ran, 0), max(r.started-o.started, 0), max(r.ended-o.ended, 0), max(r.failed-o.failed, 0)}
+}
+
+// jobSeconds is the worker time per start. Unlike the running time, it includes jobs that hang.
+func (r recent) jobSeconds() float64 {
+	if r.started == 0 {
+		return max(r.held, assumedSeconds)
+	}
+	return r.held / r.started
+}
+
+// work describes the attempts of a part of all tenants.
+func (t tally) work(all tally) api.Work {
+	w := api.Work{CostShare: ratio(float64(t.cost), float64(all.cost))}
+	if all.recent.started >= faded || all.recent.held >= hogSeconds {
+		w.TimeShare = min(ratio(t.recent.held, all.recent.held), 1)
+	}
+	if t.recent.ended >= faded {
+		w.Measured = true
+		w.FailureRate = min(t.recent.failed/t.recent.ended, 1) // a timeout counts before its slot is free
+		w.RunSeconds = t.recent.ran / t.recent.ended
+	}
+	return w
+}
+
+// noisyByTime returns the tenants whose long jobs hold more than their fair share of the workers while another tenant waits. Using
+// workers that nobody else wants is not noisy. hidden sums up the tenants that are not in all.
+func noisyByTime(all []tenant, hidden tally) (keys []string) {
+	total := hidden
+	for _, one := range all {
+		total.add(one.tally)
+	}
+	for _, one := range all {
+		over := one.recent.held >= hogSeconds && one.recent.held/total.recent.held > max(one.weight/total.weight, hogShare)
+		if over && one.InFlight > 0 && slices.ContainsFunc(all, one.crowdsOut) {
+			keys = append(keys, one.Key)
+		}
+	}
+	return keys
+}
+
+func (t tenant) crowdsOut(other tenant) bool {
+	return other.waiting > 0 && !other.Paused &&
+		t.recent.jobSeconds() > hogFactor*other.recent.jobSeconds() &&
+		t.recent.held/t.weight > hogFactor*other.recent.held/other.weight
+}
