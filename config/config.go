@@ -33,7 +33,7 @@ type Config struct {
 
 // Agent is the agent's own conduct.
 type Agent struct {
-	// Names the agent among its peers; two live agents cannot share one. In pods: ${POD_NAME}. Default: the host's name and a random suffix.
+	// Names the agent among its peers; two live agents cannot share one. In pods: ${POD_NAME}. Dots become underscores, and more than 128 characters are shortened. Default: the host's name and a random suffix.
 	ID string `yaml:"id" as:"agent"` // Parse leaves an absent one empty, Load fills it in
 	// Load made the ID up, because the file has none.
 	MadeUp bool

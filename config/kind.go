@@ -63,7 +63,7 @@ var kinds = map[string]*kind{
 	"config.CostRate":  {wants: "a rate such as 1000/s, 60000/m or 5000000/d", form: rateForm, rule: "be from 1 to 1000000000000 in a second, a minute, an hour or a day", read: readCostRate},
 	"fs.FileMode":      {wants: `permission bits in octal such as "0660"`, form: modeForm, rule: `let the owner read and write, such as "0660"`, read: readMode},
 
-	"agent":      {wants: "an agent's id", form: regexp.MustCompile(`^[A-Za-z0-9_-]{0,128}$`), rule: "write up to 128 of A-Z a-z 0-9 _ -"},
+	"agent":      {wants: "an agent's id", form: regexp.MustCompile(`^[A-Za-z0-9_.-]{0,253}$`), rule: "write up to 253 of A-Z a-z 0-9 _ - ."},
 	"bucket":     {wants: "a bucket's name", form: regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`), rule: "write 1 to 64 of A-Z a-z 0-9 _ -"},
 	"name":       {wants: "a name", form: nameForm, rule: nameRule}, // of a queue, a capsule or a schedule
 	"level name": {wants: "a level's name", form: nameForm, rule: nameRule, check: refuse(`^[0-9]+$`, "a level's name cannot be a number: add a letter")},

@@ -71,6 +71,7 @@ func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 	c := new(Config)
 	if n := d.document(string(data)); n != nil {
 		d.read(n, "", root, reflect.ValueOf(c).Elem())
+		c.Agent.ID = agentID(c.Agent.ID)
 		d.validate(c)
 		d.warnOfNames(c)
 	}

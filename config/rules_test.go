@@ -33,7 +33,7 @@ func TestRules(t *testing.T) {
 		{"root", "listen: {socket: 8080}", "4:18: listen.socket: wants a path, not the number 8080: put it in quotes if that is its name"},
 		{"root", "agent: {id: a_b-1}", ""},
 		{"root", `agent: {id: ""}`, ""},
-		{"root", "agent: {id: a.b}", `4:13: agent.id: "a.b" is not an agent's id: write up to 128 of A-Z a-z 0-9 _ -`},
+		{"root", "agent: {id: a/b}", `4:13: agent.id: "a/b" is not an agent's id: write up to 253 of A-Z a-z 0-9 _ - .`},
 		{"root", "agent: {id: 7}", ""},
 		{"root", "agent: {id: [a]}", "4:13: agent.id: wants an agent's id, not a list"},
 		{"root", `agent: {id: "a\0b"}`, "4:13: agent.id: has a control character or is not UTF-8"},
