@@ -4,6 +4,7 @@ pod: {}
 replicas: 2
 
 # The agent's file: https://github.com/fairlead/fairlead/blob/main/docs/configuration.md
+# Put tenants' names in quotes: Helm turns an unquoted 007 into 7, 010 into 8 and no into false.
 config:
   agent: {id: "${POD_NAME}"}
   nats: {url: "nats://nats:4222"}
@@ -25,6 +26,10 @@ image:
   repository: fairlead
   tag: ""          # the chart's version
   pullPolicy: IfNotPresent
+# Secrets for pulling the image, as names or as {name: ...}. The exporter and the setup Job also use pod.imagePullSecrets.
+imagePullSecrets: []
+
+# The agent's resources. GOMEMLIMIT is set to 80 % of the memory limit.
 resources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 256Mi}
@@ -32,7 +37,7 @@ resources:
 # An agent without workers: it exports the queues' numbers also while there are no workers.
 exporter: false
 
-# Scales the workers with KEDA by what waits and what is in flight, from zero. Brings the exporter.
+# Scales the workers with KEDA by the jobs that run or could start now, from zero. Brings the exporter.
 autoscaling:
   enabled: false
   prometheus: ""   # http://prometheus.monitoring:9090

@@ -29,8 +29,7 @@ args: [run, --config, /etc/fairlead/fairlead.yaml{{ if .Values.credentials.setup
 env:
   - name: POD_NAME
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
-  - name: GOMEMLIMIT
-    valueFrom: {resourceFieldRef: {resource: limits.memory}}
+  {{- include "fairlead.memoryEnv" . | nindent 2 }}
 ports:
   - {name: fairlead, containerPort: 9464}
 # Your app starts when the file is right and the sockets are there; NATS need not be.
@@ -70,7 +69,7 @@ volumes:
   {{- with .Values.credentials.agent }}
   # With fsGroup the kubelet makes its files 0440: the agent refuses credentials that others can read.
   - name: fairlead-nats
-    secret: {secretName: {{ . }}, defaultMode: 0400}
+    secret: {secretName: {{ quote . }}, defaultMode: 0400}
   {{- end }}
 {{- end -}}
 
@@ -91,6 +90,7 @@ Your containers get the socket and FAIRLEAD_SOCKET. What you have written stays;
 {{- $sidecar := set (include "fairlead.container" $chart | fromYaml) "restartPolicy" "Always" -}}
 {{- $_ := set $spec "initContainers" (prepend ($spec.initContainers | default list) $sidecar) -}}
 {{- $_ := set $spec "volumes" (concat ($spec.volumes | default list) (include "fairlead.volumes" $chart | fromYaml).volumes) -}}
+{{- with include "fairlead.pullSecrets" (list $chart $spec) | fromJsonArray }}{{ $_ := set $spec "imagePullSecrets" . }}{{ end -}}
 {{- /* The group that may use the socket. Your containers are in it, whoever they run as. */ -}}
 {{- $_ := set $spec "securityContext" (mustMergeOverwrite (dict "fsGroup" 65532) ($spec.securityContext | default dict)) -}}
 {{- /* The drain, and time for what is given back after it. */ -}}

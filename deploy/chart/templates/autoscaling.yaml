@@ -6,9 +6,9 @@
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
-  name: {{ $.Release.Name }}
+  name: {{ quote $.Release.Name }}
 spec:
-  scaleTargetRef: {name: {{ $.Release.Name }}}
+  scaleTargetRef: {name: {{ quote $.Release.Name }}}
   minReplicaCount: {{ .min }}
   maxReplicaCount: {{ .max }}
   triggers:
@@ -16,9 +16,18 @@ spec:
       metadata:
         serverAddress: {{ required "autoscaling.prometheus: say where Prometheus is" .prometheus }}
         # Each agent tells of the whole queue: the largest answer of each level counts, not their sum.
+        # Older agents export no runnable count, so what waits in queues that are not paused stands in for it.
+        # The last line counts each queue without figures as one job: unknown is not empty.
         query: >-
-          sum(max by (queue, priority) (fairlead_waiting_messages{{ $which }}))
-          + sum(max by (queue, priority) (fairlead_in_flight_messages{{ $which }}))
+          sum(max by (queue, priority) (fairlead_in_flight_messages{{ $which }}))
+          + (sum(
+          (max by (queue, priority) (fairlead_runnable_messages{{ $which }})
+          or max by (queue, priority) (fairlead_waiting_messages{{ $which }}))
+          unless on (queue) (fairlead_paused{{ $which }} == 1 unless ignoring (queue) fairlead_broker_connected == 0)
+          ) or vector(0))
+          + {{ len $queues }} - count(count by (queue) (fairlead_in_flight_messages{{ $which }}))
+        # If no queue has figures, the result is empty. KEDA then reports an error and keeps the workers.
+        ignoreNullValues: "false"
         threshold: {{ .messagesPerPod | quote }}
 {{- end }}
 {{- end }}

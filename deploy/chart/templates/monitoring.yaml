@@ -7,7 +7,7 @@ metadata:
   labels: {{ toYaml .labels | nindent 4 }}
 spec:
   selector:
-    matchLabels: {fairlead: {{ $.Release.Name }}}
+    matchLabels: {fairlead: {{ quote $.Release.Name }}}
   podMetricsEndpoints:
     - port: fairlead
       relabelings:

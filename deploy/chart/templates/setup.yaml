@@ -1,15 +1,13 @@
-{{- with .Values.credentials.setup }}
-# Makes the streams and the bucket, with an identity that may. A changed file gives it another name, so that it runs again.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ $.Release.Name }}-fairlead-setup-{{ include "fairlead.config" $ | sha256sum | trunc 8 }}
+{{- define "fairlead.setup" -}}
 spec:
   backoffLimit: 10   # NATS may come later
   template:
     spec:
       restartPolicy: OnFailure
       automountServiceAccountToken: false
+      {{- with include "fairlead.pullSecrets" (list . .Values.pod) | fromJsonArray }}
+      imagePullSecrets: {{ toYaml . | nindent 8 }}
+      {{- end }}
       securityContext: {fsGroup: 65532}
       containers:
         - name: setup
@@ -27,5 +25,16 @@ spec:
         - name: config
           configMap: {name: {{ $.Release.Name }}-fairlead}
         - name: nats
-          secret: {secretName: {{ . }}, defaultMode: 0400}
+          secret: {secretName: {{ quote .Values.credentials.setup }}, defaultMode: 0400}
+{{- end }}
+
+{{- if .Values.credentials.setup }}
+{{- $spec := include "fairlead.setup" . }}
+{{- $hash := print $spec (include "fairlead.config" .) | sha256sum | trunc 8 }}
+# Creates the streams and the bucket. A Job's pod template is immutable, so any change to it or to the file makes a new Job.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "fairlead.name" (list .Release.Name (print "fairlead-setup-" $hash)) }}
+{{ $spec }}
 {{- end }}

@@ -3,7 +3,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ toYaml $labels | nindent 4 }}
 spec:
   {{- if not .Values.autoscaling.enabled }}
