@@ -212,21 +212,59 @@ tests:
         alertname: FairleadQueueStuck
         exp_alerts:
           - {exp_labels: {severity: "critical", job: "fairlead", queue: "stuck"}, exp_annotations: {summary: '7 messages wait in queue stuck, and nobody takes any', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuestuck'}}
+  - name: FairleadQueueStuck goes by what could run, also beside older agents
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="old:9464",queue="held",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '0x60'}
+      - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '0x60'}
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="unserved",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="old:9464",queue="unserved",priority="0"}', values: '7x60'}
+      - {series: 'fairlead_runnable_messages{job="fairlead",instance="a:9464",queue="unserved",priority="0"}', values: '3x60'}
+      - {series: 'fairlead_in_flight_messages{job="fairlead",instance="a:9464",queue="unserved",priority="0"}', values: '0x60'}
+      - {series: 'fairlead_delivered_total{job="fairlead",instance="a:9464",queue="held",priority="0"}', values: '9x60'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: FairleadQueueStuck, exp_alerts: []}
+      - eval_time: 25m
+        alertname: FairleadQueueStuck
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead", queue: "unserved"}, exp_annotations: {summary: '3 messages wait in queue unserved, and nobody takes any', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuestuck'}}
+  - name: FairleadQueueCannotServe
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="new",reason="not_set_up"}', values: '1x60'}
+      - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="new"}', values: '0x60'}
+      - {series: 'fairlead_paused{job="fairlead",instance="old:9464",queue="old"}', values: '0x60'}
+      - {series: 'fairlead_paused{job="fairlead",instance="a:9464",queue="failover"}', values: '0x60'}
+      - {series: 'fairlead_waiting_messages{job="fairlead",instance="a:9464",queue="failover",priority="0"}', values: '0x60'}
+      - {series: 'fairlead_queue_problem{job="fairlead",instance="a:9464",queue="failover",reason="no_leader"}', values: '_x24 1 1'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: FairleadQueueCannotServe, exp_alerts: []}
+      - eval_time: 25m
+        alertname: FairleadQueueCannotServe
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead", queue: "new", reason: "not_set_up"}, exp_annotations: {summary: 'Queue new cannot serve, not_set_up', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
+          - {exp_labels: {severity: "critical", job: "fairlead", queue: "old", reason: "no_leader"}, exp_annotations: {summary: 'Queue old cannot serve, no_leader', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve'}}
   - name: FairleadAppsHang
     interval: 1m
     input_series:
-      - {series: 'fairlead_capsule_in_flight_messages{job="fairlead",instance="a:9464",capsule="main"}', values: '10x60'}
-      - {series: 'fairlead_capsule_concurrency{job="fairlead",instance="a:9464",capsule="main"}', values: '10x60'}
-      - {series: 'fairlead_settled_total{job="fairlead",instance="a:9464",queue="jobs",result="ack"}', values: '9x60'}
-      - {series: 'fairlead_capsule_in_flight_messages{job="fairlead",instance="b:9464",capsule="main"}', values: '10x60'}
-      - {series: 'fairlead_capsule_concurrency{job="fairlead",instance="b:9464",capsule="main"}', values: '10x60'}
-      - {series: 'fairlead_settled_total{job="fairlead",instance="b:9464",queue="jobs",result="ack"}', values: '0+1x60'}
+      - {series: 'fairlead_capsule_in_flight_messages{job="fairlead",instance="b:9464",capsule="long"}', values: '10x60'}
+      - {series: 'fairlead_capsule_concurrency{job="fairlead",instance="b:9464",capsule="long"}', values: '10x60'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="b:9464",queue="long",result="ack"}', values: '9x60'}
+      - {series: 'fairlead_overdue_messages{job="fairlead",instance="b:9464",queue="long"}', values: '0x60'}
+      - {series: 'fairlead_overdue_messages{job="fairlead",instance="a:9464",queue="overdue"}', values: '1x60'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="a:9464",queue="frozen",result="expired"}', values: '0+1x60'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="a:9464",queue="busy",result="timeout"}', values: '0+1x60'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="a:9464",queue="busy",result="ack"}', values: '0+50x60'}
+      - {series: 'fairlead_settled_total{job="fairlead",instance="a:9464",queue="once",result="timeout"}', values: '0x15 1x45'}
     alert_rule_test:
-      - {eval_time: 5m, alertname: FairleadAppsHang, exp_alerts: []}
+      - {eval_time: 2m, alertname: FairleadAppsHang, exp_alerts: []}
       - eval_time: 25m
         alertname: FairleadAppsHang
         exp_alerts:
-          - {exp_labels: {severity: "critical", job: "fairlead", instance: "a:9464", capsule: "main"}, exp_annotations: {summary: 'The apps of capsule main at a:9464 hold all they may and settle nothing', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadappshang'}}
+          - {exp_labels: {severity: "critical", job: "fairlead", instance: "a:9464", queue: "overdue"}, exp_annotations: {summary: 'Handlers of queue overdue at a:9464 hang', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadappshang'}}
+          - {exp_labels: {severity: "critical", job: "fairlead", instance: "a:9464", queue: "frozen"}, exp_annotations: {summary: 'Handlers of queue frozen at a:9464 hang', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadappshang'}}
   - name: FairleadMessagesOld
     interval: 1m
     input_series:

@@ -69,12 +69,29 @@ groups:
 
   - name: fairlead-queues
     rules:
-      - alert: FairleadQueueStuck
-        # Nothing is taken: apps that are only slow have something in flight.
+      - alert: FairleadQueueCannotServe
+        # The range bridges gaps between retries. Older agents give no reason: they know the queue, but have no figures for it.
         expr: |
-          max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_waiting_messages)) > 0
+          max by (job, namespace, queue, reason) (max_over_time(fairlead_queue_problem[1m])) > 0
+          or on (job, namespace, queue) label_replace(
+            max by (job, namespace, queue) (fairlead_paused) unless max by (job, namespace, queue) (fairlead_waiting_messages),
+            "reason", "no_leader", "", ""
+          )
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Queue {{ $labels.queue }} cannot serve, {{ $labels.reason }}
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve
+      - alert: FairleadQueueStuck
+        # Nothing is taken: apps that are only slow have something in flight. Paused and capped jobs are not runnable.
+        # Older agents export only what waits.
+        expr: |
+          (
+            max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_runnable_messages))
+            or max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_waiting_messages))
+          ) > 0
           and max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_in_flight_messages)) == 0
-          and sum by (job, namespace, queue) (increase(fairlead_delivered_total[10m])) == 0
+          unless sum by (job, namespace, queue) (increase(fairlead_delivered_total[10m])) > 0
           unless max by (job, namespace, queue) (fairlead_paused) == 1
         for: 5m
         labels: {severity: critical}
@@ -82,13 +99,18 @@ groups:
           summary: "{{ $value }} messages wait in queue {{ $labels.queue }}, and nobody takes any"
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuestuck
       - alert: FairleadAppsHang
+        # A long job is healthy while it stays within its lease and its timeout. Hung handlers either ignore
+        # the order to stop, or lose job after job and settle none.
         expr: |
-          fairlead_capsule_in_flight_messages >= fairlead_capsule_concurrency
-          and on (job, instance) sum by (job, instance) (increase(fairlead_settled_total[15m])) == 0
+          sum by (job, namespace, instance, queue) (fairlead_overdue_messages) > 0
+          or (
+            sum by (job, namespace, instance, queue) (increase(fairlead_settled_total{result=~"timeout|expired"}[15m])) > 2
+            unless sum by (job, namespace, instance, queue) (increase(fairlead_settled_total{result=~"ack|nack|reject|snooze"}[15m])) > 0
+          )
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: The apps of capsule {{ $labels.capsule }} at {{ $labels.instance }} hold all they may and settle nothing
+          summary: Handlers of queue {{ $labels.queue }} at {{ $labels.instance }} hang
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadappshang
       - alert: FairleadMessagesOld
         expr: max by (job, namespace, queue, priority) (fairlead_oldest_age_seconds) > 900
@@ -146,7 +168,7 @@ groups:
     rules:
       - alert: FairleadDeliveriesFail
         expr: |
-          sum by (job, namespace, queue) (rate(fairlead_settled_total{result=~"nack|reject|expired|session_lost"}[10m]))
+          sum by (job, namespace, queue) (rate(fairlead_settled_total{result=~"nack|reject|timeout|expired|session_lost"}[10m]))
           / sum by (job, namespace, queue) (rate(fairlead_settled_total[10m])) > 0.2
         for: 10m
         labels: {severity: warning}
@@ -226,7 +248,10 @@ groups:
       - alert: FairleadNoActiveConsumer
         expr: |
           max by (job, namespace, queue) (fairlead_lease_state{state=~"holder|handing_over"}) == 0
-          and max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_waiting_messages)) > 0
+          and (
+            max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_runnable_messages))
+            or max by (job, namespace, queue) (sum by (job, namespace, instance, queue) (fairlead_waiting_messages))
+          ) > 0
           unless max by (job, namespace, queue) (fairlead_paused) == 1
         for: 2m
         labels: {severity: critical}
