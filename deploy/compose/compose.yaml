@@ -1,8 +1,8 @@
-# NATS, an app, and the agent beside the app. From this folder:
+# NATS, an app, and the agent beside the app. For development without passwords, see dev/. From this folder:
 #
 #   printf %s "$(openssl rand -hex 16)" > agent.password; printf %s "$(openssl rand -hex 16)" > setup.password; chmod 600 *.password
 #   export UID GID=$(id -g) AGENT_PASSWORD=$(cat agent.password) SETUP_PASSWORD=$(cat setup.password)
-#   docker load -i ../../dist/fairlead_*_image_amd64.tar     # of a release, or of make release
+#   docker load -i ../../dist/fairlead_*_image_amd64.tar     # from make release
 #   docker compose up
 #   docker compose exec agent fairlead publish orders --priority high --key acme 'an order'
 name: fairlead
@@ -24,8 +24,6 @@ services:
       SETUP_PASSWORD: ${SETUP_PASSWORD:?see the top of compose.yaml}
     volumes:
       - {type: bind, source: ./nats.conf, target: /etc/nats/nats.conf, read_only: true}
-      - {type: bind, source: ../nats/agent.conf, target: /etc/nats/agent.conf, read_only: true}
-      - {type: bind, source: ../nats/setup.conf, target: /etc/nats/setup.conf, read_only: true}
       - {type: volume, source: nats, target: /data}
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]

@@ -9,6 +9,6 @@ listen:
   probes_http: ":9464"
   dashboard_http: ":9465"     # compose.yaml publishes both on the host's loopback
 queues:
-  - name: orders
+  - name: orders              # the app's CAPSULE in compose.yaml
     priority_levels: [high, medium, low]
     fair_share: true

@@ -1,0 +1,14 @@
+# After a change: docker compose restart agent
+agent: {id: dev}
+nats:
+  embedded: {store_dir: /var/lib/fairlead}
+listen:
+  socket: /run/fairlead/agent.sock
+  mode: "0660"
+  probes_http: ""
+  dashboard_http: ":9465"     # compose.yaml publishes it on the host's loopback
+log: {format: text}
+queues:
+  - name: orders              # the app's CAPSULE in compose.yaml
+    priority_levels: [high, medium, low]
+    fair_share: true
