@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test short race fuzz faults torture lint bench deploy release site ci clean
+.PHONY: help build run demo docs test short race fuzz faults torture lint bench deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -47,6 +47,9 @@ bench: ## throughput and latency, side by side
 
 deploy: ## check what is in deploy/ with the parsers of those who read it
 	cd deploy/check && go test ./...
+
+cluster: ## the chart against a real API server, and the alerts in a real Prometheus
+	./deploy/check/cluster/run
 
 release: ## everything that a release consists of, into dist/
 	cd deploy/release && go run . -o ../../dist

@@ -35,6 +35,12 @@ func Load(t *testing.T) *chart.Chart {
 // is orders, in the namespace shop.
 func Render(t *testing.T, c *chart.Chart, values ...string) (objects []string) {
 	t.Helper()
+	return RenderAs(t, c, "orders", values...)
+}
+
+// RenderAs is Render for a release of another name.
+func RenderAs(t *testing.T, c *chart.Chart, release string, values ...string) (objects []string) {
+	t.Helper()
 	given := map[string]any{}
 	for _, v := range values {
 		more, err := loader.LoadValues(strings.NewReader(v))
@@ -46,7 +52,7 @@ func Render(t *testing.T, c *chart.Chart, values ...string) (objects []string) {
 	if err := util.ProcessDependencies(c, given); err != nil {
 		t.Fatal(err)
 	}
-	all, err := commonutil.ToRenderValues(c, given, common.ReleaseOptions{Name: "orders", Namespace: "shop", IsInstall: true}, common.DefaultCapabilities)
+	all, err := commonutil.ToRenderValues(c, given, common.ReleaseOptions{Name: release, Namespace: "shop", IsInstall: true}, common.DefaultCapabilities)
 	if err != nil {
 		t.Fatal(err)
 	}

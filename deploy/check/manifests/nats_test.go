@@ -22,9 +22,6 @@ func serverFiles(t *testing.T) string {
 	dir := t.TempDir()
 	conf := strings.ReplaceAll(read(t, "compose/nats.conf"), "/data", dir+"/data")
 	conf = strings.ReplaceAll(conf, "http_port: 8222", "http: 127.0.0.1:-1")
-	for _, name := range []string{"agent.conf", "setup.conf"} {
-		write(t, dir, name, read(t, "nats/"+name))
-	}
 	return write(t, dir, "nats.conf", conf)
 }
 

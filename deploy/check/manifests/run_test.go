@@ -57,6 +57,14 @@ func goes(t *testing.T, env []string, name string, args ...string) (*exec.Cmd, *
 // What the Compose file describes, without containers: nats-server with the permissions, the setup with its identity, the
 // agent with its file and its identity, and the worker. A message is worked on, and a drain ends it all in peace.
 func TestTheManifestsWorkTogether(t *testing.T) {
+	runCompose(t, "orders", "")
+}
+
+func TestComposeQueuesCanBeRenamedAndAdded(t *testing.T) {
+	runCompose(t, "emails", "  - {name: reports, history: 1h}\n")
+}
+
+func runCompose(t *testing.T, queue, moreQueues string) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("there is no curl here")
 	}
@@ -70,7 +78,7 @@ func TestTheManifestsWorkTogether(t *testing.T) {
 
 	text := strings.NewReplacer("nats://nats:4222", fmt.Sprintf("nats://127.0.0.1:%d", port), "/run/fairlead", dir, "/run/secrets/nats_password", dir+"/password",
 		`":9464"`, fmt.Sprintf("127.0.0.1:%d", freePort(t)), `":9465"`, `""`).Replace(read(t, "compose/fairlead.yaml"))
-	file := write(t, dir, "fairlead.yaml", text)
+	file := write(t, dir, "fairlead.yaml", strings.Replace(text, "name: orders", "name: "+queue, 1)+moreQueues)
 	write(t, dir, "password", "s")
 	eventually(t, "the setup succeeds", func() bool { // as the Job is tried again until NATS is there
 		setup := exec.CommandContext(t.Context(), fairlead, "setup", "--config", file)
@@ -78,13 +86,13 @@ func TestTheManifestsWorkTogether(t *testing.T) {
 		return setup.Run() == nil
 	})
 	write(t, dir, "password", "a")
-	env := []string{"NATS_USER=agent", "FAIRLEAD_SOCKET=unix://" + dir + "/agent.sock", "SOCKET=" + dir + "/agent.sock", "CAPSULE=orders", "TMPDIR=" + dir}
+	env := []string{"NATS_USER=agent", "FAIRLEAD_SOCKET=unix://" + dir + "/agent.sock", "SOCKET=" + dir + "/agent.sock", "CAPSULE=" + queue, "TMPDIR=" + dir}
 	agent, log := goes(t, env, fairlead, "run", "--config", file, "--no-setup")
 	must(t, env, fairlead, "wait")
 	must(t, env, fairlead, "health")
 	must(t, env, fairlead, "validate", "--config", file, "--connect")
 	worker, worked := goes(t, env, "sh", filepath.Join(root, "deploy/compose/worker.sh"))
-	must(t, env, fairlead, "publish", "orders", "--priority", "high", "--key", "acme", "an order")
+	must(t, env, fairlead, "publish", queue, "--priority", "high", "--key", "acme", "an order")
 	eventually(t, "the worker works on it", func() bool { return strings.Contains(worked.String(), "working on: an order") })
 
 	// The end of the pod: the hook of the sidecar and SIGTERM of the app, then SIGTERM of the sidecar.

@@ -10,14 +10,15 @@ import (
 	"github.com/fairlead/fairlead/deploy/check/chart"
 )
 
-// What KEDA asks Prometheus is how many messages wait or are in flight, however many agents tell of them.
-func TestWorkersAreScaledByWhatThereIsToDo(t *testing.T) {
+// scalingQuery returns the query that the chart gives KEDA.
+func scalingQuery(t *testing.T, values ...string) string {
+	t.Helper()
 	var scaled struct {
 		Spec struct {
 			Triggers []struct{ Metadata struct{ Query string } }
 		}
 	}
-	for _, text := range chart.Render(t, chart.Load(t), chart.Everything(t)...) {
+	for _, text := range chart.Render(t, chart.Load(t), append(chart.Everything(t), values...)...) {
 		if strings.Contains(text, "kind: ScaledObject") {
 			if err := yaml.Unmarshal([]byte(text), &scaled); err != nil {
 				t.Fatal(err)
@@ -27,6 +28,11 @@ func TestWorkersAreScaledByWhatThereIsToDo(t *testing.T) {
 	if len(scaled.Spec.Triggers) != 1 {
 		t.Fatalf("the triggers are %v", scaled.Spec.Triggers)
 	}
+	return scaled.Spec.Triggers[0].Metadata.Query
+}
+
+// Each job counts once, however many agents report it.
+func TestWorkersAreScaledByWhatThereIsToDo(t *testing.T) {
 	var series memory
 	for name, values := range map[string]string{
 		`fairlead_waiting_messages{namespace="shop", queue="orders", priority="0", pod="exporter"}`:    "3 0",
@@ -41,7 +47,7 @@ func TestWorkersAreScaledByWhatThereIsToDo(t *testing.T) {
 	}
 	e := newEvaluation(series, time.Minute)
 	for at, want := range map[time.Duration]float64{0: 45, time.Minute: 0} {
-		found := e.query(t, scaled.Spec.Triggers[0].Metadata.Query, at)
+		found := e.query(t, scalingQuery(t), at)
 		if len(found) != 1 || found[0].F != want {
 			t.Errorf("after %v there are %v messages to work on, want %v", at, found, want)
 		}

@@ -87,6 +87,7 @@ func TestDashboardExpressions(t *testing.T) {
 		"fairlead_waiting_messages", "fairlead_oldest_age_seconds", "fairlead_delivered_total", "fairlead_settled_total", "fairlead_wait_seconds_bucket",
 		"fairlead_tenants_waiting_messages", "fairlead_key_waiting_messages", "fairlead_lease_state", "fairlead_lease_fence", "fairlead_peers", "fairlead_broker_connected",
 		"fairlead_capsule_credit_messages", "fairlead_dead_letters", "fairlead_refused_total", "fairlead_pick_to_delivery_seconds_bucket", "fairlead_paused",
+		"fairlead_queue_problem", "fairlead_runnable_messages", "fairlead_overdue_messages", "fairlead_key_worker_share_ratio",
 	} {
 		if !asked[name] {
 			t.Errorf("no panel shows %s", name)

@@ -1,0 +1,76 @@
+package manifests
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/fairlead/fairlead/deploy/check/chart"
+)
+
+const allPods = "exporter: true\ncredentials: {agent: a, setup: s}\npod: {containers: [{name: worker, image: worker}]}"
+
+func TestEachChangeToTheSetupMakesANewJob(t *testing.T) {
+	name := func(change string) string { return find[*batchv1.Job](t, rendered(t, allPods, change)).Name }
+	before := name("{}")
+	for _, change := range []string{
+		"image: {tag: next}", "image: {pullPolicy: Always}", "imagePullSecrets: [r]", "credentials: {setup: other}",
+		"resources: {limits: {memory: 1Gi}}", "config: {queues: [{name: q}]}",
+	} {
+		if name(change) == before {
+			t.Errorf("%s keeps the immutable Job", change)
+		}
+	}
+	if name("replicas: 9") != before {
+		t.Error("scaling runs the setup again")
+	}
+}
+
+func TestEveryPodGetsThePullSecrets(t *testing.T) {
+	for _, o := range rendered(t, allPods, "imagePullSecrets: [a, {name: b}]\npod: {imagePullSecrets: [{name: c}, {name: a}]}") {
+		if pod := podOf(o); pod != nil && fmt.Sprint(pod.Spec.ImagePullSecrets) != "[{c} {a} {b}]" {
+			t.Errorf("%T has %v", o, pod.Spec.ImagePullSecrets)
+		}
+	}
+}
+
+func TestAnyReleaseNameWorks(t *testing.T) {
+	long, dotted := strings.Repeat("x", 52), strings.Repeat("a.", 25)
+	exporters := map[string]bool{}
+	for _, release := range []string{"123", "true", long[:40], long[:45], long + "a", long + "b", dotted + "a", "a" + dotted + "a"} {
+		objects := decoded(t, chart.RenderAs(t, chart.Load(t), release, allPods))
+		for _, o := range objects {
+			if errs := judge(t, o); len(errs) > 0 {
+				t.Errorf("%s: %v", release, errs)
+			}
+		}
+		if errs := validation.IsValidLabelValue(find[*batchv1.Job](t, objects).Name); len(errs) > 0 {
+			t.Errorf("%s: the Job's name becomes a label: %v", release, errs)
+		}
+		exporter := find[*appsv1.Deployment](t, objects).Name
+		if exporters[exporter] || len(release) <= 45 && exporter != release+"-fairlead-exporter" {
+			t.Errorf("%s: the name %s is taken, or changed without need", release, exporter)
+		}
+		exporters[exporter] = true
+	}
+}
+
+func TestGoCollectsBelowTheMemoryLimit(t *testing.T) {
+	for _, limit := range []string{"256Mi", "1.5Gi", "500M", "0.5G", "268435456", "3e8", "null"} {
+		want := "$(MEMORY_LIMIT_MIB)000000"
+		if quantity, err := resource.ParseQuantity(limit); err == nil {
+			want = fmt.Sprint(quantity.Value() * 80 / 100)
+		}
+		exporter := find[*appsv1.Deployment](t, rendered(t, allPods, "resources: {limits: {memory: "+limit+"}}"))
+		if env := exporter.Spec.Template.Spec.Containers[0].Env; !slices.Contains(env, corev1.EnvVar{Name: "GOMEMLIMIT", Value: want}) {
+			t.Errorf("%s: want GOMEMLIMIT=%s in %v", limit, want, env)
+		}
+	}
+}

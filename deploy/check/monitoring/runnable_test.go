@@ -1,0 +1,33 @@
+package monitoring
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestScalingCountsOnlyWhatCouldRun(t *testing.T) {
+	query := scalingQuery(t, "config: {queues: [{name: a}, {name: b}]}")
+	const idleB = "; in_flight_messages b new 0; runnable_messages b new 0"
+	for name, test := range map[string]struct{ series, want string }{ // metric, queue, pod, value
+		"capped":            {"waiting_messages a old 90; runnable_messages a new 1; in_flight_messages a new 2" + idleB, "[3]"},
+		"only old agents":   {"waiting_messages a old 90; in_flight_messages a old 2" + idleB, "[92]"},
+		"paused, old agent": {"waiting_messages a old 90; in_flight_messages a old 2; paused a old 1" + idleB, "[2]"},
+		"one has no leader": {"paused a new 0" + idleB, "[1]"},
+		"none has a leader": {"paused a new 0; paused b new 0", "[]"},
+	} {
+		var series memory
+		for line := range strings.SplitSeq(test.series, ";") {
+			f := strings.Fields(line)
+			series.add(t, fmt.Sprintf(`fairlead_%s{namespace="shop", queue=%q, pod=%q}`, f[0], f[1], f[2]), f[3], time.Minute)
+		}
+		var got []float64
+		for _, sample := range newEvaluation(series, time.Minute).query(t, query, 0) {
+			got = append(got, sample.F)
+		}
+		if fmt.Sprint(got) != test.want {
+			t.Errorf("%s: got %v, want %s", name, got, test.want)
+		}
+	}
+}
