@@ -3,6 +3,9 @@ package client_test
 import (
 	"context"
 	"errors"
+	"io"
+	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -102,5 +105,31 @@ func TestAPullInNDJSON(t *testing.T) {
 	got, err := c.Pull(ctx, client.PullRequest{Capsule: "default", Format: client.NDJSON, Settle: []api.Settlement{{Token: "x", Result: api.Ack}}})
 	if err != nil || len(got.SettleFailed) != 1 || len(got.Deliveries) != 1 || string(got.Deliveries[0].Payload()) != "\xff" {
 		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// Every free handler is asked for at once, so a long round trip to the leader is paid once for all of them.
+func TestPullsGrowWithFreeHandlers(t *testing.T) {
+	const handlers = 512
+	credits := make(chan int, handlers)
+	c, ctx := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if credit, err := strconv.Atoi(r.URL.Query().Get("max")); err == nil {
+			credits <- credit
+		} else {
+			_, _ = io.WriteString(w, `{"session":"s"}`+"\n")
+			_ = http.NewResponseController(w).Flush()
+		}
+		<-r.Context().Done()
+	})
+	work(t, c, handlers, func(context.Context, *client.Message) error { return nil })
+	for range 4 {
+		select {
+		case credit := <-credits:
+			if credit != handlers/4 {
+				t.Errorf("a pull for %d, want a quarter of %d", credit, handlers)
+			}
+		case <-ctx.Done():
+			t.Fatal("fewer than four pulls are under way")
+		}
 	}
 }

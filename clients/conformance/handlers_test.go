@@ -23,13 +23,14 @@ func TestHandlers(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "busy handlers", queue: oneAttempt, capsule: ", lease: 3s", run: busy},
+		{name: "settled between handlers", run: settledBetween},
 		{name: "whatever a handler throws", queue: oneAttempt, run: oddEnds, pool: true},
 		{name: "one stop as two signals", run: echoedSignal, pool: true},
 		{name: "a capsule that nobody wrote", capsule: noCapsule, run: implicitCapsule},
-		{name: "a time limit", queue: ordered + oneAttempt + ", timeout: 1s", capsule: ", lease: 1h", run: timedOut},
+		{name: "a time limit", queue: ordered + oneAttempt + ", timeout: 2s", capsule: ", lease: 1h", run: timedOut},
 		{name: "a hung job frees its key", queue: ordered + oneAttempt + ", timeout: 2s", capsule: ", lease: 3s", run: hungJob, pool: true},
-		{name: "abandoned handlers", queue: oneAttempt + ", timeout: 1s", run: abandoned(hung)},
-		{name: "a handler blocks for ever", queue: oneAttempt + ", timeout: 1s", run: abandoned(`{"busy_ms":600000}`)},
+		{name: "abandoned handlers", queue: oneAttempt + ", timeout: 2s", run: abandoned(hung)},
+		{name: "a handler blocks for ever", queue: oneAttempt + ", timeout: 2s", run: abandoned(`{"busy_ms":600000}`)},
 		{name: "a cancelled job cleans up", queue: ordered, capsule: ", lease: 1h", run: cancelled, pool: true},
 	})
 }
@@ -80,6 +81,19 @@ func busy(s *scene) {
 	w.await(3, "end")
 	s.finished()
 	s.dead(0)
+}
+
+func settledBetween(s *scene) {
+	s.put(`{"busy_ms":100}`, `{"busy_ms":600000}`)
+	concurrency := 2
+	if s.name == "python" {
+		concurrency = 1 // the second thread could take the GIL before the first handler has ended
+	}
+	s.worker(concurrency).await(2, "start")
+	await(s.T, "only the blocking job is left", func() bool {
+		q, err := s.app.Queue(s.Context(), s.queue, 0)
+		return err == nil && q.Waiting == 0 && q.InFlight == 1
+	})
 }
 
 func oddEnds(s *scene) {

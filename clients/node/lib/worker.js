@@ -11,7 +11,7 @@ const { Watchdog } = require('./watchdog.js');
 
 const PAUSE = 200; // ms until the agent is asked again
 const PATIENCE = 10_000; // ms that a worker without work waits for its last settlements to be confirmed
-const LINGER = 2; // ms that a settlement waits for a pull to travel with
+const LINGER = 20; // ms that a settlement waits for a pull to travel with
 const TICK = 250; // ms between looks at time limits and progress
 
 // A Worker talks to the agent for the Runner at the other end of its port, which calls the handler.

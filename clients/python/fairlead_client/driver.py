@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import logging
 import os
+import queue
 import signal
 import socket
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
 from .channel import Channel
-from .crew import Crew
+from .crew import Crew, Tasks
 from .engine import Engine
 from .errors import FairleadError
 from .held import Settings
@@ -75,8 +77,9 @@ class Driver:
             log.warning("no helper process (%s): a handler that holds the GIL for a whole lease loses its job", problem)
             return False
         else:
-            self._crew.start(_RemoteEngine(channel, self._stop))
-            self._serve(inbox)
+            with closing(_RemoteEngine(channel, self._stop, direct=isinstance(self._crew, Tasks))) as engine:
+                self._crew.start(engine)
+                self._serve(inbox)
             return True
         finally:
             channel.close()
@@ -102,21 +105,45 @@ class Driver:
 
 
 class _RemoteEngine:
-    """The engine in the helper process."""
+    """The engine in the helper process.
 
-    def __init__(self, channel: Channel, stop: threading.Event) -> None:
+    Tasks send their settlements directly, because the next task may block the loop. Those of threads go through one writer: a send
+    from each would pass the GIL around for every job.
+    """
+
+    def __init__(self, channel: Channel, stop: threading.Event, *, direct: bool) -> None:
         self._channel = channel
+        self._direct = direct
+        self._outbox: queue.SimpleQueue[Settlement | None] = queue.SimpleQueue()
         self._stop = stop
         threading.Thread(target=self._pass_stop, daemon=True).start()
+        threading.Thread(target=self._write, daemon=True).start()
+
+    def close(self) -> None:
+        self._outbox.put(None)
+
+    def _write(self) -> None:
+        while True:
+            batch = [self._outbox.get()]
+            batch += [self._outbox.get() for _ in range(self._outbox.qsize())]
+            if None in batch:
+                return
+            self._send(*filter(None, batch))
 
     def _pass_stop(self) -> None:
         self._stop.wait()
         self._channel.send("stop")
 
     def ended(self, settlement: Settlement) -> None:
+        if self._direct:
+            self._send(settlement)
+        else:
+            self._outbox.put(settlement)
+
+    def _send(self, *settlements: Settlement) -> None:
         if self._stop.is_set():  # the free slot must not overtake the stop
             self._channel.send("stop")
-        self._channel.send("ended", settlement)
+        self._channel.send("ended", *settlements)
 
     def progress(self, token: str, value: str) -> None:
         self._channel.send("progress", token, value)

@@ -36,6 +36,9 @@ LIST = 300
 MAX_PULL = 10_000
 """Messages that the agent lets one pull ask for."""
 
+LINGER = 0.001
+"""Seconds that a settlement waits for other handlers to end, so that many quick jobs cost one request."""
+
 TICK = 0.25
 """Seconds between looks at time limits, and for which new progress waits for more."""
 
@@ -250,6 +253,8 @@ class Engine:
                 one = ended.get()
                 if one is None:
                     return settler.close()
+                if not left and self._running:
+                    time.sleep(LINGER)
                 left.append(one)
             asked, left = left, []
             statuses = settler.ask([settlement for _, settlement in asked])

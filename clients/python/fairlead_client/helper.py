@@ -93,6 +93,9 @@ def main(descriptor: int) -> None:
     for name, *arguments in inbox:
         if name == "stop":
             stop.set()
+        elif name == "ended":
+            for settlement in arguments:
+                engine.ended(settlement)
         else:
             getattr(engine, name)(*arguments)
     os._exit(0)

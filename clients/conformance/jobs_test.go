@@ -1,0 +1,94 @@
+package conformance
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+func TestJobs(t *testing.T) {
+	t.Parallel()
+	runCases(t, []testCase{
+		{name: "snooze and cost", queue: ", fair_share: true, plans: {default: {cost_rate: 100/h}}" + oneAttempt, run: snoozeAndCost},
+		{name: "progress, output, wait, cancel", queue: ", fair_share: true, history: 1h, app_cancel: true", run: followed, pool: true},
+	})
+}
+
+func (s *scene) heldBack(key, because string) {
+	s.Helper()
+	await(s.T, key+" is held back by "+because, func() bool {
+		q, err := s.app.Queue(s.Context(), s.queue, 0)
+		return err == nil && slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool { return h.Because == because && h.Key != nil && *h.Key == key })
+	})
+}
+
+func snoozeAndCost(s *scene) {
+	w := s.worker(1)
+	s.putFor("brief", `{"fail":"snooze","after_ms":100}`)
+	s.putFor("costly", `{"report":true}`)
+	w.await(2, "end")
+	s.finished()
+	s.putFor("costly", quick)
+	s.heldBack("costly", api.HeldByCostRate)
+	s.putFor("throttled", `{"fail":"snooze","after_ms":3600000}`, quick)
+	s.heldBack("throttled", api.HeldBySnooze)
+	s.dead(0)
+}
+
+func followed(s *scene) {
+	w := s.worker(2)
+	s.put(`{"report":true,"ms":600000}`)
+	seq := w.await(1, "start")[0].Seq
+	await(s.T, "progress", func() bool {
+		job, err := s.app.Job(s.Context(), s.queue, client.JobRef{Seq: seq})
+		return err == nil && string(job.Progress) == `"half"`
+	})
+	cmd := exec.CommandContext(s.Context(), s.command[0], slices.Concat(s.command[1:], []string{"follow", s.queue})...)
+	cmd.Env = environ(s.socket)
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "done cancelled 7\n" {
+		s.Errorf("follow: %v\n%s", err, out)
+	}
+}
+
+// When an agent gives up waiting for a job, its handler is told, and returning early does not finish the job.
+func TestDrainTimeout(t *testing.T) {
+	t.Parallel()
+	restart := func(a *agent) {
+		if err := a.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+			t.Fatal(err)
+		}
+		_ = a.cmd.Wait()
+		a.start()
+	}
+	duringFault(t, "the agent's drain_timeout", newBroker(t).url(), `{"ms":600000}`, restart, func(_ *scene, w *worker) {
+		w.await(2, "start")
+		w.printed("start revoked end start")
+	}, func(a *agent) { a.more = "agent: {drain_timeout: 1s}\n" })
+}
+
+// An agent that knows no snooze, cost, output or progress still hears every result and extension.
+func TestOlderAgent(t *testing.T) {
+	t.Parallel()
+	const release = "e89be54"
+	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
+		t.Skip("this checkout lacks commit", release)
+	}
+	tree, err := exec.Command("../../.ci/release-tree", release).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	runCases(t, []testCase{{name: "an older agent", capsule: ", lease: 3s", run: func(s *scene) {
+		s.put(`{"report":true,"ms":4000}`, `{"report":true}`, `{"fail":"snooze","after_ms":100}`, quick)
+		w := s.worker(4)
+		w.await(4, "end")
+		s.finished()
+		if n := w.stop(); n != 4 || len(w.all("start")) != 5 || !strings.Contains(w.errs.String(), "upgrade") {
+			s.Errorf("handled %d; want each job once, the snoozed one twice, and a warning", n)
+		}
+	}}}, func(a *agent) { a.binary = strings.TrimSpace(string(tree)) + "/fairlead" })
+}
