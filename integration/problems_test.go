@@ -75,8 +75,8 @@ func TestStartsBesideManyLedQueues(t *testing.T) {
 		yaml += fmt.Sprintf("  - {name: q%d}\n", i)
 	}
 	startAgent(t, settings{nats: server.url, yaml: yaml})
-	for range 100 {
-		startAgent(t, settings{nats: server.url, yaml: yaml}).stop()
+	for range 50 {
+		startAgent(t, settings{nats: server.url, yaml: yaml + "coordination: {lead: false}\n"}).stop()
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
 )
 
 // However many agents are scraped, JetStream is not asked to list tenants or delayed jobs for each of them.
@@ -24,7 +26,11 @@ func TestScrapedAgentsShareOneCount(t *testing.T) {
 			first = fleet[address]
 		}
 	}
-	server.flood(tenants, func(i int) string { return fmt.Sprint("fl.q.jobs.p0.t", i) }, func(int) string { return "x" })
+	jobs := notes(tenants, "t", note{})
+	for i := range jobs {
+		jobs[i].Key = jobs[i].Data
+	}
+	first.batch("jobs", jobs...)
 	first.batchText("jobs", []byte(strings.Repeat(`{"data":"x","priority":0,"delay":"1h"}`+"\n", delayed)))
 	want := numbers{"fairlead_tenants{queue=jobs}": float64(tenants), "fairlead_delayed_messages{priority=0,queue=jobs}": float64(delayed)}
 	eventually(t, "everything is counted", patience, func() bool {
@@ -51,7 +57,9 @@ func countListings(t *testing.T, server *natsServer) *atomic.Int64 {
 	t.Helper()
 	n, nc := new(atomic.Int64), server.connect()
 	_, err := nc.Subscribe("$JS.API.STREAM.INFO.*", func(m *nats.Msg) {
-		if text := string(m.Data); strings.Contains(text, `"subjects_filter":"fl.`) && !strings.Contains(text, ".due.") {
+		text := string(m.Data)
+		mover := strings.Contains(text, names.DueToken+".") || strings.Contains(text, names.ScheduledToken+".")
+		if strings.Contains(text, `"subjects_filter":"fl.`) && !mover {
 			n.Add(1)
 		}
 	})
