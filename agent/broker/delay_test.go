@@ -140,12 +140,12 @@ func TestADelayedIDIsStoredOncePerKey(t *testing.T) {
 	if n := r.leftDelayed(); n != 2 {
 		t.Errorf("%d are delayed", n)
 	}
-	// The first is cancelled: its handle names nothing any more, and the id is still known.
+	// The first is cancelled: its id is free again.
 	if err := r.Delays.Cancel(within(t), r.q, first, "cancelled"); err != nil {
 		t.Fatal(err)
 	}
 	again, err = r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})
-	if err != nil || !again.Duplicate || again.Delayed != "" {
+	if err != nil || again.Duplicate || again.Delayed == "" || again.Delayed == first {
 		t.Errorf("after the cancel: %+v, %v", again, err)
 	}
 }

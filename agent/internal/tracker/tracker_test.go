@@ -1,0 +1,96 @@
+package tracker
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// offline returns the tracker of a queue without history. It has no NATS, and its loop is closed, so the test owns it.
+func offline(tb testing.TB) *Tracker {
+	closed := loop.New()
+	closed.Close()
+	q := queue.New(config.Queue{Name: "q", Levels: 1}, journal.NewState(), time.Now())
+	t := New(Parts{Loop: closed}, leader.Term{Queue: q})
+	tb.Cleanup(t.Stop)
+	return t
+}
+
+// attempts returns a function that starts the next job, and ends its attempt with an operation.
+func attempts(t *Tracker, end journal.Op) func() {
+	m := &queue.Message{ID: "order-17", Line: "d.acme", Stored: time.Now()}
+	out := journal.Op{Kind: journal.Out, Line: m.Line, Attempt: 1}
+	return func() {
+		m.Seq++
+		out.Seq, end.Seq = m.Seq, m.Seq
+		t.Stored(m)
+		t.decided(queue.Transition{Seq: m.Seq, Op: &out, Message: m})
+		t.decided(queue.Transition{Seq: m.Seq, Op: &end, Out: journal.Running{Line: m.Line, Attempt: 1}})
+	}
+}
+
+func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
+	tracker := offline(t)
+	allocations := testing.AllocsPerRun(1000, attempts(tracker, journal.Op{Kind: journal.Done, Why: journal.Acked}))
+	kept := len(tracker.stories.running) + tracker.queuedRows.Len() + len(tracker.recorder.pending)
+	proceeded := false
+	tracker.Before(func() { proceeded = true })
+	if allocations > 0 || kept > 0 || !proceeded {
+		t.Errorf("%v allocations a job, %d entries kept, the journal proceeds at once: %v", allocations, kept, proceeded)
+	}
+}
+
+func BenchmarkJobWithoutHistory(b *testing.B) {
+	job := attempts(offline(b), journal.Op{Kind: journal.Done, Why: journal.Acked})
+	for b.Loop() {
+		job()
+	}
+}
+
+func TestFailedAttemptsStayWithinTheirMemory(t *testing.T) {
+	tracker := offline(t)
+	fail := attempts(tracker, journal.Op{Kind: journal.Back, Attempt: 1, Why: strings.Repeat("x", errorBytes)})
+	for range 2 * pastBytes / errorBytes {
+		fail()
+	}
+	if n := len(tracker.stories.pasts); n > pastBytes/errorBytes || n < pastBytes/errorBytes/2 || len(tracker.stories.running) > 0 {
+		t.Errorf("%d stories of %d bytes each", n, errorBytes)
+	}
+}
+
+func TestNoticesNeverLeaveAGapInTheIndex(t *testing.T) {
+	tracker := offline(t)
+	f, row := &tracker.queued, queuedRow{line: "d.acme"}
+	f.next, f.round = 1, &round{over: make(chan struct{})}
+	for _, seq := range []uint64{1, 3, 5, 6} { // those of 2 and 4 are lost
+		f.heard(seq, row)
+	}
+	f.extend([]numbered[queuedRow]{{1, row}, {2, row}, {3, row}}, 4)
+	if f.next != 4 {
+		t.Fatalf("complete below %d, want 4", f.next)
+	}
+	f.extend([]numbered[queuedRow]{{4, row}, {5, row}}, 6)
+	if f.next != 7 || tracker.queuedRows.Len() != 6 {
+		t.Errorf("%d rows below %d, want each of 6 once", tracker.queuedRows.Len(), f.next)
+	}
+}
+
+func TestACursorFitsOnlyItsKindOfList(t *testing.T) {
+	cursor := Cursor{Source: fromQueue, Pos: 1 << 50}
+	text := cursor.String()
+	if got, ok := ParseCursor(api.JobQuery{State: api.JobWaiting, After: text}); !ok || got != cursor {
+		t.Errorf("%+v, want %+v", got, cursor)
+	}
+	for _, q := range []api.JobQuery{{State: api.JobDone, After: text}, {ID: "x", After: text}, {After: text[:len(text)-2]}, {After: text + "AA"}} {
+		if _, ok := ParseCursor(q); ok {
+			t.Errorf("%+v is accepted", q)
+		}
+	}
+}
