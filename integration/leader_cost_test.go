@@ -26,7 +26,7 @@ func overhear(t *testing.T, server *natsServer, during time.Duration) (total int
 	}
 	kinds = map[string]int{}
 	for end := time.Now().Add(during); time.Now().Before(end); {
-		if m, err := sub.NextMsg(time.Until(end)); err == nil {
+		if m, err := sub.NextMsg(time.Until(end)); err == nil && !strings.HasPrefix(m.Subject, "$JS.EVENT.") { // those exist only for this listener
 			kind := strings.TrimRight(m.Subject, "0123456789")
 			if strings.HasPrefix(kind, nats.InboxPrefix) {
 				kind = "answers"
@@ -69,15 +69,15 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 		return slices.Max(slices.Collect(maps.Values(led))) < queues/3+4
 	})
 	t.Logf("after %v: %v", time.Since(began), led)
-	time.Sleep(5 * time.Second) // the members of a moved queue poll for a while
+	time.Sleep(12 * time.Second) // a moved queue counts as active for a while
+	terms := termsOf(agents...)
 	total, kinds := overhear(t, server, window*time.Second)
 	t.Logf("%.1f messages a second for each queue: %v", float64(total)/queues/window, kinds)
 	if total >= 10*queues*window {
 		t.Error("that is not under 10")
 	}
-	for _, a := range agents[:2] {
-		equal(t, "queues that moved twice", strings.Count(a.errs.String(), "handing the queue over"), 0)
-	}
+	equal(t, "terms after the queues have spread", termsOf(agents...), terms)
+	t.Logf("%d moves", terms-queues)
 }
 
 // distantPair starts a leader and a member, each a round trip away from the server.

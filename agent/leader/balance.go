@@ -59,6 +59,8 @@ func (l *leader) handOver(r *Request, reply func(*Answer)) bool {
 	switch {
 	case r.Near || !r.Peer.Willing || !understandsAll(r.Peer):
 		return false
+	case r.Peer.Leads > l.fleet.fewest+imbalance/2: // it would have to pass the queue on
+		return false
 	case now.Sub(l.decided) < restBeats*beat || now.Sub(e.yielded) < keepBeats*beat:
 		return false
 	case len(l.q.State().Out) > 0 || l.q.Size() > movableSize || !l.m.o.Balance.yield(r.Peer.Leads, now, beat/handOversPerBeat):

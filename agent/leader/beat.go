@@ -19,6 +19,10 @@ func (m *Member) beat() {
 	}
 	m.w.After(m.o.Beat, m.beat)
 	m.reportProblems()
+	if m.lull.skip && m.lead == nil && m.held.Len() == 0 {
+		m.lull.skip = false
+		return
+	}
 	m.sendBeat()
 }
 
@@ -48,6 +52,7 @@ func (m *Member) beatAnswered(a *Answer) {
 	}
 	m.advise(a.Advice)
 	m.reports.relayed, m.reports.notice = a.Problems, a.Notice
+	m.lull.skip = a.Dormant
 	if a.Succeed {
 		m.succeed()
 	}

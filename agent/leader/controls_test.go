@@ -1,6 +1,11 @@
 package leader
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
+)
 
 // Each rule of the protocol is needed: without it something goes wrong, and the simulation notices. The seeds are the first ones that
 // show it. After a change of the protocol others do: the search goes on from there.
@@ -13,16 +18,13 @@ func TestEachRuleIsNeeded(t *testing.T) {
 	}{
 		{"ahead", ruleAhead, 0, func(*weather) {}},
 		{"open", ruleOpen, 0, func(*weather) {}},
-		{"trust", ruleTrust, 22, func(w *weather) { w.only, w.wait, w.credit, w.slow, w.messages = "pause", sec, 1, 0, 15 }},
-		{"proof", ruleProof, 1700, func(w *weather) { w.only, w.credit, w.slow, w.nack = "island", 1, 1, 0 }},
-		{"intent", ruleIntent, 94, func(w *weather) { w.only, w.nack, w.busy, w.messages = "crash", 0.8, 0.8, 3 }},
+		{"trust", ruleTrust, 25, func(w *weather) { w.only, w.wait, w.credit, w.slow, w.messages = "pause", sec, 1, 0, 15 }},
+		{"intent", ruleIntent, 95, func(w *weather) { w.only, w.nack, w.busy, w.messages = "crash", 0.8, 0.8, 3 }},
 		{"resolve", ruleResolve, 0, func(w *weather) { calm(w); w.tempo, w.unsure, w.calm = fast, 0.02, false }},
-		{"refusal", ruleRefusal, 417, func(w *weather) { w.orphans, w.slow, w.messages = 1, 0.3, 2 }},
-		{"cut", ruleCut, 3, func(w *weather) { w.power = true }},
+		{"cut", ruleCut, 6, func(w *weather) { w.power = true }},
 		{"starting", ruleStarting, 0, calm},
-		{"sweep", ruleSweep, 1739, func(w *weather) { w.loss, w.only = 0.1, "none" }},
-		{"barrier", ruleBarrier, 6, func(w *weather) { w.nack = 0.5 }},
-		{"by", ruleBy, 18, func(*weather) {}},
+		{"barrier", ruleBarrier, 7, func(w *weather) { w.nack = 0.5 }},
+		{"by", ruleBy, 23, func(*weather) {}},
 		{"backoff", ruleBackoff, 7, func(w *weather) { w.ban = true }},
 		{"room", ruleRoom, 0, func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
 		{"trim", ruleTrim, 0, func(w *weather) { w.power, w.only, w.messages = true, "server", 6 }},
@@ -43,5 +45,52 @@ func TestEachRuleIsNeeded(t *testing.T) {
 			}
 			t.Errorf("without the rule nothing goes wrong in %d runs", most)
 		})
+	}
+}
+
+// depose has a rival begin a term behind the leader's back, and hand out message 1. It returns the deposed leader.
+func (s scene) depose(to journal.Delivery) *leader {
+	l := s.leading().member.lead
+	out := journal.Op{Kind: journal.Out, Seq: 1, Line: "p0.k1", Delivery: to, Attempt: 1}
+	rival := journal.Record{Term: l.term + 1, Lead: true, Seen: l.q.State().Seen, Ops: []journal.Op{out}}
+	if _, err := s.srv.append(s.srv.lastJ, rival.Encode(nil)); err != nil {
+		s.t.Fatal(err)
+	}
+	return l
+}
+
+// Random runs need these rules only once in hundreds of seeds, so each has a directed scene that reports whether harm was done.
+func TestEachRareRuleIsNeeded(t *testing.T) {
+	elsewhere := journal.Delivery{Boot: "z", Take: 1}
+	for broken, harm := range map[rule]func(scene) bool{
+		ruleSweep: func(s scene) bool { // a message waits for ever
+			s.agents[0].cut[core][in] = s.now + ms
+			s.store(1, "p0.k1")
+			s.run(5 * sec)
+			r, _ := s.take(s.agents[0], Take{Max: 1})
+			return len(r.Taken) == 0
+		},
+		ruleRefusal: func(s scene) (refused bool) { // a good ack is refused
+			s.store(1, "p0.k1")
+			ack := &Request{Boot: "z", Settle: []queue.Settlement{{Seq: 1, Delivery: elsewhere, Result: queue.Ack}}}
+			s.depose(elsewhere).Handle(ack, func(a *Answer) { refused = a.Statuses[0] == queue.Expired }, nil)
+			s.run(sec)
+			return refused
+		},
+		ruleProof: func(s scene) bool { // a holder is reassured while another one has its message
+			s.store(1, "p0.k1")
+			s.hold(s.agents[0], 1, queue.Ack)
+			l := s.depose(elsewhere)
+			s.run(s.w.wait / 2)
+			return l.phase == serving
+		},
+	} {
+		for _, without := range []rule{0, broken} {
+			s := newScene(t, 1)
+			s.agents[0].member.o.broken = without
+			if got := harm(s); got != (without != 0) {
+				t.Errorf("rule %#x, broken %#x: harm is %t", broken, without, got)
+			}
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -19,6 +20,7 @@ type Peer struct {
 type fleet struct {
 	peers  map[string]*peer // by boot
 	began  time.Time        // to hear them
+	fewest int              // queues that any willing one leads
 	notice string           // says which feature waits for older agents
 	needed time.Time        // when the queue last depended on a feature
 	pulse  *queue.Pulse     // shared by the answers to beats
@@ -77,6 +79,12 @@ func (l *leader) reviewFleet(now time.Time) {
 	for _, boot := range l.fleet.expire(now.Add(-silentBeats * l.m.o.Beat)) {
 		l.dropWaiter(boot) // should it come back, the answer to its beat says that there is work
 	}
+	l.fleet.fewest = math.MaxInt32
+	for _, p := range l.fleet.peers {
+		if p.Willing {
+			l.fleet.fewest = min(l.fleet.fewest, p.Leads)
+		}
+	}
 	l.negotiate(now)
 }
 
@@ -95,6 +103,7 @@ func (l *leader) beat(r *Request, reply func(*Answer), nudge func()) {
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
 	a.Modern, a.Problems, a.Notice = true, l.problems(), f.notice
+	a.Dormant = l.dormant(now)
 	if len(revoked) > 0 {
 		l.refuse()
 	}

@@ -27,6 +27,7 @@ type leader struct {
 	phase  phase
 	q      *queue.Queue // nil until the state is recovered
 	ticked time.Time
+	ticks  int
 	ended  []func() // wait for a resignation
 
 	writer
@@ -57,13 +58,13 @@ func (l *leader) unless(f func()) func() {
 	}
 }
 
-// enter is the only place where the phase changes.
+// enter is the only place where the phase changes. A queue counts as this agent's from the election on, or peers would hand it more
+// while it recovers.
 func (l *leader) enter(next phase) {
-	if l.phase == serving {
-		l.m.o.Balance.add(-1)
-	}
-	if next == serving {
+	if next == recovering {
 		l.m.o.Balance.add(1)
+	} else if next > serving && (l.phase == recovering || l.phase == serving) {
+		l.m.o.Balance.add(-1)
 	}
 	l.phase = next
 }
@@ -196,8 +197,23 @@ func (l *leader) tick() {
 	l.reviewFleet(now)
 	l.commit(nil)
 	l.checkAnchor(now)
-	l.look()
+	l.ticks++
+	if !l.dormant(now) || l.ticks%dormantLooks == 0 {
+		l.look()
+	}
 	l.pump()
+}
+
+const (
+	// dormantBeats is after how long without a decision an empty queue is dormant.
+	dormantBeats = 10
+	// dormantLooks is the number of beats between two looks at its stream. They only make up for a lost notice.
+	dormantLooks = 3
+)
+
+// dormant reports whether the queue has been empty for long enough to be checked less often.
+func (l *leader) dormant(now time.Time) bool {
+	return now.Sub(l.decided) >= dormantBeats*l.m.o.Beat && l.q.Size() == 0
 }
 
 // watchDeadlines acts on overdue records and takes four times a beat: members that wait much longer believe that nobody leads.

@@ -17,6 +17,7 @@ import (
 type recovery struct {
 	head    wal.Head
 	records *wal.Recovery
+	read    int            // their bytes so far
 	state   *journal.State // nil until it is inspected
 	cut     *journal.Op    // that the inspection has applied
 	then    func()         // waits for the state
@@ -24,6 +25,9 @@ type recovery struct {
 
 // recoveryLimit is how long a first try to recover may take, in units of Options.Patience; then others may try. It doubles each time.
 const recoveryLimit = 16
+
+// longJournal is how many bytes of records must have arrived in that time to extend it.
+const longJournal = 1 << 20
 
 // giveUp ends a term that leads to nothing. Others come first from now on.
 func (l *leader) giveUp(why string) {
@@ -34,13 +38,23 @@ func (l *leader) giveUp(why string) {
 
 // begin writes the first record of the term.
 func (l *leader) begin() {
+	l.limitRecovery()
+	l.log.Lead(l.w.Now(), l.m.o.Agent)
+	l.watchDeadlines()
+}
+
+// limitRecovery gives up a recovery that has stopped making progress. A slow one goes on: a successor would have to start over.
+func (l *leader) limitRecovery() {
+	before := l.recovery.read
 	l.w.After(recoveryLimit*l.m.o.Patience<<l.m.election.tries, func() {
-		if l.phase < serving {
+		switch {
+		case l.phase >= serving:
+		case l.recovery.read > before+longJournal:
+			l.limitRecovery()
+		default:
 			l.giveUp("it could not read what it needs in time")
 		}
 	})
-	l.log.Lead(l.w.Now(), l.m.o.Agent)
-	l.watchDeadlines()
 }
 
 // won is called when the first record is stored.
@@ -94,6 +108,9 @@ func (l *leader) gotRecords(list []Raw, err error) {
 
 // replay decodes records beside the member's goroutine, which keeps answering: a large snapshot takes a while.
 func (l *leader) replay(list []Raw) {
+	for _, r := range list {
+		l.recovery.read += len(r.Data)
+	}
 	var err error
 	records := l.recovery.records
 	l.m.aside(func() {

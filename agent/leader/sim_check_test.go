@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,9 @@ type fate struct {
 	cancelled bool // somebody has asked for that
 	given     int  // to apps
 	outs      int  // decided
+
+	startedAt   time.Duration // its latest hand-out
+	givenBefore int           // given, at that time
 }
 
 func newCheck(s *sim) *check {
@@ -243,6 +247,19 @@ func (c *check) started(key string, rate, burst int) {
 		if most := burst + int((c.s.now-at+late)*time.Duration(rate)/sec); len(list)-i > most {
 			c.fail("too fast", "%d of %q have started in %v", len(list)-i, key, c.s.now-at)
 			return
+		}
+	}
+}
+
+// back is called for each message that the journal takes back. A hand-out that no app has seen was no start.
+func (c *check) back(op *journal.Op) {
+	f := c.bySeq[op.Seq]
+	if !c.s.w.rates || op.Why != "it did not arrive" || f.given > f.givenBefore {
+		return
+	}
+	for _, key := range []string{"", f.line[3:]} {
+		if i := slices.Index(c.starts[key], f.startedAt); i >= 0 {
+			c.starts[key] = slices.Delete(c.starts[key], i, i+1)
 		}
 	}
 }

@@ -125,6 +125,8 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 			v.s.check.done(op, v.lastJ)
 		case journal.Out:
 			v.s.check.out(op)
+		case journal.Back:
+			v.s.check.back(op)
 		case journal.Begin, journal.Clean:
 			last = max(last, 1) - 1
 		default:

@@ -61,6 +61,7 @@ func (c *check) out(op *journal.Op) {
 	f := c.bySeq[op.Seq]
 	f.outs++
 	if c.s.w.rates && op.Origin.Boot == "" {
+		f.startedAt, f.givenBefore = c.s.now, f.given
 		c.started("", simRate, simRate)
 		c.started(f.line[3:], simTenantRate, simTenantBurst)
 	}

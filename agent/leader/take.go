@@ -40,6 +40,7 @@ type lull struct {
 	asked time.Time // when the last take was sent that found nothing
 	take  Take      // that take
 	tight bool
+	skip  bool // the next beat
 }
 
 func (l *lull) end(now time.Time) { *l = lull{since: now} }
@@ -104,7 +105,10 @@ func (m *Member) Unpark() {
 }
 
 // Stored notes that this agent has stored a message: the next take finds it, also when the leader has not heard of it yet.
-func (m *Member) Stored(seq uint64) { m.stored = max(m.stored, seq) }
+func (m *Member) Stored(seq uint64) {
+	m.stored = max(m.stored, seq)
+	m.lull.skip = false
+}
 
 func (m *Member) work() {
 	m.lull.end(m.w.Now())

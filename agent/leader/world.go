@@ -214,6 +214,7 @@ type Answer struct {
 	Notice   string        `json:"notice,omitempty"`   // to a beat: see Position
 	Succeed  bool          `json:"succeed,omitempty"`  // to a beat: the leader has resigned, and this member is to campaign
 	Parked   time.Duration `json:"parked,omitempty"`   // to a take: how long it was
+	Dormant  bool          `json:"dormant,omitempty"`  // to a beat: the queue has long been empty, so the next beat may be skipped
 	// Undelivered, unless nil, is for the World to call if it is certain that the answer has reached nobody.
 	Undelivered func() `json:"-"`
 
