@@ -79,7 +79,10 @@ linters:
     generated: lax
     rules:
       # Only the pure parts are kept from clocks and random numbers.
-      - path-except: (^fairshare/|^priority/|^leases/(action|machine|peers|record|view)\.go|^agent/(journal|queue)/|^agent/leader/(cleaner|do|election|leader|member|peek|purge|reader|room|writer)\.go)
+      - path-except: (^fairshare/|^priority/|^leases/(action|machine|peers|record|view)\.go|^agent/(journal|queue)/|^agent/internal/(backlog|history|jobindex|jobs|wal)/|^agent/leader/)
+        linters: [forbidigo]
+        text: pure packages
+      - path: ^agent/leader/seat\.go
         linters: [forbidigo]
         text: pure packages
       - path: _test\.go
