@@ -45,7 +45,7 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 			w.warnOfHeader(m.Seq, name, values[0], err)
 		}
 	}
-	if end := m.Stored.Add(m.Delay).Add(ttl); ttl > 0 && (m.Expires.IsZero() || end.Before(m.Expires)) {
+	if end := m.Stored.Add(ttl); ttl > 0 && (m.Expires.IsZero() || end.Before(m.Expires)) {
 		m.Expires = end
 	}
 	// Agents give every message a Nats-Msg-Id, and warn by themselves.

@@ -53,7 +53,7 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 	def := w.def()
 	w.heedPlainPublisher(&def, q, s.Header)
 	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
-		q.Expires = s.Time.Add(q.Delay).Add(ttl) // of a raw publisher, or from before the queue had a TTL
+		q.Expires = s.Time.Add(ttl) // of a raw publisher, or from before the queue had a TTL
 	}
 	return q
 }
