@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
@@ -91,5 +92,21 @@ func TestAuditTakesBackWhatDropsData(t *testing.T) {
 		if c := r.info(name).Config; c.MaxAge != 0 || c.Discard != jetstream.DiscardNew || c.MaxMsgsPerSubject > 0 || c.MaxBytes != 64<<20 {
 			t.Errorf("%+v", c)
 		}
+	}
+}
+
+// A server before 2.12 makes the delay stream without schedules.
+func TestAStreamWithoutSchedulesRefusesDelays(t *testing.T) {
+	r := newRig(t, nil)
+	c := r.info("FL_DELAY_orders").Config
+	c.AllowMsgSchedules = false
+	if err := r.wire.JS.DeleteStream(within(t), c.Name); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.wire.JS.CreateStream(within(t), c); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.Publish(within(t), r.q, Publication{At: time.Now().Add(time.Hour)}); !errors.Is(err, delays.ErrUnsupported) {
+		t.Errorf("got %v", err)
 	}
 }
