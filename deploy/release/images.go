@@ -45,7 +45,8 @@ func (r *release) images() error {
 		all = mutate.AppendManifests(all, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: p.os, Architecture: p.arch}}})
 	}
 	folder := filepath.Join(filepath.Dir(r.source), "oci")
-	if _, err := layout.Write(folder, all); err != nil {
+	// The layout lists one entry, the multi-platform index: skopeo refuses to choose among several.
+	if _, err := layout.Write(folder, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: all})); err != nil {
 		return err
 	}
 	files, err := tree(folder, "")

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// packed builds the packages, images and chart around placeholder binaries. deploy/check/release runs real ones.
+func packed(t *testing.T) *release {
+	t.Helper()
+	r := &release{
+		source: filepath.Join(t.TempDir(), "source"), dist: t.TempDir(), time: time.Unix(1e9, 0),
+		platforms: []platform{{"linux", "amd64"}, {"linux", "arm64"}},
+	}
+	check(t, clone(r.source))
+	var err error
+	r.version, err = r.declaredVersion()
+	check(t, err)
+	for _, p := range r.platforms {
+		check(t, os.MkdirAll(filepath.Dir(r.binary(p)), 0o755))
+		check(t, os.WriteFile(r.binary(p), []byte(p.arch), 0o755))
+	}
+	check(t, r.packages())
+	check(t, r.images())
+	check(t, r.chart())
+	return r
+}
+
+func TestTheInstallLinesOfTheManual(t *testing.T) {
+	r := packed(t)
+	t.Run("each names one file", func(t *testing.T) {
+		page, err := os.ReadFile("../../docs/deploy.md")
+		check(t, err)
+		named := regexp.MustCompile("dist/(\\S+\\.(?:deb|rpm|tar|tgz))[ `]").FindAllSubmatch(page, -1)
+		if len(named) < 5 {
+			t.Errorf("the page names only %q", named)
+		}
+		for _, name := range named {
+			if found, _ := filepath.Glob(r.file("%s", name[1])); len(found) != 1 {
+				t.Errorf("%s matches %v", name[1], found)
+			}
+		}
+	})
+	t.Run("the OCI archive has one entry", func(t *testing.T) {
+		index, err := layout.ImageIndexFromPath(filepath.Join(filepath.Dir(r.source), "oci"))
+		check(t, err)
+		list, err := index.IndexManifest()
+		check(t, err)
+		if len(list.Manifests) != 1 || !list.Manifests[0].MediaType.IsIndex() {
+			t.Errorf("it lists %+v", list.Manifests)
+		}
+	})
+	t.Run("skopeo copies it", func(t *testing.T) {
+		if _, err := exec.LookPath("skopeo"); err != nil {
+			t.Skip("skopeo is not installed")
+		}
+		check(t, command("", nil, "skopeo", "copy", "--all", "oci-archive:"+r.file("fairlead_%s_image_oci.tar", r.version), "dir:"+t.TempDir()))
+	})
+}
