@@ -177,6 +177,9 @@ func (q *Queue) elapsed() time.Duration { return q.at.Sub(q.origin) }
 // zero time is never.
 func (q *Queue) Due(now time.Time) time.Time {
 	q.advance(now)
+	if due := q.jobs.NextDue(); due != 0 && due <= q.at {
+		return q.now.Add(overduePause)
+	}
 	var next journal.Instant
 	for _, at := range [...]journal.Instant{q.jobs.NextDue(), q.instant(q.refills.next()), q.opens} {
 		if at > q.at && (next == 0 || at < next) {
@@ -186,13 +189,21 @@ func (q *Queue) Due(now time.Time) time.Time {
 	return q.timeOf(next)
 }
 
-// advance moves the clock. Timers are only set for the future, so nothing is due unless it moves.
+// overduePause is the time between two steps through jobs that fell due together.
+const overduePause = time.Millisecond
+
+// advance moves the clock. Timers are only set for the future, so nothing falls due unless it moves. It handles at most turnSteps jobs,
+// the earliest first; Due asks for another call if more are left.
 func (q *Queue) advance(now time.Time) {
 	if !now.After(q.now) {
 		return
 	}
 	q.now, q.at = now, q.instant(now)
-	for j := q.jobs.Advance(q.at); j != nil; j = q.jobs.Advance(q.at) {
+	for range turnSteps {
+		j := q.jobs.Advance(q.at)
+		if j == nil {
+			break
+		}
 		from := jobs.BackingOff
 		if j.State == jobs.Revoking {
 			from = jobs.Running
