@@ -156,11 +156,14 @@ func TestMissingJobHistoryStopsNothing(t *testing.T) {
 	equal(t, "an ack", a.say(held[0], api.Settlement{Result: api.Ack}), api.StatusOK)
 	equal(t, "an ack with an output", a.say(held[1], api.Settlement{Result: api.Ack, Output: "17"}), api.StatusUnavailable)
 	eventually(t, "the log says why", patience, func() bool { return strings.Contains(q.leader.errs.String(), "history cannot be written") })
+	warns := func() bool { return strings.Contains(a.must("status"), "history cannot be written") }
+	eventually(t, "the status says why", patience, warns)
 	if _, err := q.jetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the history catches up", patience, func() bool { return a.states("state=done") == "output:done plain:done" })
 	equal(t, "the output", string(a.jobBySeq(held[1].Seq).Output), "17")
+	eventually(t, "the warning is gone", patience, func() bool { return !warns() })
 }
 
 // The leader is killed several times while acks are under way.

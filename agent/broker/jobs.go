@@ -8,18 +8,20 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/finder"
 	"github.com/fairlead/fairlead/agent/internal/tracker"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/agent/queue"
 )
 
 // reportWait bounds how long the leader may take to accept a report.
 const reportWait = time.Second
 
 // Tracking returns what starts the tracker of a queue whose member runs on a loop.
-func (c *Client) Tracking(loop *loop.Loop) func(leader.Term) leader.Tracker {
-	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Warn: c.throttled.Warn}
+func (c *Client) Tracking(loop *loop.Loop, parse func(*wire.Stored) *queue.Message) func(leader.Term) leader.Tracker {
+	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Parse: parse, Warn: c.throttled.Warn}
 	return func(term leader.Term) leader.Tracker { return tracker.New(parts, term) }
 }
 

@@ -22,6 +22,8 @@ type Tracker interface {
 	Before(proceed func())
 	// Ask answers a query. Both are opaque to the leader.
 	Ask(query []byte, reply func(result []byte))
+	// Warning returns a sentence for status while the history cannot be written, or "".
+	Warning() string
 	// Stop ends the tracker with the term.
 	Stop()
 }
@@ -58,12 +60,22 @@ func (l *leader) tracked() Tracker {
 	return l.tracker
 }
 
+// warning returns what every agent's status should say about a queue that still serves; "" is nothing.
+func (l *leader) warning() string {
+	history := l.tracked().Warning()
+	if history != "" && l.fleet.notice != "" {
+		history += "; "
+	}
+	return history + l.fleet.notice
+}
+
 type untracked struct{ *queue.Queue }
 
 func (untracked) Stored(*queue.Message)            {}
 func (untracked) Heard(time.Time, string, string)  {}
 func (untracked) Before(proceed func())            { proceed() }
 func (untracked) Ask(_ []byte, reply func([]byte)) { reply(nil) }
+func (untracked) Warning() string                  { return "" }
 func (untracked) Stop()                            {}
 
 func (untracked) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() { return answer }

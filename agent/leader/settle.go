@@ -77,6 +77,9 @@ func (l *leader) adopt(r *Request, reply func(*Answer)) {
 		if l.q.State().Finished.Has(r.Adopt.Seq) {
 			status = queue.AlreadySettled
 		}
+		if by, why := l.q.State().FinishedBy(r.Adopt.Seq); by == r.Adopt.Token && why == journal.Cancelled {
+			status = queue.Cancelled
+		}
 		l.refuse()
 	}
 	l.commit(func() { reply(l.answer(Answer{Statuses: []queue.Status{status}})) })

@@ -209,3 +209,10 @@ func (w *World) remove(op journal.Op) error {
 func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	w.Dead.Store(w.def(), m, given, func(err error) { w.loop.Post(func() { done(err) }) })
 }
+
+// Parse returns a stored message as the queue sees it, without its content. It is safe for several goroutines.
+func (w *World) Parse(s *wire.Stored) *queue.Message {
+	m := w.message(s)
+	m.Content = nil
+	return m
+}

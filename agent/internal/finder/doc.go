@@ -4,7 +4,7 @@
 // # Guarantees
 //
 //   - Every agent gives the same answer, because the leader makes it.
-//   - A caller that waits causes no traffic. It asks again only when a job of its own ends, the leader changes, the connection to NATS
+//   - A caller that waits causes no traffic. It asks again only when a job of its own ends or expires, the leader changes, the connection to NATS
 //     comes back, or its time is up.
 //   - A wait outlasts a change of leader.
 //

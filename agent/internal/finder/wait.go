@@ -97,6 +97,11 @@ func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait 
 	}
 	for q.Watch.For > 0 && slices.ContainsFunc(last.Found, func(f tracker.Found) bool { return f.Open }) {
 		sleep := time.Until(until)
+		for _, found := range last.Found {
+			if found.ExpiresIn > 0 && err == nil {
+				sleep = min(sleep, found.ExpiresIn)
+			}
+		}
 		if err != nil { // the agent logs the outage itself
 			sleep = min(sleep, outagePause)
 		}

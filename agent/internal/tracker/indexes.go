@@ -42,20 +42,22 @@ type indexes struct {
 }
 
 type queuedRow struct {
-	line string
-	id   jobindex.ID
+	line  string
+	id    jobindex.ID
+	delay bool
 }
 
-// queuedIndex holds the unfinished jobs of the queue's own stream, grouped by tenant and level.
+// queuedIndex holds the unfinished jobs of the queue's own stream, grouped by tenant and level. A row's value says whether its
+// message has a delay header.
 type queuedIndex struct {
-	jobindex.Index[struct{}]
+	jobindex.Index[bool]
 	q *queue.Queue
 }
 
 func (x *queuedIndex) Add(seq uint64, r queuedRow) {
 	if !x.q.State().Finished.Has(seq) {
 		at := queue.AddressOf(x.q.Definition(), r.line)
-		x.Index.Add(jobindex.Row[struct{}]{Pos: seq, Group: jobindex.GroupOf(at.Key, at.Level), ID: r.id})
+		x.Index.Add(jobindex.Row[bool]{Pos: seq, Group: jobindex.GroupOf(at.Key, at.Level), ID: r.id, Value: r.delay})
 	}
 }
 
@@ -84,7 +86,11 @@ func (t *Tracker) lineOf(s *wire.Stored) string {
 }
 
 func (t *Tracker) parseQueued(s *wire.Stored) queuedRow {
-	return queuedRow{t.lineOf(s), jobindex.IDOf(headers.Read(s.Header).ID)}
+	row := queuedRow{line: t.lineOf(s), id: jobindex.IDOf(headers.Read(s.Header).ID)}
+	for name := range s.Header {
+		row.delay = row.delay || headers.IsDelay(name)
+	}
+	return row
 }
 
 func (t *Tracker) parseDelayed(s *wire.Stored) *sideRow {
@@ -116,7 +122,7 @@ func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
 func (t *Tracker) Stored(m *queue.Message) {
 	if t.queued.next > 0 {
 		t.followLevels()
-		t.queued.heard(m.Seq, queuedRow{m.Line, jobindex.IDOf(m.ID)})
+		t.queued.heard(m.Seq, queuedRow{m.Line, jobindex.IDOf(m.ID), m.Delay > 0})
 	}
 	if len(t.watches.byID[m.ID]) > 0 {
 		t.watches.entered(m.Seq, m.ID, queue.AddressOf(t.q.Definition(), m.Line).Key)
@@ -175,7 +181,7 @@ func (t *Tracker) sweepIndexes(now time.Time) {
 	finished := &t.q.State().Finished
 	t.queuedRows.DropBelow(finished.Floor())
 	for i := 0; i < sweptSegments && t.sweeping; i++ {
-		t.sweeping = t.queuedRows.Sweep(func(r jobindex.Row[struct{}]) bool { return finished.Has(r.Pos) })
+		t.sweeping = t.queuedRows.Sweep(func(r jobindex.Row[bool]) bool { return finished.Has(r.Pos) })
 	}
 }
 

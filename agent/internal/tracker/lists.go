@@ -143,7 +143,7 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[ref, bool] {
 	ofTenant, now := jobindex.OfTenant(s.Key), time.Now()
 	return func(yield func(ref, bool) bool) {
 		for r := range s.queuedRows.From(after + 1) {
-			wanted := ofTenant(r.Group) && !s.q.State().Finished.Has(r.Pos) && (s.State == "" || s.q.Ready(now, r.Pos))
+			wanted := ofTenant(r.Group) && !s.q.State().Finished.Has(r.Pos) && s.mayMatch(now, r)
 			if !yield(ref{seq: r.Pos}, wanted) {
 				return
 			}
@@ -151,12 +151,25 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[ref, bool] {
 	}
 }
 
+// mayMatch reports whether an unfinished job can be in the query's state, which is waiting, delayed or any.
+func (s *search) mayMatch(now time.Time, r jobindex.Row[bool]) bool {
+	switch s.State {
+	case api.JobDelayed:
+		return r.Value
+	case api.JobWaiting:
+		back := s.q.State().Back[r.Pos]
+		return s.q.Ready(now, r.Pos) || putOff(&back) && !r.Value
+	}
+	return true
+}
+
 func (s *search) tableRows(in jobs.State, after uint64) iter.Seq2[ref, bool] {
 	state := s.q.State()
 	return func(yield func(ref, bool) bool) {
 		for job := range s.q.Jobs().Ascend(in, after) {
-			line := cmp.Or(state.Out[job.Seq].Line, state.Back[job.Seq].Line)
-			if !yield(ref{seq: job.Seq}, s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key) {
+			back := state.Back[job.Seq]
+			line := cmp.Or(state.Out[job.Seq].Line, back.Line)
+			if !yield(ref{seq: job.Seq}, !putOff(&back) && (s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key)) {
 				return
 			}
 		}

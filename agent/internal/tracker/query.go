@@ -42,6 +42,8 @@ type Found struct {
 	Job  api.Job `json:"job"`
 	At   Cursor  `json:"at"`             // continues behind this job
 	Open bool    `json:"open,omitempty"` // it has not ended, or its dead letter is not stored yet
+	// ExpiresIn is the rest of a waiting job's TTL; 0 is none. No timer ends the job then, but a lookup does.
+	ExpiresIn time.Duration `json:"expires_in,omitempty"`
 }
 
 // Watch says who waits for jobs, and for how long.
@@ -115,7 +117,7 @@ func (s source) holds(state api.JobState) bool {
 	case state == "":
 		return s >= fromDelayed && s <= fromHistory
 	case state == api.JobDelayed:
-		return s == fromDelayed
+		return s == fromDelayed || s == fromQueue // a plain NATS publisher's job is delayed in the queue
 	case state.Ended():
 		return s == fromHistory || s == fromDead && state == api.JobDead
 	default:

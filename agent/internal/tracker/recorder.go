@@ -148,8 +148,7 @@ func (t *Tracker) wrote(left []history.Entry, err error) {
 		}
 		return
 	}
-	t.Warn("the history cannot be written: jobs still run, but acks with an output are answered unavailable",
-		"queue", t.name, "stream", t.history.stream, "error", err)
+	t.Warn(unwritable, "queue", t.name, "stream", t.history.stream, "error", err)
 	for i := range left {
 		r.size += left[i].Size()
 	}
@@ -159,6 +158,16 @@ func (t *Tracker) wrote(left []history.Entry, err error) {
 		r.writing = false
 		t.flush()
 	})
+}
+
+const unwritable = "the history cannot be written: jobs still run, but acks with an output are answered unavailable"
+
+// Warning says why the history cannot be written; "" if it can.
+func (t *Tracker) Warning() string {
+	if t.recorder.failure == nil {
+		return ""
+	}
+	return unwritable + ": " + t.recorder.failure.Error()
 }
 
 // room is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.

@@ -144,9 +144,14 @@ func stateOf(now time.Time, back *journal.Returned) api.JobState {
 	switch {
 	case back.Final != "":
 		return api.JobDead
-	case back.Until.After(now):
+	case back.Until.After(now) && !putOff(back):
 		return api.JobRetrying
 	default:
 		return api.JobWaiting
 	}
+}
+
+// putOff reports whether a job was set aside before it ever ran: for a plain NATS publisher's delay, or for its tenant's snooze.
+func putOff(back *journal.Returned) bool {
+	return back.Line != "" && back.Attempt == 0 && back.From.Boot == ""
 }

@@ -36,6 +36,8 @@ type Parts struct {
 	Dead   *deadletters.Letters
 	Delays *delays.Delays
 	Loop   *loop.Loop // the leader's
+	// Parse reads a message's headers as the leader does, so that both agree on its delay and its expiry. It runs off the loop.
+	Parse func(*wire.Stored) *queue.Message
 	// Warn logs what can happen often.
 	Warn func(text string, args ...any)
 }

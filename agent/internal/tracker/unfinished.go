@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/jobindex"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -64,10 +63,7 @@ func (t *Tracker) message(seq uint64) (*queue.Message, error) {
 	if s == nil {
 		return nil, err
 	}
-	return &queue.Message{
-		Seq: seq, Stored: s.Time, Line: t.lineOf(s), ID: headers.Read(s.Header).ID,
-		Expires: headers.ParseExpiry(s.Header.Get(headers.Expires)), Delayed: s.Header.Get(headers.Delayed),
-	}, nil
+	return t.Parse(s), nil
 }
 
 // describe completes a job from its message.
@@ -79,9 +75,11 @@ func describe(def *config.Queue, job *api.Job, m *queue.Message) {
 
 // readQueued returns the job with a sequence, wherever it is.
 func (s *search) readQueued(seq uint64) (*Found, error) {
+	var expiresIn time.Duration
 	job, err := s.inspect(seq, nil)
-	if job != nil && job.EnqueuedAt.IsZero() {
-		job, err = s.inspectStored(seq)
+	// Only its message says whether a job that waits is delayed, or has expired.
+	if job != nil && (job.EnqueuedAt.IsZero() || job.State == api.JobWaiting || job.State == api.JobRetrying) {
+		job, expiresIn, err = s.inspectStored(seq)
 	}
 	if err != nil {
 		return nil, err
@@ -99,16 +97,18 @@ func (s *search) readQueued(seq uint64) (*Found, error) {
 	if err == nil {
 		err = s.complete(job)
 	}
-	return &Found{Job: *job, Open: true}, err
+	return &Found{Job: *job, Open: true, ExpiresIn: expiresIn}, err
 }
 
 // inspectStored is inspect for a job whose message has to be read.
-func (s *search) inspectStored(seq uint64) (*api.Job, error) {
+func (s *search) inspectStored(seq uint64) (job *api.Job, expiresIn time.Duration, err error) {
 	m, err := s.message(seq)
 	if m == nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return s.inspect(seq, m)
+	expiresIn = max(time.Until(m.Expires), 0)
+	job, err = s.inspect(seq, m)
+	return job, expiresIn, err
 }
 
 // inspect asks the loop about a job, and has the query's watch follow it; nil if it is finished. m may be nil.
@@ -131,6 +131,9 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 			job.Progress = json.RawMessage(progress)
 		}
 		originOf(m).fill(&job)
+		if job.State == api.JobWaiting && m != nil && m.Delay > 0 && m.Stored.Add(m.Delay).After(now) {
+			job.State, job.NextAt = api.JobDelayed, m.Stored.Add(m.Delay).UTC()
+		}
 		if job.State == api.JobWaiting && line != "" {
 			job.HeldBack = s.q.HeldBackFor(now, seq, line)
 		}
@@ -173,7 +176,11 @@ func (s *search) countAhead(job *api.Job) error {
 
 // expire finishes a waiting job whose time is over. The queue would notice only at the job's turn, and show it as waiting until then.
 func (t *Tracker) expire(now time.Time, m *queue.Message) {
-	if !m.Expires.IsZero() && !m.Expires.After(now) && m.Seq <= t.q.State().Seen.Seq && t.q.Remove(m, journal.Expired) {
+	if m.Expires.IsZero() || m.Expires.After(now) || m.Seq > t.q.Known() {
+		return
+	}
+	t.term.Saw(m)
+	if t.q.Remove(m, journal.Expired) {
 		t.term.Commit(nil)
 	}
 }
