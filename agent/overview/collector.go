@@ -17,11 +17,12 @@ const (
 	// MostRows and LeastRows are how many tenants of one queue it lists, by how many queues there are.
 	MostRows, LeastRows = 24, 3
 
-	keysAsked   = 1000            // tenants with the most waiting, which are looked at
-	agesAsked   = 120             // reads for ages, in all queues together
-	deadShown   = 8               // dead letters of a queue
-	deadRefresh = 2 * time.Second // at most so often, however fast messages die
-	problems    = 3               // that are told; there can be one for each queue
+	keysAsked   = 1000                   // tenants with the most waiting, which are looked at
+	agesAsked   = 120                    // reads for ages, in all queues together
+	agesTime    = 500 * time.Millisecond // for those of one queue: a slow leader costs some ages, not the whole look
+	deadShown   = 8                      // dead letters of a queue
+	deadRefresh = 2 * time.Second        // at most so often, however fast messages die
+	problems    = 3                      // that are told; there can be one for each queue
 )
 
 // collector takes overviews, and remembers what one needs of those before it.
@@ -133,7 +134,8 @@ func (r *observed) take(ctx context.Context, source Source, def config.Queue, p 
 // addAges looks at the oldest message of up to most listed tenants, from both ends of the list: those with the most waiting,
 // and those with the least.
 func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int) error {
-	for i, n := 0, len(q.Tenants); i < n && most > 0; i++ {
+	began := time.Now()
+	for i, n := 0, len(q.Tenants); i < n && most > 0 && time.Since(began) < agesTime; i++ {
 		at := i / 2
 		if i%2 == 1 {
 			at = n - 1 - i/2

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -96,6 +97,25 @@ func TestNoisyByWorkerTime(t *testing.T) {
 	if v := new(trend).cut(0, LeastRows, counted(start, crowd...), newPage()); names(v.Tenants) != "[0 1 slow]" {
 		t.Errorf("the noisy tenant has no row: %s", names(v.Tenants))
 	}
+}
+
+// slowAges needs a second for each age.
+type slowAges struct{ *fakeAgent }
+
+func (slowAges) Oldest(ctx context.Context, _, _ string) (float64, error) {
+	time.Sleep(time.Second)
+	return 1, ctx.Err()
+}
+
+func TestSlowAgesDoNotFailTheLook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		orders := queueOf("orders", waits("a", 1), waits("b", 1), waits("c", 1), waits("d", 1))
+		w := NewWatcher(slowAges{&fakeAgent{queues: []*api.QueueStatus{orders}}}, &Ledger{})
+		defer w.Stop()
+		if o := look(t, w); o.Problem != "" || o.Queues[0].Waiting != 4 {
+			t.Errorf("%+v", o)
+		}
+	})
 }
 
 func TestHistoryKeepsAPeakBetweenMoments(t *testing.T) {

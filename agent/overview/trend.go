@@ -173,7 +173,7 @@ func activeTenants(held *api.QueueStatus, got map[string]got) (all []tenant) {
 // markNoisy notes which tenants are noisy now: those with a quarter more waiting than the mean of all that have messages, or more than twice the
 // median of all that are active. The mean alone would call a tenant quiet as soon as another one is far noisier.
 func (t *trend) markNoisy(all []tenant, held *api.QueueStatus, hidden tally, now time.Time) {
-	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return now.Sub(last) > Window })
+	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return last.Before(t.pages[0].at) }) // the window has passed its backlog
 	if t.noisy == nil {
 		t.noisy = map[string]time.Time{}
 	}

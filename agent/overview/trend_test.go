@@ -187,6 +187,8 @@ func TestNoisyForAWindowMore(t *testing.T) {
 		t.Errorf("just after: %d noisy, quiet ones waited %v s", v.Noisy.Tenants, v.Quiet.LongestSeconds)
 	}
 	look(4, 0)
+	late := q.view(5500*time.Millisecond, 5, nil, nil) // the window still reaches back to the backlog
+	near(t, "longest wait of the quiet", late.Quiet.LongestSeconds, 0.001)
 	if v := look(7, 0); v.Noisy.Tenants != 0 {
 		t.Error("noisy for ever")
 	}
