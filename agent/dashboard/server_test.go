@@ -125,6 +125,7 @@ func TestThePageKeepsItsPolicy(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := strings.ReplaceAll(string(data), "http://www.w3.org/2000/svg", "")
+		text = strings.ReplaceAll(text, "/** @import {", "") // a JSDoc type, which loads nothing
 		for _, no := range []string{"http://", "https://", "innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function", " style=\"", " onclick", "@import"} {
 			if strings.Contains(text, no) {
 				t.Errorf("%s has %q", file, no)

@@ -1,12 +1,12 @@
 // What a browser may do that opened the link of fairlead dashboard. The calls are those of the admin socket.
-import { count, el, keyName, plural, short, text, visible } from '/words.js';
+import { count, el, keyName, plural, short, text, visible } from './words.js';
 
 const dialog = document.getElementById('act');
 const [title, facts, payload, said, choices] = dialog.children;
 const MOST_SHOWN = 20000; // characters of a payload
 
 // call returns what the agent answers, and throws what it says when it refuses.
-const call = async (method, path, body) => {
+export const call = async (method, path, body) => {
   const answer = await fetch(`/v1/queues/${path}`, { method, body: body && JSON.stringify(body) });
   const reply = await answer.text();
   if (answer.ok) return reply && JSON.parse(reply);
@@ -41,11 +41,17 @@ const open = (name, pairs, data, list) => {
   if (!dialog.open) dialog.showModal();
 };
 
-// opener is a button that only those see who may act.
-export const opener = (label, act) => {
-  const button = el('button', { type: 'button', class: 'act' }, label);
-  button.addEventListener('click', act);
-  return button;
+// tell shows a sentence in the dialog.
+export const tell = (name, sentence) => {
+  open(name, {}, '', []);
+  text(said, sentence);
+};
+
+// retryOne puts a dead letter back, and returns the sequence of the new job.
+export const retryOne = async (queue, seq) => {
+  const done = await call('POST', `${queue}/dead/retry`, { seqs: [seq] });
+  if (done.failed.length) throw new Error(done.failed[0].error.message);
+  return done.jobs?.[0]?.seq;
 };
 
 const pause = (path, name, paused) => [paused ? 'Resume' : 'Pause', async () => {
@@ -53,13 +59,14 @@ const pause = (path, name, paused) => [paused ? 'Resume' : 'Pause', async () => 
   return `${name} is ${paused ? 'not paused any more' : 'paused, for all agents'}.`;
 }];
 
-export const changeQueue = (queue) => open(`Queue ${queue.name}`, { waiting: count(queue.waiting), 'in flight': count(queue.in_flight) }, '',
+export const changeQueue = (queue) => open(`Queue ${queue.name}`, { waiting: count(queue.waiting), running: count(queue.in_flight) }, '',
   [pause(() => queue.name, queue.name, queue.paused)]);
 
 export const changeTenant = (queue, tenant) => {
   const name = short(keyName(tenant.key), 40);
-  open(`Tenant ${name} of ${queue.name}`, { waiting: count(tenant.waiting), 'in flight': count(tenant.in_flight), weight: tenant.weight }, '', [
-    pause(() => keyPath(queue.name, tenant.key), name, tenant.paused),
+  const known = 'weight' in tenant; // a tenant without figures may be paused or not
+  open(`Tenant ${name} of ${queue.name}`, known ? { waiting: count(tenant.waiting), running: count(tenant.in_flight), weight: tenant.weight } : {}, '', [
+    ...(known ? [tenant.paused] : [false, true]).map((paused) => pause(() => keyPath(queue.name, tenant.key), name, paused)),
     ['Set its weight…', async () => {
       const weight = prompt(`Weight of ${name}, above 0 and up to 1000. Nothing: as it would be without you.`, tenant.weight);
       if (weight === null) return '';
@@ -97,14 +104,14 @@ const textOf = (letter) => {
 
 export const openDead = async ({ queue, seq }) => {
   let letter;
-  try { letter = await call('GET', `${queue}/dead/${seq}`); } catch (error) { open(`Dead letter ${seq} of ${queue}`, {}, '', []); text(said, error.message); return; }
+  try { letter = await call('GET', `${queue}/dead/${seq}`); } catch (error) { tell(`Dead letter ${seq} of ${queue}`, error.message); return; }
   const name = short(keyName(letter.key), 40), reason = letter.reason.replace('_', ' ');
   const headers = Object.fromEntries(Object.entries(letter.headers).map(([header, value]) => [`header ${header}`, value]));
   open(`Dead letter ${seq} of ${queue}`, {
     tenant: keyName(letter.key), level: letter.priority, reason, attempts: letter.attempts, 'last error': letter.last_error || '–',
     published: letter.enqueued_at, died: letter.died_at, ...(letter.id && { id: letter.id }), ...(letter.content_type && { 'content type': letter.content_type }), ...headers,
   }, textOf(letter), [
-    ['Retry', async () => { await call('POST', `${queue}/dead/retry`, { seqs: [seq] }); return 'It is back in the queue.'; }],
+    ['Retry', async () => { await retryOne(queue, seq); return 'It is back in the queue.'; }],
     [`Retry all of ${name}`, () => retryAll(queue, { key: letter.key })],
     [`Retry all with reason ${reason}`, () => retryAll(queue, { reason: letter.reason })],
     ['Drop…', async () => {

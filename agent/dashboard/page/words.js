@@ -9,38 +9,7 @@ export const el = (tag, attributes = {}, ...children) => {
   node.append(...children);
   return node;
 };
-export const svg = (tag, attributes = {}, ...children) => {
-  const node = document.createElementNS('http://www.w3.org/2000/svg', tag);
-  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
-  node.append(...children);
-  return node;
-};
 export const text = (node, value) => { if (node.textContent !== value) node.textContent = value; };
-export const attr = (node, name, value) => { if (node.getAttribute(name) !== value) node.setAttribute(name, value); };
-export const paint = (node, property, value) => { if (node.style[property] !== value) node.style[property] = value; };
-
-// keyed makes the children of a parent those of a list: each keeps its element, and with it focus and selection.
-export const keyed = (parent, items, keyOf, make, update) => {
-  const have = parent.known || (parent.known = new Map());
-  const wanted = new Set();
-  let at = parent.firstElementChild;
-  for (const item of items) {
-    const key = keyOf(item);
-    wanted.add(key);
-    let node = have.get(key);
-    if (!node) have.set(key, node = make(item));
-    update(node, item);
-    if (node === at) at = at.nextElementSibling;
-    else parent.insertBefore(node, at);
-  }
-  for (const [key, node] of have) if (!wanted.has(key)) { node.remove(); have.delete(key); }
-};
-export const row = (classes) => () => {
-  const tr = el('tr');
-  tr.cells_ = classes.map((c) => tr.appendChild(el('td', c ? { class: c } : {})));
-  return tr;
-};
-export const fill = (tr, values) => values.forEach((value, i) => text(tr.cells_[i], value));
 
 // ---- words
 
@@ -48,7 +17,7 @@ const whole = new Intl.NumberFormat('en');
 export const count = (n) => whole.format(n);
 export const plural = (n, one) => `${count(n)} ${one}${n === 1 ? '' : 's'}`;
 export const rate = (n) => (n === 0 ? '0' : n < 10 ? n.toFixed(1) : count(Math.round(n)));
-export const percent = (p) => (p > 0 && p < 0.001 ? '<0.1' : (100 * p).toFixed(p < 0.1 ? 1 : 0)) + ' %';
+export const percent = (p) => (p > 0 && p < 0.001 ? '<0.1' : (100 * p).toFixed(p > 0 && p < 0.1 ? 1 : 0)) + ' %';
 export const span = (s) => {
   if (s < 0) return '–';
   if (s < 0.001) return '<1 ms';

@@ -38,7 +38,9 @@ const queues = `queues:
     fair_share: {enabled: true, weights: {premium: 3}}
     retry: {max_attempts: 1}
   - {name: ledger, priority_levels: 2, single_active_consumer: true}
+  - {name: reports, fair_share: true, history: 1h, retry: {max_attempts: 2}}
 capsules:
+  - {name: reports, queues: [reports], concurrency: 8}
   - {name: primary, queues: [ledger, orders], concurrency: 32}
 `
 
@@ -47,29 +49,44 @@ type agent struct {
 	t       *testing.T
 	dir     string
 	address string // of the dashboard
+	nats    string // the address of its embedded server
 	process *exec.Cmd
 	http    *http.Client
 }
 
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
+
 func newAgent(t *testing.T) *agent {
+	t.Helper()
+	nats := freeAddress(t)
+	a := startAgent(t, "orders-7f9c", fmt.Sprintf("{embedded: {store_dir: %q, listen: %q}}", t.TempDir(), nats))
+	a.nats = nats
+	return a
+}
+
+// startAgent starts an agent with this nats section.
+func startAgent(t *testing.T, id, nats string) *agent {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "fl") // a socket's path must be short
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	a := &agent{t: t, dir: dir, address: l.Addr().String()}
-	l.Close()
+	a := &agent{t: t, dir: dir, address: freeAddress(t)}
 	a.http = &http.Client{Transport: &http.Transport{
 		MaxIdleConnsPerHost: 16,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(dir, "a.sock"))
 		},
 	}}
-	file := fmt.Sprintf("agent: {id: orders-7f9c, drain_timeout: 1s}\nnats: {embedded: {store_dir: %s/js}}\nlisten: {socket: %s/a.sock, probes_http: \"\", dashboard_http: %q}\n%s", dir, dir, a.address, queues)
+	file := fmt.Sprintf("agent: {id: %s, drain_timeout: 1s}\nnats: %s\nlisten: {socket: %s/a.sock, probes_http: \"\", dashboard_http: %q}\n%s", id, nats, dir, a.address, queues)
 	if err := os.WriteFile(filepath.Join(dir, "f.yaml"), []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -177,6 +194,9 @@ type delivery struct {
 // reasons are why messages of some tenants are rejected.
 var reasons = map[string]string{"broken": "card expired <b>in</b> March", "zenith": "no such account"}
 
+// slowJobs are how long the jobs of some tenants take.
+var slowJobs = map[string]time.Duration{"video": 2 * time.Second}
+
 // work pulls and settles until ctx ends: hands at a time, each of which takes its time for a message.
 func (a *agent) work(ctx context.Context, hands int, each time.Duration) (wait func()) {
 	var all sync.WaitGroup
@@ -207,7 +227,7 @@ func (a *agent) work(ctx context.Context, hands int, each time.Duration) (wait f
 						continue
 					}
 					select {
-					case <-time.After(each):
+					case <-time.After(max(each, slowJobs[d.Key])):
 					case <-ctx.Done():
 					}
 					result := map[string]string{"token": d.Token, "result": "ack"}

@@ -42,7 +42,8 @@ var engine struct {
 
 func startBrowser(path string) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WindowSize(1320, 1200),
-		chromedp.Flag("disable-dev-shm-usage", true), chromedp.WSURLReadTimeout(60*time.Second))
+		chromedp.Flag("disable-dev-shm-usage", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true),
+		chromedp.WSURLReadTimeout(60*time.Second))
 	allocator, end := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, cancel := chromedp.NewContext(allocator)
 	_ = chromedp.Do(ctx) // starts it; a tab that cannot be opened says why
@@ -94,6 +95,37 @@ func open(t *testing.T, a *agent, scheme string) *browser {
 func (b *browser) visit(address string) {
 	b.t.Helper()
 	if err := chromedp.Do(b.ctx, chromedp.Navigate(address)); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// show goes to a page of the agent.
+func (b *browser) show(a *agent, path string) {
+	b.t.Helper()
+	b.visit("http://" + a.address + path)
+}
+
+// click clicks the first visible element of a selector that has this text.
+func (b *browser) click(selector, text string) {
+	b.t.Helper()
+	b.until(selector+" "+text, fmt.Sprintf(`[...document.querySelectorAll(%q)].some((n) => n.textContent === %q && n.checkVisibility() && (n.click(), true))`, selector, text))
+}
+
+// reads waits until an element of a selector shows this text.
+func (b *browser) reads(selector, text string) {
+	b.t.Helper()
+	b.until(text, fmt.Sprintf(`[...document.querySelectorAll(%q)].some((n) => n.innerText.includes(%q))`, selector, text))
+}
+
+func (b *browser) search(text string) {
+	b.t.Helper()
+	b.text(fmt.Sprintf(`(() => { const box = document.getElementById('search'); box.value = %q; box.form.requestSubmit(); return ''; })()`, text))
+}
+
+func (b *browser) resize(width int64) {
+	b.t.Helper()
+	size := emulation.SetDeviceMetricsOverrideParams{Width: width, Height: 760, DeviceScaleFactor: 1}
+	if _, err := chromedp.Call(b.ctx, emulation.SetDeviceMetricsOverride, size); err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -26,7 +26,8 @@ func TestNoisyNeighbour(t *testing.T) {
 	working, quiet := a.work(ctx, 8, 10*time.Millisecond), a.trickle(ctx, 100*time.Millisecond, "anna", "bert", "carl")
 	defer func() { cancel(); working(); quiet() }()
 	b := open(t, a, "light")
-	b.until("the quiet tenants", `document.querySelectorAll('#q-orders')[0] && document.querySelectorAll('tr[data-key]').length >= 3`)
+	b.show(a, "/queues/orders")
+	b.until("the quiet tenants", `document.querySelectorAll('tr[data-key]').length >= 3`)
 	if b.text(`String([...document.querySelectorAll('tr[data-key] .badge.noisy')].filter((n) => !n.hidden).length)`) != "0" {
 		t.Error("somebody is noisy before anybody is")
 	}
@@ -49,9 +50,9 @@ func TestNoisyNeighbour(t *testing.T) {
 		t.Errorf("a noisy neighbour was shown with overview %d, want the first one", n)
 	}
 	// Its backlog is worked on, the quiet tenants' messages come in between, and the page says so in numbers.
-	b.until("waits of both", `[...document.querySelectorAll('.compare b')].slice(0, 2).every((n) => n.textContent !== '–')`)
+	b.until("waits of both", `[...document.querySelectorAll('[data-row="Wait for a worker"] .legend b')].filter((n) => n.textContent !== '–').length === 2`)
 	b.until("that the noisy one waits far longer", `fetch('/overview?test').then((r) => r.json()).then((o) => o.queues.find((q) => q.name === 'orders')).then((q) => q.noisy.waited_seconds > 3 * q.quiet.waited_seconds)`)
-	b.until("the verdict", `document.querySelector('.verdict[data-noisy=yes]') && /(is|are) noisy: .*quiet tenants got had waited/.test(document.querySelector('.verdict[data-noisy=yes]').textContent)`)
+	b.until("the verdict", `/(is|are) noisy: .*Quiet tenants wait/.test(document.querySelector('.verdict')?.textContent)`)
 	const asked = `performance.getEntriesByName(location.origin + '/overview').map((e) => e.startTime)`
 	b.until("ten overviews", asked+`.length >= 10`)
 	if pause := evaluate[float64](b, `Math.min(...`+asked+`.map((at, i, all) => at - all[i - 1]).slice(1))`); pause > 1500 {
@@ -66,7 +67,7 @@ func TestLiveInBothSchemes(t *testing.T) {
 	brightness := map[string]uint32{}
 	for _, scheme := range []string{"light", "dark"} {
 		b := open(t, a, scheme)
-		b.until("the queue", `document.querySelector('#q-orders')`)
+		b.until("the queue", `document.querySelector('#queues [data-row=orders]')`)
 		b.until("what waits", `document.querySelector('.tile b').textContent.length > 0`)
 		before := b.text(`document.querySelector('.tile b').textContent`)
 		a.publish("orders", "acme", 0, 5)
@@ -108,13 +109,14 @@ const contrast = `(() => {
 func TestHostileKeysAreText(t *testing.T) {
 	a := newAgent(t)
 	keys := []string{`<img src=x onerror=window.pwned=1>`, `<script>window.pwned=1</script>`, `"><b>x`, `' onload='pwned`, `__proto__`, `constructor`,
-		"\u202egnitrevni", "zero\u200bwidth", "{{7*7}}", "a b", "_", "javascript:1", "&lt;i&gt;", "new\nline"}
+		"\u202egnitrevni", "zero\u200bwidth", "{{7*7}}", "a b", "_", "javascript:1", "&lt;i&gt;", "new\nline", ".."}
 	for _, key := range keys {
 		a.publish("orders", key, 1, 2)
 	}
 	a.publish("orders", "broken", 0, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	b := open(t, a, "light")
+	b.show(a, "/queues/orders")
 	b.until("all tenants", `document.querySelectorAll('tr[data-key]').length >= 14`)
 	shown := b.text(`document.body.innerText`)
 	for _, want := range []string{keys[0], keys[1], `\u{202e}gnitrevni`, `zero\u{200b}width`, `new\u{a}line`, "&lt;i&gt;"} {
@@ -122,13 +124,25 @@ func TestHostileKeysAreText(t *testing.T) {
 			t.Errorf("%q is not shown as text", want)
 		}
 	}
+	allText := func() {
+		t.Helper()
+		if b.text(`String(window.pwned) + document.querySelectorAll('main img, main script, main b b, bdi *, td b').length`) != "undefined0" {
+			t.Error("a key was taken for HTML")
+		}
+	}
+	allText()
+	for _, key := range []string{keys[0], keys[2], "__proto__", ".."} {
+		b.search(key)
+		b.click("#matches a", key)
+		b.reads("#jobs", key)
+		allText()
+	}
+	b.click("#menu a", "Overview")
 	wait := a.work(ctx, 4, time.Millisecond)
-	b.until("the dead letter", `!document.getElementById('dead').hidden && document.getElementById('dead').innerText.includes('card expired <b>in</b> March')`)
+	b.until("the dead letter", `document.getElementById('dead')?.innerText.includes('card expired <b>in</b> March')`)
 	cancel()
 	wait()
-	if b.text(`String(window.pwned) + document.querySelectorAll('main img, main script, main b b').length`) != "undefined0" {
-		t.Error("a key was taken for HTML")
-	}
+	allText()
 	b.clean(a)
 }
 
@@ -143,7 +157,7 @@ func TestADeadLetterIsRetried(t *testing.T) {
 	b.until("the dead letter", row)
 	cancel()
 	wait()
-	if b.text(`String([...document.querySelectorAll('button')].filter((n) => n.className === 'act' && n.checkVisibility()).length)`) != "0" {
+	if b.text(`String([...document.querySelectorAll('button')].filter((n) => n.matches('.act') && n.checkVisibility()).length)`) != "0" {
 		t.Error("everybody sees buttons that are for operators")
 	}
 
@@ -161,6 +175,7 @@ func TestADeadLetterIsRetried(t *testing.T) {
 	b.press("Retry")
 	b.until("that it is back", `document.querySelector('dialog').innerText.includes('It is back in the queue')`)
 	b.until("that its row is gone", `!`+row)
+	b.show(a, "/queues/orders")
 	b.until("that it waits", `document.querySelector('tr[data-key="broken"]')`)
 	b.clean(a)
 }
@@ -171,6 +186,7 @@ func TestATenantIsChanged(t *testing.T) {
 	a.publish("orders", "a/b <i>", 0, 3)
 	b := open(t, a, "dark")
 	b.visit(a.link())
+	b.show(a, "/queues/orders")
 	const row = `document.querySelector('tr[data-key="a/b <i>"]')`
 	change := func(choice string) {
 		t.Helper()
@@ -198,6 +214,7 @@ func TestATenantIsChanged(t *testing.T) {
 func TestTheAgentRestarts(t *testing.T) {
 	a := newAgent(t)
 	b := open(t, a, "dark")
+	b.show(a, "/queues/orders")
 	b.until("that it is live", `document.getElementById('link').textContent === 'live'`)
 	a.kill()
 	b.until("that it reconnects", `document.getElementById('link').textContent.startsWith('reconnecting')`)
@@ -214,17 +231,18 @@ func TestAccessible(t *testing.T) {
 	a.publish("orders", "acme", 0, 3)
 	a.publish("orders", "zeta", 0, 5)
 	b := open(t, a, "light")
+	b.show(a, "/queues/orders")
 	b.until("both tenants", `document.querySelectorAll('tr[data-key]').length === 2`)
 	order := `[...document.querySelectorAll('tr[data-key]')].map((r) => r.dataset.key).join()`
 	if got := b.text(order); got != "zeta,acme" {
 		t.Errorf("order %s", got)
 	}
-	b.text(`(() => { const x = document.querySelector('.tenants th button'); x.focus(); x.click(); return ''; })()`)
+	b.text(`(() => { const x = document.querySelector('#tenants th button'); x.focus(); x.click(); return ''; })()`)
 	if got := b.text(order); got != "acme,zeta" {
 		t.Errorf("sorted by tenant: %s", got)
 	}
 	b.until("a later overview", `new Promise((r) => setTimeout(() => r(true), 1200))`)
-	if got := b.text(`document.activeElement.textContent + document.querySelector('.tenants th').getAttribute('aria-sort') + ` + order); got != "Tenantascendingacme,zeta" {
+	if got := b.text(`document.activeElement.textContent + document.querySelector('#tenants th').getAttribute('aria-sort') + ` + order); got != "Tenantascendingacme,zeta" {
 		t.Errorf("after an update focus and order are %s", got)
 	}
 	if got := b.text(`[...document.querySelectorAll('[role=img]')].filter((n) => !n.getAttribute('aria-label')).length + ' ' + [...document.querySelectorAll('th')].filter((n) => n.scope !== 'col').length + ' ' + document.documentElement.lang + ' ' + document.querySelectorAll('h1, h2').length`); got[:6] != "0 0 en" {
@@ -239,11 +257,20 @@ func TestTenThousandTenants(t *testing.T) {
 	a.publishMany("orders", 10_000)
 	a.publish("orders", "big", 1, 50)
 	b := open(t, a, "light")
+	b.show(a, "/queues/orders")
 	b.until("the rest", `/and 9,977 more tenants/.test(document.body.innerText)`)
 	b.until("the largest one first", `document.querySelector('tr[data-key]').dataset.key === 'big'`)
 	if n := b.text(`String(document.querySelectorAll('*').length)`); len(n) > 4 {
 		t.Errorf("the page has %s elements", n)
 	}
+	b.search("tenant09999") // it has no row
+	b.click("#matches a", "tenant09999")
+	b.reads("#jobs", "waiting")
+	b.show(a, "/queues/orders/tenant?key=big")
+	first := b.firstSeq("queue=orders&key=big")
+	b.reads("#jobs", fmt.Sprint(first))
+	b.click("a", "Next page")
+	b.reads("#jobs", fmt.Sprint(first+49))
 	b.clean(a)
 }
 
@@ -261,10 +288,25 @@ func TestScreenshots(t *testing.T) {
 	a.publish("orders", "premium", 1, 6000)
 	b := open(t, a, "light")
 	d := open(t, a, "dark")
+	b.show(a, "/queues/orders")
+	d.show(a, "/queues/orders")
 	b.until("a while", `new Promise((r) => setTimeout(() => r(true), 25000))`)
 	a.publish("orders", "flood", 1, 9000)
 	a.publish("orders", "flood", 2, 2500)
 	b.until("a while", `new Promise((r) => setTimeout(() => r(true), 25000))`)
-	b.shoot("dashboard-light.png")
-	d.shoot("dashboard-dark.png")
+	b.legible("dashboard-light")
+	d.legible("dashboard-dark")
+	d.resize(phone)
+	d.until("narrow charts", `document.querySelector('canvas').width < 390`)
+	d.legible("phone-queue")
+	b.resize(desktop)
+	for name, tab := range map[string]*browser{"desktop": b, "phone": d} {
+		tab.click("#tenants a", "flood")
+		tab.reads("#jobs", "flood")
+		tab.legible(name + "-tenant")
+		tab.click("#menu a", "Overview")
+		tab.legible(name + "-overview")
+		tab.click("#menu a", "Agent")
+		tab.legible(name + "-agent")
+	}
 }

@@ -1,0 +1,60 @@
+// What a view needs beside the overview. A view asks while it is built, gets the last answer, and is built again when a new one comes.
+/** @import { JobPage, Moment, Tenant } from './types.js' */
+import { redraw } from './dom.js';
+
+/** @template T @typedef {{ value?: T, error?: string }} Answer */
+
+const TIMEOUT_MS = 20000;
+const REST_FACTOR = 4; // a slow question is asked less often
+/** How old an answer may become, in milliseconds. */
+export const FRESH = { live: 500, list: 2500, slow: 10000 };
+
+/** @type {Map<string, Answer<any> & { due: number }>} */
+const answers = new Map();
+
+/** Forgets all answers, when the view changes. @type {() => void} */
+export const forget = () => answers.clear();
+
+/** Keeps the digits of a number that JavaScript would round, such as an id in an output. @type {(key: string, value: unknown, context?: { source: string }) => unknown} */
+function exact(_, value, context) {
+  const rounded = Number.isInteger(value) && !Number.isSafeInteger(value);
+  return rounded && context ? Reflect.get(JSON, 'rawJSON')(context.source) : value;
+}
+
+/** @type {(url: string) => Promise<Answer<unknown>>} */
+async function load(url) {
+  try {
+    const reply = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const body = await reply.text();
+    return reply.ok ? { value: JSON.parse(body, exact), error: undefined } : { error: body.trim() };
+  } catch {
+    return { error: 'The agent does not answer.' };
+  }
+}
+
+/** @type {(url: string, fresh: number) => Answer<any>} */
+function ask(url, fresh) {
+  const answer = answers.get(url) ?? { due: 0 };
+  answers.set(url, answer);
+  const began = performance.now();
+  if (answer.due <= began) {
+    answer.due = Infinity;
+    load(url).then((result) => {
+      const now = performance.now();
+      Object.assign(answer, result, { due: now + Math.max(fresh, REST_FACTOR * (now - began)) });
+      redraw();
+    });
+  }
+  return answer;
+}
+
+/** @type {(query: Record<string, string>, fresh?: number) => Answer<JobPage>} */
+export const findJobs = (query, fresh = FRESH.list) => ask(`/jobs?${new URLSearchParams(query)}`, fresh);
+/** @type {(queue: string, key: string) => Answer<Tenant | null>} */
+export const findTenant = (queue, key) => ask(`/tenant?${new URLSearchParams({ queue, key })}`, FRESH.live);
+
+/** @type {(queue: string) => Moment[]} */
+export function lastHour(queue) {
+  const all = ask('/history', FRESH.slow).value ?? {};
+  return Object.hasOwn(all, queue) ? all[queue] : [];
+}

@@ -1,0 +1,50 @@
+// The addresses of the views. Keys and ids go into the query: a browser would resolve a tenant named ".." in a path.
+/** @import { Job } from './types.js' */
+import { h } from './dom.js';
+import { keyName, short, visible } from './words.js';
+
+const LONGEST_NAME = 48;
+
+/** @type {(queue: string) => string} */
+export const queueURL = (queue) => `/queues/${encodeURIComponent(queue)}`;
+/** @type {(queue: string, seq: number) => string} */
+export const jobURL = (queue, seq) => `${queueURL(queue)}/jobs/${seq}`;
+
+/** @type {(href: string, name: string) => HTMLElement} */
+const link = (href, name) => h('a', { href, title: name }, h('bdi', {}, short(name, LONGEST_NAME)));
+/** @type {(queue: string) => HTMLElement} */
+export const queueLink = (queue) => link(queueURL(queue), queue);
+/** @type {(queue: string, key: string) => HTMLElement} */
+export const tenantLink = (queue, key) => link(`${queueURL(queue)}/tenant?${new URLSearchParams({ key })}`, keyName(key));
+
+/** @type {(job: Pick<Job, 'id' | 'seq' | 'delayed'>) => string} */
+export const jobName = (job) => visible(job.id || (job.seq ? `#${job.seq}` : job.delayed ?? ''));
+
+/**
+ * A delayed job has no sequence yet. Its address names the list that has it: that of its id, or else the one that is shown.
+ * @type {(job: Pick<Job, 'queue' | 'key' | 'id' | 'seq' | 'delayed'>) => HTMLElement}
+ */
+export function jobLink(job) {
+  if (job.seq) return link(jobURL(job.queue, job.seq), jobName(job));
+  const query = new URLSearchParams(job.id ? { id: job.id, key: job.key } : location.search);
+  query.set('handle', job.delayed ?? '');
+  return link(`${queueURL(job.queue)}/delayed?${query}`, jobName(job));
+}
+
+/** Returns the current address with other parameters; an empty one is removed. @type {(changes: Record<string, string>) => string} */
+export function hereWith(changes) {
+  const url = new URL(location.href);
+  for (const [name, value] of Object.entries(changes)) {
+    if (value) url.searchParams.set(name, value);
+    else url.searchParams.delete(name);
+  }
+  return url.pathname + url.search;
+}
+
+/** Shows another view without loading the page again, which would empty the charts. @type {(url: string) => void} */
+export function go(url) {
+  const from = location.pathname;
+  history.pushState(null, '', url);
+  if (from !== location.pathname) scrollTo(0, 0);
+  dispatchEvent(new PopStateEvent('popstate'));
+}

@@ -1,0 +1,63 @@
+// The building blocks that views share.
+/** @import { Child, Level, Queue, Work } from './types.js' */
+import { h } from './dom.js';
+import { percent, span, visible } from './words.js';
+
+/** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
+export const card = (title, hint, ...body) => h('section.card', { 'data-row': title }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
+/** @type {(text: string, tone?: string) => HTMLElement} */
+export const badge = (text, tone = '') => h(`span.badge.${tone}`, {}, text);
+/** @type {(text: string, tone?: string) => HTMLElement} */
+export const notice = (text, tone = '') => h(`p.notice.${tone}`, {}, visible(text));
+/** @type {(text: string) => HTMLElement} */
+export const empty = (text) => h('p.empty', {}, text);
+/** @type {(href: string, text: string, current: boolean) => HTMLElement} */
+export const tab = (href, text, current) => h('a', current ? { href, 'aria-current': 'page' } : { href }, text);
+
+/** The class "act" hides a button from a browser that may only look. @type {(label: string, click: () => unknown, classes?: string) => HTMLElement} */
+export function button(label, click, classes = 'act') {
+  const node = h(`button.${classes}`, { type: 'button', 'data-row': label }, label);
+  node.onclick = click;
+  return node;
+}
+
+/** @type {(trail: Child[], title: string, badges?: Child[], buttons?: Child[]) => HTMLElement} */
+export const heading = (trail, title, badges = [], buttons = []) => h('div.heading', {},
+  h('nav.trail', { 'aria-label': 'Breadcrumb' }, h('a', { href: '/' }, 'Overview'), ...trail),
+  h('h1', {}, h('bdi', {}, title), ...badges),
+  h('div.choices', {}, ...buttons));
+
+/** @type {(figures: Record<string, string>) => HTMLElement} */
+export const tiles = (figures) => h('section.tiles', { 'aria-label': 'Summary' },
+  ...Object.entries(figures).map(([name, value]) => h('div.tile', { 'data-row': name }, h('span', {}, name), h('b', {}, value))));
+
+/** Leaves out facts without a value. @type {(pairs: Record<string, Child>) => HTMLElement} */
+export const facts = (pairs) => h('dl', {}, ...Object.entries(pairs).flatMap(([term, value]) => (value ? [h('dt', {}, term), h('dd', {}, value)] : [])));
+
+/** Shows an app's text with its lines. @type {(text: string, tone?: string) => HTMLElement} */
+export const block = (text, tone = '') => h(`pre.${tone}`, { tabindex: '0' }, text.replaceAll('\t', '    ').split(/\r?\n/).map(visible).join('\n'));
+
+/** @type {(work?: Work) => string} */
+export const failureRate = (work) => (work?.measured ? percent(work.failure_rate) : '–');
+/** @type {(work?: Work) => string} */
+export const runningTime = (work) => (work?.measured ? span(work.run_seconds) : '–');
+/** @type {(part: Queue | Level) => string} */
+export const oldest = (part) => (part.waiting ? span(part.oldest_age_seconds) : '–');
+/** @type {(from: string, to: string) => string} */
+export const between = (from, to) => span(Math.max(0, Date.parse(to) - Date.parse(from)) / 1000);
+/** @type {(queue: Queue, level: number) => string} */
+export const levelName = (queue, level) => queue.levels[level]?.name ?? String(level);
+
+const STALE_MS = 3000;
+
+/** @type {(queue: Queue, now: string) => Child[]} */
+export function queueBadges(queue, now) {
+  const read = Date.parse(queue.as_of);
+  return [
+    Boolean(queue.problems?.length) && badge('cannot serve', 'bad'),
+    queue.paused && badge('paused', 'bad'),
+    queue.held_back.length > 0 && badge('at a limit'),
+    queue.local && badge("this agent's rates only", 'warn'),
+    Date.parse(now) - read > STALE_MS && badge(read > 0 ? `as of ${between(queue.as_of, now)} ago` : 'no figures yet', 'warn'),
+  ];
+}

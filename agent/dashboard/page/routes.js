@@ -1,0 +1,23 @@
+// Picks the view for an address. The server answers the same addresses with index.html: see handler.go.
+/** @import { Overview, View } from './types.js' */
+import { empty, heading } from './parts.js';
+import { agentView } from './views/agent.js';
+import { jobView } from './views/job.js';
+import { overviewView } from './views/overview.js';
+import { queueJobsView, queueView } from './views/queue.js';
+import { searchView } from './views/search.js';
+import { tenantView } from './views/tenant.js';
+
+/** @type {(overview: Overview, url: URL) => View} */
+export function viewOf(overview, url) {
+  const [, section, name, part, seq] = url.pathname.split('/');
+  const query = Object.fromEntries(url.searchParams);
+  if (section === '') return overviewView(overview);
+  if (section === 'agent') return agentView(overview.status);
+  if (section === 'search') return searchView(overview, query.q ?? '');
+  const queue = overview.queues.find((one) => encodeURIComponent(one.name) === name);
+  if (!queue) return { title: 'No such queue', body: [heading([], 'No such queue'), empty(`This agent has no queue named ${name}.`)] };
+  if (seq || part === 'delayed') return jobView(overview, queue, seq ? { seq } : query);
+  if (part === 'tenant') return tenantView(overview, queue, { key: '', ...query });
+  return part === 'jobs' ? queueJobsView(overview, queue, query) : queueView(overview, queue);
+}

@@ -1,0 +1,44 @@
+// The parts of the agent's answers that the page reads. docs/openapi.yaml describes the fields.
+
+export interface Work { time_share: number; cost_share: number; measured: boolean; failure_rate: number; run_seconds: number }
+export interface HeldBack { key?: string; says: string }
+
+interface Figures { waiting: number; delivered_per_second: number; oldest_age_seconds: number; work?: Work }
+interface Shares extends Figures { share: number; fair_share: number; waited_seconds: number; longest_wait_seconds: number }
+
+export interface Tenant extends Shares {
+  key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number;
+}
+export interface Tenants extends Shares { tenants: number; deliveries: number }
+export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; usage?: { failed: number } }
+export interface DeadLetter { queue: string; seq: number; id?: string; key: string; reason: string; last_error: string; died_at: string }
+
+export interface Queue extends Figures {
+  name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
+  in_flight: number; delayed: number; dead: number; levels: Level[]; latest: DeadLetter[] | null;
+  tenants: Tenant[]; tenants_active: number; rest: Tenants; quiet: Tenants; noisy: Tenants;
+  held_back: HeldBack[]; warnings?: string[]; problems?: { message: string }[];
+}
+
+export interface CapsuleQueue { name: string; why?: string; lease?: string; lease_holder?: string; fence?: number; lease_age_seconds?: number }
+export interface Capsule { name: string; queues: CapsuleQueue[]; concurrency: number; credit: number; in_flight: number; delivered: number }
+export interface Peer { agent: string; capsule: string; queues: string[]; consumer_priority: number; demand: boolean; age_seconds: number }
+export interface Status {
+  agent: string; version: string; state: string; started_at: string; uptime_seconds: number;
+  broker: { connected: boolean; embedded: boolean; url?: string; server?: string; reconnects: number; last_error?: string };
+  capsules: Capsule[]; peers: Peer[]; warnings?: string[];
+}
+export interface Overview { at: string; status: Status; queues: Queue[]; problem?: string }
+export interface Moment { at: string; waiting: number; in_flight: number; delivered_per_second: number; failed_per_second?: number }
+
+export interface Attempt { attempt: number; started_at?: string; ended_at?: string; agent?: string; error?: string }
+export interface Job {
+  queue: string; seq?: number; delayed?: string; id?: string; key: string; priority: number; state: string; reason?: string;
+  attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
+  ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean;
+}
+export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean }
+
+/** Content of an element. Strings become text; false and undefined are left out. */
+export type Child = Node | string | false | undefined;
+export interface View { title: string; body: Child[] }

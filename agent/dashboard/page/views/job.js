@@ -1,0 +1,91 @@
+// One job: what happened to it, and why does it still wait?
+/** @import { Child, Job, JobPage, Overview, Queue, View } from '../types.js' */
+import { call, openDead, retryOne, tell } from '../acts.js';
+import { findJobs, FRESH } from '../data.js';
+import { h, redraw } from '../dom.js';
+import { go, jobName, jobURL, queueLink, queueURL, tenantLink } from '../links.js';
+import { block, button, card, empty, facts, heading, levelName, notice } from '../parts.js';
+import { keyName, visible } from '../words.js';
+import { jobTable, stateBadge, TONES } from './jobs.js';
+import { hasEnded, summary, timeline } from './story.js';
+
+let acting = false; // a second click does nothing
+
+/** @type {(label: string, act: () => Promise<void>, classes: string) => HTMLElement} */
+const action = (label, act, classes) => button(label, async () => {
+  if (acting) return;
+  acting = true;
+  await act().catch((error) => tell('That did not work', error.message));
+  acting = false;
+  redraw();
+}, classes);
+
+/** A retried dead letter is a new job, so the page follows it. @type {(job: Job) => Promise<void>} */
+async function retry({ queue, seq }) {
+  const next = await retryOne(queue, seq);
+  go(next ? jobURL(queue, next) : `${queueURL(queue)}/jobs`);
+}
+
+/** @type {(job: Job) => Promise<void>} */
+async function cancel(job) {
+  if (!confirm(`Cancel job ${jobName(job)} of ${keyName(job.key)}? This cannot be undone.`)) return;
+  if (!job.seq) {
+    await call('DELETE', `${job.queue}/delayed/${encodeURIComponent(job.delayed ?? '')}`);
+    return;
+  }
+  const done = await call('POST', `${job.queue}/jobs/cancel`, { seq: job.seq });
+  if (done.waiting + done.running === 0) throw new Error('The job had already ended.');
+}
+
+/** @type {(job: Job) => Child[]} */
+function actions(job) {
+  const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, open the link that `, h('code', {}, 'fairlead dashboard'), ' prints.');
+  if (!hasEnded(job)) return [hint, action('Cancel…', () => cancel(job), 'act.danger')];
+  if (job.state !== 'dead' && !job.reason) return [];
+  return [hint, button('Payload…', () => openDead({ queue: job.queue, seq: job.seq })), action('Retry', () => retry(job), 'act.primary')];
+}
+
+/** @type {(job: Job, page: JobPage) => Child[]} */
+const results = (job, page) => [
+  job.progress !== undefined && card('Progress', '', block(JSON.stringify(job.progress, null, 2))),
+  job.output !== undefined && card('Output', '', block(JSON.stringify(job.output, null, 2))),
+  job.output_dropped && card('Output', '', empty("The output was larger than the queue's history.max_output, and was not kept.")),
+  Boolean(job.seq) && page.withheld && card(hasEnded(job) ? 'Output' : 'Progress', '',
+    h('p.empty', {}, 'Hidden, like payloads. To see it, open the link that ', h('code', {}, 'fairlead dashboard'), ' prints.')),
+];
+
+/** @type {(job: Job, now: string) => Child} */
+function namesakes({ queue, id, key, seq, delayed }, now) {
+  const others = id ? findJobs({ queue, id, key }).value?.jobs.filter((job) => (seq ? job.seq !== seq : job.delayed !== delayed)) : [];
+  return others && others.length > 0 && card('Other jobs with this id', '', jobTable(others, now));
+}
+
+/** The query has a seq, or the handle of a delayed job and its list. @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View} */
+export function jobView({ at }, queue, query) {
+  const { value: page, error } = findJobs({ ...query, queue: queue.name }, FRESH.live);
+  const job = page?.jobs.find((one) => query.seq || one.delayed === query.handle);
+  if (!page || !job) {
+    const title = query.seq ? `#${query.seq}` : 'Delayed job';
+    const gone = query.seq ? `This job has ended or never existed: ${page?.note}.` : 'This job is no longer delayed: it has entered its queue, or was cancelled.';
+    return { title, body: [heading([queueLink(queue.name)], title), error ? notice(error, 'bad') : h('p.verdict', {}, page ? gone : 'Looking…')] };
+  }
+  if (job.seq && !query.seq) history.replaceState(null, '', jobURL(queue.name, job.seq));
+  const details = facts({
+    Id: visible(job.id ?? ''),
+    Sequence: job.seq?.toString(),
+    Queue: queueLink(queue.name),
+    Tenant: tenantLink(queue.name, job.key),
+    Level: levelName(queue, job.priority),
+    Attempts: String(job.attempt),
+  });
+  return {
+    title: jobName(job),
+    body: [
+      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), [stateBadge(job)], actions(job)),
+      error && notice(error, 'bad'),
+      h(`p.verdict.${TONES[job.state] ?? ''}`, {}, summary(job, queue, at)),
+      h('div.pair.uneven', {}, h('div', {}, card('Timeline', '', timeline(job, at)), ...results(job, page)), card('Details', '', details)),
+      namesakes(job, at),
+    ],
+  };
+}

@@ -1,0 +1,80 @@
+// A queue: does it keep up, and does one tenant hurt the others?
+/** @import { Child, Overview, Queue, View } from '../types.js' */
+import { changeQueue } from '../acts.js';
+import { h } from '../dom.js';
+import { queueURL, tenantLink } from '../links.js';
+import { badge, button, card, failureRate, heading, levelName, notice, oldest, queueBadges, runningTime, tab, tiles } from '../parts.js';
+import { figure, table } from '../table.js';
+import { hourCharts, shareChart, waitChart } from '../trends.js';
+import { count, percent, plural, rate, span } from '../words.js';
+import { jobList } from './jobs.js';
+import { tenantTable } from './tenant.js';
+
+const LIMITS_SHOWN = 5;
+const FEW_LEVELS = 8; // of more, only those in use are listed
+
+/** The agent repeats some of a queue's warnings, with slightly older numbers. @type {(warning: string) => string} */
+const gist = (warning) => warning.replace(/\d+ %/g, '');
+
+/** Says who is noisy, and what that means for the others. @type {(queue: Queue, ...lead: Child[]) => HTMLElement} */
+export function verdict(queue, ...lead) {
+  const { noisy, quiet } = queue;
+  const only = noisy.tenants === 1 && queue.tenants.find((tenant) => tenant.noisy);
+  const who = only ? [tenantLink(queue.name, only.key), ' is'] : [`${plural(noisy.tenants, 'tenant')} are`];
+  const used = queue.local ? `${percent(noisy.share)} of the deliveries` : `${percent(noisy.work?.time_share ?? 0)} of the worker time`;
+  const others = quiet.deliveries
+    ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`
+    : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.`;
+  return h('p.verdict.warn', {}, ...lead, ...who, ` noisy: ${count(noisy.waiting)} waiting and ${used} (fair share: ${percent(noisy.fair_share)}).`, others);
+}
+
+/** @type {(overview: Overview, queue: Queue) => Child[]} */
+function top({ at, status }, queue) {
+  const url = queueURL(queue.name);
+  const sharing = badge(queue.share_by ? `fair share by ${queue.share_by}` : 'in order of arrival');
+  return [
+    heading([], queue.name, [sharing, ...queueBadges(queue, at)], [button(queue.paused ? 'Resume…' : 'Pause…', () => changeQueue(queue))]),
+    h('nav.tabs', { 'aria-label': 'Queue' }, tab(url, 'Summary', location.pathname === url), tab(`${url}/jobs`, 'Jobs', location.pathname !== url)),
+    ...(queue.warnings ?? []).filter((warning) => !status.warnings?.map(gist).includes(gist(warning))).map((warning) => notice(warning)),
+    ...queue.held_back.slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
+  ];
+}
+
+/** @type {(queue: Queue) => HTMLElement} */
+function levelTable(queue) {
+  const shown = queue.levels.filter((l) => queue.levels.length <= FEW_LEVELS || l.waiting || l.in_flight || l.delayed || l.delivered_per_second);
+  return table('levels', shown, [
+    { name: 'Level', kind: 'name', cell: (l) => levelName(queue, l.priority) },
+    figure('Waiting', (l) => l.waiting, count),
+    figure('Running', (l) => l.in_flight, count),
+    figure('Delayed', (l) => l.delayed, count, 'minor'),
+    figure('Started/s', (l) => l.delivered_per_second, rate, 'minor'),
+    { name: 'Oldest', kind: 'num', cell: oldest },
+  ]);
+}
+
+/** @type {(overview: Overview, queue: Queue) => View} */
+export const queueView = (overview, queue) => ({
+  title: queue.name,
+  body: [
+    ...top(overview, queue),
+    tiles({
+      Waiting: count(queue.waiting),
+      Running: count(queue.in_flight),
+      Delayed: count(queue.delayed),
+      'Started/s': rate(queue.delivered_per_second),
+      'Failure rate': failureRate(queue.work),
+      'Running time': runningTime(queue.work),
+      'Oldest waiting': oldest(queue),
+      'Dead letters': count(queue.dead),
+    }),
+    queue.noisy.tenants > 0 && verdict(queue),
+    h('div.pair', {}, shareChart(queue), waitChart(queue)),
+    tenantTable(queue),
+    h('div.pair', {}, ...hourCharts(queue)),
+    queue.levels.length > 1 && card('Priority levels', '', levelTable(queue)),
+  ],
+});
+
+/** @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View} */
+export const queueJobsView = (overview, queue, query) => ({ title: `Jobs of ${queue.name}`, body: [...top(overview, queue), jobList(queue, query, overview.at)] });

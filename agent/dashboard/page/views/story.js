@@ -1,0 +1,72 @@
+// A job's life in words.
+/** @import { Attempt, Child, Job, Queue } from '../types.js' */
+import { h } from '../dom.js';
+import { between, block } from '../parts.js';
+import { plural, visible } from '../words.js';
+import { TONES } from './jobs.js';
+
+const MOST_AHEAD = 1000; // the agent counts no further
+const dates = new Intl.DateTimeFormat('en', { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
+
+/** By state, or by the reason of a dead letter. @type {Record<string, string>} */
+const ENDINGS = {
+  rejected: 'The app rejected this job, so it became a dead letter.',
+  max_attempts: 'This job used all its attempts, so it became a dead letter.',
+  cancelled: 'This job was cancelled.',
+  expired: "This job's time to live ran out.",
+  evicted: 'The queue was full, and evicted this job to make room.',
+  purged: 'An operator purged this job.',
+  replaced: 'A newer job replaced this one.',
+};
+
+/** @type {(job: Job) => boolean} */
+export const hasEnded = (job) => !['delayed', 'waiting', 'running', 'retrying'].includes(job.state);
+
+/** @type {(job: Job, queue: Queue) => string} */
+function whyItWaits(job, queue) {
+  const ahead = job.ahead ?? 0;
+  const place = ahead ? `Waiting behind ${ahead < MOST_AHEAD ? '' : 'at least '}${plural(ahead, 'job')} of the same tenant.` : "First in its tenant's line.";
+  const above = queue.levels.slice(0, job.priority).reduce((sum, level) => sum + level.waiting, 0);
+  if (queue.problems?.length) return `${place} The queue cannot serve: ${visible(queue.problems[0].message)}.`;
+  if (job.held_back) return `${place} Held back: ${visible(job.held_back.says)}.`;
+  if (!queue.in_flight && !queue.delivered_per_second && queue.window_seconds) return `${place} No worker is taking jobs from this queue.`;
+  return above ? `${place} Higher levels come first, with ${plural(above, 'job')} waiting.` : `${place} It needs its turn and a free worker.`;
+}
+
+/** @type {(job: Job, queue: Queue, now: string) => string} */
+export function summary(job, queue, now) {
+  const next = job.next_at ? `in ${between(now, job.next_at)}` : 'soon';
+  switch (job.state) {
+    case 'delayed': return `Delayed: it enters the queue ${next}.`;
+    case 'waiting': return whyItWaits(job, queue);
+    case 'running': return `Attempt ${job.attempt} is running.`;
+    case 'retrying': return `Backing off: the next attempt may start ${next}.`;
+    case 'done': return `Finished after ${plural(job.attempt, 'attempt')}.`;
+    default: return ENDINGS[job.reason ?? ''] ?? ENDINGS[job.state] ?? `This job is ${job.state}.`;
+  }
+}
+
+/** @type {(tone: string, title: string, time?: string, ...body: Child[]) => HTMLElement} */
+const step = (tone, title, time, ...body) => h(`li.${tone}`, {},
+  h('div', {}, h('b', {}, title), time && h('time', { datetime: time, title: time }, dates.format(new Date(time)))), ...body);
+
+/** @type {(attempt: Attempt, job: Job, now: string) => HTMLElement} */
+function attemptStep(attempt, job, now) {
+  const { started_at: start, agent, error } = attempt;
+  const running = job.state === 'running' && attempt === job.attempts.at(-1);
+  const end = running ? now : attempt.ended_at;
+  const said = [start && end && `for ${between(start, end)}`, agent && `on ${visible(agent)}`].filter(Boolean).join(' ');
+  return step(error ? 'bad' : 'busy', `Attempt ${attempt.attempt}${error ? ' failed' : ''}`, start,
+    said && h('p.hint', {}, `${running ? 'Running' : 'Ran'} ${said}`), error && block(error, 'bad'));
+}
+
+/** @type {(job: Job, now: string) => HTMLElement} */
+export function timeline(job, now) {
+  const missing = (job.attempts[0]?.attempt ?? job.attempt + 1) - 1;
+  const took = job.enqueued_at && job.ended_at && h('p.hint', {}, `${between(job.enqueued_at, job.ended_at)} after it was published`);
+  return h('ol.timeline', {},
+    step('', 'Published', job.enqueued_at),
+    missing > 0 && step('', `${plural(missing, 'earlier attempt')}, not kept`),
+    ...job.attempts.map((attempt) => attemptStep(attempt, job, now)),
+    hasEnded(job) ? step(TONES[job.state] ?? '', job.state, job.ended_at, took) : job.next_at && step('warn', 'Due', job.next_at));
+}
