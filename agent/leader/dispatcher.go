@@ -191,11 +191,16 @@ func (l *leader) send(t *taking, a Answer) {
 
 // takeBack returns the messages of an answer that reached nobody: the agent ended while its take was parked.
 func (l *leader) takeBack(t *taking) {
-	for _, m := range t.got {
-		l.q.Settle(l.w.Now(), &queue.Settlement{Seq: m.Seq, Delivery: t.delivery(), Result: queue.Unused, Reason: "it did not arrive", By: t.boot})
-	}
+	l.returnUnused(t, t.got)
 	l.dropWaiter(t.boot)
 	l.pump()
+}
+
+// returnUnused puts messages of a take back without counting an attempt.
+func (l *leader) returnUnused(t *taking, messages []queue.Taken) {
+	for _, m := range messages {
+		l.q.Settle(l.w.Now(), &queue.Settlement{Seq: m.Seq, Delivery: t.delivery(), Result: queue.Unused, Reason: "it did not arrive", By: t.boot})
+	}
 }
 
 // extract removes the takes that match from a list, and returns them.

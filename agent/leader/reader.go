@@ -16,6 +16,7 @@ type reader struct {
 	ends    Ends
 	looking bool   // at the ends of the stream
 	unheard uint64 // the last message of the stream when it was looked at, if nothing had been heard of that
+	noticed bool   // a notice has arrived since unheard was set
 	listing bool
 	listed  time.Time        // when the stream was, last
 	noted   []*queue.Message // stored meanwhile
@@ -40,6 +41,7 @@ func (l *leader) Stored(m *queue.Message) {
 		l.stop(errReplaced.Error())
 		return
 	}
+	l.noticed = true
 	l.tracked().Stored(m)
 	if m.Replaces != nil {
 		l.replaces(m.Replaces)
@@ -243,11 +245,11 @@ func (l *leader) early(r queue.Read) bool {
 	}
 	l.newest, l.reading = nil, m
 	over := func(found []*queue.Message, _ bool, _ error) {
+		if len(found) > 0 && found[0].Stored.Equal(m.Stored) { // else it is gone, or another one has its number
+			m.Content = found[0].Content // also after the timeout: the message may still be waiting
+		}
 		if l.reading != m {
 			return
-		}
-		if len(found) > 0 && found[0].Stored.Equal(m.Stored) { // else it is gone, or another one has its number
-			m.Content = found[0].Content
 		}
 		waiting := l.whole
 		l.reading, l.whole = nil, nil
@@ -262,14 +264,20 @@ func (l *leader) early(r queue.Read) bool {
 	return true
 }
 
-// complete calls then when the contents of messages are there. What could not be read is left out: the next beat says that it did not
-// arrive, and it is read again.
+// complete calls then when the contents of messages are there. A message that could not be read goes back at once, with those
+// behind it in the take, so that later takes do not overtake it. It is then read again.
 func (l *leader) complete(t *taking, then func()) {
 	if l.reading != nil && slices.ContainsFunc(t.got, func(x queue.Taken) bool { return x.Message == l.reading }) {
 		l.whole = append(l.whole, func() { l.complete(t, then) })
 		return
 	}
-	t.got = slices.DeleteFunc(t.got, func(x queue.Taken) bool { return x.Content == nil })
+	if i := slices.IndexFunc(t.got, func(x queue.Taken) bool { return x.Content == nil }); i >= 0 {
+		if l.phase == serving { // otherwise a beat tells the next leader
+			l.returnUnused(t, t.got[i:])
+			l.w.Soon(l.pump)
+		}
+		t.got = t.got[:i]
+	}
 	then()
 }
 
@@ -289,7 +297,7 @@ func (l *leader) look() {
 		case err != nil || l.m.breaks(ruleSweep):
 		case ends.Last < known && !l.m.breaks(ruleCut):
 			l.stop("the server has lost the end of the queue's stream")
-		case l.unheard > l.q.Known():
+		case l.unheard > l.q.Known() && !l.noticed: // notices that only lag reveal a gap by themselves
 			l.unheard = 0
 			l.list()
 		case ends.First > l.q.State().Finished.Floor() && l.w.Now().Sub(l.listed) > time.Minute: // others have removed messages that waited
@@ -297,7 +305,7 @@ func (l *leader) look() {
 		case l.miscounted(ends) && l.w.Now().Sub(l.listed) > recountEvery:
 			l.list()
 		case ends.Last > l.q.Known() && l.unheard == 0: // it may be on its way
-			l.unheard = ends.Last
+			l.unheard, l.noticed = ends.Last, false
 			l.w.After(l.m.o.Beat/10, l.unless(l.look))
 		default:
 			l.unheard = 0

@@ -33,6 +33,7 @@ type roomFor struct {
 	Room
 	reply func(*Answer)
 	last  uint64 // the end of the stream when there seemed to be no victim; 0: not looked at
+	busy  bool   // a look or a pause is under way
 }
 
 // makeRoom removes finished messages or, if there are none, evicts waiting ones.
@@ -79,16 +80,25 @@ func (l *leader) heardAll(r *roomFor) bool {
 	if r.last > 0 && l.q.Known() >= r.last {
 		return true
 	}
-	again := l.unless(func() { l.w.After(time.Millisecond, l.unless(l.makeRoom)) })
+	if r.busy { // every event comes here, and must not start a loop of its own
+		return false
+	}
+	r.busy = true
+	again := l.unless(func() {
+		r.busy = false
+		l.makeRoom()
+	})
 	if r.last > 0 {
-		again()
+		l.w.After(time.Millisecond, again)
 		return false
 	}
 	l.w.Look(func(ends Ends, err error) {
-		if err == nil {
-			r.last = max(ends.Last, 1)
+		if err != nil {
+			l.w.After(l.m.pause(), again)
+			return
 		}
-		again()
+		r.last = max(ends.Last, 1)
+		l.w.After(time.Millisecond, again)
 	})
 	return false
 }
