@@ -93,13 +93,9 @@ func read(t *testing.T, p *page) {
 		"go run ./cmd/agent", "fairlead",
 		"go run ../../cmd/agent", "fairlead",
 		"bin/fairlead", fairlead,
-		"PYTHONPATH=clients/python", "PYTHONPATH=$REPOSITORY/clients/python",
-		"npm install --no-save ./clients/node", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
-		"pip install fairlead-client", "export PYTHONPATH=$REPOSITORY/clients/python",
 		"pip install /path/to/fairlead/clients/python", "export PYTHONPATH=$REPOSITORY/clients/python",
 		"npm install git+file:///path/to/fairlead", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
 		"go run worker.go", "go run $PWD/worker.go",
-		"npm install fairlead", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
 		"127.0.0.1:9464", fmt.Sprintf("127.0.0.1:%d", freePort(t)),
 		"127.0.0.1:9465", fmt.Sprintf("127.0.0.1:%d", freePort(t)),
 	}
