@@ -37,7 +37,12 @@ type StreamInfo struct {
 
 // Subjects describes a stream and counts the messages of each of its subjects under a filter, page by page.
 func (w *Wire) Subjects(ctx context.Context, stream, filter string) (*StreamInfo, error) {
-	return subjects(func(offset int) (*StreamInfo, error) { return w.Info(ctx, stream, filter, offset) })
+	return w.SubjectsWithin(ctx, listWait, stream, filter)
+}
+
+// SubjectsWithin is [Wire.Subjects] with a time limit for each page.
+func (w *Wire) SubjectsWithin(ctx context.Context, limit time.Duration, stream, filter string) (*StreamInfo, error) {
+	return subjects(func(offset int) (*StreamInfo, error) { return w.page(ctx, limit, stream, filter, offset) })
 }
 
 // movedUp is how many subjects it goes back when some have moved up.
@@ -80,8 +85,12 @@ func ends(subjects map[string]uint64) (first, last string) {
 
 // Info is one page of that; the first one is at offset 0.
 func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*StreamInfo, error) {
+	return w.page(ctx, listWait, stream, filter, offset)
+}
+
+func (w *Wire) page(ctx context.Context, limit time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
 	var info StreamInfo
-	err := w.API(ctx, listWait, "STREAM.INFO."+stream, struct {
+	err := w.API(ctx, limit, "STREAM.INFO."+stream, struct {
 		Filter string `json:"subjects_filter"`
 		Offset int    `json:"offset"`
 	}{filter, offset}, &info)

@@ -112,9 +112,19 @@ func streamError(err error) error {
 	return err
 }
 
-// List implements leader.World.
+const (
+	// longestPage bounds the wait for one page of a listing.
+	longestPage = 20 * time.Second
+	// longestListing bounds the wait for all pages.
+	longestListing = 2 * time.Minute
+)
+
+// List implements leader.World. A slow listing earns the next one more time: the server finishes an abandoned request anyway, so
+// retries with a fixed limit would add to its load and never succeed.
 func (w *World) List(done func(*leader.Listing, error)) {
-	w.info(w.Names.Subjects(w.name), func(i *wire.StreamInfo, err error) {
+	began := time.Now()
+	w.info(w.Names.Subjects(w.name), min(max(2*w.listTook, readWait), longestPage), func(i *wire.StreamInfo, err error) {
+		w.listTook = time.Since(began)
 		if err != nil {
 			done(nil, err)
 			return
@@ -129,7 +139,7 @@ func (w *World) List(done func(*leader.Listing, error)) {
 
 // Look implements leader.World.
 func (w *World) Look(done func(leader.Ends, error)) {
-	w.info("", func(i *wire.StreamInfo, err error) {
+	w.info("", readWait, func(i *wire.StreamInfo, err error) {
 		if err != nil {
 			done(leader.Ends{}, err)
 			return
@@ -138,11 +148,11 @@ func (w *World) Look(done func(leader.Ends, error)) {
 	})
 }
 
-func (w *World) info(subjects string, done func(*wire.StreamInfo, error)) {
+func (w *World) info(subjects string, pageWait time.Duration, done func(*wire.StreamInfo, error)) {
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), readWait)
+		ctx, cancel := context.WithTimeout(context.Background(), longestListing)
 		defer cancel()
-		i, err := w.Wire.Subjects(ctx, w.Names.Stream(w.name), subjects)
+		i, err := w.Wire.SubjectsWithin(ctx, pageWait, w.Names.Stream(w.name), subjects)
 		if err == nil {
 			w.replicas.Store(int32(i.Config.Replicas))
 		}

@@ -53,6 +53,8 @@ type World struct {
 	requests packet
 	scratch  []byte
 	bounces  map[uint64]func() // see reply
+	// listTook is how long the last listing took to succeed or fail.
+	listTook time.Duration
 
 	fragments fragments
 

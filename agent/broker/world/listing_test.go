@@ -1,0 +1,53 @@
+package world
+
+import (
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/loop"
+	"github.com/fairlead/fairlead/config"
+)
+
+func TestASlowListingSucceedsOnARetry(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ns, err := server.NewServer(&server.Options{DontListen: true, NoSigs: true}) // the test plays JetStream
+	check(err)
+	ns.Start()
+	defer ns.Shutdown()
+	nc, err := nats.Connect("", nats.InProcessServer(ns))
+	check(err)
+	defer nc.Close()
+	_, err = nc.Subscribe("$JS.API.STREAM.INFO.FL_Q_q", func(m *nats.Msg) {
+		time.AfterFunc(readWait+time.Second, func() { _ = m.Respond([]byte(`{"state":{"subjects":{"fl.q.q.p0.a":7}}}`)) })
+	})
+	check(err)
+	line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+	check(err)
+	defer line.Close()
+	l := loop.New()
+	w, err := New(Parts{Wire: line, Names: names.New("fl", "b")}, "q", func() config.Queue { return config.Queue{} }, l)
+	check(err)
+	defer w.Close()
+	defer l.Close()
+	got := make(chan *leader.Listing, 1)
+	for range 3 {
+		l.Post(func() { w.List(func(list *leader.Listing, _ error) { got <- list }) })
+		if list := <-got; list != nil && list.Lines["p0.a"] == 7 {
+			return
+		}
+	}
+	t.Error("no listing has succeeded")
+}
