@@ -54,6 +54,32 @@ func TestJobIDsAreFreeAfterCancelAndPurge(t *testing.T) {
 	}
 }
 
+func TestJobIDsAreFreeAfterCancellingASuccessor(t *testing.T) {
+	t.Parallel()
+	q := startTracked(t, "fair_share: true, dedup_window: 10m")
+	a := q.member
+	for range 2 {
+		equal(t, "a duplicate before its retry", a.submit("retried").Duplicate, false)
+		a.runNext(api.Settlement{Result: api.Reject})
+		a.awaitDead("q", 1)
+		a.must("dead", "retry", "q", "--id", "retried")
+		equal(t, "a duplicate of the copy", a.submit("retried").Duplicate, true)
+		a.must("cancel", "q", "--id", "retried")
+
+		equal(t, "a duplicate before its replacement", a.submit("replaced").Duplicate, false)
+		a.submit("replaced", api.HeaderReplace, "true", api.HeaderDelay, "1h")
+		equal(t, "a duplicate of the replacement", a.submit("replaced").Duplicate, true)
+		a.must("cancel", "q", "--id", "replaced")
+	}
+	q.leader.stop() // it writes a snapshot
+	q.startLeader()
+	for _, id := range []string{"retried", "replaced"} {
+		equal(t, id+": a duplicate after the cancellation", a.submit(id).Duplicate, false)
+		equal(t, "what runs", a.runNext(api.Settlement{Result: api.Ack}).ID, id)
+		equal(t, id+": a duplicate of the job that ran", a.submit(id).Duplicate, true)
+	}
+}
+
 func TestDeadRetrySkipsReplacedVersions(t *testing.T) {
 	t.Parallel()
 	q := startTracked(t, "fair_share: true")

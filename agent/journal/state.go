@@ -67,6 +67,9 @@ type Newest struct {
 	Handle string    `json:"handle,omitempty"` // of one that is delayed, or was
 	Since  time.Time `json:"since"`            // when the first one was published that it stands for
 	Kept   string    `json:"kept,omitempty"`   // the Name of the last one that was not replaced, because its time was over
+	// Freed is set when a job was withdrawn that JetStream does not know by the id: a delayed version, or a retried dead letter.
+	// Finished messages up to this sequence no longer hold the id. Older agents ignore it.
+	Freed uint64 `json:"freed,omitempty"`
 }
 
 // Name tells messages of an id apart, from their publishing to their end.
@@ -281,7 +284,7 @@ func (s *State) cut(seq uint64) {
 	for key, p := range s.Plans {
 		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1)}
 	}
-	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return n.Seq >= seq })
+	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return max(n.Seq, n.Freed) >= seq })
 	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })
 	maps.DeleteFunc(s.Stale, func(q uint64, _ bool) bool { return q >= seq })
 }

@@ -25,6 +25,7 @@ func (q *Queue) Remove(m *Message, why string) bool {
 			return false
 		}
 		q.finish(m.Seq, why)
+		q.freeOriginal(m, why)
 		return true
 	}
 	if !q.Waits(m.Seq) {
@@ -34,6 +35,7 @@ func (q *Queue) Remove(m *Message, why string) bool {
 	q.left(l, m)
 	q.swept = max(q.swept, m.Seq)
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
+	q.freeOriginal(m, why)
 	q.refresh(shareOfLine(l))
 	return true
 }
@@ -43,6 +45,7 @@ func (q *Queue) Remove(m *Message, why string) bool {
 func (q *Queue) Cancel(m *Message) (running, ok bool) {
 	if _, out := q.state.Out[m.Seq]; out {
 		q.cancelRunning(m)
+		q.freeOriginal(m, journal.Cancelled)
 		return true, true
 	}
 	return false, q.Remove(m, journal.Cancelled)

@@ -1,6 +1,11 @@
 package queue
 
-import "github.com/fairlead/fairlead/agent/journal"
+import (
+	"maps"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
 
 // Holder is a message that was stored under an id.
 type Holder struct {
@@ -24,6 +29,8 @@ func (q *Queue) StandingOf(h Holder) Standing {
 	s := Standing{Turn: newest.Turn, Superseded: newest.Seq > h.Seq || q.state.Stale[h.Seq] || q.state.IDs.Superseded.Has(h.Seq)}
 	if last := max(h.Seq, newest.Seq); q.state.IDs.Withdrawn.Has(last) {
 		s.Withdrawn = last
+	} else if h.Seq <= newest.Freed && q.state.Finished.Has(h.Seq) {
+		s.Withdrawn = h.Seq
 	}
 	return s
 }
@@ -36,4 +43,30 @@ func (q *Queue) Supersede(seq uint64) {
 }
 
 // ForgetWithdrawn forgets which messages below a sequence were withdrawn, once JetStream has forgotten their ids.
-func (q *Queue) ForgetWithdrawn(below uint64) { q.state.IDs.Withdrawn.DropBelow(below) }
+func (q *Queue) ForgetWithdrawn(below uint64) {
+	q.state.IDs.Withdrawn.DropBelow(below)
+	maps.DeleteFunc(q.state.Newest, func(_ string, n journal.Newest) bool { return n.Turn == 0 && n.Freed <= below })
+}
+
+// WithdrawDelayed frees an id if its newest version is the delayed job with a handle, which will never enter the queue.
+func (q *Queue) WithdrawDelayed(id, handle string) {
+	if n := q.state.Newest[id]; handle != "" && n.Handle == handle && n.Seq == 0 && n.Freed == 0 && q.Known() > 0 {
+		n.Freed = q.Known()
+		q.decide(journal.Op{Kind: journal.Replace, Line: id, Newest: &n})
+	}
+}
+
+// mostFreed keeps a purge of retried dead letters from pushing the versions of other ids out of the journal.
+const mostFreed = 1 << 16
+
+// freeOriginal frees the id of a dead letter whose retried copy ends for a reason that withdraws it. An id with versions follows its
+// newest version instead.
+func (q *Queue) freeOriginal(m *Message, why string) {
+	if !m.Retried || m.ID == "" || !journal.Withdraws(why) || q.now.Sub(m.Stored) > q.def.DedupWindow {
+		return
+	}
+	id := m.Line[strings.LastIndexByte(m.Line, '.')+1:] + ":" + m.ID
+	if n := q.state.Newest[id]; n.Turn == 0 && n.Freed < m.Seq && len(q.state.Newest) < mostFreed {
+		q.decide(journal.Op{Kind: journal.Replace, Line: id, Newest: &journal.Newest{Since: m.Stored, Freed: m.Seq}})
+	}
+}

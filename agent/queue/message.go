@@ -19,6 +19,7 @@ type Message struct {
 	Expires time.Time        // not to be handed out from then on; the zero time is never
 	ID      string           // of its publisher's; "": none
 	Delayed string           // the handle that it had while it was delayed; "": none
+	Retried bool             // it is the copy of a dead letter
 	Size    int              // of what is kept in memory
 	Cost    *int64           // declared by its publisher; nil: 1
 	Timeout time.Duration    // of one attempt; 0: the queue's

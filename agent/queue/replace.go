@@ -28,13 +28,14 @@ func (q *Queue) Newest(id string) journal.Newest {
 // known, once or more. It returns a delayed message that was replaced: that is finished when its time comes, if nobody removes it before.
 func (q *Queue) Replace(r *Replacement) (handle string) {
 	m, had := r.Newest, q.state.Newest[r.ID]
+	m.Freed = 0 // not for a publisher to say
 	switch {
 	case m.Name() == had.Kept:
 		q.stale(&m)
 		return ""
 	case m.Name() == had.Name():
 		if had.Seq == 0 && m.Seq > 0 { // its time has come
-			had.Seq, had.Line = m.Seq, m.Line
+			had.Seq, had.Line, had.Freed = m.Seq, m.Line, 0
 			q.decide(journal.Op{Kind: journal.Replace, Line: r.ID, Newest: &had})
 		}
 		return ""

@@ -156,6 +156,9 @@ func (r record) String() string {
 // meet the id of any publisher.
 const retryMark = "=dead:"
 
+// IsRetry reports whether headers are those of a dead letter's retried copy.
+func IsRetry(h nats.Header) bool { return strings.HasPrefix(h.Get(headers.MsgID), retryMark) }
+
 // Retry puts a dead letter back into its queue as a new message, at a level, or, without one, at the queue's dead_letters.retry_priority,
 // or else where it was: also among the messages without a priority. Key, payload and headers are the original's; its attempts begin anew,
 // and so does its time: an expiry does not go along.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/broker/deadletters"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/journal"
@@ -28,6 +29,7 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 		Size: len(s.Data) + max(512, header), Content: &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data},
 	}
 	w.Wire.SawSize(header + payloadSize(s))
+	q.Retried = deadletters.IsRetry(s.Header)
 	q.Replaces = replacement(q.Line, q.Seq, s.Header)
 	for name, values := range s.Header {
 		if len(values) == 0 {

@@ -41,7 +41,7 @@ type ids struct {
 func (t *Tracker) newVersion(op *journal.Op) {
 	token, id, _ := strings.Cut(op.Line, ":")
 	key, ok := names.DecodeKey(token)
-	if ok && t.q.Definition().DeadLetters.Enabled && len(t.ids.versions) < mostVersions {
+	if ok && op.Newest.Freed == 0 && t.q.Definition().DeadLetters.Enabled && len(t.ids.versions) < mostVersions {
 		t.ids.versions = append(t.ids.versions, version{key, id, cmp.Or(op.Newest.Seq, t.q.Known()+1)})
 		t.supersedeAfter(versionsTogether)
 	}
@@ -127,6 +127,14 @@ func (t *Tracker) release(proceed func()) func() {
 		t.post(released)
 	}()
 	return arrive
+}
+
+// withdrawDelayed frees the id of a job that ended while it was delayed, if it had replaced one in the queue.
+func (t *Tracker) withdrawDelayed(job *api.Job) {
+	if token, err := names.EncodeKey(job.Key); err == nil && job.ID != "" && journal.Withdraws(string(job.State)) {
+		t.q.WithdrawDelayed(token+":"+job.ID, job.Delayed)
+		t.term.Commit(nil)
+	}
 }
 
 // tidyIDs forgets the released ids that JetStream no longer suppresses.

@@ -152,6 +152,7 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 func (t *Tracker) delayedEnded(jobs []api.Job) {
 	for _, job := range jobs {
 		t.record(history.Entry{Job: job, Rank: t.q.Known()})
+		t.withdrawDelayed(&job)
 		t.notify(&job)
 	}
 }
