@@ -88,7 +88,7 @@ func (w *watched) agent(server *natsServer, address, signIn string, may bool) {
 	}
 	run := func(args ...string) {
 		t.Helper()
-		cmd := exec.CommandContext(t.Context(), fairlead, args...)
+		cmd := children.adopt(exec.CommandContext(t.Context(), fairlead, args...))
 		cmd.Env = environment(a.env()...)
 		out, _ := cmd.CombinedOutput()          // also failures say things
 		if len(out) == 0 && args[0] != "pull" { // which can find nothing

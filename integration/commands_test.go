@@ -40,7 +40,7 @@ func TestTheLinesThatRunDevPrints(t *testing.T) {
 			a.publish("default", "for the worker", api.HeaderKey, "acme")
 		}
 		hints++
-		shell := exec.Command("bash", "-e", "-c", export+hint)
+		shell := children.adopt(exec.Command("bash", "-e", "-c", export+hint))
 		shell.Env = environment()
 		if out, err := shell.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", hint, err, out)
@@ -63,7 +63,7 @@ func TestNothingStaysOfACommandThatNobodyReads(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = read.Close()
-		cmd := exec.Command(fairlead, args...)
+		cmd := children.adopt(exec.Command(fairlead, args...))
 		cmd.Stdout, cmd.Env = write, environment("TMPDIR="+dir)
 		_ = cmd.Run() // how it ends is of no interest: nobody reads on
 		_ = write.Close()
@@ -76,7 +76,7 @@ func TestNothingStaysOfACommandThatNobodyReads(t *testing.T) {
 // bench runs agents, one server and three of them, and prints a line for each measurement.
 func TestBenchPrintsRatios(t *testing.T) {
 	t.Parallel()
-	out, err := exec.Command(fairlead, "bench", "--messages", "300", "--run", "plain$|tenants=10$|leader").CombinedOutput()
+	out, err := children.adopt(exec.Command(fairlead, "bench", "--messages", "300", "--run", "plain$|tenants=10$|leader")).CombinedOutput()
 	if err != nil || strings.Count(string(out), "\nBenchmark") != 6 || strings.Count(string(out), " of-plain\n") != 2 {
 		t.Errorf("%v\n%s", err, out)
 	}

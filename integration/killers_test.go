@@ -16,7 +16,7 @@ import (
 func superviseKillable(ctx context.Context, a *agent) {
 	const handler = `if [ "$FAIRLEAD_KEY" = killer ]; then kill -9 $PPID; else sleep 0.05; fi`
 	for ctx.Err() == nil {
-		worker := exec.CommandContext(ctx, fairlead, "work", "jobs", "--concurrency", "10", "--", "sh", "-c", handler)
+		worker := children.adopt(exec.CommandContext(ctx, fairlead, "work", "jobs", "--concurrency", "10", "--", "sh", "-c", handler))
 		worker.Env = environment(a.env()...)
 		_ = worker.Run() // it is killed
 		time.Sleep(10 * time.Millisecond)

@@ -29,6 +29,10 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	if children, err = startGuard(0, os.DevNull); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	fairlead, natsBinary = filepath.Join(dir, "fairlead"), filepath.Join(dir, "nats-server")
 	for file, pkg := range map[string]string{
 		fairlead:   "github.com/fairlead/fairlead/cmd/agent",

@@ -62,7 +62,7 @@ func start(t *testing.T, name string, cmd *exec.Cmd, extra ...string) *process {
 	cmd.WaitDelay = 2 * time.Second
 	// Dev agents are found through TMPDIR. Processes share one only where a test says so.
 	cmd.Env = environment(append([]string{"TMPDIR=" + folder(t)}, extra...)...)
-	if err := cmd.Start(); err != nil {
+	if err := children.adopt(cmd).Start(); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 	go func() { _ = cmd.Wait(); close(p.exited) }()
@@ -156,7 +156,7 @@ func commandWithInput(t *testing.T, a *agent, input string, args ...string) (std
 	}
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
+	err := children.adopt(cmd).Run()
 	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
 		t.Fatalf("fairlead %q: %v", args, err)
 	}

@@ -81,6 +81,9 @@ func newShell(ctx context.Context, dir string, env []string, patient time.Durati
 	if err := s.cmd.Start(); err != nil {
 		return nil, err
 	}
+	if _, err := startGuard(s.cmd.Process.Pid, filepath.Join(own, "pids")); err != nil {
+		return nil, err
+	}
 	_, err = io.WriteString(s.in, prelude)
 	return s, err
 }
