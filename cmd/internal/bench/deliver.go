@@ -61,5 +61,5 @@ func (b *bench) singles(ctx context.Context, c Case, work func(ctx context.Conte
 		}
 	}
 	done()
-	return Result{Name: c.Name, N: len(all), Values: []Value{{percentile(all, 50), "p50-ns"}, {percentile(all, 99), "p99-ns"}}}, <-ended
+	return latencies(c, all), <-ended
 }

@@ -28,6 +28,9 @@ func (b *bench) withPlain(ctx context.Context, c Case, body func(plainQueue) err
 	}); err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}
+	if c.unread {
+		return body(q)
+	}
 	if q.consumer, err = s.js.CreateConsumer(ctx, q.name, jetstream.ConsumerConfig{AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: -1}); err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -24,24 +25,22 @@ nats: {url: %q, prefix: %s}
 log: {level: error, format: text}
 listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: "", dashboard_http: ""}
 coordination: {bucket: %[2]s, lead: %[4]t}
-queues: [{name: default, priority_levels: 3, fair_share: {by: %[7]s}, storage: {replicas: %[5]d}, %[6]s}]
+queues: [{name: default, priority_levels: 3, fair_share: %[7]s, storage: {replicas: %[5]d}, %[6]s}]
 capsules: [{name: default, queues: [default], concurrency: 1024}]
 `
 
 // queue measures the messages that handlers finish through agents.
 func (b *bench) queue(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
-		if err := b.publish(ctx, apps[0], c); err != nil {
+		measure := func(ctx context.Context) (err error) {
+			r, err = b.rate(ctx, c, func(ctx context.Context, done func()) error { return c.work(ctx, apps, done) })
 			return err
 		}
-		r, err = b.rate(ctx, c, func(ctx context.Context, done func()) error {
-			if c.single {
-				return together(handlers, func(int) error { return single(ctx, apps[0], done) })
-			}
-			return together(len(apps), func(i int) error {
-				return apps[i].Work(ctx, name, handlers/len(apps), func(context.Context, *client.Message) error { done(); return nil })
-			})
-		})
+		if c.live {
+			err = b.whilePublishing(ctx, apps[0], c, measure)
+		} else if err = b.publish(ctx, apps[0], c, b.Messages); err == nil {
+			err = measure(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -54,11 +53,30 @@ func (b *bench) queue(ctx context.Context, c Case) (r Result, err error) {
 	return r, err
 }
 
-// single pulls one message at a time until ctx ends, and finishes each with the next pull.
-func single(ctx context.Context, app *client.Client, done func()) error {
+// work runs the handlers of c until ctx ends.
+func (c Case) work(ctx context.Context, apps []*client.Client, done func()) error {
+	n := cmp.Or(c.handlers, handlers)
+	switch {
+	case c.pull > 0:
+		return together(n, func(int) error { return pullLoop(ctx, apps[0], c.pull, done) })
+	case c.alone:
+		apps = apps[:1]
+	case c.apart:
+		apps = apps[1:]
+	}
+	return together(len(apps), func(i int) error {
+		return apps[i].Work(ctx, name, max(n/len(apps), 1), func(context.Context, *client.Message) error {
+			done()
+			return nil
+		})
+	})
+}
+
+// pullLoop pulls up to most messages at a time until ctx ends, and finishes them with the next pull.
+func pullLoop(ctx context.Context, app *client.Client, most int, done func()) error {
 	var settle []api.Settlement
 	for {
-		got, err := app.Pull(ctx, client.PullRequest{Capsule: name, Max: 1, Wait: time.Minute, Settle: settle})
+		got, err := app.Pull(ctx, client.PullRequest{Capsule: name, Max: most, Wait: time.Minute, Settle: settle})
 		if ctx.Err() != nil {
 			_, err = app.Settle(context.WithoutCancel(ctx), settle)
 		}
@@ -81,6 +99,10 @@ func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*cli
 	}
 	prefix := newPrefix()
 	defer func() { err = errors.Join(err, s.remove(prefix)) }()
+	start := b.Start
+	if c.baseline {
+		start = b.StartBaseline
+	}
 	var apps []*client.Client
 	for i := range c.agents {
 		dir, err := os.MkdirTemp(b.Dir, "")
@@ -89,10 +111,10 @@ func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*cli
 		}
 		defer os.RemoveAll(dir)
 		path := filepath.Join(dir, "fairlead.yaml")
-		if err := os.WriteFile(path, fmt.Appendf(nil, file, s.url, prefix, dir, i == 0, c.replicas, c.settings, cmp.Or(c.by, "turns")), 0o600); err != nil {
+		if err := os.WriteFile(path, fmt.Appendf(nil, file, s.url, prefix, dir, i == 0, c.replicas, c.settings, cmp.Or(c.share, "true")), 0o600); err != nil {
 			return fmt.Errorf("bench: %w", err)
 		}
-		stop, err := b.Start("run", "--config", path)
+		stop, err := start("run", "--config", path)
 		if err != nil {
 			return err
 		}
@@ -109,10 +131,11 @@ func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*cli
 	return measure(apps)
 }
 
-// publish stores the backlog of c.
-func (b *bench) publish(ctx context.Context, app *client.Client, c Case) error {
+// publish stores the whale of c, and n more messages.
+func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) error {
 	data := strings.Repeat("x", payloadSize)
-	in, out := io.Pipe()
+	in, pipe := io.Pipe()
+	out := bufio.NewWriterSize(pipe, chunkSize) // or each line would be a write to the socket
 	defer in.Close()
 	go func() {
 		for range c.whale {
@@ -122,19 +145,25 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case) error {
 		if c.whale > 0 {
 			levels = 1 // none but the whale's level
 		}
-		for i := range b.Messages {
+		for i := range n {
 			id := ""
 			if c.ids {
 				id = fmt.Sprintf(`,"id":"order-%d"`, i)
 			}
 			fmt.Fprintf(out, "{\"data\":%q,\"priority\":%d,\"key\":\"tenant-%d\"%s}\n", data, i%levels, i/levels%c.tenants, id)
 		}
-		_ = out.Close()
+		_ = pipe.CloseWithError(out.Flush())
 	}()
-	return app.PublishBatch(ctx, name, in, func(line client.BatchLine) error {
+	confirmed := 0
+	err := app.PublishBatch(ctx, name, in, func(line client.BatchLine) error {
 		if line.Result.Error != nil {
 			return fmt.Errorf("bench: publish: %w", line.Result.Error)
 		}
+		confirmed++
 		return nil
 	})
+	if err == nil && confirmed != c.whale+n {
+		return fmt.Errorf("%w: %d of %d were stored", ErrCount, confirmed, c.whale+n)
+	}
+	return err
 }

@@ -12,19 +12,19 @@ import (
 
 // Result is one round of one measurement.
 type Result struct {
-	Name   string // with parameters, as in Work/levels=3/tenants=10
-	N      int    // messages
-	Values []Value
+	Name   string  `json:"name"`     // with parameters, as in Work/levels=3/tenants=10
+	N      int     `json:"messages"` // messages
+	Values []Value `json:"values"`
 }
 
 // Value is one figure of a result.
 type Value struct {
-	Amount float64
-	Unit   string
+	Amount float64 `json:"amount"`
+	Unit   string  `json:"unit"`
 }
 
 // units are those of which more is better. benchstat takes less for better where it is not told.
-var units = []string{"msg/s", "of-plain", "of-tenants=10"}
+var units = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-baseline"}
 
 // WriteHeader writes what stands above the results: where they were measured, and what their units mean.
 func WriteHeader(w io.Writer) error {
@@ -48,6 +48,11 @@ func (r Result) String() string {
 		fmt.Fprintf(&line, "\t%12s %s", strconv.FormatFloat(v.Amount, 'f', digits, 64), v.Unit)
 	}
 	return line.String()
+}
+
+// latencies sums up the times that c has measured.
+func latencies(c Case, all []time.Duration) Result {
+	return Result{Name: c.Name, N: len(all), Values: []Value{{percentile(all, 50), "p50-ns"}, {percentile(all, 99), "p99-ns"}}}
 }
 
 // percentile returns the value at a percentage of all, by nearest rank, in nanoseconds.

@@ -32,6 +32,9 @@ type Options struct {
 	Dir string // an empty folder for sockets and servers
 	// Start runs this program with arguments beside this process. The function returned ends it.
 	Start func(args ...string) (stop func(), err error)
+	// StartBaseline does the same with another binary; see WithBaseline.
+	StartBaseline func(args ...string) (stop func(), err error)
+	RTT           time.Duration // added to each round trip to the servers of this run
 
 	Cases    []Case // what to measure; see Match
 	Messages int    // of one case, 2 or more
@@ -98,13 +101,20 @@ func (b *bench) rate(ctx context.Context, c Case, work func(ctx context.Context,
 	if err != nil {
 		return Result{}, err
 	}
-	rate := float64(b.Messages-1) / last.Sub(first).Seconds()
+	return b.throughput(c, int(count.Load()), float64(b.Messages-1)/max(last.Sub(first), 1).Seconds()), nil
+}
+
+// throughput records the rate of c, and returns it with its ratios to earlier cases of the round.
+func (b *bench) throughput(c Case, n int, rate float64) Result {
 	b.rates[c.Name] = rate
-	r := Result{Name: c.Name, N: int(count.Load()), Values: []Value{{1e9 / rate, "ns/op"}, {rate, "msg/s"}}}
+	r := Result{Name: c.Name, N: n, Values: []Value{{1e9 / rate, "ns/op"}, {rate, "msg/s"}}}
 	if other := b.rates[c.beside]; other > 0 {
 		r.Values = append(r.Values, Value{rate / other, "of-" + path.Base(c.beside)})
 	}
-	return r, nil
+	if other := b.rates[c.Name+baselineSuffix]; other > 0 {
+		r.Values = append(r.Values, Value{rate / other, "of-baseline"})
+	}
+	return r
 }
 
 // together runs n calls at a time.

@@ -67,7 +67,7 @@ func (b *bench) serversFor(ctx context.Context, c Case) (*servers, error) {
 	if s.js, err = jetstream.New(nc); err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
-	return s, s.ready(ctx, c.replicas)
+	return s, s.ready(ctx, c.replicas, b.RTT)
 }
 
 // startServers starts n servers.
@@ -77,6 +77,14 @@ func (b *bench) startServers(s *servers, n int) error {
 		return err
 	}
 	s.url = "nats://127.0.0.1:" + ports[0]
+	if b.RTT > 0 {
+		proxy, err := delayProxy("127.0.0.1:"+ports[0], b.RTT)
+		if err != nil {
+			return err
+		}
+		s.url = "nats://" + proxy.Addr().String()
+		s.stops = append(s.stops, func() { _ = proxy.Close() })
+	}
 	for i := range n {
 		args := []string{"bench", "nats-server", "-js", "-sd", filepath.Join(b.Dir, "server-"+ports[i]), "-a", "127.0.0.1", "-p", ports[i], "-n", ports[i]}
 		if n > 1 {
@@ -107,12 +115,12 @@ func freePorts(n int) ([]string, error) {
 }
 
 // ready waits until a stream can have so many replicas.
-func (s *servers) ready(ctx context.Context, replicas int) error {
+func (s *servers) ready(ctx context.Context, replicas int, rtt time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	name := newPrefix()
 	for {
-		try, cancel := context.WithTimeout(ctx, time.Second)
+		try, cancel := context.WithTimeout(ctx, time.Second+rtt)
 		_, err := s.js.CreateStream(try, jetstream.StreamConfig{Name: name, Subjects: []string{name}, Replicas: replicas})
 		cancel()
 		if err == nil {

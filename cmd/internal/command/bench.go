@@ -2,11 +2,11 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
 
@@ -33,37 +33,37 @@ gives other figures in the next minute, so look at ratios: of-plain is the rate 
 ` + cases.String(),
 		Example: `  fairlead bench
   fairlead bench --run 'plain|tenants=1000'
+  fairlead bench --rtt 2ms --run handlers --baseline ./fairlead-old -o table
   fairlead bench --rounds 6 >old.txt      # and >new.txt with another version; then benchstat old.txt new.txt`,
 		Args: cobra.NoArgs,
 	}
 	var o bench.Options
 	command.Flags().StringVar(&o.URL, "nats", "", "a NATS server with JetStream, which leaves out replicas=3 (default: servers of its own)")
-	run := command.Flags().String("run", "", "measure only the names that this regular expression matches")
+	addSpanFlag(command, &o.RTT, "rtt", 0, "add this much to each round trip to NATS")
+	baseline := command.Flags().String("baseline", "", "also measure with the agents of this fairlead binary")
+	list := command.Flags().Bool("list", false, "name the profiles, and measure nothing")
+	selection, output := addBenchSelection(command), addBenchOutput(command)
 	messages := addNumberFlag(command, "messages", 20_000, math.MaxInt, "messages of each measurement")
 	rounds := addNumberFlag(command, "rounds", 1, math.MaxInt, "how often everything is measured; benchstat wants six or more")
-	command.RunE = func(command *cobra.Command, _ []string) error {
-		names, err := regexp.Compile(*run)
-		if err != nil {
-			return usagef("--run: %w", err)
+	command.RunE = func(command *cobra.Command, _ []string) (err error) {
+		if *list {
+			return listBenchProfiles(a.out)
 		}
-		if o.Cases = bench.Match(names, o.URL != ""); len(o.Cases) == 0 {
-			return usagef("--run: nothing to measure has such a name; the help lists all")
+		if o.RTT > 0 && o.URL != "" {
+			return usagef("--rtt delays only the servers that bench starts; leave out --nats")
 		}
-		return a.withTemporary(command.Context(), func(ctx context.Context, dir string) error {
-			bar := a.progress(1, "")
-			defer func() { _ = bar.Finish() }()
-			o.Dir, o.Start, o.Messages, o.Rounds = dir, a.startSelf, max(*messages, 2), *rounds // a rate needs two
-			o.Progress = func(done, total int, what string) {
-				bar.ChangeMax(total)
-				bar.Describe(what)
-				_ = bar.Set(done)
+		if o.Cases, err = selection(o.URL != ""); err != nil {
+			return err
+		}
+		if *baseline != "" {
+			if _, err := exec.LookPath(*baseline); err != nil {
+				return usagef("--baseline: %w", err)
 			}
-			o.Result = func(r bench.Result) error { _, err := fmt.Fprintln(a.out, r); return err }
-			if err := bench.WriteHeader(a.out); err != nil {
-				return err
-			}
-			return bench.Run(ctx, o)
-		})
+			o.Cases = bench.WithBaseline(o.Cases)
+			o.StartBaseline = func(args ...string) (func(), error) { return a.startBinary(*baseline, args) }
+		}
+		o.Start, o.Messages, o.Rounds = a.startSelf, max(*messages, 2), *rounds // a rate needs two
+		return a.runBench(command.Context(), o, output)
 	}
 	command.AddCommand(&cobra.Command{
 		Use: "nats-server", Hidden: true, DisableFlagParsing: true,
@@ -72,12 +72,40 @@ gives other figures in the next minute, so look at ratios: of-plain is the rate 
 	return command
 }
 
+// runBench measures in a temporary folder, with a progress bar.
+func (a *app) runBench(ctx context.Context, o bench.Options, output *benchOutput) error {
+	if err := output.begin(a.out); err != nil {
+		return err
+	}
+	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {
+		bar := a.progress(1, "")
+		o.Dir = dir
+		o.Progress = func(done, total int, what string) {
+			bar.ChangeMax(total)
+			bar.Describe(what)
+			_ = bar.Set(done)
+		}
+		o.Result = func(r bench.Result) error { return output.add(a.out, r) }
+		err := output.profiled(func() error { return bench.Run(ctx, o) })
+		_ = bar.Finish()
+		if len(output.report.Results) == 0 {
+			return err
+		}
+		return errors.Join(err, output.end(a.out)) // a case that fails does not discard those before it
+	})
+}
+
 // startSelf runs this program with args as a process of its own, until stop is called.
 func (a *app) startSelf(args ...string) (stop func(), err error) {
 	path, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
+	return a.startBinary(path, args)
+}
+
+// startBinary runs a program until stop is called.
+func (a *app) startBinary(path string, args []string) (stop func(), err error) {
 	command := exec.Command(path, args...)
 	command.Stderr, command.SysProcAttr = a.errs, worker.ProcAttr()
 	if err := command.Start(); err != nil {

@@ -1,0 +1,91 @@
+package bench
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+)
+
+// Shape holds the parameters of the profiles.
+type Shape struct {
+	Pull, Flood                  int
+	Connections, Waiting, Agents []int
+}
+
+// Profile is a named group of cases that depend on a Shape.
+type Profile struct {
+	Name, Shows string
+	cases       func(Shape) []Case
+}
+
+// Profiles are all there are, in their order.
+var Profiles = []Profile{
+	{"one-tenant", "throughput by --connections and --pull: one tenant", func(s Shape) []Case { return s.pulls(1) }},
+	{"10-tenants", "the same with 10 tenants", func(s Shape) []Case { return s.pulls(10) }},
+	{"1000-tenants", "the same with 1,000 tenants", func(s Shape) []Case { return s.pulls(1000) }},
+	{"latency", "publish to delivery, and the cost of a take by --waiting", Shape.latency},
+	{"noisy-neighbour", "how long quiet tenants wait behind --flood, with and without fair share", Shape.neighbours},
+	{"many-agents", "throughput of one queue by --agents", Shape.fleets},
+}
+
+// Cases returns the cases of the named profiles, each once. The name "all" selects every profile.
+func (s Shape) Cases(names []string) ([]Case, error) {
+	for _, name := range names {
+		if name != "all" && !slices.ContainsFunc(Profiles, func(p Profile) bool { return p.Name == name }) {
+			return nil, fmt.Errorf("--profile: there is no %q; --list names them", name)
+		}
+	}
+	for flag, values := range map[string][]int{"connections": s.Connections, "waiting": s.Waiting, "agents": s.Agents} {
+		if len(values) == 0 || slices.Min(values) < 1 {
+			return nil, fmt.Errorf("--%s: each number must be 1 or more", flag)
+		}
+	}
+	var all []Case
+	for _, p := range Profiles {
+		if !slices.Contains(names, p.Name) && !slices.Contains(names, "all") {
+			continue
+		}
+		for _, c := range p.cases(s) {
+			if !slices.ContainsFunc(all, func(other Case) bool { return other.Name == c.Name }) {
+				all = append(all, c)
+			}
+		}
+	}
+	return all, nil
+}
+
+func (s Shape) pulls(tenants int) []Case {
+	all := Match(regexp.MustCompile("^Work/plain$"), false)
+	for _, n := range s.Connections {
+		name := fmt.Sprintf("Work/tenants=%d/pull=%d/connections=%d", tenants, s.Pull, n)
+		all = append(all, Case{Name: name, measure: (*bench).queue, beside: "Work/plain", tenants: tenants, pull: s.Pull, handlers: n})
+	}
+	return all
+}
+
+func (s Shape) latency() []Case {
+	all := Match(regexp.MustCompile("^Deliver/"), false)
+	for _, n := range s.Waiting {
+		all = append(all, Case{Name: fmt.Sprint("Take/waiting=", n), measure: (*bench).takes, tenants: 10, waiting: n})
+	}
+	return all
+}
+
+func (s Shape) neighbours() []Case {
+	return []Case{
+		{Name: fmt.Sprintf("Neighbour/flood=%d/fifo", s.Flood), measure: (*bench).neighbour, whale: s.Flood, share: "false"},
+		{Name: fmt.Sprintf("Neighbour/flood=%d/fair", s.Flood), measure: (*bench).neighbour, whale: s.Flood},
+	}
+}
+
+func (s Shape) fleets() []Case {
+	var all []Case
+	for i, n := range s.Agents {
+		c := Case{Name: fmt.Sprint("Work/tenants=10/agents=", n), measure: (*bench).queue, tenants: 10, agents: n}
+		if i > 0 {
+			c.beside = all[0].Name
+		}
+		all = append(all, c)
+	}
+	return all
+}

@@ -1,0 +1,155 @@
+package bench
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html"
+	"slices"
+	"strings"
+)
+
+// Report holds every round of a run.
+type Report struct {
+	Results  []Result `json:"results"`
+	Compared []Change `json:"compared,omitempty"`
+}
+
+// Change compares the medians of one figure in two runs.
+type Change struct {
+	Name    string  `json:"name"`
+	Unit    string  `json:"unit"`
+	Then    float64 `json:"then"`
+	Now     float64 `json:"now"`
+	Verdict string  `json:"verdict"`
+}
+
+// ParseReport reads a report in JSON.
+func ParseReport(data []byte) (r Report, err error) {
+	if err := json.Unmarshal(data, &r); err != nil {
+		return r, fmt.Errorf("not a report of bench --json: %w", err)
+	}
+	if len(r.Results) == 0 {
+		return r, errors.New(`it has no "results": measure again with --json, or compare binaries with --baseline`)
+	}
+	return r, nil
+}
+
+// cases returns the first round of each case.
+func (r Report) cases() []Result {
+	var all []Result
+	for _, result := range r.Results {
+		if !slices.ContainsFunc(all, func(other Result) bool { return other.Name == result.Name }) {
+			all = append(all, result)
+		}
+	}
+	return all
+}
+
+// rounds returns one figure of each round of a case, sorted.
+func (r Report) rounds(name, unit string) []float64 {
+	var all []float64
+	for _, result := range r.Results {
+		for _, v := range result.Values {
+			if result.Name == name && v.Unit == unit {
+				all = append(all, v.Amount)
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+func median(sorted []float64) float64 {
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// Compare returns the figures that both runs have. A difference counts only if the rounds of the two do not overlap.
+func (r Report) Compare(earlier Report) []Change {
+	var all []Change
+	for _, c := range r.cases() {
+		for _, v := range c.Values {
+			then, now := earlier.rounds(c.Name, v.Unit), r.rounds(c.Name, v.Unit)
+			if len(then) > 0 && v.Unit != "ns/op" {
+				all = append(all, Change{c.Name, v.Unit, median(then), median(now), verdict(then, now, v.Unit)})
+			}
+		}
+	}
+	return all
+}
+
+func verdict(then, now []float64, unit string) string {
+	rose, fell := now[0] > slices.Max(then), slices.Max(now) < then[0]
+	switch {
+	case min(len(then), len(now)) < 2:
+		return "too few rounds"
+	case !rose && !fell:
+		return "within noise"
+	case fell == strings.HasSuffix(unit, "-ns"):
+		return "better"
+	default:
+		return "worse"
+	}
+}
+
+// Markdown returns a table of the medians.
+func (r Report) Markdown() string {
+	var out strings.Builder
+	out.WriteString("| case | median | ratios |\n| --- | --- | --- |\n")
+	for _, c := range r.cases() {
+		var figures, ratios []string
+		for _, v := range c.Values {
+			all := r.rounds(c.Name, v.Unit)
+			switch {
+			case v.Unit == "msg/s":
+				figures = append(figures, fmt.Sprintf("%.0f jobs/s (%.0f to %.0f)", median(all), all[0], slices.Max(all)))
+			case strings.HasSuffix(v.Unit, "-ns"):
+				figures = append(figures, fmt.Sprintf("%s %.2f ms", strings.TrimSuffix(v.Unit, "-ns"), median(all)/1e6))
+			case strings.HasPrefix(v.Unit, "of-"):
+				ratios = append(ratios, fmt.Sprintf("%.2f %s", median(all), v.Unit))
+			}
+		}
+		fmt.Fprintf(&out, "| `%s` | %s | %s |\n", c.Name, strings.Join(figures, ", "), strings.Join(ratios, ", "))
+	}
+	return out.String()
+}
+
+// Changes returns the comparison as a Markdown table.
+func (r Report) Changes() string {
+	if len(r.Compared) == 0 {
+		return "The two runs have no case in common.\n"
+	}
+	var out strings.Builder
+	out.WriteString("| case | unit | then | now | verdict |\n| --- | --- | ---: | ---: | --- |\n")
+	for _, c := range r.Compared {
+		fmt.Fprintf(&out, "| `%s` | %s | %.2f | %.2f | %s |\n", c.Name, c.Unit, c.Then, c.Now, c.Verdict)
+	}
+	return out.String()
+}
+
+// SVG returns a bar chart of the medians. Rates and latencies each have their own scale.
+func (r Report) SVG() string {
+	const width, left, longest, line = 900, 380, 380, 24 // pixels
+	var bars strings.Builder
+	y := 0
+	for _, unit := range []string{"msg/s", "p50-ns"} {
+		var names []string
+		var values []float64
+		for _, c := range r.cases() {
+			if all := r.rounds(c.Name, unit); len(all) > 0 {
+				names = append(names, c.Name)
+				values = append(values, median(all))
+			}
+		}
+		for i, value := range values {
+			y += line
+			length := longest * value / max(slices.Max(values), 1)
+			fmt.Fprintf(&bars, `<text x="8" y="%d">%s</text>`, y, html.EscapeString(names[i]))
+			fmt.Fprintf(&bars, `<rect x="%d" y="%d" width="%.0f" height="14" fill="steelblue"/>`, left, y-line/2, length)
+			fmt.Fprintf(&bars, `<text x="%.0f" dx="6" y="%d">%.0f %s</text>`, left+length, y, value, unit)
+		}
+		y += line / 2
+	}
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13">`+
+		`<title>fairlead bench</title><rect width="100%%" height="100%%" fill="white"/>%s</svg>`+"\n", width, y, &bars)
+}

@@ -1,0 +1,89 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+const (
+	quietTenants   = 10
+	neighbourSlots = 8
+	neighbourWork  = 4 * time.Millisecond
+)
+
+// pullAfter acknowledges finished, and pulls messages that are known to wait.
+func pullAfter(ctx context.Context, app *client.Client, finished []api.Delivery, most int) ([]api.Delivery, error) {
+	got, err := app.Pull(ctx, client.PullRequest{Capsule: name, Max: most, Wait: patience, Settle: acks(finished)})
+	if err != nil {
+		return nil, err
+	}
+	if len(got.Deliveries) == 0 {
+		return nil, ErrCount
+	}
+	return got.Deliveries, nil
+}
+
+func acks(finished []api.Delivery) []api.Settlement {
+	all := make([]api.Settlement, len(finished))
+	for i := range finished {
+		all[i] = api.Settlement{Token: finished[i].Token, Result: api.Ack}
+	}
+	return all
+}
+
+// takes measures pulls of one message from a backlog.
+func (b *bench) takes(ctx context.Context, c Case) (r Result, err error) {
+	err = b.withAgents(ctx, c, func(apps []*client.Client) (err error) {
+		if err := b.publish(ctx, apps[0], c, c.waiting); err != nil {
+			return err
+		}
+		var held []api.Delivery
+		all := make([]time.Duration, min(maxSingles, c.waiting))
+		for i := range all {
+			began := time.Now()
+			if held, err = pullAfter(ctx, apps[0], held, 1); err != nil {
+				return err
+			}
+			all[i] = time.Since(began)
+		}
+		r = latencies(c, all)
+		_, err = apps[0].Settle(ctx, acks(held))
+		return err
+	})
+	return r, err
+}
+
+// neighbour measures how long quiet tenants wait for one message each that was stored behind a flood.
+func (b *bench) neighbour(ctx context.Context, c Case) (r Result, err error) {
+	const quiet = "quiet"
+	err = b.withAgents(ctx, c, func(apps []*client.Client) (err error) {
+		if err := b.publish(ctx, apps[0], c, 0); err != nil {
+			return err
+		}
+		for i := range quietTenants {
+			if _, err := apps[0].Publish(ctx, name, client.Message{Data: []byte(quiet), Priority: "0", Key: fmt.Sprint(quiet, i)}); err != nil {
+				return err
+			}
+		}
+		var held []api.Delivery
+		var waits []time.Duration
+		for began := time.Now(); len(waits) < quietTenants; time.Sleep(neighbourWork) {
+			if held, err = pullAfter(ctx, apps[0], held, neighbourSlots); err != nil {
+				return err
+			}
+			for i := range held {
+				if string(held[i].Payload()) == quiet {
+					waits = append(waits, time.Since(began))
+				}
+			}
+		}
+		r = latencies(c, waits)
+		_, err = apps[0].Settle(ctx, acks(held))
+		return err
+	})
+	return r, err
+}

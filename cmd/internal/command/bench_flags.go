@@ -1,0 +1,70 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/cmd/internal/bench"
+)
+
+// addBenchSelection adds the flags that say what to measure. The function returned reads them.
+func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.Case, error) {
+	const maxPull = 1000
+	flags := command.Flags()
+	var shape bench.Shape
+	run := flags.String("run", "", "measure only the names that this regular expression matches")
+	profiles := flags.StringSlice("profile", nil, "measure these profiles, or all, instead of the cases above; see --list")
+	pull := addNumberFlag(command, "pull", 64, maxPull, "for the tenant profiles: messages per pull")
+	flood := addNumberFlag(command, "flood", 5000, math.MaxInt, "for noisy-neighbour: messages of the noisy tenant")
+	flags.IntSliceVar(&shape.Connections, "connections", []int{1, 4}, "for the tenant profiles: connections that pull at once")
+	flags.IntSliceVar(&shape.Waiting, "waiting", []int{1000, 100_000}, "for latency: messages that wait during a take")
+	flags.IntSliceVar(&shape.Agents, "agents", []int{1, 2, 4, 8}, "for many-agents: agents on one queue")
+	return func(givenServer bool) ([]bench.Case, error) {
+		names, err := regexp.Compile(*run)
+		if err != nil {
+			return nil, usagef("--run: %w", err)
+		}
+		shape.Pull, shape.Flood = *pull, *flood
+		if len(*profiles) == 0 {
+			*profiles = impliedProfiles(command)
+		}
+		cases := bench.Cases
+		if len(*profiles) > 0 {
+			if cases, err = shape.Cases(*profiles); err != nil {
+				return nil, usagef("%w", err)
+			}
+		}
+		if cases = bench.Filter(cases, names, givenServer); len(cases) == 0 {
+			return nil, usagef("--run: nothing to measure has such a name; the help lists all")
+		}
+		return cases, nil
+	}
+}
+
+// impliedProfiles returns the profiles whose parameters were given.
+func impliedProfiles(command *cobra.Command) []string {
+	var profiles []string
+	if slices.ContainsFunc([]string{"pull", "connections"}, command.Flags().Changed) {
+		profiles = []string{"one-tenant", "10-tenants", "1000-tenants"}
+	}
+	for flag, profile := range map[string]string{"waiting": "latency", "flood": "noisy-neighbour", "agents": "many-agents"} {
+		if command.Flags().Changed(flag) {
+			profiles = append(profiles, profile)
+		}
+	}
+	return profiles
+}
+
+func listBenchProfiles(w io.Writer) error {
+	for _, p := range bench.Profiles {
+		if _, err := fmt.Fprintf(w, "%-16s %s\n", p.Name, p.Shows); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"runtime/pprof"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/cmd/internal/bench"
+)
+
+// benchOutput collects the results of a run, and writes them where the flags say.
+type benchOutput struct {
+	format                          *choice
+	svg, json, compare, cpu, memory string // paths; "" is none
+	report, earlier                 bench.Report
+}
+
+func addBenchOutput(command *cobra.Command) *benchOutput {
+	o := &benchOutput{format: addOutputFlag(command, "text", "table", "json")}
+	flags := command.Flags()
+	flags.StringVar(&o.svg, "svg", "", "draw a chart into this file")
+	flags.StringVar(&o.json, "json", "", "write all rounds into this file")
+	flags.StringVar(&o.compare, "compare", "", "compare with the file of an earlier --json")
+	flags.StringVar(&o.cpu, "cpuprofile", "", "write a CPU profile of the publishers and handlers into this file")
+	flags.StringVar(&o.memory, "memprofile", "", "write an allocation profile of the publishers and handlers into this file")
+	return o
+}
+
+// begin reads the earlier report first, so that a wrong path does not cost a run.
+func (o *benchOutput) begin(w io.Writer) error {
+	if o.compare != "" {
+		data, err := os.ReadFile(o.compare)
+		if err == nil {
+			o.earlier, err = bench.ParseReport(data)
+		}
+		if err != nil {
+			return fmt.Errorf("--compare %s: %w", o.compare, err)
+		}
+	}
+	if o.format.value != "text" {
+		return nil
+	}
+	return bench.WriteHeader(w)
+}
+
+func (o *benchOutput) add(w io.Writer, r bench.Result) (err error) {
+	o.report.Results = append(o.report.Results, r)
+	if o.format.value == "text" {
+		_, err = fmt.Fprintln(w, r)
+	}
+	return err
+}
+
+// profiled runs body, under the CPU profiler if that was asked for.
+func (o *benchOutput) profiled(body func() error) error {
+	if o.cpu == "" {
+		return body()
+	}
+	return writeBenchFile(o.cpu, func(w io.Writer) error {
+		if err := pprof.StartCPUProfile(w); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+		return body()
+	})
+}
+
+// end writes every output, even if one of them fails.
+func (o *benchOutput) end(w io.Writer) error {
+	o.report.Compared = o.report.Compare(o.earlier)
+	return errors.Join(
+		writeBenchFile(o.json, func(w io.Writer) error { return writeJSON(w, o.report, "  ") }),
+		writeBenchFile(o.svg, func(w io.Writer) error {
+			_, err := io.WriteString(w, o.report.SVG())
+			return err
+		}),
+		writeBenchFile(o.memory, func(w io.Writer) error {
+			runtime.GC() // the profile is as of the last collection
+			return pprof.Lookup("allocs").WriteTo(w, 0)
+		}),
+		o.print(w),
+	)
+}
+
+func (o *benchOutput) print(w io.Writer) error {
+	text := ""
+	switch o.format.value {
+	case "json":
+		return writeJSON(w, o.report, "  ")
+	case "table":
+		text = o.report.Markdown()
+	}
+	if o.compare != "" {
+		text += "\n" + o.report.Changes()
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}
+
+func writeBenchFile(path string, write func(io.Writer) error) error {
+	if path == "" {
+		return nil
+	}
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(file), file.Close())
+}

@@ -1,0 +1,45 @@
+package integration
+
+import (
+	"encoding/xml"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// benchSays runs a tiny bench and checks its exit code and output.
+func benchSays(t *testing.T, args string, code int, wants ...string) string {
+	t.Helper()
+	out, errs, got := command(t, nil, strings.Fields("bench --messages 50 "+args)...)
+	for _, want := range wants {
+		if got != code || !strings.Contains(out+errs, want) {
+			t.Fatalf("bench %s: exit code %d, want %d and %q\n%s%s", args, got, code, want, out, errs)
+		}
+	}
+	return out
+}
+
+func TestBenchOverANetworkBesideABaseline(t *testing.T) {
+	t.Parallel()
+	out := benchSays(t, "--rtt 4ms --run Ping|Publish|publishing|512/other --baseline "+fairlead, 0,
+		"of-async", "of-baseline", "publishing/baseline", "handlers=512/other")
+	ping, _ := strconv.Atoi(regexp.MustCompile(`(\d+) p50-ns`).FindStringSubmatch(out)[1])
+	equal(t, "a ping takes the round trip", ping >= 4e6, true)
+}
+
+func TestBenchProfilesAndReports(t *testing.T) {
+	t.Parallel()
+	dir := folder(t)
+	benchSays(t, "--waiting 5 --flood 20 --run Take|Neighbour -o table --json "+dir+"/r --svg "+dir+"/svg", 0, "| `Neighbour/flood=20/fair` | p50")
+	benchSays(t, "--waiting 5 --pull 7 --connections 2 --run Take|=10/ -o json --compare "+dir+"/r", 0, "too few rounds", "pull=7/connections=2")
+	chart, err := os.ReadFile(dir + "/svg")
+	if err != nil || xml.Unmarshal(chart, new(struct{})) != nil || !strings.Contains(string(chart), "Take/waiting=5") {
+		t.Errorf("%v: %s", err, chart)
+	}
+	benchSays(t, "--list", 0, "noisy-neighbour")
+	benchSays(t, "--compare "+dir+"/svg", 1, "not a report")
+	benchSays(t, "--profile nope", 2, "--list")
+	benchSays(t, "--agents 0", 2, "1 or more")
+}
