@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test short race fuzz faults torture lint bench deploy cluster release site ci clean
+.PHONY: help build run demo docs test short race fuzz faults torture lint bench scale sizing deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,6 +44,13 @@ lint: ## golangci-lint, built from source the first time
 
 bench: ## throughput and latency, side by side
 	go run ./cmd/agent bench
+
+SIZE ?= both
+scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both
+	@go run ./integration/faults --scale --only '$(ROW)' --size '$(SIZE)'
+
+sizing: ## memory and CPU by agents, queues, tenants and payload, as a table
+	@go run ./integration/faults --sizing --size '$(SIZE)'
 
 deploy: ## check what is in deploy/ with the parsers of those who read it
 	cd deploy/check && go test ./...

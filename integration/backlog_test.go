@@ -8,11 +8,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 	slow(t)
-	const tenants, each = 400, 10
+	tenants, each := scaletest.Size(400), 10
 	server := startNATS(t)
 	s := settings{nats: server.url, dir: folder(t), yaml: fairLevels}
 	startAgent(t, s).stop()
@@ -26,7 +27,8 @@ func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 		app.take(40, 8)
 		most = max(most, residentMiB(t, a))
 	}
-	t.Logf("%d MiB resident; CPU: agent %v, server %v", most, cpu(t, a.process), cpu(t, server.process))
+	scaletest.Report(t, "%d MiB", most)
+	t.Logf("CPU: agent %v, server %v", cpu(t, a.process), cpu(t, server.process))
 	if most > 128 {
 		t.Errorf("%d MiB resident, want at most 128", most)
 	}
@@ -42,7 +44,8 @@ func TestAFloodBehindAPausedJobIsCleaned(t *testing.T) {
 
 func floodBehindAPause(t *testing.T, tenants int) {
 	t.Parallel()
-	const rounds, each, bound = 12, 10_000, 80_000
+	const rounds, bound = 12, 80_000
+	each := scaletest.Size(10_000)
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: fairLevels})
 	a.must("pause", "jobs", "--key", "paused")
@@ -62,7 +65,8 @@ func floodBehindAPause(t *testing.T, tenants int) {
 		}
 		most = max(most, stream.CachedInfo().State.Msgs)
 	}
-	t.Logf("at most %d of %d stored; CPU: agent %v, server %v", most, rounds*each, cpu(t, a.process), cpu(t, server.process))
+	scaletest.Report(t, "%d-tenant flood: at most %d stored", tenants, most)
+	t.Logf("CPU: agent %v, server %v", cpu(t, a.process), cpu(t, server.process))
 	if most > bound {
 		t.Errorf("%d messages were stored at once", most)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // overhear counts the messages that a server routes in a while, by the first tokens of their subjects.
@@ -40,7 +41,8 @@ func overhear(t *testing.T, server *natsServer, during time.Duration) (total int
 
 func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 	slow(t)
-	const queues, window = 50, 10
+	const window = 10
+	queues := scaletest.Size(50)
 	var names []string
 	for i := range queues {
 		names = append(names, fmt.Sprint("q", i))
@@ -68,11 +70,12 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 		}
 		return slices.Max(slices.Collect(maps.Values(led))) < queues/3+4
 	})
-	t.Logf("after %v: %v", time.Since(began), led)
+	scaletest.Report(t, "queues per leader after %.0f s: %v", time.Since(began).Seconds(), slices.Sorted(maps.Values(led)))
 	time.Sleep(12 * time.Second) // a moved queue counts as active for a while
 	terms := termsOf(agents...)
 	total, kinds := overhear(t, server, window*time.Second)
-	t.Logf("%.1f messages a second for each queue: %v", float64(total)/queues/window, kinds)
+	t.Log(kinds)
+	scaletest.Report(t, "%.1f messages a second per queue", float64(total)/float64(queues)/window)
 	if total >= 10*queues*window {
 		t.Error("that is not under 10")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // termsOf counts how often these agents have begun to lead.
@@ -39,7 +40,7 @@ func TestFloodOfExpiredJobs(t *testing.T) {
 	s := newJournalScene(t, "", yaml)
 	s.agent.publish("q", "urgent", "Fairlead-Priority", "0", "Fairlead-TTL", "1h")
 	s.agent.stop()
-	s.server.flood(200_000, func(int) string { return "fl.q.q.p1._" }, strconv.Itoa)
+	s.server.flood(scaletest.Size(200_000), func(int) string { return "fl.q.q.p1._" }, strconv.Itoa)
 	time.Sleep(time.Second) // the ttl
 	lead := startAgent(t, s.settings)
 	eventually(t, "the first agent leads", patience, func() bool { return termsOf(lead) == 1 })
@@ -49,14 +50,14 @@ func TestFloodOfExpiredJobs(t *testing.T) {
 	urgent := time.Since(began)
 	member.publish("q", "last", "Fairlead-Priority", "1", "Fairlead-TTL", "1h")
 	equal(t, "jobs behind the flood", len(app.pull(64, patience)), 1)
-	t.Logf("the urgent job took %v, the flood %v", urgent, time.Since(began))
+	scaletest.Report(t, "the urgent job took %d ms, the flood %d ms", urgent.Milliseconds(), time.Since(began).Milliseconds())
 	equal(t, "it came early", urgent < time.Since(began)/2, true)
 	equal(t, "terms", termsOf(lead, member), 1)
 }
 
 func TestFloodOfRejects(t *testing.T) {
 	slow(t)
-	const jobs = 50_000
+	jobs := scaletest.Size(50_000)
 	yaml := "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 60000, lease: 10m}]\n"
 	s := newJournalScene(t, "", yaml)
 	s.finish(1)
@@ -82,20 +83,20 @@ func TestFloodOfRejects(t *testing.T) {
 	eventually(t, "the flood has begun", patience, func() bool { return letters() > 0 })
 	began := time.Now()
 	equal(t, "the bystander's ack", member.say(bystander, api.Settlement{Result: api.Ack}), api.StatusOK)
-	t.Logf("the ack took %v, and came after %d dead letters", time.Since(began), letters())
+	scaletest.Report(t, "the ack took %d ms, and came after %d dead letters", time.Since(began).Milliseconds(), letters())
 	equal(t, "it passed the flood", letters() < jobs/4, true)
 }
 
 func TestFloodOfRetries(t *testing.T) {
 	slow(t)
 	s := newJournalScene(t, "", journalYAML)
-	for range 40 {
+	for range scaletest.Size(40) {
 		s.backOff(s.agent, 5000, "connection refused")
 	}
 	first := highWaterMiB(s.agent)
 	equal(t, "terms", termsOf(s.agent), 1)
 	s.failOver()
 	second := highWaterMiB(s.agent)
-	t.Logf("the leader took %d MiB, its successor %d", first, second)
+	scaletest.Report(t, "the leader took %d MiB, its successor %d", first, second)
 	equal(t, "both stay under 200 MiB", max(first, second) < 200, true)
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // However many agents are scraped, JetStream is not asked to list tenants or delayed jobs for each of them.
 func TestScrapedAgentsShareOneCount(t *testing.T) {
 	t.Parallel()
-	agents, tenants, delayed := often(30, 4), often(100_000, 2000), often(20_000, 2000)
+	agents, tenants, delayed := often(scaletest.Size(30), 4), often(scaletest.Size(100_000), 2000), often(scaletest.Size(20_000), 2000)
 	server := startNATS(t)
 	fleet := map[string]*agent{}
 	var first *agent
@@ -48,6 +49,7 @@ func TestScrapedAgentsShareOneCount(t *testing.T) {
 	for address, a := range fleet {
 		a.shows(address, want)
 	}
+	scaletest.Report(t, "%d listings for %d agents", listings.Load(), agents)
 	equal(t, "listings", listings.Load(), 0)
 	equal(t, "the leader", first.queue("jobs").Leader, leader)
 }

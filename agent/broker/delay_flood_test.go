@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // delayMany publishes n equal messages for later.
@@ -48,12 +49,12 @@ func TestAHighDelayedMessageOvertakesAFlood(t *testing.T) {
 	if os.Getenv("FAIRLEAD_SLOW") == "" {
 		t.Skip("set FAIRLEAD_SLOW=1")
 	}
-	const flood = 20_000
+	flood := scaletest.Size(20_000)
 	r := newRig(t, nil)
 	first := r.publish(1, "first", "").Seq
 	at := time.Now().Add(8 * time.Second)
 	r.delayMany(flood, Publication{Level: 2, Key: "whale", At: at})
-	r.delayMany(1, Publication{Level: 0, Key: "urgent", At: at.Add(100 * time.Millisecond)})
+	r.delayMany(1, Publication{Level: 0, Key: "urgent", At: at.Add(time.Duration(scaletest.Size(100)) * time.Millisecond)})
 	r.mover()
 	time.Sleep(time.Until(at))
 	var urgent *wire.Stored
@@ -61,8 +62,8 @@ func TestAHighDelayedMessageOvertakesAFlood(t *testing.T) {
 		urgent, _ = r.wire.Read(within(t), "FL_Q_orders", wire.Look{Last: "fl.q.orders.p0.urgent"})
 		return urgent != nil
 	})
-	t.Logf("it entered as number %d, after %v", urgent.Seq-first, urgent.Time.Sub(at))
-	if urgent.Seq-first > flood/4 {
+	scaletest.Report(t, "it entered as number %d, after %d ms", urgent.Seq-first, urgent.Time.Sub(at).Milliseconds())
+	if urgent.Seq-first > uint64(flood/4) {
 		t.Error("it waited behind the flood")
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // cpuTime returns the processor time that f takes on its own thread, which other programs hardly change.
@@ -55,8 +56,9 @@ func beatRound(t *testing.T, agents int) time.Duration {
 
 // Ten times the agents would cost a hundred times as much if each beat looked at all deliveries.
 func TestBeatsOfAThousandAgents(t *testing.T) {
-	tenth, full := beatRound(t, 100), beatRound(t, 1000)
-	t.Logf("a second of beats takes %v for 100 agents, and %v for 1,000", tenth, full)
+	agents := scaletest.Size(1000)
+	tenth, full := beatRound(t, agents/10), beatRound(t, agents)
+	scaletest.Report(t, "%v of CPU a second", full.Round(ms/100))
 	if full > 50*tenth && full > 50*ms {
 		t.Error("the cost of a beat grows with the fleet")
 	}
@@ -67,13 +69,13 @@ func TestNoLongStepWithManyRetries(t *testing.T) {
 	if os.Getenv("FAIRLEAD_SLOW") == "" {
 		t.Skip("it bounds processor time; set FAIRLEAD_SLOW=1")
 	}
-	const jobs = 200_000
+	jobs := scaletest.Size(200_000)
 	s, state := emptyScene(t), journal.NewState()
 	for i := range jobs {
 		m := s.srv.store(fmt.Sprint("p0.k", i%100))
 		state.Apply(&journal.Op{Kind: journal.Back, Seq: m.seq, Line: m.line, Attempt: 1, Until: epoch.Add(time.Hour), Why: "connection refused"})
 	}
-	state.Seen = journal.Mark{Seq: jobs, At: epoch}
+	state.Seen = journal.Mark{Seq: uint64(jobs), At: epoch}
 	record := journal.Record{Part: &journal.Part{Number: 1, Of: 1, Data: state.Encode()}}
 	if _, err := s.srv.append(s.srv.lastJ, record.Encode(nil)); err != nil {
 		t.Fatal(err)
@@ -94,7 +96,7 @@ func TestNoLongStepWithManyRetries(t *testing.T) {
 			took := cpuTime(s.step)
 			longest = max(longest, took-aside)
 		}
-		t.Logf("%s: the longest step takes %v", what, longest)
+		scaletest.Report(t, "%s: %v", what, longest.Round(ms/100))
 		if longest > 50*ms {
 			t.Fail()
 		}

@@ -20,8 +20,14 @@ func main() {
 	long := flag.Duration("soak", 0, "run random faults for this `long` instead of the matrix")
 	list := flag.Bool("list", false, "list the rows and do nothing")
 	verbose := flag.Bool("v", false, "show what the scenarios log")
+	scale := flag.Bool("scale", false, "measure costs under load instead of the matrix")
+	sizing := flag.Bool("sizing", false, "measure the sizing table instead of the matrix")
+	size := flag.String("size", "both", "for --scale and --sizing: usual, tenth or both")
 	flag.Parse()
 	rows := chosen(*only, *long)
+	if *scale {
+		rows = named(loads, *only)
+	}
 	if *list {
 		for _, r := range rows {
 			fmt.Printf("%-16s %s\n", r.name, r.fault)
@@ -32,7 +38,16 @@ func main() {
 		fmt.Fprintf(os.Stderr, "faults: no row has %q in its name; --list shows them\n", *only)
 		os.Exit(2)
 	}
-	held, err := run(rows, *seed, *long, *verbose)
+	var held bool
+	var err error
+	switch {
+	case *sizing:
+		held, err = runSizing(*size)
+	case *scale:
+		held, err = runScale(rows, *size)
+	default:
+		held, err = run(rows, *seed, *long, *verbose)
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -50,6 +65,11 @@ func chosen(only string, long time.Duration) []row {
 			return all[:1]
 		}
 	}
+	return named(all, only)
+}
+
+// named returns the rows whose name contains only.
+func named(all []row, only string) []row {
 	var rows []row
 	for _, r := range all {
 		if strings.Contains(r.name, only) {
@@ -71,7 +91,7 @@ func run(rows []row, seed uint64, long time.Duration, verbose bool) (held bool, 
 	env := append(os.Environ(), "FAIRLEAD_FAULT_LOG="+log, "FAIRLEAD_SLOW=1", fmt.Sprint("FAIRLEAD_SEED=", seed), "FAIRLEAD_SOAK="+long.String())
 	var lines []line
 	for _, r := range rows {
-		passed, err := test(r, env, long, verbose)
+		passed, err := test(r, env, long, os.Stdout, verbose)
 		if err != nil {
 			return false, err
 		}
@@ -100,7 +120,7 @@ func events(log string) ([]event, error) {
 }
 
 // test runs the scenarios of a row, and returns which have passed. A test that was skipped has not.
-func test(r row, env []string, long time.Duration, verbose bool) (map[string]bool, error) {
+func test(r row, env []string, long time.Duration, show io.Writer, verbose bool) (map[string]bool, error) {
 	pkg := r.pkg
 	if pkg == "" {
 		pkg = "./integration"
@@ -115,7 +135,7 @@ func test(r row, env []string, long time.Duration, verbose bool) (map[string]boo
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("faults: go test: %w", err)
 	}
-	passed := results(out, os.Stdout, verbose)
+	passed := results(out, show, verbose)
 	_ = cmd.Wait() // what failed is not among those that passed
 	return passed, nil
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // rig is a stream and a host. The message with sequence n is stored[n-1]; subjects are "LEVEL.TENANT".
@@ -192,7 +194,7 @@ func (r *rig) checkCleared(t *testing.T) {
 
 func TestEvictionDoesNotDependOnTheNumberOfTenants(t *testing.T) {
 	r := newRig()
-	for i := range 100_000 {
+	for i := range scaletest.Size(100_000) {
 		r.store(fmt.Sprint("1.", i), 600)
 	}
 	r.list()
@@ -203,6 +205,7 @@ func TestEvictionDoesNotDependOnTheNumberOfTenants(t *testing.T) {
 	if r.oldest(1, 64); r.asked != 64 {
 		t.Errorf("64 victims took a look at %d messages", r.asked)
 	}
+	scaletest.Report(t, "%d jobs examined, %d read", r.asked, r.read)
 }
 
 func TestAWalkCanExceedTheWindow(t *testing.T) {

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/scaletest"
+)
+
+// loads are the rows of the scale table. Their tests report figures through package scaletest.
+var loads = []row{
+	{name: "fleet", fault: "200 idle agents", promises: "traffic per agent at most 30% above that of 10", tests: []string{"TestAnIdleFleetCostsTheSamePerAgent"}},
+	{name: "beats", fault: "1,000 agents holding 64 jobs each, simulated", promises: "50 ms of CPU a second", tests: []string{"TestBeatsOfAThousandAgents"}, pkg: "./agent/leader"},
+	{name: "queues", fault: "50 idle queues, three agents", promises: "under 10 messages a second per queue; spread within 45 s", tests: []string{"TestIdleQueuesSpreadAndStayQuiet"}},
+	{name: "payloads", fault: "400 tenants with ten 100 KB jobs each", promises: "128 MiB", tests: []string{"TestLargeJobsOfManyTenantsFitInMemory"}},
+	{name: "expired", fault: "an urgent job beside 200,000 expired ones", promises: "0.25 s, same leader", tests: []string{"TestFloodOfExpiredJobs"}},
+	{name: "whale", fault: "an urgent job beside one tenant's 100,000, at 10 ms round trip", promises: "0.25 s, same leader", tests: []string{"TestUrgentJobsBesideADistantWhale"}},
+	{name: "delayed", fault: "an urgent job due just after 20,000 others", promises: "it overtakes them", tests: []string{"TestAHighDelayedMessageOvertakesAFlood"}, pkg: "./agent/broker"},
+	{name: "rejects", fault: "50,000 rejects at once", promises: "an ack overtakes them", tests: []string{"TestFloodOfRejects"}},
+	{name: "retries-memory", fault: "200,000 jobs backing off, and a failover", promises: "200 MiB", tests: []string{"TestFloodOfRetries"}},
+	{name: "retries-steps", fault: "200,000 jobs backing off, simulated", promises: "no step over 50 ms", tests: []string{"TestNoLongStepWithManyRetries"}, pkg: "./agent/leader"},
+	{name: "scrapes", fault: "30 agents scraped, 100,000 tenants", promises: "no listing, same leader", tests: []string{"TestScrapedAgentsShareOneCount"}},
+	{name: "evictions", fault: "64 evictions among 100,000 tenants, simulated", promises: "no scan of the tenants", tests: []string{"TestEvictionDoesNotDependOnTheNumberOfTenants"}, pkg: "./agent/internal/backlog"},
+	{name: "paused", fault: "120,000 jobs of 1 KB behind a paused one", promises: "status answers; at most 80,000 stored", tests: []string{"TestAFloodBehindAPausedJobIsCleaned"}},
+}
+
+// outcome is what the tests of some rows did at one size.
+type outcome struct {
+	size   string
+	passed map[string]bool
+	output string
+}
+
+// measure runs the tests one at a time, building each package once. Their log goes to stderr, which leaves stdout to the table.
+func measure(rows []row, size string) (outcome, error) {
+	if size != scaletest.Usual && size != scaletest.Tenth {
+		return outcome{}, fmt.Errorf("faults: --size %q: say usual, tenth or both", size)
+	}
+	tests := map[string][]string{}
+	for _, r := range rows {
+		tests[r.pkg] = append(tests[r.pkg], r.tests...)
+	}
+	env := append(os.Environ(), "FAIRLEAD_SLOW=1", scaletest.Variable+"="+size)
+	all := map[string]bool{}
+	var output strings.Builder
+	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
+		passed, err := test(row{pkg: pkg, tests: tests[pkg]}, env, 0, io.MultiWriter(os.Stderr, &output), true)
+		if err != nil {
+			return outcome{}, err
+		}
+		maps.Copy(all, passed)
+	}
+	return outcome{size, all, output.String()}, nil
+}
+
+// runScale measures the rows at one size or both, and prints the table.
+func runScale(rows []row, size string) (held bool, err error) {
+	sizes := []string{size}
+	if size == "both" {
+		sizes = []string{scaletest.Tenth, scaletest.Usual}
+	}
+	outcomes := make([]outcome, len(sizes))
+	for i, size := range sizes {
+		if outcomes[i], err = measure(rows, size); err != nil {
+			return false, err
+		}
+	}
+	return scaleTable(os.Stdout, rows, outcomes), nil
+}
+
+// scaleTable writes a Markdown table with a column for each size. A test that reported nothing counts as failed.
+func scaleTable(w io.Writer, rows []row, outcomes []outcome) (held bool) {
+	held = true
+	fmt.Fprint(w, "| row | case at the usual size | target |")
+	for _, o := range outcomes {
+		fmt.Fprintf(w, " %s |", o.size)
+	}
+	fmt.Fprintf(w, "\n| --- | --- | --- |%s\n", strings.Repeat(" --- |", len(outcomes)))
+	for _, r := range rows {
+		fmt.Fprintf(w, "| `%s` | %s | %s |", r.name, r.fault, r.promises)
+		for _, o := range outcomes {
+			var cell []string
+			for _, name := range r.tests {
+				figures := scaletest.Figures(o.output, name)
+				if !o.passed[name] || len(figures) == 0 {
+					held = false
+					cell = append(cell, "**failed**")
+				}
+				cell = append(cell, figures...)
+			}
+			fmt.Fprintf(w, " %s |", strings.Join(cell, "; "))
+		}
+		fmt.Fprintln(w)
+	}
+	return held
+}
+
+// runSizing prints the sizing table, whose lines the test reports.
+func runSizing(size string) (held bool, err error) {
+	const name = "TestSizing"
+	if size == "both" {
+		size = scaletest.Usual
+	}
+	o, err := measure([]row{{tests: []string{name}}}, size)
+	if err != nil {
+		return false, err
+	}
+	fmt.Println(strings.Join(scaletest.Figures(o.output, name), "\n"))
+	return o.passed[name], nil
+}

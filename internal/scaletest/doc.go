@@ -1,0 +1,2 @@
+// Package scaletest connects tests with "make scale", which chooses their size and collects what they measure.
+package scaletest
