@@ -10,8 +10,11 @@ import (
 func TestScalingCountsOnlyWhatCouldRun(t *testing.T) {
 	query := scalingQuery(t, "config: {queues: [{name: a}, {name: b}]}")
 	const idleB = "; in_flight_messages b new 0; runnable_messages b new 0"
-	for name, test := range map[string]struct{ series, want string }{ // metric, queue, pod, value
+	for name, test := range map[string]struct{ series, want string }{ // metric, queue, pod, value, reason if any
 		"capped":            {"waiting_messages a old 90; runnable_messages a new 1; in_flight_messages a new 2" + idleB, "[3]"},
+		"behind a rate":     {"held_back_messages a new 90 rate; runnable_messages a new 0; in_flight_messages a new 0" + idleB, "[1]"},
+		"rate, paused":      {"held_back_messages a new 90 rate; paused a new 1; in_flight_messages a new 0" + idleB, "[0]"},
+		"snoozed":           {"held_back_messages a new 90 snoozed; held_back_messages a new 0 rate; in_flight_messages a new 0" + idleB, "[0]"},
 		"only old agents":   {"waiting_messages a old 90; in_flight_messages a old 2" + idleB, "[92]"},
 		"paused, old agent": {"waiting_messages a old 90; in_flight_messages a old 2; paused a old 1" + idleB, "[2]"},
 		"one has no leader": {"paused a new 0" + idleB, "[1]"},
@@ -20,7 +23,11 @@ func TestScalingCountsOnlyWhatCouldRun(t *testing.T) {
 		var series memory
 		for line := range strings.SplitSeq(test.series, ";") {
 			f := strings.Fields(line)
-			series.add(t, fmt.Sprintf(`fairlead_%s{namespace="shop", queue=%q, pod=%q}`, f[0], f[1], f[2]), f[3], time.Minute)
+			reason := ""
+			if len(f) > 4 {
+				reason = fmt.Sprintf(", reason=%q", f[4])
+			}
+			series.add(t, fmt.Sprintf(`fairlead_%s{namespace="shop", queue=%q, pod=%q%s}`, f[0], f[1], f[2], reason), f[3], time.Minute)
 		}
 		var got []float64
 		for _, sample := range newEvaluation(series, time.Minute).query(t, query, 0) {
