@@ -122,14 +122,20 @@ func (q *Queue) Definition() *config.Queue { return &q.def }
 // State returns the state of the queue's messages. Do not change it.
 func (q *Queue) State() *journal.State { return q.state }
 
-// Decided returns the operations that were decided since the last call.
+// reusedOps bounds the buffer of operations that a queue keeps between two calls of Decided.
+const reusedOps = 512
+
+// Decided returns the operations that were decided since the last call. The next decision may overwrite them.
 func (q *Queue) Decided() []journal.Op {
 	q.writeAccounts()
 	if len(q.ops) == 0 {
 		return nil
 	}
 	ops := q.ops
-	q.ops = make([]journal.Op, 0, min(len(ops), 256)) // the next ones are about as many
+	q.ops = ops[:0]
+	if cap(ops) > reusedOps {
+		q.ops = make([]journal.Op, 0, reusedOps)
+	}
 	if q.compatible {
 		return journal.WithoutIsolation(ops)
 	}
