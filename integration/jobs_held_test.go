@@ -59,3 +59,23 @@ func TestJobCancelledIsToldAtEveryAgent(t *testing.T) {
 	q.member.must("cancel", "q", "--id", "x", "--key", "acme")
 	equal(t, "an extension at another agent", q.leader.say(d, api.Settlement{Result: api.Extend}), api.StatusCancelled)
 }
+
+func TestJobPastItsTimeoutIsListedAsRunning(t *testing.T) {
+	t.Parallel()
+	q := startTracked(t, "timeout: 1s")
+	q.member.submit("hung")
+	d := q.member.app("q").hold(1)[0]
+	eventually(t, "the leader revokes it", patience, func() bool {
+		return q.leader.say(d, api.Settlement{Result: api.Extend}) == api.StatusExpired
+	})
+	equal(t, "the list", q.member.states("state=running"), "hung:running")
+}
+
+func TestJobSnoozedPastItsTTLFreesItsKey(t *testing.T) {
+	t.Parallel()
+	a := startTracked(t, "ordered_keys: true").member
+	a.submit("first", "Fairlead-TTL", "4s")
+	a.runNext(api.Settlement{Result: api.Snooze, Delay: "1h"})
+	a.submit("second")
+	equal(t, "the next job", a.runNext(api.Settlement{Result: api.Ack}).ID, "second")
+}

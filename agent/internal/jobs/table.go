@@ -198,9 +198,22 @@ func (t *Table) Ascend(s State, after uint64) iter.Seq[*Job] {
 	for level := 0; level < len(t.levels) && s < Fresh; level++ {
 		tags = append(tags, ageTag(level, s))
 	}
+	return t.tagged(after, tags)
+}
+
+func (t *Table) tagged(after uint64, tags []int64) iter.Seq[*Job] {
 	return func(yield func(*Job) bool) {
 		t.byAge.ascend(after, tags...)(func(seq uint64) bool { return yield(t.jobs[seq]) })
 	}
+}
+
+// Occupying yields the jobs that have a slot and whose sequence is above after.
+func (t *Table) Occupying(after uint64) iter.Seq[*Job] {
+	var tags []int64
+	for level := range t.levels {
+		tags = append(tags, ageTag(level, Running), ageTag(level, Revoking))
+	}
+	return t.tagged(after, tags)
 }
 
 // Returned yields the sequences of a level's jobs that are ready or backing off.

@@ -120,9 +120,9 @@ func (s *search) rows(after Cursor) iter.Seq2[ref, bool] {
 	case after.Source == fromHistory:
 		return s.endedRows(cmp.Or(after.Pos, math.MaxUint64))
 	case s.State == api.JobRunning:
-		return s.tableRows(jobs.Running, after.Pos)
+		return s.tableRows(s.q.Jobs().Occupying(after.Pos)) // a job runs on after its time limit until its handler stops
 	case s.State == api.JobRetrying:
-		return s.tableRows(jobs.BackingOff, after.Pos)
+		return s.tableRows(s.q.Jobs().Ascend(jobs.BackingOff, after.Pos))
 	default:
 		return s.unfinishedRows(after.Pos)
 	}
@@ -163,10 +163,10 @@ func (s *search) mayMatch(now time.Time, r jobindex.Row[bool]) bool {
 	return true
 }
 
-func (s *search) tableRows(in jobs.State, after uint64) iter.Seq2[ref, bool] {
+func (s *search) tableRows(table iter.Seq[*jobs.Job]) iter.Seq2[ref, bool] {
 	state := s.q.State()
 	return func(yield func(ref, bool) bool) {
-		for job := range s.q.Jobs().Ascend(in, after) {
+		for job := range table {
 			back := state.Back[job.Seq]
 			line := cmp.Or(state.Out[job.Seq].Line, back.Line)
 			if !yield(ref{seq: job.Seq}, !putOff(&back) && (s.Key == nil || *s.Key == queue.AddressOf(&s.def, line).Key)) {
