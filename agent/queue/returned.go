@@ -20,6 +20,9 @@ var unread = &Message{Size: returnedBytes / returnedAhead}
 
 // readAgain reads the next messages of each share that came back, as long as there is room: very many can come back at once.
 func (q *Queue) readAgain() (reads []Read) {
+	if q.overdue() { // it is not known yet which ones come first
+		return nil
+	}
 	read := func(seq uint64) {
 		if q.fetched[seq] == nil && q.isReady(seq) {
 			q.fetch(seq, unread)

@@ -41,7 +41,10 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 // [Queue.HasWorkFor]. The take must end after an isolated job.
 func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	q.advance(now)
-	if q.paused || !q.room() {
+	if q.overdue() {
+		q.fireTimers()
+	}
+	if q.paused || !q.room() || q.overdue() {
 		return Taken{}, false
 	}
 	if _, heard := q.heard[t.Boot]; !heard { // it was given up while its take waited
@@ -141,6 +144,9 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	q.advance(now)
 	if q.paused || !q.room() {
 		return false
+	}
+	if q.overdue() {
+		return true
 	}
 	s, _, _ := q.choose(accepts)
 	return s != nil

@@ -177,7 +177,7 @@ func (q *Queue) elapsed() time.Duration { return q.at.Sub(q.origin) }
 // zero time is never.
 func (q *Queue) Due(now time.Time) time.Time {
 	q.advance(now)
-	if due := q.jobs.NextDue(); due != 0 && due <= q.at {
+	if q.overdue() {
 		return q.now.Add(overduePause)
 	}
 	var next journal.Instant
@@ -192,13 +192,24 @@ func (q *Queue) Due(now time.Time) time.Time {
 // overduePause is the time between two steps through jobs that fell due together.
 const overduePause = time.Millisecond
 
-// advance moves the clock. Timers are only set for the future, so nothing falls due unless it moves. It handles at most turnSteps jobs,
-// the earliest first; Due asks for another call if more are left.
+// advance moves the clock. Timers are only set for the future, so nothing falls due unless it moves.
 func (q *Queue) advance(now time.Time) {
 	if !now.After(q.now) {
 		return
 	}
 	q.now, q.at = now, q.instant(now)
+	q.fireTimers()
+}
+
+// overdue reports whether fireTimers has left jobs for its next call. Nothing starts until then, because one of them may come first.
+func (q *Queue) overdue() bool {
+	due := q.jobs.NextDue()
+	return due != 0 && due <= q.at
+}
+
+// fireTimers handles the tenants whose time has come, and at most turnSteps such jobs.
+func (q *Queue) fireTimers() {
+	now := q.now
 	for range turnSteps {
 		j := q.jobs.Advance(q.at)
 		if j == nil {
