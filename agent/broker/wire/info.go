@@ -45,6 +45,27 @@ func (w *Wire) SubjectsWithin(ctx context.Context, limit time.Duration, stream, 
 	return subjects(func(offset int) (*StreamInfo, error) { return w.page(ctx, limit, stream, filter, offset) })
 }
 
+// Align moves the end of a listing of all subjects up to the messages that it counts. The server reads a stream's state first and its
+// subjects a moment later, so the counts can include messages beyond LastSeq; a leader would count those again when it hears of them.
+// look returns the stream's present state. A listing of several pages describes no single moment, and stays as it is.
+func (i *StreamInfo) Align(look func() (*StreamInfo, error)) error {
+	var counted uint64
+	for _, n := range i.State.Subjects {
+		counted += n
+	}
+	if counted <= i.State.Messages || i.Total > i.Limit {
+		return nil
+	}
+	now, err := look()
+	if err != nil {
+		return err
+	}
+	if last := i.State.LastSeq + counted - i.State.Messages; last <= now.State.LastSeq {
+		i.State.LastSeq, i.State.Messages = last, counted
+	}
+	return nil
+}
+
 // movedUp is how many subjects it goes back when some have moved up.
 const movedUp = 1000
 

@@ -40,3 +40,25 @@ func TestSubjectsWhileSomeGo(t *testing.T) {
 		}
 	}
 }
+
+func TestAListingEndsWithTheMessagesThatItCounts(t *testing.T) {
+	for name, c := range map[string]struct {
+		counted, lastNow, want uint64
+		subjects               int
+	}{
+		"nothing came meanwhile":        {10, 120, 100, 1},
+		"three came meanwhile":          {13, 120, 103, 1},
+		"some were removed meanwhile":   {8, 120, 100, 1},
+		"more than the stream ever had": {13, 101, 100, 1},
+		"several pages":                 {13, 120, 100, 6},
+	} {
+		listing, now := &StreamInfo{Total: c.subjects, Limit: 5}, &StreamInfo{}
+		listing.State.LastSeq, listing.State.Messages = 100, 10
+		listing.State.Subjects = map[string]uint64{"a": c.counted}
+		now.State.LastSeq = c.lastNow
+		err := listing.Align(func() (*StreamInfo, error) { return now, nil })
+		if err != nil || listing.State.LastSeq != c.want {
+			t.Errorf("%s: it ends at %d, want %d: %v", name, listing.State.LastSeq, c.want, err)
+		}
+	}
+}
