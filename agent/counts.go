@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -12,7 +13,8 @@ import (
 
 // queueStatus returns what a queue holds, as its leader knows it, with at most keys tenants.
 func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*api.QueueStatus, error) {
-	if len(a.problems.Of(def.Name)) > 0 && a.seat(def.Name).Position().Leader == "" {
+	lasting := func(p api.Problem) bool { return time.Since(p.Since) > problemInterval }
+	if slices.ContainsFunc(a.problems.Of(def.Name), lasting) && a.seat(def.Name).Position().Leader == "" {
 		return nil, a.leaderSilent(def.Name) // no ordinary failover: waiting would only hold up the other queues' numbers
 	}
 	answer, err := a.askLeader(ctx, def.Name, leader.Do{Numbers: &keys, Delayed: true})

@@ -113,6 +113,12 @@ func (d *definer) join(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	err := a.group.Start(wait)
+	if err == nil {
+		select { // the watch can show this agent's heartbeat just before it reports that it has caught up
+		case <-a.client.Bucket().Loaded():
+		case <-wait.Done():
+		}
+	}
 	if errors.Is(err, group.ErrUndecided) && a.client.Connected() {
 		a.log.Warn("the definitions in force are not known; following this agent's own file until they are", "error", err)
 		err = nil
