@@ -67,6 +67,7 @@ func (s *Streams) journalsAnswering(ctx context.Context, queue string) (n int) {
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	probe := &nats.Msg{Subject: s.names.JournalSubject(queue), Reply: sub.Subject, Header: nats.Header{jetstream.ExpectedStreamHeader: {"fairlead-checks-domains"}}}
+	probe.Data = []byte("{}") // an empty record, for programs that subscribe to the journal's subject
 	if s.wire.NC.PublishMsg(probe) != nil {
 		return 0
 	}
