@@ -21,8 +21,8 @@ import (
 	"github.com/fairlead/fairlead/agent/dashboard"
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/agentwide"
 	"github.com/fairlead/fairlead/agent/internal/problems"
-	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/metrics"
 	"github.com/fairlead/fairlead/agent/overview"
@@ -66,8 +66,8 @@ type Agent struct {
 	leases   *candidates
 	roster   atomic.Pointer[roster] // never nil; replaced by grow
 
-	balance   leader.Balance   // shared by the seats
-	readAhead leader.ReadAhead // likewise
+	balance   agentwide.Balance   // shared by the seats
+	readAhead agentwide.ReadAhead // likewise
 
 	probes          *tcp.Server // nil without an address for it
 	addressWarnings []string    // of default addresses that other processes have; set by Start

@@ -1,13 +1,10 @@
 package fairshare
 
-import (
-	"math/bits"
-	"time"
-)
+// Microseconds is a [TimePicker]'s unit, for lengths of time and for instants since an origin of the caller's choice.
+type Microseconds int64
 
-// A TimePicker counts in microseconds.
 const (
-	second = int64(time.Second / time.Microsecond)
+	second = int64(1_000_000)
 	// A job in flight carries a deposit of one second and 1/depositPart of its key's mean duration.
 	depositPart = 4
 	// meanOf is the number of jobs over which that mean moves.
@@ -60,7 +57,7 @@ type account struct {
 }
 
 // Wake says that a key has a job that may start, and where that stands in the order of arrival.
-func (p *TimePicker) Wake(now time.Duration, key string, order uint64) {
+func (p *TimePicker) Wake(now Microseconds, key string, order uint64) {
 	if a := p.keys[key]; a != nil && a.waits {
 		if a.order != order {
 			a.order = order
@@ -68,7 +65,7 @@ func (p *TimePicker) Wake(now time.Duration, key string, order uint64) {
 		}
 		return
 	}
-	at := now.Microseconds()
+	at := int64(now)
 	if len(p.byRank) == 0 {
 		p.round++
 		p.began, p.virtual = at, 0
@@ -117,18 +114,18 @@ func (p *TimePicker) Insist(key string) {
 func (p *TimePicker) Waiting() int { return len(p.byRank) }
 
 // Next returns the key that gets the next free slot. It returns false when no key waits.
-func (p *TimePicker) Next(now time.Duration) (key string, ok bool) {
+func (p *TimePicker) Next(now Microseconds) (key string, ok bool) {
 	if len(p.byRank) == 0 {
 		return "", false
 	}
-	p.advance(now.Microseconds())
+	p.advance(int64(now))
 	return p.byRank[0].of.key, true
 }
 
 // Start notes that a job of a key takes a slot. The key has this weight from now on. Follow each Start with one [TimePicker.End].
-func (p *TimePicker) Start(now time.Duration, key string, w Weight) Ticket {
+func (p *TimePicker) Start(now Microseconds, key string, w Weight) Ticket {
 	a := p.open(key)
-	p.meter(a, now.Microseconds())
+	p.meter(a, int64(now))
 	if weight := int64(w.orOne()); weight != a.weight {
 		a.weight, a.carry = weight, 0
 	}
@@ -140,16 +137,16 @@ func (p *TimePicker) Start(now time.Duration, key string, w Weight) Ticket {
 }
 
 // End notes that a job has freed its slot, for any reason, after holding it for a time.
-func (p *TimePicker) End(now time.Duration, key string, t Ticket, held time.Duration) {
+func (p *TimePicker) End(now Microseconds, key string, t Ticket, held Microseconds) {
 	a := p.keys[key]
 	if a == nil || a.running == 0 {
 		return
 	}
-	p.meter(a, now.Microseconds())
+	p.meter(a, int64(now))
 	if a.running--; a.running == 0 {
 		p.busy.remove(a.inBusy)
 	}
-	d := max(held.Microseconds(), 0)
+	d := max(int64(held), 0)
 	if t != (Ticket{}) && !t.contested { // using idle workers leaves a debt of one job at most
 		a.pass = min(a.pass, p.virtual+weighed(1, d)/a.weight)
 	}
@@ -257,9 +254,9 @@ func (p *TimePicker) rebase() {
 
 // weighed returns the time of n slots, ready to be divided by a weight. It saturates.
 func weighed(n, d int64) int64 {
-	over, product := bits.Mul64(uint64(n)*uint64(One), uint64(d))
-	if over > 0 || product > maxPass {
+	scale := n * int64(One)
+	if scale > 0 && d > maxPass/scale {
 		return maxPass
 	}
-	return int64(product)
+	return scale * d
 }

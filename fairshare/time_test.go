@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 )
 
 // worstLead runs random keys, of which the first always waits and the others come and go. It returns the largest lead of any key over
@@ -19,7 +18,7 @@ func worstLead(seed uint64, choose func(key int) int) (worst float64) {
 		key, began, ends int
 		ticket           Ticket
 	}
-	const step = 50 * time.Millisecond
+	const step = 50 * Microseconds(1e3)
 	random := rand.New(rand.NewPCG(seed, 1))
 	keys, slots := make([]key, 2+random.IntN(5)), 1<<random.IntN(5)
 	var p TimePicker
@@ -29,11 +28,11 @@ func worstLead(seed uint64, choose func(key int) int) (worst float64) {
 	}
 	var running []job
 	for tick := range 5000 {
-		now := time.Duration(tick) * step
+		now := Microseconds(tick) * step
 		running = slices.DeleteFunc(running, func(j job) bool {
 			if j.ends == tick {
 				keys[j.key].running--
-				p.End(now, strconv.Itoa(j.key), j.ticket, time.Duration(tick-j.began)*step)
+				p.End(now, strconv.Itoa(j.key), j.ticket, Microseconds(tick-j.began)*step)
 			}
 			return j.ends == tick
 		})
@@ -61,7 +60,7 @@ func worstLead(seed uint64, choose func(key int) int) (worst float64) {
 	inHand := func(k key) float64 { return float64(k.most*k.length) / float64(k.weight) }
 	deposit := 0.0
 	for _, k := range keys {
-		deposit = max(deposit, float64(k.most)*float64(time.Second/step)/float64(k.weight)+inHand(k)/depositPart)
+		deposit = max(deposit, float64(k.most)*float64(Microseconds(1e6)/step)/float64(k.weight)+inHand(k)/depositPart)
 	}
 	for _, k := range keys {
 		worst = max(worst, k.lead/(2*inHand(k)+inHand(keys[0])+2*deposit))
@@ -84,12 +83,12 @@ func TestNobodyOutrunsAWaitingKeyInTime(t *testing.T) {
 
 // Years on a thousand slots, at the smallest weights, make the origin move.
 func TestTimeSurvivesHugePassesAndForgetsIdleKeys(t *testing.T) {
-	const slots, length = 1000, 10 * 24 * time.Hour
+	const slots, length = 1000, 10 * 24 * Microseconds(3600e6)
 	var p TimePicker
 	p.Wake(0, "a", 1)
 	p.Wake(0, "b", 2)
 	weights := map[string]Weight{"a": 1, "b": 3}
-	for round := range time.Duration(280) {
+	for round := range Microseconds(280) {
 		started := map[string][]Ticket{}
 		for range slots {
 			key, _ := p.Next(round * length)
@@ -100,7 +99,7 @@ func TestTimeSurvivesHugePassesAndForgetsIdleKeys(t *testing.T) {
 				p.End((round+1)*length, key, ticket, length)
 			}
 		}
-		if a, b := p.keys["a"].pass, p.keys["b"].pass; min(a, b) < 0 || max(a, b) >= maxPass || max(a-b, b-a) > weighed(2*slots, length.Microseconds()) {
+		if a, b := p.keys["a"].pass, p.keys["b"].pass; min(a, b) < 0 || max(a, b) >= maxPass || max(a-b, b-a) > weighed(2*slots, int64(length)) {
 			t.Fatalf("round %d: passes of %d and %d", round, a, b)
 		}
 	}

@@ -105,7 +105,9 @@ func newEncoder(s *State) *Encoder {
 	e := &Encoder{state: s, out: map[uint64]Running{}, back: map[uint64]Returned{}}
 	e.open(s.smallFields())
 	newest := maps.Clone(s.Newest)
-	maps.DeleteFunc(newest, func(_ string, n Newest) bool { return n.Seq > 0 && s.Finished.Has(n.Seq) && !s.IDs.Withdrawn.Has(n.Seq) }) // nothing is left to replace
+	maps.DeleteFunc(newest, func(_ string, n Newest) bool {
+		return n.Seq > 0 && s.Finished.Has(n.Seq) && !s.IDs.Withdrawn.Has(n.Seq)
+	}) // nothing is left to replace
 	e.steps = []step{
 		list(e, `,"out":[`, ']', keysOf(s.Out), func(seq uint64) { e.value(outBodyOf(seq, original(e.out, s.Out, seq))) }),
 		list(e, `,"back":[`, ']', keysOf(s.Back), func(seq uint64) { e.value(backBodyOf(seq, original(e.back, s.Back, seq))) }),

@@ -1,22 +1,10 @@
 package leader
 
 import (
-	"sync"
-	"time"
+	"github.com/fairlead/fairlead/agent/internal/agentwide"
 )
 
-// Balance spreads leadership over a fleet. The members of one agent share one. It is safe for several goroutines, and a nil Balance
-// never hands a queue over.
-type Balance struct {
-	mu   sync.Mutex
-	led  int
-	next time.Time // no hand-over before
-}
-
 const (
-	// imbalance is how many more queues an agent must lead than a peer to give it one. A hand-over narrows the gap by two; the rest
-	// absorbs hand-overs that the peer's count does not include yet, so that none comes back.
-	imbalance = 4
 	// handOversPerBeat paces the hand-overs of one agent.
 	handOversPerBeat = 16
 	// restBeats is how long a queue must be idle before it moves: a new leader resets the shares of tenants.
@@ -27,31 +15,6 @@ const (
 	movableSize = 10_000
 )
 
-// add changes the number of queues that the agent leads, and returns it.
-func (b *Balance) add(n int) int {
-	if b == nil {
-		return 0
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.led += n
-	return b.led
-}
-
-// yield reports whether to give a queue to a peer that leads a number of them, and if so allows no other for a pause.
-func (b *Balance) yield(peer int, now time.Time, pause time.Duration) bool {
-	if b == nil {
-		return false
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.led < peer+imbalance || now.Before(b.next) {
-		return false
-	}
-	b.next = now.Add(pause)
-	return true
-}
-
 // handOver resigns in favour of the sender of a beat, if the queue is idle and that agent leads fewer. Should the successor fail, an
 // ordinary election follows.
 func (l *leader) handOver(r *Request, reply func(*Answer)) bool {
@@ -59,11 +22,11 @@ func (l *leader) handOver(r *Request, reply func(*Answer)) bool {
 	switch {
 	case r.Near || !r.Peer.Willing || !understandsAll(r.Peer):
 		return false
-	case r.Peer.Leads > l.fleet.fewest+imbalance/2: // it would have to pass the queue on
+	case r.Peer.Leads > l.fleet.fewest+agentwide.Imbalance/2: // it would have to pass the queue on
 		return false
 	case now.Sub(l.decided) < restBeats*beat || now.Sub(e.yielded) < keepBeats*beat:
 		return false
-	case len(l.q.State().Out) > 0 || l.q.Size() > movableSize || !l.m.o.Balance.yield(r.Peer.Leads, now, beat/handOversPerBeat):
+	case len(l.q.State().Out) > 0 || l.q.Size() > movableSize || !l.m.o.Balance.Yield(r.Peer.Leads, now, beat/handOversPerBeat):
 		return false
 	}
 	l.m.log.Info("handing the queue over to an agent that leads fewer")

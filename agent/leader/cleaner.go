@@ -23,7 +23,7 @@ const (
 // tidy removes finished messages from the stream, twice a second.
 func (l *leader) tidy() {
 	if l.stopped() {
-		l.share.update(l.m.o.ReadAhead, false)
+		l.share.Update(l.m.o.ReadAhead, false)
 		return
 	}
 	l.w.After(l.m.o.Beat/2, l.tidy)

@@ -62,9 +62,9 @@ func (l *leader) unless(f func()) func() {
 // while it recovers.
 func (l *leader) enter(next phase) {
 	if next == recovering {
-		l.m.o.Balance.add(1)
+		l.m.o.Balance.Add(1)
 	} else if next > serving && (l.phase == recovering || l.phase == serving) {
-		l.m.o.Balance.add(-1)
+		l.m.o.Balance.Add(-1)
 	}
 	l.phase = next
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/agentwide"
 	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -86,18 +87,18 @@ func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
 }
 
 func TestQueuesShareAnAgentsReadAhead(t *testing.T) {
-	var pool ReadAhead
-	shares, sum := make([]readShare, 50), 0
+	var pool agentwide.ReadAhead
+	shares, sum := make([]agentwide.ReadShare, 50), 0
 	for i := range shares {
-		shares[i].update(&pool, true)
+		shares[i].Update(&pool, true)
 	}
 	for i := range shares {
-		sum += shares[i].update(&pool, true)
+		sum += shares[i].Update(&pool, true)
 	}
 	for i := range shares {
-		shares[i].update(&pool, false)
+		shares[i].Update(&pool, false)
 	}
-	if alone := shares[0].update(&pool, true); sum > agentReadAhead || alone != backlog.DefaultLimit {
+	if alone := shares[0].Update(&pool, true); sum > agentwide.ReadAheadBytes || alone != backlog.DefaultLimit {
 		t.Errorf("50 busy queues get %d bytes, and one among idle ones %d", sum, alone)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/agentwide"
 	"github.com/fairlead/fairlead/agent/internal/inflight"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -42,9 +43,9 @@ type Options struct {
 	// Holds are those in place from the start, by cause: see [Member.Hold].
 	Holds map[string]string
 	// Balance is shared by the members of one agent; nil keeps every queue where it was elected.
-	Balance *Balance
+	Balance *agentwide.Balance
 	// ReadAhead is likewise shared; nil bounds each queue by itself.
-	ReadAhead *ReadAhead
+	ReadAhead *agentwide.ReadAhead
 
 	// Times; the zero value means the default.
 	Beat     time.Duration // between beats. Defaults to 1 second.

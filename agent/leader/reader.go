@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/agentwide"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -26,7 +27,7 @@ type reader struct {
 	reading *queue.Message // that can be handed out, but whose content is being read
 	whole   []func()       // wait for that
 
-	share     readShare
+	share     agentwide.ReadShare
 	relisting bool // a listing has failed, and the next try is scheduled
 	resuming  bool // see resume
 	miscount  int  // see miscounted
@@ -166,7 +167,7 @@ func (l *leader) takeListing(list *Listing, subjects []string, from int) {
 
 // read has messages read that will be needed soon.
 func (l *leader) read() {
-	l.q.LimitReadAhead(l.share.update(l.m.o.ReadAhead, l.q.ReadsAhead()))
+	l.q.LimitReadAhead(l.share.Update(l.m.o.ReadAhead, l.q.ReadsAhead()))
 	defer l.resume()
 	for _, r := range l.q.Reads() {
 		if l.early(r) {

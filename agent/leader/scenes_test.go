@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/agentwide"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -218,7 +219,7 @@ func TestAnIdleMemberStopsPolling(t *testing.T) {
 
 // Fifty queues are fifty simulations in step, whose agents share their balances.
 func TestLeadershipSpreads(t *testing.T) {
-	balances := make([]Balance, 3)
+	balances := make([]agentwide.Balance, 3)
 	var scenes []scene
 	for seed := range int64(50) {
 		s := emptyScene(t)
@@ -237,7 +238,7 @@ func TestLeadershipSpreads(t *testing.T) {
 		}
 	}
 	for i := range balances {
-		if n := balances[i].led; n < 14 || n > 19 {
+		if n := balances[i].Add(0); n < 14 || n > 19 {
 			t.Errorf("agent %d leads %d queues", i, n)
 		}
 	}

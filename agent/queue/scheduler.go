@@ -31,7 +31,7 @@ func newScheduler(def *config.Queue) *scheduler {
 
 func (c *scheduler) wake(now time.Duration, s *share) {
 	if c.times != nil {
-		c.times[s.level].Wake(now, s.key, s.order)
+		c.times[s.level].Wake(micros(now), s.key, s.order)
 		if s.yields && !s.unread {
 			s.yields = false
 			c.times[s.level].Insist(s.key)
@@ -72,7 +72,7 @@ func (c *scheduler) hasWork(level int) bool {
 // next returns the tenant whose turn it is in a level that has work.
 func (c *scheduler) next(now time.Duration, level int) (key string) {
 	if c.times != nil {
-		key, _ = c.times[level].Next(now)
+		key, _ = c.times[level].Next(micros(now))
 	} else {
 		key, _ = c.turns[level].Next()
 	}
@@ -84,7 +84,7 @@ func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost 
 	c.levels.Serve(s.level, c.hasWork)
 	switch {
 	case c.times != nil:
-		return c.times[s.level].Start(now, s.key, w)
+		return c.times[s.level].Start(micros(now), s.key, w)
 	case c.byCost:
 		return c.turns[s.level].ChargeCost(s.key, w, cost)
 	}
@@ -95,14 +95,14 @@ func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost 
 // resume counts a job that was started under an earlier leader or definition.
 func (c *scheduler) resume(now time.Duration, s *share, w fairshare.Weight) {
 	if c.times != nil {
-		c.times[s.level].Start(now, s.key, w)
+		c.times[s.level].Start(micros(now), s.key, w)
 	}
 }
 
 // end notes that a job has freed its slot.
 func (c *scheduler) end(now time.Duration, j *jobs.Job, held time.Duration) {
 	if s := shareOfJob(j); c.times != nil {
-		c.times[s.level].End(now, s.key, j.Ticket, held)
+		c.times[s.level].End(micros(now), s.key, j.Ticket, micros(held))
 	}
 }
 
@@ -134,3 +134,5 @@ func (q *Queue) reserved(level int) bool {
 	}
 	return used >= limits.InFlight-limits.Headroom
 }
+
+func micros(d time.Duration) fairshare.Microseconds { return fairshare.Microseconds(d.Microseconds()) }

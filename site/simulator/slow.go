@@ -26,10 +26,10 @@ func SlowJobs(workers, seconds int) (byTurns, byTime [][]int) {
 	})
 	byTime = occupy(workers, lengths, func(now time.Duration, j *job) {
 		if j.key != "" {
-			times.End(now, j.key, j.ticket, lengths[j.tenant])
+			times.End(micros(now), j.key, j.ticket, micros(lengths[j.tenant]))
 		}
-		j.key, _ = times.Next(now)
-		j.ticket = times.Start(now, j.key, fairshare.One)
+		j.key, _ = times.Next(micros(now))
+		j.ticket = times.Start(micros(now), j.key, fairshare.One)
 	})
 	return byTurns, byTime
 }
@@ -60,3 +60,5 @@ func occupy(workers int, lengths []time.Duration, next func(now time.Duration, j
 	}
 	return rounds
 }
+
+func micros(d time.Duration) fairshare.Microseconds { return fairshare.Microseconds(d.Microseconds()) }
