@@ -70,12 +70,16 @@ var cases = []testCase{
 	{name: "payloads and metadata", queue: ", priority_levels: [high, low], fair_share: {enabled: true}", run: payloads},
 	{name: "a revoked message", capsule: ", lease: 1s", run: revoked},
 	{name: "retry, reject, retry after", queue: ", retry: {backoff: [1h]}", run: verdicts},
-	{name: "10,000 quick jobs", run: flood},
 }
 
 func TestClients(t *testing.T) {
 	t.Parallel()
 	runCases(t, cases)
+}
+
+// TestFlood runs by itself: it keeps the processors busy, and other cases have leases of a second.
+func TestFlood(t *testing.T) {
+	runCases(t, []testCase{{name: "10,000 quick jobs", run: flood}})
 }
 
 // runCases runs each case with each client, all at one agent.

@@ -66,7 +66,13 @@ var matrix = []row{
 	{"bombs", "compressed payloads that expand without end", "S8", nil, "",
 		[]string{"TestAPullOfBombsHasBoundedMemory", "TestDamagedPayloadsAreRejectedAndNotDelivered"}, "./agent/socket"},
 	{"scale", "1,000,000 waiting, 10,000 tenants, 10,000 leases that end at once", "S6 S8 L2", []string{"backlog", "leases end"}, "",
-		[]string{"TestAMillionWaiting", "TestADeepBacklogCostsNothingAtTheStart", "TestTenThousandTenants", "TestTenThousandLeasesEndAtOnce"}, ""},
+		[]string{"TestAMillionWaiting", "TestADeepBacklogCostsNothingAtTheStart", "TestTenThousandTenants", "TestTenThousandLeasesEndAtOnce", "TestJobLookupsCostTheSameAmongAMillion"}, ""},
+	{"slow-tenant", "one tenant's jobs are slow, or hang", "shares of worker time", nil, "",
+		[]string{
+			"TestTimeShareOfSlowJobs", "TestTimeShareAcrossAChangeOfLeader", "TestTimeShareWithOneHandler",
+			"TestTimeShareOfATenantThatLeavesAfterEachJob", "TestTimeShareByWeight", "TestTimeShareOfMoreTenantsThanHandlers",
+			"TestTimeShareOfJobsThatHang", "TestTimeShareKeepsALightTenantsWaitShort", "TestTimeShareDoesNotPunishUsingIdleWorkers",
+		}, ""},
 }
 
 // soaks are the rows that only --soak runs: the first one, or those that --only asks for.
