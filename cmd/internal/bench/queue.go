@@ -139,7 +139,7 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 	defer in.Close()
 	go func() {
 		for range c.whale {
-			fmt.Fprintf(out, "{\"data\":%q,\"priority\":0,\"key\":\"whale\"}\n", data)
+			fmt.Fprintf(out, "{\"data\":\"%s\",\"priority\":0,\"key\":\"whale\"}\n", data)
 		}
 		levels := 3
 		if c.whale > 0 {
@@ -150,7 +150,7 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 			if c.ids {
 				id = fmt.Sprintf(`,"id":"order-%d"`, i)
 			}
-			fmt.Fprintf(out, "{\"data\":%q,\"priority\":%d,\"key\":\"tenant-%d\"%s}\n", data, i%levels, i/levels%c.tenants, id)
+			fmt.Fprintf(out, "{\"data\":\"%s\",\"priority\":%d,\"key\":\"tenant-%d\"%s}\n", data, i%levels, i/levels%c.tenants, id)
 		}
 		_ = pipe.CloseWithError(out.Flush())
 	}()
