@@ -157,7 +157,9 @@ func (w *World) info(subjects string, pageWait time.Duration, done func(*wire.St
 		i, err := w.Wire.SubjectsWithin(ctx, pageWait, w.Names.Stream(w.name), subjects)
 		if err == nil {
 			w.replicas.Store(int32(i.Config.Replicas))
-			err = i.Align(func() (*wire.StreamInfo, error) { return w.Wire.Info(ctx, w.Names.Stream(w.name), "", 0) })
+			err = i.Align(func() (*wire.StreamInfo, error) {
+				return w.Wire.SubjectsWithin(ctx, pageWait, w.Names.Stream(w.name), "")
+			})
 		}
 		w.loop.Post(func() { done(i, streamError(err)) })
 	}()
