@@ -170,7 +170,12 @@ func (e *entrance) askForRoom(first *newcomer, n int) *leader.Answer {
 	}
 	answer := make(chan *leader.Answer, 1)
 	e.c.Room(first.queue.name, r, func(a *leader.Answer) { answer <- a })
-	return <-answer
+	select {
+	case a := <-answer:
+		return a
+	case <-time.After(leaderless): // a member that is closed meanwhile never answers
+		return nil
+	}
 }
 
 // storeAll stores messages in order, and returns those for which there was no room.
