@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -85,4 +86,31 @@ func TestJobLookupsCostTheSameAmongAMillion(t *testing.T) {
 	if lookups[1] > 3*lookups[0] || cancels[1] > 3*cancels[0] {
 		t.Errorf("lookups cost %v and cancellations %v, want at most three times as much", lookups, cancels)
 	}
+}
+
+// A lookup by id can be answered from the index, and one by sequence always reads the message.
+func TestJobFromTheIndexAgreesWithTheStream(t *testing.T) {
+	t.Parallel()
+	q := startTracked(t, "fair_share: true")
+	a := q.member
+	for _, id := range []string{"read", "noticed", "deleted", "last"} { // the first lookup builds the index
+		a.batch("q", note{Data: "x", ID: id, Key: "acme"})
+		indexed := a.listJobs("id=" + id)[0]
+		var stored api.Job
+		if err := a.operate("GET", fmt.Sprint("/v1/queues/q/jobs/", indexed.Seq), "", &stored); err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(indexed, stored) {
+			t.Errorf("by id %+v, by sequence %+v", indexed, stored)
+		}
+	}
+	stream, err := q.jetStream().Stream(t.Context(), "FL_Q_q")
+	if err == nil {
+		err = stream.DeleteMsg(t.Context(), a.listJobs("id=deleted")[0].Seq)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "a job that was deleted by hand", a.states("id=deleted"), "")
+	equal(t, "the next job", a.states("id=last"), "last:waiting")
 }

@@ -11,7 +11,7 @@
 //
 // # Non-guarantees
 //
-//   - Different ids can share a hash. Callers read the job to confirm a match.
+//   - Different ids can share a hash. Callers confirm a match by reading the job, or by a [Fingerprint].
 //   - Hashes differ between processes, so that nobody can choose ids that collide. Never store them.
 //   - An Index is not safe for several goroutines, and must not be changed during an iteration.
 package jobindex

@@ -1,6 +1,9 @@
 package jobindex
 
-import "hash/maphash"
+import (
+	"encoding/binary"
+	"hash/maphash"
+)
 
 var seed = maphash.MakeSeed()
 
@@ -43,3 +46,15 @@ func OfTenant(key *string) func(Group) bool {
 func (id ID) bucket() int { return int(id % buckets) }
 
 func (g Group) bucket() int { return int((g ^ g>>classBits) % buckets) }
+
+// Fingerprint confirms a match without a read of the job. It is independent of [ID], so the two have 88 bits together.
+type Fingerprint [7]byte
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// FingerprintOf hashes a job's subject and its whole id.
+func FingerprintOf(subject, id string) Fingerprint {
+	var sum [8]byte
+	binary.LittleEndian.PutUint64(sum[:], maphash.Comparable(fingerprintSeed, [2]string{subject, id}))
+	return Fingerprint(sum[:])
+}

@@ -63,6 +63,12 @@ func (x *Index[T]) Add(r Row[T]) {
 	x.rows++
 }
 
+// Has reports whether there is a row at a position.
+func (x *Index[T]) Has(pos uint64) bool {
+	i, place := x.find(pos)
+	return i < len(x.segments) && x.segments[i].rows[place].Pos == pos
+}
+
 // ByID yields the rows with an id's hash, newest first.
 func (x *Index[T]) ByID(id ID) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {

@@ -11,7 +11,7 @@ import (
 
 type row = Row[struct{}]
 
-func positions(rows iter.Seq[row]) (list []uint64) {
+func positions[T any](rows iter.Seq[Row[T]]) (list []uint64) {
 	for r := range rows {
 		list = append(list, r.Pos)
 	}
@@ -120,8 +120,9 @@ func BenchmarkDesigns(b *testing.B) {
 		runtime.KeepAlive(add)
 	}
 	b.Run("segments", func(b *testing.B) {
-		var x Index[struct{}]
-		add := func(id, key string, seq uint64) { x.Add(row{Pos: seq, ID: IDOf(id), Group: GroupOf(key, 0)}) }
+		type value [16]byte // as large as the tracker's
+		var x Index[value]
+		add := func(id, key string, seq uint64) { x.Add(Row[value]{Pos: seq, ID: IDOf(id), Group: GroupOf(key, 0)}) }
 		measure(b, add, func(id string) int { return len(positions(x.ByID(IDOf(id)))) })
 	})
 	b.Run("maps", func(b *testing.B) {

@@ -57,8 +57,8 @@ func (s *search) appendRefsOfID(refs []ref, from source) []ref {
 		}
 	case fromQueue:
 		for r := range s.queuedRows.ByID(id) {
-			if !s.q.State().Finished.Has(r.Pos) {
-				add(r.Group, r.Pos, 0, r.Pos)
+			if !s.q.State().Finished.Has(r.Pos) && ofTenant(r.Group) {
+				refs = append(refs, ref{source: from, seq: r.Pos, at: Cursor{Source: fromID, Rank: r.Pos}, recalled: s.recall(r, s.ID)})
 			}
 		}
 	case fromDead:

@@ -18,7 +18,7 @@ func (s *search) cancel(p page) (r Result, err error) {
 		if at.source == fromDelayed {
 			err = s.cancelDelayed(at.pos, &r.Cancelled)
 		} else {
-			err = s.cancelQueued(at.seq, &r.Cancelled)
+			err = s.cancelQueued(at, &r.Cancelled)
 		}
 		if err != nil {
 			break
@@ -47,8 +47,8 @@ func (s *search) cancelDelayed(pos uint64, count *api.Cancelled) error {
 	return nil
 }
 
-func (s *search) cancelQueued(seq uint64, count *api.Cancelled) error {
-	m, err := s.message(seq)
+func (s *search) cancelQueued(at ref, count *api.Cancelled) error {
+	m, err := s.messageAt(at)
 	if m == nil {
 		return err
 	}

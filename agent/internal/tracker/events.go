@@ -68,6 +68,7 @@ func (t *Tracker) ended(c *queue.Transition) {
 	op := c.Op
 	defer t.stories.forget(op.Seq)
 	t.finishedSinceSweep = true
+	t.queuedRows.finished(op.Seq)
 	if op.Why == journal.Dead {
 		t.dead.outdate()
 	}

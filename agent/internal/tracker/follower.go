@@ -55,6 +55,8 @@ type follower[R any] struct {
 	trust trust
 	round *round        // nil unless the follower is catching up
 	early []numbered[R] // consecutive notices beyond next
+
+	removed uint64 // how many messages had left the stream at the latest sync
 }
 
 // trust says whether an index is known to be complete.
@@ -92,7 +94,7 @@ func (f *follower[R]) heard(seq uint64, row R) {
 // reset empties the index. The next query builds it again.
 func (f *follower[R]) reset() {
 	f.index.DropBelow(f.next)
-	f.next, f.early = 0, nil
+	f.next, f.early, f.removed = 0, nil, 0
 	f.epoch++
 	f.outdate()
 	f.endRound(nil)
@@ -155,6 +157,7 @@ func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uin
 func (f *follower[R]) reach(info *wire.StreamInfo, asked time.Time, enough func() bool) *round {
 	first, last := info.State.FirstSeq, info.State.LastSeq
 	f.used = time.Now()
+	f.removed = max(f.removed, last-info.State.Messages)
 	f.next = max(f.next, first, 1)
 	f.index.DropBelow(first)
 	if f.next > last {

@@ -42,22 +42,27 @@ type indexes struct {
 }
 
 type queuedRow struct {
-	line  string
-	id    jobindex.ID
-	delay bool
+	line string
+	id   jobindex.ID
+	summary
 }
 
-// queuedIndex holds the unfinished jobs of the queue's own stream, grouped by tenant and level. A row's value says whether its
-// message has a delay header.
+// queuedIndex holds the unfinished jobs of the queue's own stream, grouped by tenant and level.
 type queuedIndex struct {
-	jobindex.Index[bool]
-	q *queue.Queue
+	jobindex.Index[summary]
+	q          *queue.Queue
+	lines      map[jobindex.Group]string // the first subject seen in each group
+	unfinished int                       // rows
+	counted    time.Time                 // of the last recount
 }
 
 func (x *queuedIndex) Add(seq uint64, r queuedRow) {
 	if !x.q.State().Finished.Has(seq) {
 		at := queue.AddressOf(x.q.Definition(), r.line)
-		x.Index.Add(jobindex.Row[bool]{Pos: seq, Group: jobindex.GroupOf(at.Key, at.Level), ID: r.id, Value: r.delay})
+		group := jobindex.GroupOf(at.Key, at.Level)
+		x.Index.Add(jobindex.Row[summary]{Pos: seq, Group: group, ID: r.id, Value: r.summary})
+		x.keepLine(group, r.line)
+		x.unfinished++
 	}
 }
 
@@ -81,12 +86,8 @@ func (t *Tracker) makeIndexes() {
 	t.history = follower[history.Contents]{t: t, stream: t.Names.History(t.name), scans: true, own: true, parse: t.parseBatch, index: &t.catalog}
 }
 
-func (t *Tracker) lineOf(s *wire.Stored) string {
-	return strings.TrimPrefix(s.Subject, t.Names.SubjectPrefix(t.name))
-}
-
 func (t *Tracker) parseQueued(s *wire.Stored) queuedRow {
-	row := queuedRow{line: t.lineOf(s), id: jobindex.IDOf(headers.Read(s.Header).ID)}
+	row := rowOf(t.Parse(s))
 	for name := range s.Header {
 		row.delay = row.delay || headers.IsDelay(name)
 	}
@@ -122,7 +123,7 @@ func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
 func (t *Tracker) Stored(m *queue.Message) {
 	if t.queued.next > 0 {
 		t.followLevels()
-		t.queued.heard(m.Seq, queuedRow{m.Line, jobindex.IDOf(m.ID), m.Delay > 0})
+		t.queued.heard(m.Seq, rowOf(m))
 	}
 	if len(t.watches.byID[m.ID]) > 0 {
 		t.watches.entered(m.Seq, m.ID, queue.AddressOf(t.q.Definition(), m.Line).Key)
@@ -181,7 +182,7 @@ func (t *Tracker) sweepIndexes(now time.Time) {
 	finished := &t.q.State().Finished
 	t.queuedRows.DropBelow(finished.Floor())
 	for i := 0; i < sweptSegments && t.sweeping; i++ {
-		t.sweeping = t.queuedRows.Sweep(func(r jobindex.Row[bool]) bool { return finished.Has(r.Pos) })
+		t.sweeping = t.queuedRows.Sweep(func(r jobindex.Row[summary]) bool { return finished.Has(r.Pos) })
 	}
 }
 

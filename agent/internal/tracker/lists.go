@@ -152,13 +152,13 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[ref, bool] {
 }
 
 // mayMatch reports whether an unfinished job can be in the query's state, which is waiting, delayed or any.
-func (s *search) mayMatch(now time.Time, r jobindex.Row[bool]) bool {
+func (s *search) mayMatch(now time.Time, r jobindex.Row[summary]) bool {
 	switch s.State {
 	case api.JobDelayed:
-		return r.Value
+		return r.Value.delay
 	case api.JobWaiting:
 		back := s.q.State().Back[r.Pos]
-		return s.q.Ready(now, r.Pos) || putOff(&back) && !r.Value
+		return s.q.Ready(now, r.Pos) || putOff(&back) && !r.Value.delay
 	}
 	return true
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -40,6 +41,8 @@ type ref struct {
 	seq    uint64 // of the job; 0 if it has none
 	pos    uint64 // in the source's stream, unless that is the queue
 	at     Cursor
+
+	recalled *queue.Message // from the index; nil if the message has to be read
 }
 
 // page is the next places to look at, and where the search goes on after them; nil at its end.

@@ -21,7 +21,7 @@ func (s *search) read(r ref) (*Found, error) {
 	case r.source == fromDelayed:
 		return s.readDelayed(r.pos)
 	case r.source == fromQueue:
-		return s.readQueued(r.seq)
+		return s.readQueued(r)
 	case r.source == fromDead:
 		job, err = s.readDead(r.pos)
 	case r.seq == 0:
@@ -74,18 +74,18 @@ func describe(def *config.Queue, job *api.Job, m *queue.Message) {
 }
 
 // readQueued returns the job with a sequence, wherever it is.
-func (s *search) readQueued(seq uint64) (*Found, error) {
+func (s *search) readQueued(r ref) (*Found, error) {
 	var expiresIn time.Duration
-	job, err := s.inspect(seq, nil)
+	job, err := s.inspect(r.seq, nil)
 	// Only its message says whether a job that waits is delayed, or has expired.
 	if job != nil && (job.EnqueuedAt.IsZero() || job.State == api.JobWaiting || job.State == api.JobRetrying) {
-		job, expiresIn, err = s.inspectStored(seq)
+		job, expiresIn, err = s.inspectStored(r)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if job == nil {
-		job, err = s.readEnded(seq)
+		job, err = s.readEnded(r.seq)
 		return ended(job), err
 	}
 	switch job.State {
@@ -100,14 +100,14 @@ func (s *search) readQueued(seq uint64) (*Found, error) {
 	return &Found{Job: *job, Open: true, ExpiresIn: expiresIn}, err
 }
 
-// inspectStored is inspect for a job whose message has to be read.
-func (s *search) inspectStored(seq uint64) (job *api.Job, expiresIn time.Duration, err error) {
-	m, err := s.message(seq)
+// inspectStored is inspect for a job whose message is needed.
+func (s *search) inspectStored(r ref) (job *api.Job, expiresIn time.Duration, err error) {
+	m, err := s.messageAt(r)
 	if m == nil {
 		return nil, 0, err
 	}
 	expiresIn = max(time.Until(m.Expires), 0)
-	job, err = s.inspect(seq, m)
+	job, err = s.inspect(r.seq, m)
 	return job, expiresIn, err
 }
 
