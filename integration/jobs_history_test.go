@@ -213,6 +213,14 @@ func TestThousandJobWaitersDoNotPoll(t *testing.T) {
 	q.member.batch("q", all...)
 	queries, _ := q.overhear("fl.lead.q", `"jobs"`)
 	reads, _ := q.overhear("$JS.API.STREAM.MSG.GET.FL_Q_q", "")
+	var answers atomic.Int64 // one message can carry several
+	nc := q.server.connect()
+	_, err := nc.Subscribe("_INBOX.>", func(m *nats.Msg) {
+		answers.Add(int64(strings.Count(string(m.Data), `"jobs":"eyJmb3VuZC`))) // base64 of a result that has found something
+	})
+	if err != nil || nc.Flush() != nil {
+		t.Fatal("cannot listen: ", err)
+	}
 	c := client.New(q.member.socket)
 	defer c.Close()
 	var waiting sync.WaitGroup
@@ -226,7 +234,7 @@ func TestThousandJobWaitersDoNotPoll(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "all have looked", patience, func() bool { return reads.Load() >= waiters })
+	eventually(t, "all have looked", patience, func() bool { return answers.Load() >= waiters })
 	eventually(t, "three seconds pass without a query", patience, func() bool {
 		before := queries.Load() + reads.Load()
 		time.Sleep(3 * time.Second)
