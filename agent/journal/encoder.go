@@ -6,27 +6,32 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 )
 
 const (
 	// sortedKeys is the largest table that a snapshot writes in order. Order only helps human readers, and sorting is one long step.
 	sortedKeys = 8192
-	// groupedAtOnce is how many chunks of the remains one step groups by line.
-	groupedAtOnce = 32
+	// pieceEffort bounds how many entries are visited for one piece without being written.
+	pieceEffort = 1 << 15
 )
 
 // Encoder writes a state as it was at one moment, piece by piece, while the state goes on changing.
 //
-// It does not copy the two tables that grow with the work in hand. It lists their keys, and [State.Apply] gives it each entry before
-// changing it.
+// It does not copy the tables that grow with the work in hand or with the tenants: [State.Apply] gives it each entry before changing it.
 type Encoder struct {
-	state *State
-	out   map[uint64]Running  // entries that have changed since, as they were
-	back  map[uint64]Returned // the same
-	steps []step
-	text  []byte // encoded, and not yet returned
-	tired bool   // the current piece has had its share of work that produces no text
+	state    *State
+	out      *frozen[uint64, Running]
+	back     *frozen[uint64, Returned]
+	revoked  *frozen[uint64, Revoked]
+	plans    *frozen[string, Named]
+	newest   *frozen[string, Newest]
+	accounts *frozen[string, Account]
+
+	steps  []step
+	text   []byte // encoded, and not yet returned
+	effort int    // see pieceEffort
 }
 
 // step does a small amount of work, and reports whether it has more.
@@ -49,8 +54,8 @@ func (s *State) Encode() []byte {
 
 // Next returns the next piece, of at most size bytes, cut between characters. It may be empty. The last one closes the encoder.
 func (e *Encoder) Next(size int) (piece []byte, last bool) {
-	e.tired = false
-	for len(e.text) <= size && len(e.steps) > 0 && !e.tired {
+	e.effort = 0
+	for len(e.text) <= size && len(e.steps) > 0 && e.effort < pieceEffort {
 		e.step()
 	}
 	n := min(size, len(e.text))
@@ -79,68 +84,73 @@ func (e *Encoder) step() {
 	}
 }
 
-// preserve keeps the entries of a message that is about to change.
-func (e *Encoder) preserve(seq uint64) {
-	keepFirst(e.out, e.state.Out, seq)
-	keepFirst(e.back, e.state.Back, seq)
-}
-
-func keepFirst[T any](kept, live map[uint64]T, seq uint64) {
-	if _, have := kept[seq]; have {
-		return
+// preserve keeps the entries that an operation is about to change.
+func (e *Encoder) preserve(op *Op) {
+	switch op.Kind {
+	case Plan:
+		e.plans.preserve(op.Line)
+	case Replace:
+		e.newest.preserve(op.Line)
+	case Use:
+		e.accounts.preserve(op.Line)
+	case Revoke, Release:
+		e.revoked.preserve(op.Seq)
+	default:
+		e.out.preserve(op.Seq)
+		e.back.preserve(op.Seq)
 	}
-	if entry, ok := live[seq]; ok {
-		kept[seq] = entry
-	}
-}
-
-func original[T any](kept, live map[uint64]T, seq uint64) T {
-	if entry, ok := kept[seq]; ok {
-		return entry
-	}
-	return live[seq]
 }
 
 func newEncoder(s *State) *Encoder {
-	e := &Encoder{state: s, out: map[uint64]Running{}, back: map[uint64]Returned{}}
+	e := &Encoder{
+		state: s, out: freeze(s.Out), back: freeze(s.Back), revoked: freeze(s.Ledger.Revoked),
+		plans: freeze(s.Plans), newest: freeze(s.Newest), accounts: freeze(s.Ledger.Tenants),
+	}
 	e.open(s.smallFields())
-	newest := maps.Clone(s.Newest)
-	maps.DeleteFunc(newest, func(_ string, n Newest) bool {
-		return n.Seq > 0 && s.Finished.Has(n.Seq) && !s.IDs.Withdrawn.Has(n.Seq)
-	}) // nothing is left to replace
+	finished, ids := s.Finished.clone(), s.IDs.Clone()
+	obsolete := func(n Newest) bool { return n.Seq > 0 && finished.Has(n.Seq) && !ids.Withdrawn.Has(n.Seq) } // nothing is left to replace
 	e.steps = []step{
-		list(e, `,"out":[`, ']', keysOf(s.Out), func(seq uint64) { e.value(outBodyOf(seq, original(e.out, s.Out, seq))) }),
-		list(e, `,"back":[`, ']', keysOf(s.Back), func(seq uint64) { e.value(backBodyOf(seq, original(e.back, s.Back, seq))) }),
+		e.finished(finished.runs()),
+		table(e, `,"out":[`, ']', e.out, nil, func(seq uint64, r Running) { e.value(outBodyOf(seq, r)) }),
+		table(e, `,"back":[`, ']', e.back, nil, func(seq uint64, b Returned) { e.value(backBodyOf(seq, b)) }),
 		e.remains(&s.Remains),
-		object(e, `,"plans":{`, maps.Clone(s.Plans)),
-		object(e, `,"newest":{`, newest),
+		object(e, `,"plans":{`, e.plans, nil),
+		object(e, `,"newest":{`, e.newest, obsolete),
 	}
 	if !s.Ledger.IsZero() {
 		e.ledger(s.Ledger)
 	}
-	if ids := s.IDs.Clone(); !ids.IsZero() {
+	if !ids.IsZero() {
 		e.ids(ids)
 	}
 	e.steps = append(e.steps, e.literal("}"))
 	return e
 }
 
+// finished writes the runs of one chunk in each step.
+func (e *Encoder) finished(r *runs) step {
+	g := container{e: e, open: `,"finished":[`, end: ']'}
+	return func() bool {
+		e.effort += words
+		return r.next(g.number) || g.close()
+	}
+}
+
 func (e *Encoder) ids(ids IDs) {
 	words := func(open string, bits Bits) step {
-		return list(e, open, '}', keysOf(bits), func(word uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, bits[word]) })
+		return table(e, open, '}', freeze(bits), nil, func(word, set uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, set) })
 	}
 	e.steps = append(e.steps, e.literal(`,"ids":{"v":1`), words(`,"withdrawn":{`, ids.Withdrawn), words(`,"superseded":{`, ids.Superseded), e.literal("}"))
 }
 
 func (e *Encoder) ledger(l Ledger) {
-	tenants := maps.Clone(l.Tenants)
-	l.Tenants = nil
-	text, _ := json.Marshal(l) // cannot fail: numbers and strings
-	name := `,"tenants":{`
-	if l.IsZero() {
-		name = name[1:]
-	}
-	e.steps = append(e.steps, e.literal(`,"ledger":`+string(text[:len(text)-1])), object(e, name, tenants), e.literal("}"))
+	head, _ := json.Marshal(struct { // cannot fail: numbers
+		Queue  Account  `json:"queue"` // even if it is zero, so that the tables can begin with a comma
+		Starts []Starts `json:"starts,omitempty"`
+	}{l.Queue, l.Starts})
+	e.steps = append(e.steps, e.literal(`,"ledger":`+string(head[:len(head)-1])),
+		table(e, `,"revoked":{`, '}', e.revoked, nil, func(seq uint64, r Revoked) { e.member(strconv.FormatUint(seq, 10), r) }),
+		object(e, `,"tenants":{`, e.accounts, nil), e.literal("}"))
 }
 
 // remains writes the finished messages that are still stored. They are kept by sequence and written by line, so it regroups a copy first.
@@ -160,7 +170,7 @@ func (e *Encoder) remains(r *Remains) step {
 	if len(used) <= sortedKeys {
 		slices.SortFunc(used, func(a, b int) int { return cmp.Compare(lines[a].name, lines[b].name) })
 	}
-	write := list(e, `,"remains":{`, '}', used, func(place int) { e.member(lines[place].name, distances[place]) })
+	write := e.distances(lines, used, distances)
 	return func() bool {
 		if done == len(chunks) {
 			return write()
@@ -171,38 +181,84 @@ func (e *Encoder) remains(r *Remains) step {
 			distances[m.line] = append(distances[m.line], seq-last[m.line])
 			last[m.line] = seq
 		}
+		e.effort += len(chunks[done])
 		done++
-		e.tired = done%groupedAtOnce == 0
 		return true
 	}
 }
 
-// list writes one element in each step, and nothing at all when there is none.
-func list[K any](e *Encoder, open string, end byte, keys []K, write func(K)) step {
+// distances writes the remains of the lines at some places, one message in each step: a single line can have a million.
+func (e *Encoder) distances(lines []remainLine, places []int, byPlace [][]uint64) step {
+	all, one := container{e: e, open: `,"remains":{`, end: '}'}, container{e: e, open: ":[", end: ']'}
 	return func() bool {
-		if len(keys) == 0 {
-			return false
+		if len(places) == 0 {
+			return all.close()
 		}
-		e.text = append(e.text, open...)
-		write(keys[0])
-		open, keys = ",", keys[1:]
-		if len(keys) == 0 {
-			e.text = append(e.text, end)
+		place := places[0]
+		if !one.begun {
+			all.element()
+			e.text = appendString(e.text, lines[place].name)
+		}
+		one.number(byPlace[place][0])
+		if byPlace[place] = byPlace[place][1:]; len(byPlace[place]) == 0 {
+			one.close()
+			places = places[1:]
 		}
 		return true
 	}
 }
 
-func object[V any](e *Encoder, open string, all map[string]V) step {
-	return list(e, open, '}', keysOf(all), func(key string) { e.member(key, all[key]) })
+// container is an array or an object that is left out while it has no elements.
+type container struct {
+	e     *Encoder
+	open  string
+	end   byte
+	begun bool
 }
 
-func keysOf[K cmp.Ordered, V any](all map[K]V) []K {
-	keys := slices.AppendSeq(make([]K, 0, len(all)), maps.Keys(all))
-	if len(keys) <= sortedKeys {
-		slices.Sort(keys)
+// element writes what goes before the next element.
+func (g *container) element() {
+	if g.begun {
+		g.e.text = append(g.e.text, ',')
+	} else {
+		g.e.text = append(g.e.text, g.open...)
 	}
-	return keys
+	g.begun = true
+}
+
+func (g *container) number(n uint64) {
+	g.element()
+	g.e.text = strconv.AppendUint(g.e.text, n, 10)
+}
+
+// close ends the container, and with it the step that writes it.
+func (g *container) close() (more bool) {
+	if g.begun {
+		g.e.text = append(g.e.text, g.end)
+	}
+	g.begun = false
+	return false
+}
+
+// table writes one entry in each step. omit may be nil.
+func table[K cmp.Ordered, V any](e *Encoder, open string, end byte, f *frozen[K, V], omit func(V) bool, write func(K, V)) step {
+	g := container{e: e, open: open, end: end}
+	return func() bool {
+		if f.done() {
+			return g.close()
+		}
+		if key, value, ok := f.next(); ok && (omit == nil || !omit(value)) {
+			g.element()
+			write(key, value)
+		} else {
+			e.effort++
+		}
+		return true
+	}
+}
+
+func object[V any](e *Encoder, open string, f *frozen[string, V], omit func(V) bool) step {
+	return table(e, open, '}', f, omit, func(key string, value V) { e.member(key, value) })
 }
 
 func (e *Encoder) literal(text string) step {

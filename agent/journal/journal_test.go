@@ -140,7 +140,11 @@ func TestSet(t *testing.T) {
 				t.Fatalf("the floor is %d", s.Floor()-base)
 			}
 		}
-		again := setOf(s.floor, s.runs())
+		var lengths []uint64
+		for r, more := s.runs(), true; more; {
+			more = r.next(func(n uint64) { lengths = append(lengths, n) })
+		}
+		again := setOf(s.floor, lengths)
 		for seq := uint64(base - 2); seq < base+3*span; seq++ {
 			if s.Has(seq) != has(seq) || again.Has(seq) != has(seq) {
 				t.Fatalf("%d: %t, once written and read %t, want %t", seq-base, s.Has(seq), again.Has(seq), has(seq))

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"github.com/fairlead/fairlead/agent/internal/mapcursor"
 )
 
 // remain is a finished message that is still in the stream. There can be a million of them.
@@ -33,20 +35,31 @@ type remainLine struct {
 // Len is how many there are.
 func (r *Remains) Len() int { return r.count }
 
-// Lines gives each line that has some, and how many.
-func (r *Remains) Lines() iter.Seq2[string, int] {
-	return func(yield func(string, int) bool) {
-		for _, l := range r.lines {
-			if l.count > 0 && !yield(l.name, l.count) {
-				return
-			}
-		}
+// On returns how many there are on a subject.
+func (r *Remains) On(subject string) int {
+	if place, known := r.places[subject]; known {
+		return r.lines[place].count
 	}
+	return 0
 }
 
-// Drop forgets those below a sequence: the stream does not have them any more.
-func (r *Remains) Drop(below uint64) {
-	r.remove(below, func(uint64, string) bool { return true })
+// Subjects walks through the subjects that have some.
+func (r *Remains) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(r.places) }
+
+// droppedAtOnce is about how many one call of Drop forgets.
+const droppedAtOnce = 1 << 14
+
+// Drop forgets the oldest ones below a sequence, which the stream does not have any more, and reports whether those were all.
+func (r *Remains) Drop(below uint64) (all bool) {
+	end, n := below, 0
+	for seq := range r.All() {
+		if n++; seq >= below || n > droppedAtOnce {
+			end = min(seq, below)
+			break
+		}
+	}
+	r.remove(end, func(uint64, string) bool { return true })
+	return end == below
 }
 
 func (r *Remains) add(seq uint64, line string, plain bool) {

@@ -136,38 +136,58 @@ func (s *Set) addRange(from, to uint64) {
 	}
 }
 
-// runs returns the set above its floor as distances: how many sequences are missing, then how many are there, and so on.
-func (s *Set) runs() []uint64 {
-	var list []uint64
-	from, in := s.floor, false // since where, and whether those are in the set
-	turn := func(at uint64) {
-		list = append(list, at-from)
-		from, in = at, !in
-	}
-	next := from
-	for _, k := range slices.Sorted(maps.Keys(s.chunks)) {
-		begin := max(k*chunkBits, s.floor)
-		if in && begin > next {
-			turn(next)
+// clone returns a copy that does not change with s.
+func (s *Set) clone() *Set {
+	c := &Set{floor: s.floor, chunks: maps.Clone(s.chunks)}
+	for k, original := range c.chunks { // each by itself
+		if original != full {
+			copied := *original
+			c.chunks[k] = &copied
 		}
-		next = (k + 1) * chunkBits
-		c := s.chunks[k]
-		if c == full {
-			if !in {
-				turn(begin)
-			}
+	}
+	return c
+}
+
+// runs reads a set above its floor as distances: how many sequences are missing, then how many are there, and so on.
+type runs struct {
+	set    *Set
+	chunks []uint64 // that are left, ascending
+	from   uint64   // where the present run began
+	in     bool     // its sequences are in the set
+}
+
+func (s *Set) runs() *runs {
+	return &runs{set: s, chunks: slices.Sorted(maps.Keys(s.chunks)), from: s.floor}
+}
+
+// next gives the runs that end in the next chunk. It returns false if there is no such chunk.
+func (r *runs) next(give func(length uint64)) bool {
+	if len(r.chunks) == 0 {
+		return false
+	}
+	turn := func(at uint64) {
+		give(at - r.from)
+		r.from, r.in = at, !r.in
+	}
+	k := r.chunks[0]
+	r.chunks = r.chunks[1:]
+	c, end := r.set.chunks[k], (k+1)*chunkBits
+	for at := max(k*chunkBits, r.set.floor); at < end; {
+		differing := c[at%chunkBits/64]
+		if r.in {
+			differing = ^differing
+		}
+		if differing >>= at % 64; differing == 0 {
+			at += 64 - at%64
 			continue
 		}
-		for i := begin; i < next; i++ {
-			if has := c[i%chunkBits/64]>>(i%64)&1 != 0; has != in {
-				turn(i)
-			}
-		}
+		at += uint64(bits.TrailingZeros64(differing))
+		turn(at)
 	}
-	if in {
-		turn(next)
+	if r.in && (len(r.chunks) == 0 || r.chunks[0] != k+1) {
+		turn(end)
 	}
-	return list
+	return true
 }
 
 // setOf is the inverse of runs.

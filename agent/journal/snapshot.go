@@ -86,7 +86,7 @@ func Split(state []byte, size int) (parts [][]byte) {
 
 // smallFields returns the fields of a snapshot that are encoded at once.
 func (s *State) smallFields() *snapshot {
-	j := &snapshot{Version: Version, Floor: s.Finished.floor, Finished: s.Finished.runs(), Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
+	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}

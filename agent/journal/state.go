@@ -118,7 +118,7 @@ func NewState() *State {
 // Apply carries out one operation.
 func (s *State) Apply(op *Op) {
 	if s.encoder != nil {
-		s.encoder.preserve(op.Seq)
+		s.encoder.preserve(op)
 	}
 	switch op.Kind {
 	case Out:

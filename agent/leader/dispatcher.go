@@ -14,8 +14,8 @@ import (
 type dispatcher struct {
 	takes       []*taking // wait for a message to be read or heard of
 	parked      []*taking // found nothing, and wait for a new message
-	waiters     []waiter  // members that were told that there is nothing
-	waking      bool      // one was woken, and has not come yet
+	waiters     waiters
+	waking      bool // one was woken, and has not come yet
 	dispatching bool
 	timer       time.Time // when due looks next
 }
@@ -32,13 +32,6 @@ type taking struct {
 	got      []queue.Taken
 	reply    func(*Answer)
 	work     func()
-}
-
-// waiter is a member that wants to know when there is work.
-type waiter struct {
-	boot    string
-	accepts queue.Accepts
-	work    func()
 }
 
 const (
@@ -60,9 +53,9 @@ func (l *leader) take(r *Request, reply func(*Answer), work func()) {
 		return
 	}
 	l.waking = false
-	l.dropWaiter(r.Boot)
+	l.waiters.drop(r.Boot)
 	t := &taking{Take: *r.Take, boot: r.Boot, near: r.Near, park: r.Park, deadline: now.Add(l.m.o.Patience / 4), reply: reply, work: work}
-	t.TopUp = r.TopUp
+	t.TopUp, t.Accepts = r.TopUp, min(t.Accepts, queue.AcceptsShared)
 	if t.TopUp {
 		t.deadline = now.Add(topUpWait)
 		l.w.After(topUpWait, l.expireTakes)
@@ -74,6 +67,10 @@ func (l *leader) take(r *Request, reply func(*Answer), work func()) {
 	l.takes = append(l.takes, t)
 }
 
+// stalls says which kinds of takes have just found that their next job is not at hand. Others of that kind need not look: each look
+// may work off a step of a flood, and a large fleet's would add up to a long one.
+type stalls [queue.AcceptsShared + 1]bool
+
 // dispatch serves the takes that can be served. An answer to this agent can bring its next take at once; the loop picks that up.
 func (l *leader) dispatch(now time.Time) {
 	if l.dispatching {
@@ -81,10 +78,13 @@ func (l *leader) dispatch(now time.Time) {
 	}
 	l.dispatching = true
 	var waiting []*taking
+	var stuck stalls
 	for l.phase == serving && (len(l.takes) > 0 || len(waiting) == 0 && l.resumeParked(now)) {
 		t := l.takes[0]
 		l.takes[0], l.takes = nil, l.takes[1:]
-		if !l.attempt(t, now) {
+		if !stuck[t.Accepts] && l.attempt(t, now, &stuck) {
+			stuck = stalls{}
+		} else {
 			waiting = append(waiting, t)
 		}
 	}
@@ -104,7 +104,7 @@ func (l *leader) resumeParked(now time.Time) bool {
 }
 
 // attempt answers or parks a take. It returns false if the take has to wait.
-func (l *leader) attempt(t *taking, now time.Time) bool {
+func (l *leader) attempt(t *taking, now time.Time, stuck *stalls) bool {
 	if t.After > l.q.Known() && now.Before(t.until) {
 		return false // the member has stored something that is yet to be heard of
 	}
@@ -113,6 +113,7 @@ func (l *leader) attempt(t *taking, now time.Time) bool {
 	case len(t.got) > 0:
 		l.serve(t, dry)
 	case !dry:
+		stuck[t.Accepts] = true
 		return false // the next message is being read
 	case t.Sure:
 		l.makeSure(t, now)
@@ -183,8 +184,7 @@ func (l *leader) send(t *taking, a Answer) {
 	a.Taken = t.got
 	t.reply(l.answer(a))
 	if a.State == Dry {
-		l.dropWaiter(t.boot)
-		l.waiters = append(l.waiters, waiter{t.boot, t.Accepts, t.work})
+		l.waiters.add(t.boot, t.Accepts, t.work)
 		l.wake()
 	}
 }
@@ -192,7 +192,7 @@ func (l *leader) send(t *taking, a Answer) {
 // takeBack returns the messages of an answer that reached nobody: the agent ended while its take was parked.
 func (l *leader) takeBack(t *taking) {
 	l.returnUnused(t, t.got)
-	l.dropWaiter(t.boot)
+	l.waiters.drop(t.boot)
 	l.pump()
 }
 
@@ -258,13 +258,9 @@ func (l *leader) dismissTakes() {
 	}
 }
 
-func (l *leader) dropWaiter(boot string) {
-	l.waiters = slices.DeleteFunc(l.waiters, func(w waiter) bool { return w.boot == boot })
-}
-
 // wake tells one member that there is work.
 func (l *leader) wake() {
-	if l.phase != serving || l.listing || l.waking || l.dispatching || len(l.waiters) == 0 || len(l.takes) > 0 {
+	if l.phase != serving || l.listing || l.waking || l.dispatching || l.waiters.len() == 0 || len(l.takes) > 0 {
 		return
 	}
 	now := l.w.Now()
@@ -275,14 +271,12 @@ func (l *leader) wake() {
 	for weakest > queue.AcceptsAlone && !l.q.HasWorkFor(now, weakest) {
 		weakest--
 	}
-	i := slices.IndexFunc(l.waiters, func(w waiter) bool { return w.accepts <= weakest })
-	if i < 0 {
+	w := l.waiters.pop(weakest)
+	if w == nil {
 		return // the answers to their beats tell them
 	}
-	work := l.waiters[i].work
-	l.waiters = slices.Delete(l.waiters, i, i+1)
 	l.waking = true
-	work()
+	w.work()
 	l.w.After(wakeNext, func() {
 		if l.waking {
 			l.waking = false
@@ -293,7 +287,7 @@ func (l *leader) wake() {
 
 // wakeAll has every waiting member ask again, and so find the next leader.
 func (l *leader) wakeAll() {
-	for _, w := range l.waiters {
+	for w := l.waiters.pop(queue.AcceptsShared); w != nil; w = l.waiters.pop(queue.AcceptsShared) {
 		w.work()
 	}
 }

@@ -20,6 +20,8 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 	case d.Progress != nil:
 		l.noteProgress(d.Progress)
 		reply(l.answer(Answer{}))
+	case d.Jobs != nil && l.q.Indexing():
+		l.w.After(noticePause, l.unless(func() { l.do(d, reply) }))
 	case d.Jobs != nil:
 		l.tracked().Ask(d.Jobs, func(result []byte) { reply(l.answer(Answer{Jobs: result})) })
 	case d.Standings != nil:

@@ -77,7 +77,7 @@ const silentBeats = 5
 
 func (l *leader) reviewFleet(now time.Time) {
 	for _, boot := range l.fleet.expire(now.Add(-silentBeats * l.m.o.Beat)) {
-		l.dropWaiter(boot) // should it come back, the answer to its beat says that there is work
+		l.waiters.drop(boot) // should it come back, the answer to its beat says that there is work
 	}
 	l.fleet.fewest = math.MaxInt32
 	for _, p := range l.fleet.peers {

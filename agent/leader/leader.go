@@ -30,6 +30,8 @@ type leader struct {
 	ticks  int
 	ended  []func() // wait for a resignation
 
+	atChores bool // their next step is scheduled
+
 	writer
 	dispatcher
 	reader
@@ -194,6 +196,7 @@ func (l *leader) tick() {
 	for _, boot := range l.q.GiveUp(now) {
 		l.m.log.Warn("an agent has been silent for the queue's ack_wait: what it had is given to others", "boot", boot)
 	}
+	l.doChores()
 	l.reviewFleet(now)
 	l.commit(nil)
 	l.checkAnchor(now)
@@ -232,5 +235,22 @@ func (l *leader) define(def config.Queue) {
 	l.q.Define(def)
 	if l.ready() { // else it is about to be listed
 		l.list()
+		l.doChores()
 	}
+}
+
+// doChores lets the queue do its long work in steps, behind the events that arrive meanwhile. Each step waits until the journal has
+// the last one, or an urgent job's record would queue behind all of them.
+func (l *leader) doChores() {
+	if l.atChores || l.phase != serving || !l.q.Chores(l.w.Now()) {
+		return
+	}
+	l.atChores = true
+	next := l.unless(func() {
+		l.atChores = false
+		l.doChores()
+		l.commit(nil)
+		l.pump()
+	})
+	l.commit(func() { l.w.After(0, next) })
 }

@@ -44,8 +44,7 @@ func TestAFailedListingKeepsTheOrder(t *testing.T) {
 			w.has = append(w.has, &queue.Message{Seq: seq + 1, Line: "p0.a", Content: "text"})
 		}
 		l := leaderOf(w, journal.NewState())
-		l.q.Listed("p0.a", 2, 2)
-		l.q.Begin(w.Now(), 1, 2)
+		l.q.Begin(w.Now(), queue.NewListing(1, 2, map[string]int{"p0.a": 2}))
 		if reload {
 			l.q.Define(config.Queue{Levels: 1, OrderedKeys: true})
 		}
@@ -67,7 +66,7 @@ func TestAFailedListingKeepsTheOrder(t *testing.T) {
 }
 
 func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
-	const tenants = listStep + 1
+	const tenants = 4097
 	w, list := &listingWorld{}, &Listing{Ends: Ends{First: 1, Last: tenants}, Lines: map[string]int{}}
 	for i := range tenants {
 		list.Lines[fmt.Sprint("p0.t", i)] = 1
@@ -75,12 +74,13 @@ func TestALongListingTakesStepsAndSurvivesAReload(t *testing.T) {
 	l := leaderOf(w, journal.NewState())
 	l.list()
 	w.answer(list, nil)
-	if n := l.q.ListedSoFar(); n != listStep || l.q.HasListing() {
+	if n := l.q.Size(); n == 0 || n > 1024 || l.q.HasListing() {
 		t.Errorf("one step has taken in %d subjects", n)
 	}
 	l.q.Define(config.Queue{Levels: 2})
-	w.fire()
-	w.fire()
+	for l.listing {
+		w.fire()
+	}
 	if n := l.q.Size(); n != tenants {
 		t.Errorf("%d of %d are counted", n, tenants)
 	}
@@ -100,5 +100,29 @@ func TestQueuesShareAnAgentsReadAhead(t *testing.T) {
 	}
 	if alone := shares[0].Update(&pool, true); sum > agentwide.ReadAheadBytes || alone != backlog.DefaultLimit {
 		t.Errorf("50 busy queues get %d bytes, and one among idle ones %d", sum, alone)
+	}
+}
+
+func TestNoticesBehindAListingAreTakenInDespiteAFlood(t *testing.T) {
+	w, last := &listingWorld{}, uint64(0)
+	l := leaderOf(w, journal.NewState())
+	flood := func() {
+		for range 3 * noticeStep {
+			last++
+			l.stored(&queue.Message{Seq: last, Line: "p0.a"})
+		}
+	}
+	l.list()
+	flood()
+	w.answer(&Listing{Ends: Ends{First: 1}}, nil)
+	if n := l.q.Size(); n != noticeStep {
+		t.Errorf("one step has taken in %d notices", n)
+	}
+	for range 2 {
+		flood()
+		w.fire()
+	}
+	if l.listing || l.q.Known() != last {
+		t.Errorf("%d of %d are known; still listing: %t", l.q.Known(), last, l.listing)
 	}
 }

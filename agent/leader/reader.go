@@ -2,7 +2,6 @@ package leader
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -62,12 +61,17 @@ func (l *leader) stored(m *queue.Message) {
 		}
 		return
 	}
-	l.warnOf(m.Line)
-	l.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: m.Stored}, m.Plan)
-	l.newest = m
+	l.count(m)
 	if l.ready() {
 		l.pump()
 	}
+}
+
+// count tells the queue of a message that leaves no gap behind the known ones.
+func (l *leader) count(m *queue.Message) {
+	l.warnOf(m.Line)
+	l.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: m.Stored}, m.Plan)
+	l.newest = m
 }
 
 // oddSubjects bounds how many subjects are warned of.
@@ -82,87 +86,6 @@ func (l *leader) warnOf(subject string) {
 	l.m.odd[subject] = true
 	l.m.log.Warn("a message was published on a subject that names no level of the queue, or a key in a way of its own; it is delivered all the same",
 		"subject", subject, "level", a.Level, "key", a.Key)
-}
-
-const (
-	// listStep is how many subjects of a listing are taken in before other events get their turn.
-	listStep = 4096
-	// A listing looks so often, so far apart, whether the removal under way has ended. If it has not, the counts are too high
-	// until look notices.
-	removalPolls = 100
-	removalPoll  = 5 * time.Millisecond
-)
-
-// list lists the waiting messages anew. Nothing is handed out or removed meanwhile.
-func (l *leader) list() {
-	if l.listing {
-		return
-	}
-	l.listing, l.listed = true, l.w.Now()
-	l.askForListing(removalPolls)
-}
-
-func (l *leader) askForListing(polls int) {
-	if l.cleaning && polls > 0 {
-		l.w.After(removalPoll, l.unless(func() { l.askForListing(polls - 1) }))
-		return
-	}
-	l.w.List(func(list *Listing, err error) {
-		switch {
-		case l.stopped():
-		case errors.Is(err, ErrNoStream):
-			l.stop("the queue's stream does not exist")
-		case errors.Is(err, ErrForbidden):
-			l.giveUp(err.Error())
-		case err != nil:
-			l.listingFailed()
-		default:
-			l.takeListing(list, slices.Sorted(maps.Keys(list.Lines)), 0)
-		}
-	})
-}
-
-// listingFailed tries again after a pause. The last listing serves meanwhile; without one, nothing is handed out, because
-// new messages would overtake those that are not known.
-func (l *leader) listingFailed() {
-	l.noted = nil // the next listing has them
-	if !l.ready() || !l.q.HasListing() {
-		l.w.After(l.m.pause(), l.unless(func() { l.askForListing(removalPolls) }))
-		return
-	}
-	l.listing, l.relisting = false, true
-	l.w.After(l.m.pause(), l.unless(func() {
-		l.relisting = false
-		l.list()
-	}))
-	l.pump()
-}
-
-// takeListing takes in a listing from one of its subjects on.
-func (l *leader) takeListing(list *Listing, subjects []string, from int) {
-	if from != l.q.ListedSoFar() { // a new definition has discarded them
-		from = 0
-	}
-	end := min(from+listStep, len(subjects))
-	for _, subject := range subjects[from:end] {
-		l.warnOf(subject)
-		l.q.Listed(subject, list.Lines[subject], list.Last)
-	}
-	if end < len(subjects) {
-		l.w.After(0, l.unless(func() { l.takeListing(list, subjects, end) }))
-		return
-	}
-	l.q.Begin(l.w.Now(), list.First, list.Last)
-	l.listing, l.ends = false, list.Ends
-	noted := l.noted
-	l.noted = nil
-	for _, m := range noted {
-		l.stored(m)
-	}
-	if !l.ready() && !l.listing {
-		l.start()
-	}
-	l.pump()
 }
 
 // read has messages read that will be needed soon.

@@ -74,13 +74,12 @@ func TestNoTimerIsLong(t *testing.T) {
 func TestWhatOthersRemoveIsNoticed(t *testing.T) {
 	w := &still{ends: Ends{First: 6, Last: 9}}
 	l := leaderOf(w, journal.NewState())
-	l.q.Listed("p0.a", 5, 9)
-	l.q.Begin(w.Now(), 5, 9)
+	l.q.Begin(w.Now(), queue.NewListing(5, 9, map[string]int{"p0.a": 5}))
 	if l.look(); w.lists != 1 {
 		t.Error("the stream is not listed again")
 	}
 	l.listing = false
-	l.q.Begin(w.Now(), 6, 9)
+	l.q.Begin(w.Now(), queue.NewListing(6, 9, nil))
 	if l.look(); w.lists != 1 {
 		t.Error("it is listed again and again")
 	}
@@ -123,8 +122,7 @@ func TestFarAnswersAreBounded(t *testing.T) {
 		for seq := range uint64(3) {
 			w.has = append(w.has, &queue.Message{Seq: seq + 1, Line: "p0.a", Size: farBytes * 2 / 3, Content: "text"})
 		}
-		l.q.Listed("p0.a", 3, 3)
-		l.q.Begin(w.Now(), 1, 3)
+		l.q.Begin(w.Now(), queue.NewListing(1, 3, map[string]int{"p0.a": 3}))
 		l.take(&Request{Near: near, Take: &Take{Max: 3}}, func(a *Answer) { got = len(a.Taken) }, nil)
 		l.pump()
 		w.settle()

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -62,48 +61,7 @@ func TestBeatsOfAThousandAgents(t *testing.T) {
 	if full > 50*tenth && full > 50*ms {
 		t.Error("the cost of a beat grows with the fleet")
 	}
-}
-
-// A leader recovers 200,000 jobs that back off, and writes them into a snapshot, in short steps.
-func TestNoLongStepWithManyRetries(t *testing.T) {
-	if os.Getenv("FAIRLEAD_SLOW") == "" {
-		t.Skip("it bounds processor time; set FAIRLEAD_SLOW=1")
+	if timed() && full > 50*ms {
+		t.Error("beats take more than 50 ms a second")
 	}
-	jobs := scaletest.Size(200_000)
-	s, state := emptyScene(t), journal.NewState()
-	for i := range jobs {
-		m := s.srv.store(fmt.Sprint("p0.k", i%100))
-		state.Apply(&journal.Op{Kind: journal.Back, Seq: m.seq, Line: m.line, Attempt: 1, Until: epoch.Add(time.Hour), Why: "connection refused"})
-	}
-	state.Seen = journal.Mark{Seq: uint64(jobs), At: epoch}
-	record := journal.Record{Part: &journal.Part{Number: 1, Of: 1, Data: state.Encode()}}
-	if _, err := s.srv.append(s.srv.lastJ, record.Encode(nil)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.srv.append(s.srv.lastJ, journal.Beginning(s.srv.lastJ)); err != nil {
-		t.Fatal(err)
-	}
-	s.start(0)
-	m, aside := s.agents[0].member, time.Duration(0)
-	m.o.aside = func(work, done func()) {
-		aside += cpuTime(work)
-		done()
-	}
-	measure := func(what string, over func() bool) {
-		longest := time.Duration(0)
-		for !over() {
-			aside = 0
-			took := cpuTime(s.step)
-			longest = max(longest, took-aside)
-		}
-		scaletest.Report(t, "%s: %v", what, longest.Round(ms/100))
-		if longest > 50*ms {
-			t.Fail()
-		}
-	}
-	measure("recovery", m.Leads)
-	anchor := m.lead.log.Anchor()
-	m.lead.log.RequestSnapshot()
-	measure("snapshot", func() bool { return m.lead.log.Anchor() != anchor })
-	measure("idle", func() bool { return s.now > 20*sec })
 }

@@ -24,6 +24,7 @@ type simServer struct {
 	syncedJ func()
 
 	journalBytes int // its max_bytes; 0: none
+	served       int // messages that reads have brought
 }
 
 // simMessage is a message of the queue's stream.
@@ -187,6 +188,7 @@ func (v *simServer) read(r queue.Read) (list []*queue.Message, complete bool) {
 		case len(list) == r.Max:
 			return list, false
 		default:
+			v.served++
 			list = append(list, v.message(m))
 		}
 	}

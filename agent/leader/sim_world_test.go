@@ -16,6 +16,7 @@ type proc struct {
 	dead   bool
 	paused time.Duration // until when
 	mail   []func()
+	meter  func(step func()) // runs each step, unless nil
 }
 
 func (p *proc) run(f func()) {
@@ -23,6 +24,8 @@ func (p *proc) run(f func()) {
 	case p.dead:
 	case p.s.now < p.paused:
 		p.mail = append(p.mail, f)
+	case p.meter != nil:
+		p.meter(f)
 	default:
 		f()
 	}

@@ -28,7 +28,7 @@ func TestASlowReadKeepsTheOrder(t *testing.T) {
 	for _, arrives := range []bool{true, false} {
 		w := &slowWorld{}
 		l := leaderOf(w, journal.NewState())
-		l.q.Begin(w.Now(), 1, 0)
+		l.q.Begin(w.Now(), queue.NewListing(1, 0, nil))
 		for seq := uint64(1); seq <= 3; seq++ {
 			w.has = append(w.has, &queue.Message{Seq: seq, Line: "p0.a", Content: "text"})
 			l.Stored(&queue.Message{Seq: seq, Line: "p0.a"})
@@ -59,7 +59,7 @@ func TestASlowReadKeepsTheOrder(t *testing.T) {
 func TestLaggingNoticesCostNoListing(t *testing.T) {
 	w := &listingWorld{still: still{ends: Ends{First: 1, Last: 9}}}
 	l := leaderOf(w, journal.NewState())
-	l.q.Begin(w.Now(), 1, 0)
+	l.q.Begin(w.Now(), queue.NewListing(1, 0, nil))
 	l.look()
 	l.Stored(&queue.Message{Seq: 1, Line: "p0.a"})
 	w.fire()

@@ -18,6 +18,16 @@ type accounts struct {
 	stretch      journal.Instant // the oldest stretch of starts that has changed; 0: none
 	snoozed      journal.Instant // when the last snooze of a key ends
 	expiries     timers[string]  // one for each tenant in the ledger
+	lastSnoozed  []string        // keys, the latest first; for status where tenants are not told apart
+}
+
+// listedSnoozes bounds accounts.lastSnoozed.
+const listedSnoozes = 32
+
+func (a *accounts) noteSnooze(key string) {
+	if !slices.Contains(a.lastSnoozed, key) {
+		a.lastSnoozed = slices.Insert(a.lastSnoozed[:min(len(a.lastSnoozed), listedSnoozes-1)], 0, key)
+	}
 }
 
 // openAccounts takes over the ledger of the previous leader.
@@ -27,18 +37,27 @@ func (q *Queue) openAccounts() {
 		a := q.accountOf(key)
 		q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
 		q.accounts.expiries.add(q.timeOf(a.Expires), key)
+		if a.Snoozed > q.at {
+			q.accounts.noteSnooze(key)
+		}
 	}
 }
 
-// closeAccounts drops the accounts that say nothing any more. That needs no operation: the next leader drops them too.
-func (q *Queue) closeAccounts() {
-	for key, ok := q.accounts.expiries.take(q.now); ok; key, ok = q.accounts.expiries.take(q.now) {
+// closeAccounts drops some of the accounts that say nothing any more, and reports whether those were all. That needs no operation: the
+// next leader drops them too.
+func (q *Queue) closeAccounts() bool {
+	for range turnSteps {
+		key, ok := q.accounts.expiries.take(q.now)
+		if !ok {
+			return true
+		}
 		if expires := q.state.Ledger.Tenants[key].Expires; expires > q.at {
 			q.accounts.expiries.add(q.timeOf(expires), key)
 		} else {
 			delete(q.state.Ledger.Tenants, key)
 		}
 	}
+	return false
 }
 
 // writeAccounts appends an operation for each account that has changed.
@@ -70,7 +89,7 @@ func (q *Queue) save(t *tenant, key string, a journal.Account) {
 	if _, known := q.state.Ledger.Tenants[key]; !known {
 		q.accounts.expiries.add(q.timeOf(a.Expires), key)
 	}
-	q.state.Ledger.Use(key, &journal.Usage{Account: a})
+	q.state.Apply(&journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: a}})
 	q.accounts.changed[key] = true
 	q.reckon(t)
 }
@@ -88,8 +107,8 @@ func (q *Queue) reckon(t *tenant) {
 		next = a.Crashed.Add(crashMemory)
 	}
 	if next > q.at && (t.reminder <= q.at || next < t.reminder) {
-		t.reminder = next
-		q.refills.add(q.timeOf(next), t)
+		t.reminder, t.remindedIn = next, q.def.Levels
+		q.remind(t)
 	}
 }
 
@@ -192,7 +211,5 @@ func (q *Queue) snoozeKey(t *tenant, key string, delay time.Duration) {
 	q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
 	q.save(t, key, a)
 	q.refreshTenant(t)
-	if !q.keyed {
-		q.census.noteSnooze(key)
-	}
+	q.accounts.noteSnooze(key)
 }

@@ -1,9 +1,7 @@
 package queue
 
 import (
-	"container/heap"
 	"math"
-	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
@@ -13,11 +11,10 @@ import (
 // question costs in proportion to what has changed since the last one, however many tenants there are.
 type census struct {
 	marked   []*tenant
-	runnable []int    // by level: jobs that no limit of their tenant holds
-	bySize   ranking  // tenants that have jobs
-	byHeld   ranking  // tenants that a limit holds, by what waits
-	byAge    ranking  // tenants with runnable jobs, by the oldest one
-	snoozed  []string // the keys that were snoozed last, where tenants are not told apart
+	runnable []int            // by level: jobs that no limit of their tenant holds
+	bySize   ranking[*tenant] // tenants that have jobs
+	byHeld   ranking[*tenant] // tenants that a limit holds, by what waits
+	byAge    ranking[*tenant] // tenants with runnable jobs, by the oldest one
 	unkeyed  keyCount
 }
 
@@ -29,15 +26,13 @@ const (
 	rankings
 )
 
-// listedSnoozes bounds census.snoozed.
-const listedSnoozes = 32
-
 func newCensus(levels int) census {
 	return census{
 		runnable: make([]int, levels),
-		bySize:   ranking{which: sizeRanking},
-		byHeld:   ranking{which: heldRanking},
-		byAge:    ranking{which: ageRanking},
+		bySize:   ranking[*tenant]{which: sizeRanking},
+		byHeld:   ranking[*tenant]{which: heldRanking},
+		byAge:    ranking[*tenant]{which: ageRanking},
+		unkeyed:  keyCount{byKey: map[string]*countedKey{}},
 	}
 }
 
@@ -46,12 +41,6 @@ func (c *census) mark(t *tenant) {
 	if !t.marked {
 		t.marked = true
 		c.marked = append(c.marked, t)
-	}
-}
-
-func (c *census) noteSnooze(key string) {
-	if !slices.Contains(c.snoozed, key) {
-		c.snoozed = slices.Insert(c.snoozed[:min(len(c.snoozed), listedSnoozes-1)], 0, key)
 	}
 }
 
@@ -108,72 +97,4 @@ func (s *share) firstRunnable() (seq uint64) {
 		}
 	}
 	return seq
-}
-
-// standing is a tenant's place in a ranking.
-type standing struct {
-	score int64 // 0: it is not ranked
-	index int
-}
-
-// ranking is a heap of tenants: the highest score first, then by key.
-type ranking struct {
-	which   int
-	tenants []*tenant
-}
-
-func (r *ranking) set(t *tenant, score int64) {
-	s := &t.standings[r.which]
-	was := s.score
-	s.score = score
-	switch {
-	case was == score:
-	case was == 0:
-		heap.Push(r, t)
-	case score == 0:
-		heap.Remove(r, s.index)
-	default:
-		heap.Fix(r, s.index)
-	}
-}
-
-// top returns the first n tenants in order.
-func (r *ranking) top(n int) (list []*tenant) {
-	for len(list) < n && r.Len() > 0 {
-		list = append(list, heap.Pop(r).(*tenant))
-	}
-	for _, t := range list {
-		heap.Push(r, t)
-	}
-	return list
-}
-
-func (r *ranking) Len() int { return len(r.tenants) }
-
-func (r *ranking) Less(i, j int) bool {
-	a, b := r.tenants[i], r.tenants[j]
-	if x, y := a.standings[r.which].score, b.standings[r.which].score; x != y {
-		return x > y
-	}
-	return a.key < b.key
-}
-
-func (r *ranking) Swap(i, j int) {
-	r.tenants[i], r.tenants[j] = r.tenants[j], r.tenants[i]
-	r.tenants[i].standings[r.which].index = i
-	r.tenants[j].standings[r.which].index = j
-}
-
-func (r *ranking) Push(x any) {
-	t := x.(*tenant)
-	t.standings[r.which].index = len(r.tenants)
-	r.tenants = append(r.tenants, t)
-}
-
-func (r *ranking) Pop() any {
-	last := len(r.tenants) - 1
-	t := r.tenants[last]
-	r.tenants[last] = nil
-	r.tenants = r.tenants[:last]
-	return t
 }

@@ -17,7 +17,7 @@
 //
 // # Reading ahead
 //
-// Only a window of the messages is in memory; of the others it is known that they are there ([Queue.Listed], [Queue.Stored]).
+// Only a window of the messages is in memory; of the others it is known that they are there ([Queue.TakeIn], [Queue.Stored]).
 // [Queue.Reads] says what to read next and [Queue.Got] takes what was read. Nothing is owned by being read. Package backlog
 // chooses the reads and bounds their memory. A share whose turn comes while its message is still
 // being read keeps its turn: nobody is served before it.
@@ -37,6 +37,8 @@
 //     skipped. So is one that has to wait for its rate.
 //   - Where order matters, a message that is out, or waits to be tried again, holds up the rest of its share.
 //   - The same calls give the same decisions: there is no clock, no random number, no lock, and no order of a map.
+//   - No call but [New] and [Queue.Begin] visits all jobs or all tenants. Such work is done in steps: see [Queue.TakeIn],
+//     [Queue.Chores], [Queue.Due] and [Queue.Yielded].
 //   - Memory follows the window, the tenants that have messages, and what is in flight.
 //
 // # Non-guarantees

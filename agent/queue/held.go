@@ -64,7 +64,10 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	for _, t := range q.census.byHeld.top(tenants) {
 		list = append(list, *q.tenantHeld(t, q.tenantLimit(t)))
 	}
-	for _, key := range q.census.snoozed {
+	if q.keyed {
+		return list
+	}
+	for _, key := range q.accounts.lastSnoozed {
 		if h := q.snoozeHeld(key, q.jobs.Count(jobs.BackingOff)); h != nil && len(list) <= tenants {
 			list = append(list, *h)
 		}

@@ -91,25 +91,45 @@ func (q *Queue) Listen(now time.Time) {
 }
 
 // GiveUp takes back the messages of agents that have been silent for the queue's ack_wait. It counts as an attempt. Call it once
-// a second: it also does the queue's housekeeping.
+// a second: it also does the queue's housekeeping. What is too much for one step is left to [Queue.Chores].
 func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	q.advance(now)
-	for _, boot := range slices.Sorted(maps.Keys(q.heard)) {
-		if now.Sub(q.heard[boot]) <= q.def.AckWait {
+	if q.jobs.Loading() { // it is not known who has what
+		return nil
+	}
+	for boot, heard := range q.heard { // sorted below
+		if now.Sub(heard) <= q.def.AckWait {
 			continue
 		}
 		delete(q.heard, boot)
 		if q.jobs.Holds(boot) > 0 {
 			silent = append(silent, boot)
 		}
-		for seq := range q.jobs.HeldBy(boot) {
-			q.lose(seq, "its agent has died, or was cut off for "+q.def.AckWait.String())
-		}
 	}
-	q.closeAccounts()
+	slices.Sort(silent)
+	q.silent = append(q.silent, silent...)
+	q.Chores(now)
 	q.reviewIsolation()
 	q.recount()
 	return silent
+}
+
+// loseSilent takes back some of the messages of silent agents, and reports whether those were all. An agent that is heard again before
+// its turn keeps what it has.
+func (q *Queue) loseSilent() bool {
+	for left := turnSteps; len(q.silent) > 0; q.silent = q.silent[1:] {
+		if _, heard := q.heard[q.silent[0]]; heard {
+			continue
+		}
+		for seq := range q.jobs.HeldBy(q.silent[0]) {
+			if left == 0 {
+				return false
+			}
+			left--
+			q.lose(seq, "its agent has died, or was cut off for "+q.def.AckWait.String())
+		}
+	}
+	return true
 }
 
 // Adopt lets another run of an agent speak for a delivery from now on: its app has found it there. The token stays good. It returns
@@ -137,6 +157,9 @@ func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	}
 	q.decide(journal.Op{Kind: journal.Fence, Fence: fence})
 	q.advance(now)
+	for _, seq := range slices.Concat(slices.Sorted(maps.Keys(q.state.Out)), slices.Sorted(maps.Keys(q.state.Ledger.Revoked))) {
+		q.jobs.Get(seq) // it may not be indexed yet
+	}
 	for j := range q.inFlight() { // a clean hand-over leaves nothing out, so this is an attempt
 		if r, _ := q.delivery(j.Seq); r.Boot != boot || r.Token() == r.Delivery {
 			q.lose(j.Seq, "its consumer has died, or lost the lease of the queue")

@@ -117,7 +117,7 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 	for n := 0; n < len(isolated); n++ {
 		degree := isolated[n]
 		s := q.laneTurn(degree)
-		if s == nil || !accepts.Allows(degree) {
+		if s == nil || !accepts.Allows(degree) || q.overdueAt(s.level) {
 			continue
 		}
 		seq := s.jobs.NextReady(degree, 0)

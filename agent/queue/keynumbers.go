@@ -4,28 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
-	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
 )
-
-// keyCount is the jobs of each key in a queue that does not tell tenants apart, and so keeps no index of them.
-type keyCount struct {
-	byKey   map[string]*KeyNumbers
-	largest []*KeyNumbers
-	expires journal.Instant
-}
-
-// A count of more than smallCount subjects and jobs is shared by all who ask within countLife.
-const (
-	smallCount = 4096
-	countLife  = 5 * time.Second
-)
-
-func (k *KeyNumbers) size() int { return k.Waiting + k.InFlight + k.Later }
 
 // largestKeys returns the n keys with the most jobs, and how many keys have any.
 func (q *Queue) largestKeys(n int) (keys []string, total int) {
@@ -35,53 +18,18 @@ func (q *Queue) largestKeys(n int) (keys []string, total int) {
 		}
 		return keys, q.census.bySize.Len()
 	}
-	c := &q.census.unkeyed
-	if small := len(q.waiting.bySubject)+len(q.state.Out)+len(q.state.Back) <= smallCount; small || c.expires <= q.at {
-		if *c = q.countKeys(); !small {
-			c.expires = q.at.Add(countLife)
-		}
+	for _, k := range q.census.unkeyed.bySize.top(n) {
+		keys = append(keys, k.key)
 	}
-	for _, k := range c.largest[:min(len(c.largest), max(n, 0))] {
-		keys = append(keys, k.Key)
-	}
-	return keys, len(c.largest)
-}
-
-func (q *Queue) countKeys() keyCount {
-	c := keyCount{byKey: make(map[string]*KeyNumbers, len(q.waiting.bySubject))}
-	of := func(subject string) *KeyNumbers {
-		key := AddressOf(&q.def, subject).Key
-		k := c.byKey[key]
-		if k == nil {
-			k = &KeyNumbers{Key: key}
-			c.byKey[key], c.largest = k, append(c.largest, k)
-		}
-		return k
-	}
-	for subject, n := range q.waiting.bySubject { // sorted below
-		if n > 0 {
-			of(subject).Waiting += n
-		}
-	}
-	for j := range q.inFlight() {
-		of(q.subjectOf(j.Seq)).InFlight++
-	}
-	for _, b := range q.state.Back {
-		if b.Final != "" || q.instant(b.Until) > q.at {
-			of(b.Line).Later++
-		} else {
-			of(b.Line).Waiting++
-		}
-	}
-	slices.SortFunc(c.largest, func(a, b *KeyNumbers) int { return cmp.Or(b.size()-a.size(), cmp.Compare(a.Key, b.Key)) })
-	return c
+	return keys, q.census.unkeyed.bySize.Len()
 }
 
 // keyNumbers returns the figures of a key, in a queue in which so many jobs could start.
 func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	k := KeyNumbers{Key: key}
 	if counted := q.census.unkeyed.byKey[key]; counted != nil {
-		if k = *counted; q.accountOf(key).Snoozed <= q.at {
+		k.Waiting, k.InFlight, k.Later = counted.waiting, counted.inFlight, counted.later
+		if q.accountOf(key).Snoozed <= q.at {
 			k.Runnable = k.Waiting
 		}
 	} else if t := q.tenants[key]; t != nil && q.keyed {

@@ -1,123 +1,148 @@
 package queue
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/mapcursor"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// subjectCounts counts messages that were never handed out in the ways that lines do not.
-type subjectCounts struct {
-	subjects  int            // listed so far
-	odd       int            // on subjects that no publisher of Fairlead's writes
-	bySubject map[string]int // only where tenants are not told apart
+// Listing is how many messages a stream has on each subject, finished and running ones included. Make one with [NewListing].
+type Listing struct {
+	first, last uint64
+	counts      map[string]int
+	subjects    []string // sorted
 }
 
-func (q *Queue) count(c *subjectCounts, subject string, n int) {
-	if AddressOf(&q.def, subject).Odd {
-		c.odd += n
-	}
-	if q.keyed {
-		return
-	}
-	if c.bySubject == nil {
-		c.bySubject = map[string]int{}
-	}
-	c.bySubject[subject] += n
-	if c.bySubject[subject] == 0 {
-		delete(c.bySubject, subject)
-	}
+// NewListing prepares the listing of a stream with these ends. It sorts the subjects, so a leader calls it beside its goroutine.
+func NewListing(first, last uint64, counts map[string]int) *Listing {
+	return &Listing{first: first, last: last, counts: counts, subjects: slices.Sorted(maps.Keys(counts))}
 }
 
-// Listed notes that a subject has count messages up to a sequence, finished and running ones included. Call it once for each subject
-// of a listing and then [Queue.Begin], and neither take nor clean in between. Shares and read-ahead survive a listing.
-func (q *Queue) Listed(subject string, count int, upTo uint64) {
-	l := q.lineOf(subject)
-	q.backlog.List(l, count, upTo)
-	q.count(&q.listing, subject, count)
-	q.listing.subjects++
-	if s := shareOfLine(l); !s.awake {
-		q.refresh(s)
-	}
+// Subjects returns the subjects in order. Do not change the slice.
+func (l *Listing) Subjects() []string { return l.subjects }
+
+// intake is how far a listing has been taken in. Each stage does a bounded amount of work, and reports whether it is complete.
+type intake struct {
+	*Listing
+	stages []func() (complete bool)
 }
 
-// ListedSoFar returns how many subjects the listing under way has. [Queue.Define] discards them.
-func (q *Queue) ListedSoFar() int { return q.listing.subjects }
-
-// Begin completes the listing of a stream with these ends, and replaces the last one. What an operator has removed counts as purged.
-func (q *Queue) Begin(now time.Time, first, last uint64) {
-	for _, state := range []jobs.State{jobs.Running, jobs.Revoking, jobs.Ready, jobs.BackingOff, jobs.GivenUp} {
-		q.finishBelow(state, first)
+// TakeIn does one step of replacing the queue's counts with those of a listing, and reports whether it was the last one. What an
+// operator has removed counts as purged. Shares and read-ahead survive a listing.
+//
+// Between two steps, jobs may be settled and removed, and the definition may change. Takes, cleaning and [Queue.Stored] have to wait.
+func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
+	in := &q.intake
+	if in.Listing != list {
+		*in = intake{list, q.stagesOf(list)}
 	}
-	q.state.Finished.Raise(first)
-	q.state.Remains.Drop(first)
-	q.swept = max(q.swept, first)
-	notWaiting := func(subject string, count int) {
-		q.backlog.List(q.lineOf(subject), -count, last)
-		q.count(&q.listing, subject, -count)
+	for len(in.stages) > 0 && in.stages[0]() {
+		in.stages = in.stages[1:]
 	}
-	for subject, count := range q.state.Remains.Lines() {
-		notWaiting(subject, count)
+	if done = len(in.stages) == 0; done {
+		*in = intake{}
+		q.backlog.Commit()
 	}
-	inHand := map[string]int{} // summed up first: there are far fewer subjects than jobs
-	for _, r := range q.state.Out {
-		inHand[r.Line]++
-	}
-	for _, b := range q.state.Back {
-		inHand[b.Line]++
-	}
-	for subject, count := range inHand { // counts only
-		notWaiting(subject, count)
-	}
-	q.waiting, q.listing = q.listing, subjectCounts{}
-	q.backlog.Commit(q.state.Finished.Floor(), last, q.state.Begins)
 	q.Due(now)
+	return done
 }
 
-// finishBelow finishes the jobs in a state that the stream no longer has.
-func (q *Queue) finishBelow(state jobs.State, first uint64) {
-	var gone []uint64
-	for j := range q.jobs.Ascend(state, 0) {
-		if j.Seq >= first {
-			break
+// Begin takes in a listing all at once.
+func (q *Queue) Begin(now time.Time, list *Listing) {
+	for done := false; !done; {
+		done = q.TakeIn(now, list)
+	}
+}
+
+func (q *Queue) stagesOf(list *Listing) []func() bool {
+	return []func() bool{
+		q.loadJobs,
+		func() bool { return q.finishBelow(list.first) },
+		func() bool { return q.openListing(list) },
+		q.recountListed(list),
+		// In the order in which a message passes through them, so that none slips by.
+		q.recountUnlisted(list, q.waitingSubjects),
+		q.recountUnlisted(list, q.jobs.Subjects),
+		q.recountUnlisted(list, q.state.Remains.Subjects),
+	}
+}
+
+// finishBelow finishes some of the jobs that the stream no longer has, and reports whether those were all.
+func (q *Queue) finishBelow(first uint64) bool {
+	left := turnSteps
+	for _, state := range []jobs.State{jobs.Running, jobs.Revoking, jobs.Ready, jobs.BackingOff, jobs.GivenUp} {
+		for j := range q.jobs.Ascend(state, 0) {
+			if j.Seq >= first || left == 0 {
+				break
+			}
+			if !q.state.Finished.Has(j.Seq) { // a cancelled one only holds its slot
+				q.finish(j.Seq, journal.Purged)
+				left--
+			}
 		}
-		if !q.state.Finished.Has(j.Seq) { // a cancelled one only holds its slot
-			gone = append(gone, j.Seq)
+	}
+	return left > 0
+}
+
+// openListing forgets the messages below the stream's first one.
+func (q *Queue) openListing(list *Listing) bool {
+	q.state.Finished.Raise(list.first)
+	q.swept = max(q.swept, list.first)
+	q.backlog.Open(q.state.Finished.Floor(), list.last, q.state.Begins)
+	return q.state.Remains.Drop(list.first)
+}
+
+func (q *Queue) recountListed(list *Listing) func() bool {
+	subjects := list.subjects
+	return func() bool {
+		n := min(len(subjects), turnSteps)
+		for _, subject := range subjects[:n] {
+			q.recountSubject(subject, list.counts[subject])
 		}
-	}
-	for _, seq := range gone {
-		q.finish(seq, journal.Purged)
-	}
-}
-
-// HasListing reports whether a listing was completed under the present definition. Until then nothing may be taken or evicted.
-func (q *Queue) HasListing() bool { return q.backlog.Listed() }
-
-// Saw notes the newest message that is known.
-func (q *Queue) Saw(at journal.Mark) {
-	if at.Seq > q.state.Seen.Seq {
-		q.state.Seen = at
+		subjects = subjects[n:]
+		return len(subjects) == 0
 	}
 }
 
-// Stored notes a new message, behind all others, and the plan that it names for its tenant; "" is none.
-func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
-	q.Saw(at)
-	q.learn(subject, at.Seq, plan)
-	if at.Seq <= q.Known() {
-		return
+// recountUnlisted returns the stage that finds subjects of which the queue knows messages, and the stream has none.
+func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[string]) func() bool {
+	var cursor *mapcursor.Cursor[string]
+	return func() (complete bool) {
+		if cursor == nil {
+			cursor = known()
+		}
+		var unlisted []string
+		for i := 0; i < turnSteps && !complete; i++ {
+			subject, ok := cursor.Next()
+			if complete = !ok; ok && list.counts[subject] == 0 {
+				unlisted = append(unlisted, subject)
+			}
+		}
+		slices.Sort(unlisted)
+		for _, subject := range unlisted {
+			q.recountSubject(subject, 0)
+		}
+		return complete
 	}
+}
+
+// recountSubject derives how many messages of a subject wait from how many are stored. Whatever becomes of them during a listing only
+// moves them between the terms of that sum, so a subject can be recounted at any step, and more than once.
+func (q *Queue) recountSubject(subject string, stored int) {
 	l := q.lineOf(subject)
 	before := l.Waiting()
-	q.backlog.Stored(l, at.Seq)
-	q.count(&q.waiting, subject, l.Waiting()-before)
-	s := shareOfLine(l)
-	q.census.mark(s.tenant)
-	if !s.awake {
-		q.refresh(s)
+	if !q.keyed {
+		before = q.waiting.bySubject[subject]
 	}
+	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - before
+	q.count(subject, change)
+	q.backlog.Recount(l, change, stored > 0)
 }
 
-// Known returns the newest sequence that the queue knows of.
-func (q *Queue) Known() uint64 { return q.backlog.Known() }
+// HasListing reports whether a listing was completed under the present definition, and no other one is replacing its counts. Otherwise
+// nothing may be taken or evicted.
+func (q *Queue) HasListing() bool { return q.backlog.Listed() }

@@ -32,9 +32,9 @@ type Queue struct {
 
 	backlog *backlog.Backlog
 	waiting subjectCounts
-	listing subjectCounts // replaces waiting when the listing under way is complete
-	swept   uint64        // messages in memory up to it may have been removed
-	yielded bool          // see Yielded
+	intake  intake
+	swept   uint64 // messages in memory up to it may have been removed
+	yielded bool   // see Yielded
 
 	shares  map[shareKey]*share
 	tenants map[string]*tenant
@@ -48,7 +48,7 @@ type Queue struct {
 	ceiling  ceiling
 	opens    journal.Instant // no job starts before; see reckonQueue
 	accounts accounts
-	refills  timers[*tenant] // tenants that have to wait, and until when
+	refills  []timers[*tenant] // tenants that have to wait, by their highest level
 
 	look   int            // how much litter there has to be for a look at it
 	peak   int            // the most messages that were unfinished at a time since the last removal of a level
@@ -64,6 +64,7 @@ type Queue struct {
 	givenUp []uint64                  // given up, and not yet fetched by GivenUp
 
 	heard   map[string]time.Time        // when each agent's run was heard last
+	silent  []string                    // runs whose jobs are being taken back
 	paused  bool                        // the whole queue
 	pauses  map[string]bool             // tenants
 	weights map[string]fairshare.Weight // set by operators
@@ -74,14 +75,17 @@ type shareKey struct {
 	key   string
 }
 
-// New returns a queue in which nothing is known to wait: see [Queue.Listed]. The state is the queue's from now on. now is when the
+// New returns a queue in which nothing is known to wait: see [Queue.TakeIn]. The state is the queue's from now on. now is when the
 // runs of agents that have messages count as heard last.
 func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 	q := &Queue{state: state, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
 	q.at = q.origin
-	q.jobs = jobs.New(state, func(subject string) *jobs.Group { return &shareOfLine(q.lineOf(subject)).jobs }, q.instant)
+	q.jobs = jobs.New(state, host{q})
 	q.openAccounts()
 	q.Define(def)
+	for j := range q.Jobs().Ascend(jobs.GivenUp, 0) {
+		q.givenUp = append(q.givenUp, j.Seq)
+	}
 	for j := range q.inFlight() {
 		r, _ := q.delivery(j.Seq)
 		q.heard[r.Boot] = now
@@ -94,7 +98,7 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 	return q
 }
 
-// Define changes the definition. The waiting messages have to be listed again.
+// Define changes the definition. The waiting messages have to be listed again, and many jobs leave [Queue.Chores].
 func (q *Queue) Define(def config.Queue) {
 	q.def = def
 	q.keyed = def.KeysApart()
@@ -110,10 +114,10 @@ func (q *Queue) Forget() {
 		known = q.Known()
 	}
 	q.backlog = backlog.New(host{q}, q.keyed, known)
-	q.waiting, q.listing = subjectCounts{}, subjectCounts{}
+	q.waiting, q.intake = subjectCounts{bySubject: map[string]int{}}, intake{}
 	q.shares, q.tenants, q.full = map[shareKey]*share{}, map[string]*tenant{}, 0
 	q.fetched, q.missing, q.size = map[uint64]*Message{}, nil, 0
-	q.loadJobs()
+	q.resetJobs()
 }
 
 // Definition returns the definition that the queue follows.

@@ -20,9 +20,6 @@ var unread = &Message{Size: returnedBytes / returnedAhead}
 
 // readAgain reads the next messages of each share that came back, as long as there is room: very many can come back at once.
 func (q *Queue) readAgain() (reads []Read) {
-	if q.overdue() { // it is not known yet which ones come first
-		return nil
-	}
 	read := func(seq uint64) {
 		if q.fetched[seq] == nil && q.isReady(seq) {
 			q.fetch(seq, unread)
@@ -40,6 +37,9 @@ func (q *Queue) readAgain() (reads []Read) {
 		reads = append(reads, Read{From: q.sizing, Max: 1})
 	}
 	q.sizing = 0
+	if q.overdue() { // it is not known yet which ones come first
+		return reads
+	}
 	limit := min(returnedBytes, q.backlog.Limit())
 	most := min(returnedMessages, limit/cmp.Or(q.usual, returnedGuess))
 	for len(q.missing) > 0 && len(q.fetched) < most && q.size < limit {

@@ -38,7 +38,7 @@ func (q *Queue) cancelled(seq uint64) bool {
 
 // revoking reports whether a job that has a slot was cancelled or has timed out.
 func (q *Queue) revoking(seq uint64) bool {
-	return q.jobs.Count(jobs.Revoking) > 0 && q.jobs.Get(seq).State == jobs.Revoking
+	return (q.jobs.Count(jobs.Revoking) > 0 || q.jobs.Loading()) && q.jobs.Get(seq).State == jobs.Revoking
 }
 
 // delivery returns the attempt of a job that has a slot.

@@ -56,6 +56,7 @@ func (q *Queue) shareOf(level int, key string) *share {
 	t.shares = append(t.shares, s)
 	slices.SortFunc(t.shares, func(a, b *share) int { return a.level - b.level })
 	q.shares[k] = s
+	q.remind(t)
 	return s
 }
 
@@ -70,6 +71,7 @@ func (q *Queue) idle(s *share) {
 		}
 	}
 	for _, l := range s.lines {
+		q.count(l.Name, -l.Waiting()) // below zero if somebody else has removed messages
 		q.backlog.Drop(l)
 	}
 	delete(q.shares, shareKey{s.level, s.key})

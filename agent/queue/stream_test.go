@@ -46,7 +46,7 @@ func newStream(t tb, def config.Queue) *stream {
 	state := journal.NewState()
 	state.Finished.Raise(1)
 	s.q = New(def, state, s.now)
-	s.q.Begin(s.now, 1, 0)
+	s.list()
 	return s
 }
 
@@ -82,19 +82,14 @@ func (s *stream) restart() {
 }
 
 // list tells the queue what is there, as a new leader does.
-func (s *stream) list() {
+func (s *stream) list() { s.q.Begin(s.now, s.listing()) }
+
+func (s *stream) listing() *Listing {
 	counts := map[string]int{}
-	var lines []string
 	for _, m := range s.messages {
-		if counts[m.Line]++; counts[m.Line] == 1 {
-			lines = append(lines, m.Line)
-		}
+		counts[m.Line]++
 	}
-	slices.Sort(lines)
-	for _, line := range lines {
-		s.q.Listed(line, counts[line], s.last)
-	}
-	s.q.Begin(s.now, 1, s.last)
+	return NewListing(1, s.last, counts)
 }
 
 // fill answers all reads, until there are none.

@@ -41,16 +41,17 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 // [Queue.HasWorkFor]. The take must end after an isolated job.
 func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	q.advance(now)
-	if q.overdue() {
-		q.fireTimers()
-	}
-	if q.paused || !q.room() || q.overdue() {
+	if q.paused || !q.room() {
 		return Taken{}, false
 	}
 	if _, heard := q.heard[t.Boot]; !heard { // it was given up while its take waited
 		q.heard[t.Boot] = now
 	}
 	s, m, degree := q.choose(t.Accepts)
+	if m == nil && q.overdue() {
+		q.fireTimers()
+		s, m, degree = q.choose(t.Accepts)
+	}
 	if t.Accepts != AcceptsAlone {
 		q.considerDrain(t.Boot)
 	}
@@ -156,7 +157,7 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 func (q *Queue) peek(now time.Time) (*share, *Message) {
 	for steps := 0; ; steps++ {
 		level, ok := q.nextLevel()
-		if !ok {
+		if !ok || q.overdueAt(level) {
 			return nil, nil
 		}
 		s := q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]

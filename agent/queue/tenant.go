@@ -16,12 +16,16 @@ type tenant struct {
 
 	opens       journal.Instant // no job starts before; see reckon
 	reminder    journal.Instant // of its earliest timer
+	remindedIn  int             // the highest level that has this timer
 	quarantined bool            // its jobs run alone, one at a time in each level
 	capped      bool            // it has as many jobs in flight as it may; see recap
 
 	marked    bool // see census
 	standings [rankings]standing
 }
+
+func (t *tenant) name() string                   { return t.key }
+func (t *tenant) standingIn(which int) *standing { return &t.standings[which] }
 
 // sum adds up a count over the tenant's levels.
 func (t *tenant) sum(count func(*jobs.Counts) int) (n int) {

@@ -2,8 +2,7 @@ package queue
 
 import (
 	"iter"
-	"maps"
-	"slices"
+	"math"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
@@ -26,29 +25,11 @@ type Transition struct {
 // Observe has f called after every change of a job, and after each new version of an id. f must not change the queue.
 func (q *Queue) Observe(f func(Transition)) { q.observer = f }
 
-// Jobs returns the table of the jobs that have left the backlog and have not ended. Do not change it.
-func (q *Queue) Jobs() *jobs.Table { return q.jobs }
-
-// JobsOf returns up to most sequences above after of a tenant's jobs in a state, ascending. Where tenants are not told apart, it has to
-// pass over the jobs of the others.
-func (q *Queue) JobsOf(key string, state jobs.State, after uint64, most int) (seqs []uint64) {
-	t := q.tenantOf(key)
-	if t == nil {
-		return nil
-	}
-	for _, s := range t.shares {
-		end := len(seqs) + most
-		for seq := range s.jobs.Ascend(state, after) {
-			if len(seqs) >= end {
-				break
-			}
-			if q.keyOf(s, q.subjectOf(seq)) == key {
-				seqs = append(seqs, seq)
-			}
-		}
-	}
-	slices.Sort(seqs)
-	return seqs[:min(len(seqs), most)]
+// Jobs returns the table of the jobs that have left the backlog and have not ended. Do not change it. It completes the table first, which
+// is a long step while the queue is [Queue.Indexing].
+func (q *Queue) Jobs() *jobs.Table {
+	q.jobs.Load(math.MaxInt)
+	return q.jobs
 }
 
 // decide carries out an operation, and keeps it for the journal. The caller refreshes the share.
@@ -89,31 +70,40 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	}
 }
 
-// loadJobs builds the table and the scheduler from the state. There must be no shares yet.
-func (q *Queue) loadJobs() {
+// resetJobs begins to build the table and the scheduler from the state. There must be no shares yet.
+func (q *Queue) resetJobs() {
 	q.sched = newScheduler(&q.def)
 	q.isolation.reset(q.def.Levels)
 	q.census = newCensus(q.def.Levels)
 	q.usage.reset(q.at, q.def.Levels)
-	q.refills, q.givenUp = timers[*tenant]{}, nil
-	q.jobs.Load(q.at, q.def.Levels)
-	for j := range q.inFlight() {
-		s := shareOfJob(j)
-		weight, _ := q.given(s.tenant)
-		q.sched.resume(q.elapsed(), s, weight)
-		q.usage.resume(q.at, s.level, q.keyOf(s, q.subjectOf(j.Seq)))
-		q.recap(s.tenant)
+	q.refills = make([]timers[*tenant], q.def.Levels)
+	q.jobs.Reset(q.at, q.def.Levels)
+	q.loadJobs()
+}
+
+func (h host) GroupOf(subject string) *jobs.Group  { return &shareOfLine(h.lineOf(subject)).jobs }
+func (h host) Instant(t time.Time) journal.Instant { return h.instant(t) }
+
+func (h host) Moved(subject string, from, to jobs.State) {
+	if h.keyed {
+		return
 	}
-	if !q.keyed {
-		for _, key := range slices.Sorted(maps.Keys(q.state.Ledger.Tenants)) {
-			if q.accountOf(key).Snoozed > q.at {
-				q.census.noteSnooze(key)
-			}
-		}
+	var change tally
+	change.add(from, -1)
+	change.add(to, 1)
+	h.census.unkeyed.add(AddressOf(&h.def, subject).Key, change)
+}
+
+// Loaded counts a job that was started under an earlier leader or definition.
+func (h host) Loaded(j *jobs.Job) {
+	if !j.State.HasSlot() {
+		return
 	}
-	for j := range q.jobs.Ascend(jobs.GivenUp, 0) {
-		q.givenUp = append(q.givenUp, j.Seq)
-	}
+	s := shareOfJob(j)
+	weight, _ := h.given(s.tenant)
+	h.sched.resume(h.elapsed(), s, weight)
+	h.usage.resume(h.at, s.level, h.keyOf(s, j.Subject))
+	h.recap(s.tenant)
 }
 
 // inFlight yields the jobs that have a slot.
@@ -153,82 +143,4 @@ func (q *Queue) tenantOf(key string) *tenant {
 		key = ""
 	}
 	return q.tenants[key]
-}
-
-// instant converts a time to the leader's clock: the wall time at which it began, and monotonic from there.
-func (q *Queue) instant(t time.Time) journal.Instant {
-	if t.IsZero() {
-		return 0
-	}
-	return q.origin.Add(t.Sub(q.began))
-}
-
-// timeOf is the inverse of instant.
-func (q *Queue) timeOf(i journal.Instant) time.Time {
-	if i == 0 {
-		return time.Time{}
-	}
-	return q.began.Add(i.Sub(q.origin))
-}
-
-func (q *Queue) elapsed() time.Duration { return q.at.Sub(q.origin) }
-
-// Due tells the queue what time it is: backoffs, snoozes and time limits end, and rates allow more. It returns when to call it next; the
-// zero time is never.
-func (q *Queue) Due(now time.Time) time.Time {
-	q.advance(now)
-	if q.overdue() {
-		return q.now.Add(overduePause)
-	}
-	var next journal.Instant
-	for _, at := range [...]journal.Instant{q.jobs.NextDue(), q.instant(q.refills.next()), q.opens} {
-		if at > q.at && (next == 0 || at < next) {
-			next = at
-		}
-	}
-	return q.timeOf(next)
-}
-
-// overduePause is the time between two steps through jobs that fell due together.
-const overduePause = time.Millisecond
-
-// advance moves the clock. Timers are only set for the future, so nothing falls due unless it moves.
-func (q *Queue) advance(now time.Time) {
-	if !now.After(q.now) {
-		return
-	}
-	q.now, q.at = now, q.instant(now)
-	q.fireTimers()
-}
-
-// overdue reports whether fireTimers has left jobs for its next call. Nothing starts until then, because one of them may come first.
-func (q *Queue) overdue() bool {
-	due := q.jobs.NextDue()
-	return due != 0 && due <= q.at
-}
-
-// fireTimers handles the tenants whose time has come, and at most turnSteps such jobs.
-func (q *Queue) fireTimers() {
-	now := q.now
-	for range turnSteps {
-		j := q.jobs.Advance(q.at)
-		if j == nil {
-			break
-		}
-		from := jobs.BackingOff
-		if j.State == jobs.Revoking {
-			from = jobs.Running
-			q.announce(j.Seq)
-		}
-		q.refresh(shareOfJob(j))
-		if q.observer != nil {
-			q.observer(Transition{Seq: j.Seq, From: from, To: j.State, At: now})
-		}
-	}
-	for t, ok := q.refills.take(now); ok; t, ok = q.refills.take(now) {
-		if t.reminder <= q.at && len(t.shares) > 0 {
-			q.reckon(t)
-			q.refreshTenant(t)
-		}
-	}
 }

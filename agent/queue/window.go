@@ -2,7 +2,7 @@ package queue
 
 import "github.com/fairlead/fairlead/agent/internal/backlog"
 
-// turnSteps bounds how many expired messages and outdated turns one look for the next message passes.
+// turnSteps bounds how many items of one kind a call handles: expired messages, outdated turns, timers, subjects of a listing.
 const turnSteps = 1024
 
 // Read says what to read from the stream: messages that a filter covers, in order, from a sequence on; or, without a filter, the
@@ -18,12 +18,11 @@ type Read struct {
 	ahead *backlog.Read // nil: of a returned message
 }
 
-// host is the queue as its backlog sees it.
+// host is the queue as its backlog and its table of jobs see it.
 type host struct{ *Queue }
 
 func (h host) LineOf(subject string) *backlog.Line { return h.lineOf(subject) }
 func (h host) Changed(l *backlog.Line)             { h.refresh(shareOfLine(l)) }
-func (h host) Recounted(l *backlog.Line)           { h.census.mark(shareOfLine(l).tenant) }
 
 func shareOfLine(l *backlog.Line) *share { return l.Owner.(*share) }
 func messageOf(m *backlog.Item) *Message { return m.Value.(*Message) }
@@ -112,7 +111,7 @@ func (q *Queue) waitingAt(level int) (n int) {
 func (q *Queue) left(l *backlog.Line, m *Message) {
 	q.backlog.Left(l, m.Seq)
 	if m.Seq <= q.Known() {
-		q.count(&q.waiting, m.Line, -1)
+		q.count(m.Line, -1)
 	}
 }
 

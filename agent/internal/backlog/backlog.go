@@ -1,6 +1,10 @@
 package backlog
 
-import "container/list"
+import (
+	"container/list"
+
+	"github.com/fairlead/fairlead/agent/internal/mapcursor"
+)
 
 // Window and DefaultLimit bound the read-ahead of one queue, in messages and in bytes.
 const (
@@ -22,10 +26,8 @@ type Host interface {
 	LineOf(subject string) *Line
 	// Waits reports whether a sequence was neither handed out nor finished.
 	Waits(seq uint64) bool
-	// Changed is called when a line may have another first message, or none. It may pop from the line, and drop it.
+	// Changed is called when a line may have another count or first message, or none. It may pop from the line, and drop it.
 	Changed(*Line)
-	// Recounted is called, in no particular order, when a listing changes a line's count. It must not call the backlog.
-	Recounted(*Line)
 }
 
 // Backlog is the waiting messages of one queue. Make one with [New].
@@ -37,10 +39,11 @@ type Backlog struct {
 	byClass map[string]*Class
 	lines   map[string]*Line
 
-	known    uint64 // the newest message that is known to be stored
-	listedTo uint64 // the end of the stream in the last complete listing
-	listed   bool   // there is one
-	floor    uint64 // nothing below it waits
+	known    uint64            // the newest message that is known to be stored
+	listedTo uint64            // the end of the stream in the last listing
+	listed   bool              // it is complete
+	floor    uint64            // nothing below it waits
+	begins   map[string]uint64 // see Open
 
 	limit    int // in bytes
 	buffered int // messages in memory
@@ -75,6 +78,9 @@ func (b *Backlog) Line(name string) *Line { return b.lines[name] }
 
 // Lines returns the number of lines.
 func (b *Backlog) Lines() int { return len(b.lines) }
+
+// Names walks through the names of the lines.
+func (b *Backlog) Names() *mapcursor.Cursor[string] { return mapcursor.Over(b.lines) }
 
 // Bytes returns the size of the messages in memory.
 func (b *Backlog) Bytes() int { return b.bytes }

@@ -45,8 +45,6 @@ func (r *rig) Changed(l *Line) {
 	}
 }
 
-func (r *rig) Recounted(*Line) {}
-
 func (r *rig) store(subject string, size int) {
 	r.stored = append(r.stored, Item{Seq: uint64(len(r.stored) + 1), Subject: subject, Size: size})
 }
@@ -59,13 +57,18 @@ func (r *rig) notice() {
 }
 
 func (r *rig) list() {
+	waiting := map[string]int{}
 	for _, m := range r.stored {
-		r.List(r.LineOf(m.Subject), 1, uint64(len(r.stored)))
-		if r.gone[m.Seq] {
-			r.List(r.LineOf(m.Subject), -1, 0)
+		if !r.gone[m.Seq] {
+			waiting[m.Subject]++
 		}
 	}
-	r.Commit(1, uint64(len(r.stored)), nil)
+	r.Open(1, uint64(len(r.stored)), nil)
+	for _, m := range r.stored {
+		l := r.LineOf(m.Subject)
+		r.Recount(l, waiting[m.Subject]-l.Waiting(), true)
+	}
+	r.Commit()
 }
 
 func (r *rig) answer(i int) {

@@ -16,8 +16,8 @@
 //   - Reading ahead stops at the byte limit, reads under way included. The window exceeds the limit by at most half, plus the
 //     next message, the victims of one eviction, and messages recovered by a search.
 //   - A message that a read skips is offered late. [Backlog.Cleared] and [Backlog.LineCleared] never pass it.
-//   - A listing replaces the counts only when it is complete. Lines and read positions survive it.
-//   - Only the end of a listing visits every line. Other calls do a bounded number of logarithmic steps per message.
+//   - Lines and read positions survive a listing. Nothing is read ahead while one is taken in.
+//   - No call visits every line: each does a bounded number of logarithmic steps per message.
 //   - The same calls give the same results: there is no clock, random number or lock.
 //
 // # Non-guarantees

@@ -49,7 +49,6 @@ type Line struct {
 	last    uint64 // there may be messages up to it
 	found   uint64 // the newest message that a search has recovered
 	waiting int
-	listed  int // its count in the listing under way
 	due     checkpoint
 	reading bool
 
@@ -81,7 +80,7 @@ func (l *Line) Unread() bool { return l.last > l.Seen() }
 
 // Idle reports whether the line can be dropped.
 func (l *Line) Idle() bool {
-	return l.waiting <= 0 && l.listed == 0 && len(l.items) == 0 && !l.Unread() && !l.reading
+	return l.waiting <= 0 && len(l.items) == 0 && !l.Unread() && !l.reading
 }
 
 func (l *Line) behind() bool { return l.dropped > l.cursor }

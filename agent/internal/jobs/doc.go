@@ -17,7 +17,7 @@
 //
 // # Guarantees
 //
-//   - A change takes a few binary searches, and a count takes constant time. Only [Table.Load] visits all jobs.
+//   - A change takes a few binary searches, and a count takes constant time. Only [New] visits all jobs at once.
 //   - Iterators go by ascending sequence, and the table may be changed while they run.
 //   - There is no clock, lock or I/O, and no result depends on the order of a map.
 //

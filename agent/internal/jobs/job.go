@@ -36,6 +36,8 @@ type Job struct {
 	State     State
 	Isolation journal.Isolation
 	Told      bool // a beat has named the running attempt, and was answered with its revocation
+	counted   bool // see Table.StoredOn
+	Subject   string
 	Group     *Group
 	Since     journal.Instant  // when it started; if it waits, from when on it may start
 	Ticket    fairshare.Ticket // of the running attempt

@@ -2,10 +2,9 @@ package jobs
 
 import (
 	"iter"
-	"maps"
-	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/mapcursor"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -13,18 +12,31 @@ import (
 // starts a little later.
 const Grace = time.Second
 
-// Table is the jobs of one queue. Make one with [New], then call [Table.Load].
+// Owner is the queue that a table serves.
+type Owner interface {
+	// GroupOf finds or makes the group of a subject.
+	GroupOf(subject string) *Group
+	// Instant converts a time to the owner's clock.
+	Instant(time.Time) journal.Instant
+	// Moved is called when a job on a subject has entered the table, changed its state or left. It must not call the table.
+	Moved(subject string, from, to State)
+	// Loaded is called when a job has come into the table from the state, after [Table.Reset].
+	Loaded(*Job)
+}
+
+// Table is the jobs of one queue. Make one with [New], then call [Table.Reset].
 type Table struct {
 	Counts
-	state   *journal.State
-	groupOf func(line string) *Group
-	instant func(time.Time) journal.Instant
+	state  *journal.State
+	owner  Owner
+	loader loader
 
 	jobs    map[uint64]*Job
 	levels  []Counts
-	byAge   index // tagged with level and state
-	byDue   index // tagged with the time
+	byAge   index   // tagged with level and state
+	byDue   []index // by level; tagged with the time
 	holders map[string]*holder
+	stored  map[string]int // see StoredOn
 }
 
 // holder is a run of an agent, and the jobs that it has.
@@ -35,28 +47,17 @@ type holder struct {
 
 func ageTag(level int, s State) int64 { return int64(level*states + int(s)) }
 
-// New returns a table over a state. groupOf finds or makes the group of a subject, and instant converts to the owner's clock.
-func New(state *journal.State, groupOf func(line string) *Group, instant func(time.Time) journal.Instant) *Table {
-	return &Table{state: state, groupOf: groupOf, instant: instant}
-}
-
-// Load builds the table anew from the state. The groups that groupOf returns from now on must be new ones.
-func (t *Table) Load(now journal.Instant, levels int) {
-	t.Counts, t.levels = Counts{}, make([]Counts, levels)
-	t.byAge, t.byDue = index{}, index{}
-	seqs := slices.Collect(maps.Keys(t.state.Out))
-	seqs = slices.AppendSeq(seqs, maps.Keys(t.state.Back))
-	seqs = slices.AppendSeq(seqs, maps.Keys(t.state.Ledger.Revoked))
-	slices.Sort(seqs)
-	t.jobs, t.holders = make(map[uint64]*Job, len(seqs)), map[string]*holder{}
-	for _, seq := range seqs {
-		t.move(now, seq)
-	}
+// New returns a table over a state.
+func New(state *journal.State, owner Owner) *Table {
+	return &Table{state: state, owner: owner, loader: loader{pending: [][]entry{everyJob(state)}}}
 }
 
 // Apply carries out an operation on the state and the table. If it concerns a job, it returns the job before and its state after;
 // otherwise both states are Fresh.
 func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
+	if t.Loading() {
+		t.Get(op.Seq) // as it is before the operation
+	}
 	t.state.Apply(op)
 	switch op.Kind {
 	case journal.Out, journal.Back, journal.Done, journal.Release:
@@ -71,15 +72,16 @@ func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	return Job{State: Fresh}, Fresh
 }
 
-// NextDue returns when the next backoff or time limit ends; 0 is never.
-func (t *Table) NextDue() journal.Instant {
-	e, _ := t.byDue.from(entry{})
+// NextDue returns when the next backoff or time limit of a level ends; 0 is never.
+func (t *Table) NextDue(level int) journal.Instant {
+	e, _ := t.byDue[level].from(entry{})
 	return journal.Instant(e.tag)
 }
 
-// Advance moves on one job whose time has come, from BackingOff to Ready or from Running to Revoking. It returns nil if there is none.
-func (t *Table) Advance(now journal.Instant) *Job {
-	e, ok := t.byDue.from(entry{})
+// Advance moves on one job of a level whose time has come, from BackingOff to Ready or from Running to Revoking. It returns nil
+// if there is none.
+func (t *Table) Advance(now journal.Instant, level int) *Job {
+	e, ok := t.byDue[level].from(entry{})
 	if !ok || journal.Instant(e.tag) > now {
 		return nil
 	}
@@ -91,6 +93,7 @@ func (t *Table) Advance(now journal.Instant) *Job {
 type facts struct {
 	state      State
 	isolation  journal.Isolation
+	cancelled  bool
 	line, boot string
 	since, due journal.Instant
 }
@@ -106,7 +109,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 		return f
 	}
 	if b, ok := t.state.Back[seq]; ok {
-		f := facts{state: Ready, isolation: b.Past.Isolation, line: b.Line, since: t.instant(b.Until)}
+		f := facts{state: Ready, isolation: b.Past.Isolation, line: b.Line, since: t.owner.Instant(b.Until)}
 		if b.Final != "" {
 			f.state = GivenUp
 		} else if f.since > now {
@@ -115,7 +118,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 		return f
 	}
 	if r, ok := t.state.Ledger.Revoked[seq]; ok {
-		return facts{state: Revoking, line: r.Line, boot: r.Holder.Boot, since: r.Started}
+		return facts{state: Revoking, cancelled: true, line: r.Line, boot: r.Holder.Boot, since: r.Started}
 	}
 	return facts{state: Finished}
 }
@@ -130,11 +133,15 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		t.unlink(j)
 	}
 	if f.state == Finished {
-		delete(t.jobs, seq)
+		if j != nil {
+			delete(t.jobs, seq)
+			t.countStored(j, false)
+			t.owner.Moved(j.Subject, was.State, Finished)
+		}
 		return was, Finished
 	}
 	if j == nil {
-		j = &Job{Seq: seq, Group: t.groupOf(f.line)}
+		j = &Job{Seq: seq, Subject: f.line, Group: t.owner.GroupOf(f.line)}
 		t.jobs[seq] = j
 	}
 	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise it is still the same attempt
@@ -144,16 +151,40 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		}
 	}
 	j.State, j.due = f.state, f.due
+	if j.Subject == f.line { // take the state's copy: the earlier one may hold on to a message's headers
+		j.Subject = f.line
+	}
 	t.link(j, f.boot)
+	t.countStored(j, !f.cancelled)
+	t.owner.Moved(j.Subject, was.State, j.State)
 	return was, j.State
 }
+
+func (t *Table) countStored(j *Job, counted bool) {
+	switch {
+	case counted == j.counted:
+	case counted:
+		t.stored[j.Subject]++
+	case t.stored[j.Subject] == 1:
+		delete(t.stored, j.Subject)
+	default:
+		t.stored[j.Subject]--
+	}
+	j.counted = counted
+}
+
+// StoredOn returns the number of jobs on a subject. It leaves out cancelled ones, which the state counts as finished.
+func (t *Table) StoredOn(subject string) int { return t.stored[subject] }
+
+// Subjects walks through the subjects that have such jobs.
+func (t *Table) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(t.stored) }
 
 func (t *Table) link(j *Job, boot string) {
 	t.tally(j, 1)
 	j.Group.jobs.add(entry{groupTag(j.State, j.Isolation), j.Seq})
 	t.byAge.add(entry{ageTag(j.Group.Level, j.State), j.Seq})
 	if j.due != 0 {
-		t.byDue.add(entry{int64(j.due), j.Seq})
+		t.byDue[j.Group.Level].add(entry{int64(j.due), j.Seq})
 	}
 	if !j.State.HasSlot() {
 		return
@@ -170,7 +201,7 @@ func (t *Table) unlink(j *Job) {
 	j.Group.jobs.remove(entry{groupTag(j.State, j.Isolation), j.Seq})
 	t.byAge.remove(entry{ageTag(j.Group.Level, j.State), j.Seq})
 	if j.due != 0 {
-		t.byDue.remove(entry{int64(j.due), j.Seq})
+		t.byDue[j.Group.Level].remove(entry{int64(j.due), j.Seq})
 	}
 	if h := j.holder; h != nil {
 		j.holder = nil
@@ -187,7 +218,13 @@ func (t *Table) tally(j *Job, n int32) {
 }
 
 // Get returns a job; nil if it is fresh or finished.
-func (t *Table) Get(seq uint64) *Job { return t.jobs[seq] }
+func (t *Table) Get(seq uint64) *Job {
+	j := t.jobs[seq]
+	if j == nil && t.Loading() {
+		return t.load(seq)
+	}
+	return j
+}
 
 // Level returns the counts of a level.
 func (t *Table) Level(level int) *Counts { return &t.levels[level] }

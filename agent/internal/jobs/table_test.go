@@ -21,10 +21,13 @@ func TestIndexesAgainstAMap(t *testing.T) {
 	random, state, now := rand.New(rand.NewPCG(1, 1)), journal.NewState(), journal.Instant(time.Hour)
 	lines, boots, want := []string{"p0.a", "p1.a"}, []string{"x", "y"}, map[uint64]*model{}
 	var groups []*Group
-	table := New(state, func(line string) *Group { return groups[slices.Index(lines, line)] }, journal.InstantOf)
+	o := &owner{groupOf: func(line string) *Group { return groups[slices.Index(lines, line)] }}
+	table := New(state, o)
 	load := func() {
 		groups = []*Group{{Level: 0}, {Level: 1}}
-		table.Load(now, len(groups))
+		o.counts = [Finished + 1]int{}
+		table.Reset(now, len(groups))
+		table.Load(100) // operations meet the rest before it is loaded
 	}
 	same := func(what string, got []uint64, count int, keep func(uint64, *model) bool) {
 		t.Helper()
@@ -35,6 +38,9 @@ func TestIndexesAgainstAMap(t *testing.T) {
 	}
 	load()
 	for round := range 30 {
+		if round%3 == 0 {
+			load()
+		}
 		for range 1000 {
 			seq := 1 + random.Uint64N(seqs)
 			op, m := journal.Op{Seq: seq, Line: lines[seq%2]}, &model{}
@@ -59,16 +65,19 @@ func TestIndexesAgainstAMap(t *testing.T) {
 			want[seq] = m
 		}
 		now = now.Add(time.Second)
-		for table.NextDue() != 0 && table.NextDue() <= now {
-			table.Advance(now)
+		if round%7 == 6 {
+			load()
+		}
+		table.Load(2 * seqs)
+		for level := range groups {
+			for table.NextDue(level) != 0 && table.NextDue(level) <= now {
+				table.Advance(now, level)
+			}
 		}
 		for _, m := range want {
 			if m.due != 0 && m.due <= now {
 				m.state, m.due = map[State]State{Running: Revoking, BackingOff: Ready}[m.state], 0
 			}
-		}
-		if round%7 == 6 {
-			load()
 		}
 		for s := range Fresh {
 			var all []uint64
@@ -76,11 +85,29 @@ func TestIndexesAgainstAMap(t *testing.T) {
 				all = append(all, j.Seq)
 			}
 			same("by state", all, table.Count(s), func(_ uint64, m *model) bool { return m.state == s })
+			same("as the owner heard", all, o.counts[s], func(_ uint64, m *model) bool { return m.state == s })
 			same("by group", slices.Collect(groups[1].Ascend(s, 0)), groups[1].Count(s), func(seq uint64, m *model) bool { return m.state == s && seq%2 == 1 })
+		}
+		if got, stored := table.StoredOn(lines[0])+table.StoredOn(lines[1]), len(state.Out)+len(state.Back); got != stored {
+			t.Fatalf("the subjects have %d jobs of %d", got, stored)
 		}
 		same("by holder", slices.Collect(table.HeldBy("x")), table.Holds("x"), func(_ uint64, m *model) bool { return m.boot == "x" })
 		same("by level", slices.Collect(table.Returned(0)), table.Level(0).Count(Ready)+table.Level(0).Count(BackingOff), func(seq uint64, m *model) bool {
 			return seq%2 == 0 && (m.state == Ready || m.state == BackingOff)
 		})
 	}
+}
+
+type owner struct {
+	groupOf func(string) *Group
+	counts  [Finished + 1]int
+}
+
+func (o *owner) GroupOf(subject string) *Group       { return o.groupOf(subject) }
+func (o *owner) Instant(t time.Time) journal.Instant { return journal.InstantOf(t) }
+func (o *owner) Loaded(*Job)                         {}
+
+func (o *owner) Moved(_ string, from, to State) {
+	o.counts[from]--
+	o.counts[to]++
 }

@@ -90,7 +90,7 @@ func Run(trace *Trace, o Options) (Result, error) {
 	}
 	r.span = duration(total / o.Load / float64(o.Slots))
 	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch)
-	r.q.Begin(epoch, 1, 0)
+	r.q.Begin(epoch, queue.NewListing(1, 0, nil))
 	for sample := 1; sample <= windows*samples; sample++ {
 		r.until(time.Duration(float64(r.span)*float64(sample)/(windows*samples)), o.Slots)
 		r.sample()

@@ -1,0 +1,66 @@
+package jobs
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// loader is the jobs that the state may have and the table does not have yet.
+type loader struct {
+	pending [][]entry
+	since   journal.Instant
+}
+
+// everyJob lists the jobs of a state, ascending.
+func everyJob(state *journal.State) []entry {
+	seqs := slices.Collect(maps.Keys(state.Out))
+	seqs = slices.AppendSeq(seqs, maps.Keys(state.Back))
+	seqs = slices.AppendSeq(seqs, maps.Keys(state.Ledger.Revoked))
+	slices.Sort(seqs)
+	entries := make([]entry, len(seqs))
+	for i, seq := range seqs {
+		entries[i].seq = seq
+	}
+	return entries
+}
+
+// Reset empties the table, which [Table.Load] then fills from the state. The owner's groups must be new ones from now on.
+//
+// Until it is full, [Table.Get] and [Table.Apply] load the job that they need, but counts and iterators lack the others.
+func (t *Table) Reset(now journal.Instant, levels int) {
+	t.loader = loader{pending: slices.Concat(t.byAge.pages, t.loader.pending), since: now}
+	t.Counts, t.levels = Counts{}, make([]Counts, levels)
+	t.byAge, t.byDue = index{}, make([]index, levels)
+	t.jobs, t.holders, t.stored = map[uint64]*Job{}, map[string]*holder{}, map[string]int{}
+}
+
+// Loading reports whether jobs may still be missing.
+func (t *Table) Loading() bool { return len(t.loader.pending) > 0 }
+
+// Load adds up to so many of the missing jobs.
+func (t *Table) Load(most int) {
+	for l := &t.loader; most > 0 && t.Loading(); {
+		page := l.pending[0]
+		n := min(most, len(page))
+		for _, e := range page[:n] {
+			t.Get(e.seq)
+		}
+		most -= n
+		l.pending[0] = page[n:]
+		if n == len(page) {
+			l.pending[0], l.pending = nil, l.pending[1:]
+		}
+	}
+}
+
+// load adds a job that the table lacks. It returns nil if the state lacks it too.
+func (t *Table) load(seq uint64) *Job {
+	t.move(t.loader.since, seq)
+	j := t.jobs[seq]
+	if j != nil {
+		t.owner.Loaded(j)
+	}
+	return j
+}

@@ -1,0 +1,27 @@
+package leader
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+func TestTheLongestWaiterThatCanRunTheJobIsWoken(t *testing.T) {
+	var ws waiters
+	ws.add("again", queue.AcceptsAlone, nil)
+	ws.add("busy", queue.AcceptsShared, nil)
+	ws.add("gone", queue.AcceptsAlone, nil)
+	ws.add("empty", queue.AcceptsAlone, nil)
+	ws.add("again", queue.AcceptsSuspect, nil)
+	ws.drop("gone")
+	got := ws.pop(queue.AcceptsSuspect).boot
+	if w := ws.pop(queue.AcceptsAlone); w != nil {
+		t.Errorf("%s cannot run a job alone", w.boot)
+	}
+	for ws.len() > 0 {
+		got += " " + ws.pop(queue.AcceptsShared).boot
+	}
+	if got != "empty busy again" {
+		t.Errorf("woken were %s", got)
+	}
+}

@@ -1,0 +1,79 @@
+package queue
+
+import (
+	"container/heap"
+	"slices"
+)
+
+// standing is a tenant's place in a ranking.
+type standing struct {
+	score int64 // 0: it is not ranked
+	index int
+}
+
+// ranked is a tenant, or what is counted of one.
+type ranked interface {
+	name() string
+	standingIn(which int) *standing
+}
+
+// ranking is a heap of tenants: the highest score first, then by key.
+type ranking[T ranked] struct {
+	which   int
+	tenants []T
+}
+
+func (r *ranking[T]) set(t T, score int64) {
+	s := t.standingIn(r.which)
+	was := s.score
+	s.score = score
+	switch {
+	case was == score:
+	case was == 0:
+		heap.Push(r, t)
+	case score == 0:
+		heap.Remove(r, s.index)
+	default:
+		heap.Fix(r, s.index)
+	}
+}
+
+// top returns the first n tenants in order.
+func (r *ranking[T]) top(n int) (list []T) {
+	for len(list) < n && r.Len() > 0 {
+		list = append(list, heap.Pop(r).(T))
+	}
+	for _, t := range list {
+		heap.Push(r, t)
+	}
+	return list
+}
+
+func (r *ranking[T]) Len() int { return len(r.tenants) }
+
+func (r *ranking[T]) Less(i, j int) bool {
+	a, b := r.tenants[i], r.tenants[j]
+	if x, y := a.standingIn(r.which).score, b.standingIn(r.which).score; x != y {
+		return x > y
+	}
+	return a.name() < b.name()
+}
+
+func (r *ranking[T]) Swap(i, j int) {
+	r.tenants[i], r.tenants[j] = r.tenants[j], r.tenants[i]
+	r.tenants[i].standingIn(r.which).index = i
+	r.tenants[j].standingIn(r.which).index = j
+}
+
+func (r *ranking[T]) Push(x any) {
+	t := x.(T)
+	t.standingIn(r.which).index = len(r.tenants)
+	r.tenants = append(r.tenants, t)
+}
+
+func (r *ranking[T]) Pop() any {
+	last := len(r.tenants) - 1
+	t := r.tenants[last]
+	r.tenants = slices.Delete(r.tenants, last, last+1)
+	return t
+}
