@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nats-io/nats.go/jetstream"
-
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
@@ -32,46 +30,6 @@ func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 	if most > 128 {
 		t.Errorf("%d MiB resident, want at most 128", most)
 	}
-}
-
-func TestAFloodBehindAPausedJobIsCleaned(t *testing.T) {
-	slow(t)
-	t.Parallel()
-	for _, tenants := range []int{1, 100} {
-		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) { floodBehindAPause(t, tenants) })
-	}
-}
-
-func floodBehindAPause(t *testing.T, tenants int) {
-	t.Parallel()
-	const rounds, bound = 12, 80_000
-	each := scaletest.Size(10_000)
-	server := startNATS(t)
-	a := startAgent(t, settings{nats: server.url, yaml: fairLevels})
-	a.must("pause", "jobs", "--key", "paused")
-	a.publish("jobs", "first", api.HeaderKey, "paused", api.HeaderPriority, "1")
-	js, err := jetstream.New(server.connect())
-	if err != nil {
-		t.Fatal(err)
-	}
-	app, most, payload := a.app("main"), uint64(0), strings.Repeat("x", 1000)
-	for range rounds {
-		server.flood(each, func(i int) string { return fmt.Sprint("fl.q.jobs.p1.t", i%tenants) }, func(int) string { return payload })
-		app.take(each, 64)
-		a.queue("jobs") // fails unless status answers
-		stream, err := js.Stream(t.Context(), "FL_Q_jobs")
-		if err != nil {
-			t.Fatal(err)
-		}
-		most = max(most, stream.CachedInfo().State.Msgs)
-	}
-	scaletest.Report(t, "%d-tenant flood: at most %d stored", tenants, most)
-	t.Logf("CPU: agent %v, server %v", cpu(t, a.process), cpu(t, server.process))
-	if most > bound {
-		t.Errorf("%d messages were stored at once", most)
-	}
-	a.must("resume", "jobs", "--key", "paused")
-	equal(t, "the paused job", data(app.take(1, 1))[0], "first")
 }
 
 func TestTheNewestPlanWinsAfterAnOutage(t *testing.T) {

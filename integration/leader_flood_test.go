@@ -52,6 +52,7 @@ func TestFloodOfExpiredJobs(t *testing.T) {
 	equal(t, "jobs behind the flood", len(app.pull(64, patience)), 1)
 	scaletest.Report(t, "the urgent job took %d ms, the flood %d ms", urgent.Milliseconds(), time.Since(began).Milliseconds())
 	equal(t, "it came early", urgent < time.Since(began)/2, true)
+	equal(t, "it met the target", urgent <= 250*time.Millisecond, true)
 	equal(t, "terms", termsOf(lead, member), 1)
 }
 

@@ -16,9 +16,23 @@ const (
 	// mostLitter and mostLitterBytes are how many finished messages may lie among unfinished ones, and how much room they may take.
 	mostLitter      = 1_000_000
 	mostLitterBytes = 1 << 30
-	// batch is how many are deleted one by one at a time, at least: of very many, one in as many, because to choose them takes a look at all.
-	batch = 256
+	// One removal deletes at most so many single ones: the first number while there are few, the second one at the bound.
+	leastBatch = 256
+	mostBatch  = 4096
 )
+
+// litterBound returns from how many finished messages on the cleaner does all that it can. That leaves a quarter of the bound for what
+// is finished meanwhile.
+func litterBound(ends Ends) int {
+	size := max(ends.Bytes/max(ends.Messages, 1), 1)
+	return max(int(min(mostLitter, mostLitterBytes/size))/4*3, 1)
+}
+
+// batchFor returns how many of so many finished messages to delete in one removal. A [World] works harder on a larger one, so the
+// deletes speed up until they match the rate at which jobs are finished.
+func batchFor(finished, bound int) int {
+	return min(max(finished/max(bound/mostBatch, 1), leastBatch), mostBatch)
+}
 
 // tidy removes finished messages from the stream, twice a second.
 func (l *leader) tidy() {
@@ -41,11 +55,9 @@ func (l *leader) sweepStream(all bool) {
 		return
 	}
 	all, l.again = all || l.again, false
-	litter := queue.Litter{Some: l.m.o.Litter, Most: mostLitter}
-	if n := l.ends.Messages; n > 0 {
-		litter.Most = int(min(mostLitter, mostLitterBytes/max(l.ends.Bytes/n, 1)))
-	}
-	op, more := l.q.Clean(l.w.Now(), all || l.tight(), litter, min(max(batch, l.q.State().Remains.Len()/batch), litter.Some, journal.SeqsIn(l.log.OpBytes())))
+	litter := queue.Litter{Some: l.m.o.Litter, Most: litterBound(l.ends)}
+	batch := min(batchFor(l.q.State().Remains.Len(), litter.Most), litter.Some, journal.SeqsIn(l.log.OpBytes()))
+	op, more := l.q.Clean(l.w.Now(), all || l.tight(), litter, batch)
 	if op.Kind != journal.Clean {
 		l.cleaned()
 		return

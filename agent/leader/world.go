@@ -71,7 +71,7 @@ type World interface {
 	Since(at time.Time, done func(journal.Mark, error))
 	// Read reads messages; see queue.Got.
 	Read(r queue.Read, done func(messages []*queue.Message, complete bool, err error))
-	// Remove deletes what a journal.Clean names.
+	// Remove deletes what a journal.Clean names. The more single messages that is, the more it deletes at a time.
 	Remove(op journal.Op, done func(error))
 	// DeadLetter stores the dead letter of a message, once however often it is asked to, if the queue keeps any.
 	DeadLetter(m *queue.Message, given journal.Returned, done func(error))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
 )
 
 var some = Litter{Some: 10, Most: 1000}
@@ -183,5 +184,25 @@ func TestEvictionCountsBytes(t *testing.T) {
 	}
 	if len(victims) != 3 || verdict != Victims {
 		t.Errorf("%d messages have to go, verdict %d", len(victims), verdict)
+	}
+}
+
+// Without fair share, one key's long jobs keep only that key's finished messages from being purged.
+func TestOtherKeysArePurgedBehindLongJobs(t *testing.T) {
+	for _, long := range []int{1, turnSteps + 1} { // the second is too many to look at, which must not lose any
+		s := newStream(t, config.Queue{})
+		s.publish(repeat(long, "p0.slow")...)
+		s.next(long)
+		s.publish(repeat(100, "p0.busy")...)
+		s.finish(100)
+		s.publish("p0.busy", "p0.busy", "p0.slow")
+		s.next(1)
+		s.finish(2)
+		s.publish("p0.busy")
+		s.finish(1)
+		ops := s.clean(true, some)
+		if purged := ops[0].Line == "p0.busy"; purged != (long == 1) || len(s.messages) != long+1 {
+			t.Errorf("behind %d jobs: %d messages are left, and the first removal is %+v", long, len(s.messages), ops[0])
+		}
 	}
 }

@@ -1,10 +1,11 @@
 package queue
 
 import (
+	"cmp"
+	"math"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 )
@@ -14,6 +15,8 @@ const (
 	surveyed = 1 << 16
 	// purgeWorth is how many single deletes cost about as much as the purge of one subject.
 	purgeWorth = 32
+	// surveyedSubjects bounds how many subjects a survey tells apart. No more could be worth a purge.
+	surveyedSubjects = surveyed / purgeWorth
 )
 
 // swath is the finished messages of a class or a subject that come before its others, and can go with one purge.
@@ -23,8 +26,9 @@ type swath struct {
 	first, last uint64
 	count       int
 
-	begin uint64 // of a class: see Queue.begin
-	class *swath // of a subject
+	begin uint64        // of a class: see Queue.begin
+	held  *heldSubjects // of a class, where tenants are not told apart
+	class *swath        // of a subject
 }
 
 func (w *swath) add(seq uint64, stays bool) {
@@ -53,23 +57,34 @@ type survey struct {
 }
 
 func (q *Queue) survey(kept func(uint64, journal.Remain) bool, batch int) (v survey) {
-	classes, subjects, seen := map[*backlog.Class]*swath{}, map[string]*swath{}, 0
+	classes, subjects, seen := map[string]*swath{}, map[string]*swath{}, 0
+	classFor := func(subject string) *swath {
+		filter := classOf(&q.def, subject)
+		if classes[filter] == nil {
+			c := q.backlog.Class(filter)
+			classes[filter] = &swath{filter: filter, begin: q.begin(c), below: min(q.oldest(c), q.backlog.Cleared(c))}
+			v.classes = append(v.classes, classes[filter])
+		}
+		return classes[filter]
+	}
 	for seq, m := range q.state.Remains.All() {
 		w := subjects[m.Line]
-		if w == nil {
-			c := q.backlog.Class(classOf(&q.def, m.Line))
-			if classes[c] == nil {
-				classes[c] = &swath{filter: c.Filter, begin: q.begin(c), below: min(q.oldest(c), q.backlog.Cleared(c))}
-				v.classes = append(v.classes, classes[c])
-			}
-			w = &swath{filter: m.Line, below: q.subjectCleared(m.Line), class: classes[c]}
+		if w == nil && len(subjects) < surveyedSubjects {
+			w = &swath{filter: m.Line, class: classFor(m.Line)}
+			w.below = q.subjectCleared(w)
 			subjects[m.Line] = w
 			v.subjects = append(v.subjects, w)
 		}
+		var class *swath
 		stays := kept(seq, m)
-		w.add(seq, stays)
-		w.class.add(seq, stays)
-		if seq >= w.class.begin {
+		if w == nil {
+			class = classFor(m.Line)
+		} else {
+			class = w.class
+			w.add(seq, stays)
+		}
+		class.add(seq, stays)
+		if seq >= class.begin {
 			v.scattered++
 		}
 		if !stays && len(v.singles) < batch {
@@ -83,7 +98,8 @@ func (q *Queue) survey(kept func(uint64, journal.Remain) bool, batch int) (v sur
 }
 
 // subjectCleared returns the sequence below which every message of a subject is finished.
-func (q *Queue) subjectCleared(subject string) uint64 {
+func (q *Queue) subjectCleared(w *swath) uint64 {
+	subject := w.filter
 	if !purgeable(subject) {
 		return 0
 	}
@@ -92,13 +108,37 @@ func (q *Queue) subjectCleared(subject string) uint64 {
 	if l == nil {
 		return below
 	}
-	for _, state := range []jobs.State{jobs.Ready, jobs.Running, jobs.Revoking, jobs.BackingOff, jobs.GivenUp} {
-		for seq := range shareOfLine(l).jobs.Ascend(state, 0) {
-			below = min(below, seq)
-			break
+	if q.keyed {
+		return min(below, q.heldIn(shareOfLine(l), 0).rest)
+	}
+	if w.class.held == nil { // one share has all subjects, and one key's long job must not keep those of the others
+		w.class.held = q.heldIn(shareOfLine(l), turnSteps)
+	}
+	return min(below, w.class.held.rest, cmp.Or(w.class.held.oldest[subject], below))
+}
+
+// heldSubjects is where the unfinished jobs of a share begin.
+type heldSubjects struct {
+	oldest map[string]uint64 // by subject, of those that were looked at
+	rest   uint64            // the oldest of the others, whatever its subject
+}
+
+// heldIn looks at so many of a share's oldest jobs in each state.
+func (q *Queue) heldIn(s *share, most int) *heldSubjects {
+	h := &heldSubjects{oldest: map[string]uint64{}, rest: math.MaxUint64}
+	for state := range jobs.Fresh {
+		left := most
+		for seq := range s.jobs.Ascend(state, 0) {
+			if left == 0 {
+				h.rest = min(h.rest, seq)
+				break
+			}
+			left--
+			subject := q.jobs.Get(seq).Subject
+			h.oldest[subject] = min(seq, cmp.Or(h.oldest[subject], seq))
 		}
 	}
-	return below
+	return h
 }
 
 // purgeable reports whether a subject, used as a filter, covers only itself: a plain publisher can write wildcards.

@@ -16,7 +16,7 @@ import (
 const (
 	// deletesInFlight bounds the deletes that this agent has under way: the server shares few workers and one
 	// queue among all clients, and drops the whole queue when it overflows.
-	deletesInFlight = 64
+	deletesInFlight = 192
 	// publishesInFlight bounds stored-but-not-confirmed publishes.
 	publishesInFlight = 4096
 	// AnswerWait is how long one try of a small request may take.

@@ -124,45 +124,46 @@ const (
 // List implements leader.World. A slow listing earns the next one more time: the server finishes an abandoned request anyway, so
 // retries with a fixed limit would add to its load and never succeed.
 func (w *World) List(done func(*leader.Listing, error)) {
-	began := time.Now()
-	w.info(w.Names.Subjects(w.name), min(max(2*w.listTook, readWait), longestPage), func(i *wire.StreamInfo, err error) {
-		w.listTook = time.Since(began)
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		l := &leader.Listing{Ends: endsOf(i), Lines: make(map[string]int, len(i.State.Subjects))}
-		for subject, n := range i.State.Subjects {
-			l.Lines[strings.ToValidUTF8(strings.TrimPrefix(subject, w.Names.SubjectPrefix(w.name)), "?")] += int(n)
-		}
-		done(l, nil)
-	})
+	began, pageWait := time.Now(), min(max(2*w.listTook, readWait), longestPage)
+	go func() {
+		list, err := w.list(w.Names.Subjects(w.name), pageWait)
+		w.loop.Post(func() {
+			w.listTook = time.Since(began)
+			done(list, err)
+		})
+	}()
 }
 
 // Look implements leader.World.
 func (w *World) Look(done func(leader.Ends, error)) {
-	w.info("", readWait, func(i *wire.StreamInfo, err error) {
-		if err != nil {
-			done(leader.Ends{}, err)
-			return
+	go func() {
+		var ends leader.Ends
+		list, err := w.list("", readWait)
+		if err == nil {
+			ends = list.Ends
 		}
-		done(endsOf(i), nil)
-	})
+		w.loop.Post(func() { done(ends, err) })
+	}()
 }
 
-func (w *World) info(subjects string, pageWait time.Duration, done func(*wire.StreamInfo, error)) {
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), longestListing)
-		defer cancel()
-		i, err := w.Wire.SubjectsWithin(ctx, pageWait, w.Names.Stream(w.name), subjects)
-		if err == nil {
-			w.replicas.Store(int32(i.Config.Replicas))
-			err = i.Align(func() (*wire.StreamInfo, error) {
-				return w.Wire.SubjectsWithin(ctx, pageWait, w.Names.Stream(w.name), "")
-			})
-		}
-		w.loop.Post(func() { done(i, streamError(err)) })
-	}()
+// list counts the messages on the subjects that a filter covers; "" covers none.
+func (w *World) list(filter string, pageWait time.Duration) (*leader.Listing, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), longestListing)
+	defer cancel()
+	stream, prefix := w.Names.Stream(w.name), w.Names.SubjectPrefix(w.name)
+	i, err := w.Wire.SubjectsWithin(ctx, pageWait, stream, filter)
+	if err == nil {
+		w.replicas.Store(int32(i.Config.Replicas))
+		err = i.Align(func() (*wire.StreamInfo, error) { return w.Wire.SubjectsWithin(ctx, pageWait, stream, "") })
+	}
+	if err != nil {
+		return nil, streamError(err)
+	}
+	list := &leader.Listing{Ends: endsOf(i), Lines: make(map[string]int, len(i.State.Subjects))}
+	for subject, n := range i.State.Subjects {
+		list.Lines[strings.ToValidUTF8(strings.TrimPrefix(subject, prefix), "?")] += int(n)
+	}
+	return list, nil
 }
 
 func endsOf(i *wire.StreamInfo) leader.Ends {
@@ -182,8 +183,13 @@ func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 	})
 }
 
-// deletesAtATime bounds the single deletes of one removal that are under way: the server works on them beside everything else.
-const deletesAtATime = 4
+// deletesAtATime returns how many of a removal's single deletes are under way: 4 for up to about 700, and 128 for 4,096. Few leave the
+// server to publishers and reads, but cannot keep up with a flood, least of all over a network.
+func deletesAtATime(all int) int {
+	const least, most, mostAt = 4, 128, 4096
+	n := min(all, mostAt)
+	return max(n*n/(mostAt*mostAt/most), least)
+}
 
 // Remove implements leader.World.
 func (w *World) Remove(op journal.Op, done func(error)) {
@@ -207,11 +213,11 @@ func (w *World) remove(op journal.Op) error {
 			return err
 		}
 	}
-	errs := make([]error, deletesAtATime)
+	errs := make([]error, deletesAtATime(len(op.Seqs)))
 	var all sync.WaitGroup
 	for first := range errs {
 		all.Go(func() {
-			for i := first; i < len(op.Seqs) && errs[first] == nil; i += deletesAtATime {
+			for i := first; i < len(op.Seqs) && errs[first] == nil; i += len(errs) {
 				_, errs[first] = w.Wire.Delete(ctx, stream, op.Seqs[i])
 			}
 		})
