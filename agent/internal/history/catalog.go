@@ -94,8 +94,10 @@ func (c *Catalog) Steps(seq uint64) (list []uint64) {
 	return list
 }
 
-// ByID yields the ends that may have an id, newest first.
-func (c *Catalog) ByID(id jobindex.ID) iter.Seq[End] { return asEnds(c.ends.ByID(id)) }
+// StepByID takes one step of a walk, and yields its ends that may have an id, newest first.
+func (c *Catalog) StepByID(id jobindex.ID, w *jobindex.Walk) iter.Seq[End] {
+	return asEnds(c.ends.StepByID(id, w))
+}
 
 // Below yields the ends below a position, newest first.
 func (c *Catalog) Below(pos uint64) iter.Seq[End] { return asEnds(c.ends.Below(pos)) }

@@ -8,6 +8,7 @@
 //   - A lookup yields every row that was added with that hash and not removed.
 //   - A row takes 26 bytes plus its value, and holds no pointer for the garbage collector to follow.
 //   - No call rehashes or copies more than two segments, however large the index is.
+//   - A step of a [Walk] looks at no more than [StepRows] rows, however many share an id, a group or a bucket.
 //
 // # Non-guarantees
 //

@@ -69,33 +69,6 @@ func (x *Index[T]) Has(pos uint64) bool {
 	return i < len(x.segments) && x.segments[i].rows[place].Pos == pos
 }
 
-// ByID yields the rows with an id's hash, newest first.
-func (x *Index[T]) ByID(id ID) iter.Seq[Row[T]] {
-	return func(yield func(Row[T]) bool) {
-		for _, s := range slices.Backward(x.segments) {
-			for at := s.ids[id.bucket()]; at != 0; at = s.rows[at-1].olderID {
-				if r := s.rows[at-1]; r.ID == id && !yield(r) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// ByGroup yields the rows of a group below a position, newest first.
-func (x *Index[T]) ByGroup(g Group, below uint64) iter.Seq[Row[T]] {
-	return func(yield func(Row[T]) bool) {
-		last, _ := x.find(below)
-		for _, s := range slices.Backward(x.segments[:min(last+1, len(x.segments))]) {
-			for at := s.groups[g.bucket()]; at != 0; at = s.rows[at-1].olderGroup {
-				if r := s.rows[at-1]; r.Group == g && r.Pos < below && !yield(r) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // From yields the rows at or above a position, oldest first.
 func (x *Index[T]) From(pos uint64) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {

@@ -50,7 +50,7 @@ func TestIndexAgreesWithAList(t *testing.T) {
 			}
 		}
 		pos := pick.Pos + random.Uint64N(2*segmentRows)
-		check("ByID", positions(x.ByID(pick.ID)), func(r row) bool { return r.ID == pick.ID && r.ID != 0 })
+		check("ByID", withID(&x, pick.ID), func(r row) bool { return r.ID == pick.ID && r.ID != 0 })
 		check("ByGroup", positions(x.ByGroup(pick.Group, pos)), func(r row) bool { return r.Group == pick.Group && r.Pos < pos })
 		check("Below", positions(x.Below(pos)), func(r row) bool { return r.Pos < pos })
 		from := positions(x.From(pos))
@@ -123,7 +123,7 @@ func BenchmarkDesigns(b *testing.B) {
 		type value [16]byte // as large as the tracker's
 		var x Index[value]
 		add := func(id, key string, seq uint64) { x.Add(Row[value]{Pos: seq, ID: IDOf(id), Group: GroupOf(key, 0)}) }
-		measure(b, add, func(id string) int { return len(positions(x.ByID(IDOf(id)))) })
+		measure(b, add, func(id string) int { return len(withID(&x, IDOf(id))) })
 	})
 	b.Run("maps", func(b *testing.B) {
 		ids, tenants := map[string][]uint64{}, map[string][]uint64{}

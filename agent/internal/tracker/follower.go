@@ -2,11 +2,7 @@ package tracker
 
 import (
 	"errors"
-	"math"
 	"time"
-
-	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
@@ -14,8 +10,10 @@ import (
 const (
 	// readsAtATime bounds the single reads of one task.
 	readsAtATime = 8
-	// pageRows is how many messages are indexed in one step of the loop.
+	// pageRows is how many messages are read before the loop indexes them.
 	pageRows = 512
+	// indexedRows is the number of new rows that ends a step of the loop. One batch of the history has up to 1,024.
+	indexedRows = 4096
 	// worthAScan is the gap from which a consumer that brings only headers is cheaper than single reads.
 	worthAScan = 8
 	// scanPause is how long messages are read singly after the server refused a consumer.
@@ -46,6 +44,7 @@ type follower[R any] struct {
 	scans  bool                 // agents may make consumers on the stream
 	own    bool                 // only the leader adds to the stream, and it calls heard or outdate
 	parse  func(*wire.Stored) R // runs off the loop
+	rowsOf func(R) int          // how many rows a message adds to the index; nil means one
 
 	// Owned by the loop.
 	index sink[R]
@@ -174,118 +173,36 @@ func (f *follower[R]) reach(info *wire.StreamInfo, asked time.Time, enough func(
 	return f.round
 }
 
-// extend indexes what was read up to a sequence, and the notices that follow it.
-func (f *follower[R]) extend(rows []numbered[R], next uint64) {
-	for _, r := range rows {
-		if r.seq >= f.next {
-			f.index.Add(r.seq, r.row)
-		}
+// extend takes one step in indexing what was read up to a sequence, and the notices that follow it. Call it again with the same
+// arguments until it is done.
+func (f *follower[R]) extend(rows []numbered[R], next uint64) (done bool) {
+	room := indexedRows
+	for ; len(rows) > 0 && room > 0; rows = rows[1:] {
+		room -= f.add(rows[0])
 	}
-	f.next = max(f.next, next)
-	if early := f.early; len(early) > 0 && early[0].seq <= f.next {
+	if len(rows) == 0 {
+		f.next = max(f.next, next)
+	}
+	for ; len(f.early) > 0 && f.early[0].seq <= f.next && room > 0; f.early = f.early[1:] {
+		room -= f.add(f.early[0])
+	}
+	if len(f.early) == 0 {
 		f.early = nil
-		for _, r := range early {
-			f.heard(r.seq, r.row)
-		}
 	}
 	f.endRound(nil)
 	f.round = &round{over: make(chan struct{})}
+	return room > 0
 }
 
-// catchUp reads a range of a stream into its index, off the loop.
-type catchUp[R any] struct {
-	*follower[R]
-	epoch      int
-	from, last uint64
-}
-
-func (c *catchUp[R]) run() {
-	var err error
-	var scanned time.Time
-	for c.from <= c.last && err == nil {
-		if c.scans && c.last-c.from >= worthAScan && time.Since(scanned) > scanPause {
-			if from := c.from; c.scan() == nil || c.from == from {
-				scanned = time.Now() // only the stream's leader can say what a replica's consumer has missed
-			}
-			continue
-		}
-		err = c.readPage()
+// add indexes the stream's next message, unless the index has it already. It returns the number of new rows.
+func (f *follower[R]) add(r numbered[R]) int {
+	if r.seq < f.next {
+		return 0
 	}
-	c.t.post(func() {
-		if c.epoch == c.follower.epoch {
-			c.endRound(err)
-		}
-	})
-}
-
-// apply hands rows to the loop. The range ends early if the index was reset, or the term is over.
-func (c *catchUp[R]) apply(rows []numbered[R], next uint64) {
-	reached := uint64(math.MaxUint64)
-	err := c.t.on(func() {
-		if c.epoch == c.follower.epoch {
-			c.extend(rows, next)
-			reached = c.next
-		}
-	})
-	c.from = math.MaxUint64
-	if err == nil {
-		c.from = reached
+	f.index.Add(r.seq, r.row)
+	f.next = r.seq + 1
+	if f.rowsOf == nil {
+		return 1
 	}
-}
-
-// scan reads headers through a consumer.
-func (c *catchUp[R]) scan() error {
-	var rows []numbered[R]
-	flush := func() {
-		if len(rows) > 0 {
-			c.apply(rows, rows[len(rows)-1].seq+1)
-			rows = nil
-		}
-	}
-	defer flush()
-	from := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: c.from}
-	return c.t.Wire.Scan(c.t.ctx, c.stream, from, int(min(c.last-c.from+1, math.MaxInt32)), func(s *wire.Stored) {
-		if rows = append(rows, numbered[R]{s.Seq, c.parse(s)}); len(rows) == pageRows {
-			flush()
-		}
-	})
-}
-
-// readPage reads messages one by one, in several ranges side by side. The last range finds where the next page begins.
-func (c *catchUp[R]) readPage() error {
-	const width = pageRows / readsAtATime
-	ranges := min((c.last-c.from)/width+1, readsAtATime)
-	rows, nexts := make([][]numbered[R], ranges), make([]uint64, ranges)
-	var reads errgroup.Group
-	for i := range ranges {
-		from := c.from + i*width
-		reads.Go(func() (err error) {
-			rows[i], nexts[i], err = c.readRange(from, min(from+width, c.last+1))
-			return err
-		})
-	}
-	if err := reads.Wait(); err != nil {
-		return err
-	}
-	for _, more := range rows[1:] {
-		rows[0] = append(rows[0], more...)
-	}
-	c.apply(rows[0], nexts[ranges-1])
-	return nil
-}
-
-// readRange reads the messages from one sequence up to another. There is none from there up to next.
-func (c *catchUp[R]) readRange(from, end uint64) (rows []numbered[R], next uint64, err error) {
-	for from < end {
-		s, err := c.t.Wire.Read(c.t.ctx, c.stream, wire.Look{Seq: from, Filter: ">"})
-		if s == nil {
-			return rows, c.last + 1, err
-		}
-		if s.Seq >= end {
-			return rows, s.Seq, nil
-		}
-		rows = append(rows, numbered[R]{s.Seq, c.parse(s)})
-		from = s.Seq + 1
-	}
-	return rows, end, nil
+	return f.rowsOf(r.row)
 }

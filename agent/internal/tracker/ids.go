@@ -80,7 +80,8 @@ func (t *Tracker) supersede(versions []version) error {
 	}
 	for _, v := range versions {
 		var rows []sideRow
-		if err := t.on(func() { rows = t.olderLetters(v) }); err != nil {
+		step := func(w *jobindex.Walk) []sideRow { return t.olderLetters(v, w) }
+		if err := walk(t, fromDead, step, func(found []sideRow) { rows = append(rows, found...) }); err != nil {
 			return err
 		}
 		for _, r := range rows {
@@ -102,8 +103,8 @@ func (t *Tracker) supersede(versions []version) error {
 	return nil
 }
 
-func (t *Tracker) olderLetters(v version) (rows []sideRow) {
-	for r := range t.deadRows.ByID(jobindex.IDOf(v.id)) {
+func (t *Tracker) olderLetters(v version, w *jobindex.Walk) (rows []sideRow) {
+	for r := range t.deadRows.StepByID(jobindex.IDOf(v.id), w) {
 		if r.Group == jobindex.GroupOf(v.key, 0) && r.Value < v.seq && !t.q.State().IDs.Superseded.Has(r.Value) {
 			rows = append(rows, r)
 		}

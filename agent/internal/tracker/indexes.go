@@ -54,6 +54,7 @@ type queuedIndex struct {
 	lines      map[jobindex.Group]string // the first subject seen in each group
 	unfinished int                       // rows
 	counted    time.Time                 // of the last recount
+	recount    *recount                  // nil unless one is under way
 }
 
 func (x *queuedIndex) Add(seq uint64, r queuedRow) {
@@ -84,6 +85,7 @@ func (t *Tracker) makeIndexes() {
 	t.delayed = follower[*sideRow]{t: t, stream: t.Names.DelayStream(t.name), parse: t.parseDelayed, index: &t.delayedRows}
 	t.dead = follower[*sideRow]{t: t, stream: t.Names.DeadStream(t.name), scans: true, own: true, parse: t.parseDead, index: &t.deadRows}
 	t.history = follower[history.Contents]{t: t, stream: t.Names.History(t.name), scans: true, own: true, parse: t.parseBatch, index: &t.catalog}
+	t.history.rowsOf = func(c history.Contents) int { return len(c.Summaries) }
 }
 
 func (t *Tracker) parseQueued(s *wire.Stored) queuedRow {

@@ -8,12 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-const (
-	// mostLines bounds the subjects that the queue's index keeps. Jobs on other subjects are read.
-	mostLines = 1 << 15
-	// recountEvery is the least time between two counts of the index's unfinished rows.
-	recountEvery = time.Minute
-)
+// mostLines bounds the subjects that the queue's index keeps. Jobs on other subjects are read.
+const mostLines = 1 << 15
 
 // summary is what the queue's index keeps of a message.
 type summary struct {
@@ -44,39 +40,8 @@ func (x *queuedIndex) keepLine(group jobindex.Group, line string) {
 func (x *queuedIndex) DropBelow(seq uint64) {
 	x.Index.DropBelow(seq)
 	if x.Len() == 0 {
-		x.lines, x.unfinished = nil, 0
+		x.lines, x.unfinished, x.recount = nil, 0, nil
 	}
-}
-
-// finished notes the end of a job. Its row stays until the next sweep.
-func (x *queuedIndex) finished(seq uint64) {
-	if x.Has(seq) {
-		x.unfinished--
-	}
-}
-
-// recount corrects the count for jobs that left the queue without a decision of their own.
-func (x *queuedIndex) recount() {
-	x.unfinished, x.counted = 0, time.Now()
-	finished := &x.q.State().Finished
-	for r := range x.From(0) {
-		if !finished.Has(r.Pos) {
-			x.unfinished++
-		}
-	}
-}
-
-// accountedFor reports whether the stream has lost just as many messages as the leader knows of. If not, a removal is under way or
-// somebody has deleted a job by hand, and a row does not prove that its job exists.
-func (t *Tracker) accountedFor() bool {
-	agrees := func() bool {
-		stored := t.queuedRows.unfinished + t.q.State().Remains.Len()
-		return uint64(stored)+t.queued.removed+1 == t.queued.next
-	}
-	if !agrees() && time.Since(t.queuedRows.counted) > recountEvery {
-		t.queuedRows.recount()
-	}
-	return agrees()
 }
 
 // recall rebuilds the message of a waiting job from its row and its id; nil if it has to be read. A read from deep in a backlog makes

@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/jobindex"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -143,35 +142,6 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		return nil, err
 	}
 	return found, nil
-}
-
-// countAhead counts the jobs of the same tenant and level that wait before a job. A full count needs no complete index.
-func (s *search) countAhead(job *api.Job) error {
-	group, ahead, known := jobindex.GroupOf(job.Key, job.Priority), 0, false
-	count := func() bool {
-		now := time.Now()
-		ahead = 0
-		s.queued.used = now
-		for r := range s.queuedRows.ByGroup(group, job.Seq) {
-			if s.q.Ready(now, r.Pos) {
-				ahead++
-			}
-			if ahead == api.MaxJobsAhead {
-				break
-			}
-		}
-		known = ahead == api.MaxJobsAhead || s.queued.next >= job.Seq
-		return known
-	}
-	err := s.on(func() { count() })
-	if err == nil && !known {
-		_, err = s.queued.sync(s.deadline, count)
-	}
-	if err == nil && !known {
-		err = s.on(func() { count() })
-	}
-	job.Ahead = &ahead
-	return err
 }
 
 // expire finishes a waiting job whose time is over. The queue would notice only at the job's turn, and show it as waiting until then.

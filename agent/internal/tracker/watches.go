@@ -1,6 +1,7 @@
 package tracker
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -22,21 +23,24 @@ type watch struct {
 	until time.Time
 	id    string // "" for a watch by sequence
 	key   *string
-	seqs  []uint64 // the unfinished jobs that it is known to concern
+	seqs  map[uint64]bool // the unfinished jobs that it is known to concern
 }
 
 func (w *watch) concerns(key string) bool { return w.key == nil || *w.key == key }
 
+// watchSet holds the watches of one job or id. They are told in any order.
+type watchSet map[*watch]bool
+
 // watches finds who waits for a job.
 type watches struct {
 	all     map[waiter]*watch
-	bySeq   map[uint64][]*watch
-	byID    map[string][]*watch // for delayed jobs, which have no sequence yet
+	bySeq   map[uint64]watchSet
+	byID    map[string]watchSet // for delayed jobs, which have no sequence yet
 	notices []*nats.Msg         // about to wait for the journal
 }
 
 func newWatches() watches {
-	return watches{all: map[waiter]*watch{}, bySeq: map[uint64][]*watch{}, byID: map[string][]*watch{}}
+	return watches{all: map[waiter]*watch{}, bySeq: map[uint64]watchSet{}, byID: map[string]watchSet{}}
 }
 
 // begin returns the watch of a query; nil if it asks for none.
@@ -47,10 +51,10 @@ func (ws *watches) begin(q *Query, now time.Time) *watch {
 	who := waiter{q.Watch.Inbox, q.Watch.Waiter}
 	w := ws.all[who]
 	if w == nil {
-		w = &watch{waiter: who, id: q.ID, key: q.Key}
+		w = &watch{waiter: who, id: q.ID, key: q.Key, seqs: map[uint64]bool{}}
 		ws.all[who] = w
 		if q.ID != "" {
-			ws.byID[q.ID] = append(ws.byID[q.ID], w)
+			enlist(ws.byID, q.ID, w)
 		}
 	}
 	w.until = now.Add(q.Watch.For)
@@ -59,15 +63,15 @@ func (ws *watches) begin(q *Query, now time.Time) *watch {
 
 // follow adds an unfinished job to a watch, which may be nil or over.
 func (ws *watches) follow(w *watch, seq uint64) {
-	if w != nil && ws.all[w.waiter] == w && !slices.Contains(w.seqs, seq) {
-		w.seqs = append(w.seqs, seq)
-		ws.bySeq[seq] = append(ws.bySeq[seq], w)
+	if w != nil && ws.all[w.waiter] == w {
+		w.seqs[seq] = true
+		enlist(ws.bySeq, seq, w)
 	}
 }
 
 // entered lets those who wait for an id follow a job that has entered the queue.
 func (ws *watches) entered(seq uint64, id, key string) {
-	for _, w := range ws.byID[id] {
+	for w := range ws.byID[id] {
 		if w.concerns(key) {
 			ws.follow(w, seq)
 		}
@@ -96,13 +100,20 @@ func (ws *watches) remove(w *watch) {
 	}
 	delete(ws.all, w.waiter)
 	unlist(ws.byID, w.id, w)
-	for _, seq := range w.seqs {
+	for seq := range w.seqs {
 		unlist(ws.bySeq, seq, w)
 	}
 }
 
-func unlist[K comparable](lists map[K][]*watch, key K, w *watch) {
-	lists[key] = slices.DeleteFunc(lists[key], func(other *watch) bool { return other == w })
+func enlist[K comparable](lists map[K]watchSet, key K, w *watch) {
+	if lists[key] == nil {
+		lists[key] = watchSet{}
+	}
+	lists[key][w] = true
+}
+
+func unlist[K comparable](lists map[K]watchSet, key K, w *watch) {
+	delete(lists[key], w)
 	if len(lists[key]) == 0 {
 		delete(lists, key)
 	}
@@ -114,10 +125,10 @@ func (t *Tracker) notify(job *api.Job) {
 	if len(ws.all) == 0 {
 		return
 	}
-	told := ws.bySeq[job.Seq]
+	told := slices.Collect(maps.Keys(ws.bySeq[job.Seq]))
 	delete(ws.bySeq, job.Seq)
-	for _, w := range ws.byID[job.ID] {
-		if w.concerns(job.Key) && !slices.Contains(w.seqs, job.Seq) {
+	for w := range ws.byID[job.ID] {
+		if w.concerns(job.Key) && !w.seqs[job.Seq] {
 			told = append(told, w)
 		}
 	}
@@ -127,6 +138,7 @@ func (t *Tracker) notify(job *api.Job) {
 	short := history.Shortened(*job)
 	short.Queue, short.Output = t.name, nil
 	for _, w := range told {
+		delete(w.seqs, job.Seq)
 		t.tell(w, &short)
 	}
 }

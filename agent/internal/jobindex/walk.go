@@ -1,0 +1,80 @@
+package jobindex
+
+import (
+	"iter"
+	"math"
+)
+
+// StepRows bounds the rows that one step of a [Walk] looks at, whether they match or not.
+const StepRows = 2 * segmentRows
+
+// Walk is the range of positions that a lookup has yet to search. Each step lowers Below. The index may change between steps: a row
+// that stays in it throughout is yielded exactly once. The zero value is done.
+type Walk struct{ From, Below uint64 }
+
+// Everything returns a walk over all positions.
+func Everything() Walk { return Walk{Below: math.MaxUint64} }
+
+// Done reports whether the walk has reached its end, or its caller has broken off a step.
+func (w *Walk) Done() bool { return w.Below <= w.From }
+
+func (w *Walk) covers(pos uint64) bool { return pos >= w.From && pos < w.Below }
+
+// StepByID takes one step of a walk, and yields its rows with an id's hash, newest first.
+func (x *Index[T]) StepByID(id ID, w *Walk) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		x.step(w, func(s *segment[T]) (looked int, more bool) {
+			for at := s.ids[id.bucket()]; at != 0; at = s.rows[at-1].olderID {
+				looked++
+				if r := &s.rows[at-1]; r.ID == id && w.covers(r.Pos) && !yield(*r) {
+					return looked, false
+				}
+			}
+			return looked, true
+		})
+	}
+}
+
+// StepByGroup takes one step of a walk, and yields its rows of a group, newest first.
+func (x *Index[T]) StepByGroup(g Group, w *Walk) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		x.step(w, func(s *segment[T]) (looked int, more bool) {
+			for at := s.groups[g.bucket()]; at != 0; at = s.rows[at-1].olderGroup {
+				looked++
+				if r := &s.rows[at-1]; r.Group == g && w.covers(r.Pos) && !yield(*r) {
+					return looked, false
+				}
+			}
+			return looked, true
+		})
+	}
+}
+
+// step searches whole segments until one more could exceed StepRows. An empty bucket counts as one row.
+func (x *Index[T]) step(w *Walk, search func(*segment[T]) (looked int, more bool)) {
+	i, place := x.find(w.Below)
+	if place == 0 {
+		i--
+	}
+	for spent := 0; i >= 0 && !w.Done(); i-- {
+		if spent+segmentRows > StepRows {
+			return
+		}
+		looked, more := search(x.segments[i])
+		if !more {
+			break
+		}
+		spent += max(looked, 1)
+		w.Below = x.segments[i].rows[0].Pos
+	}
+	w.Below = w.From
+}
+
+// ByGroup yields all rows of a group below a position, newest first. Use it only where every group is small.
+func (x *Index[T]) ByGroup(g Group, below uint64) iter.Seq[Row[T]] {
+	return func(yield func(Row[T]) bool) {
+		for w := (Walk{Below: below}); !w.Done(); {
+			x.StepByGroup(g, &w)(yield)
+		}
+	}
+}

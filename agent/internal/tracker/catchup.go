@@ -1,0 +1,113 @@
+package tracker
+
+import (
+	"math"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// catchUp reads a range of a stream into its index, off the loop.
+type catchUp[R any] struct {
+	*follower[R]
+	epoch      int
+	from, last uint64
+}
+
+func (c *catchUp[R]) run() {
+	var err error
+	var scanned time.Time
+	for c.from <= c.last && err == nil {
+		if c.scans && c.last-c.from >= worthAScan && time.Since(scanned) > scanPause {
+			if from := c.from; c.scan() == nil || c.from == from {
+				scanned = time.Now() // only the stream's leader can say what a replica's consumer has missed
+			}
+			continue
+		}
+		err = c.readPage()
+	}
+	c.t.post(func() {
+		if c.epoch == c.follower.epoch {
+			c.endRound(err)
+		}
+	})
+}
+
+// apply hands rows to the loop. The range ends early if the index was reset, or the term is over.
+func (c *catchUp[R]) apply(rows []numbered[R], next uint64) {
+	for more := true; more; {
+		more = false
+		reached := uint64(math.MaxUint64)
+		err := c.t.on(func() {
+			if c.epoch == c.follower.epoch {
+				more = !c.extend(rows, next)
+				reached = c.next
+			}
+		})
+		if err != nil {
+			c.from = math.MaxUint64
+			return
+		}
+		c.from = reached
+	}
+}
+
+// scan reads headers through a consumer.
+func (c *catchUp[R]) scan() error {
+	var rows []numbered[R]
+	flush := func() {
+		if len(rows) > 0 {
+			c.apply(rows, rows[len(rows)-1].seq+1)
+			rows = nil
+		}
+	}
+	defer flush()
+	from := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: c.from}
+	return c.t.Wire.Scan(c.t.ctx, c.stream, from, int(min(c.last-c.from+1, math.MaxInt32)), func(s *wire.Stored) {
+		if rows = append(rows, numbered[R]{s.Seq, c.parse(s)}); len(rows) == pageRows {
+			flush()
+		}
+	})
+}
+
+// readPage reads messages one by one, in several ranges side by side. The last range finds where the next page begins.
+func (c *catchUp[R]) readPage() error {
+	const width = pageRows / readsAtATime
+	ranges := min((c.last-c.from)/width+1, readsAtATime)
+	rows, nexts := make([][]numbered[R], ranges), make([]uint64, ranges)
+	var reads errgroup.Group
+	for i := range ranges {
+		from := c.from + i*width
+		reads.Go(func() (err error) {
+			rows[i], nexts[i], err = c.readRange(from, min(from+width, c.last+1))
+			return err
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return err
+	}
+	for _, more := range rows[1:] {
+		rows[0] = append(rows[0], more...)
+	}
+	c.apply(rows[0], nexts[ranges-1])
+	return nil
+}
+
+// readRange reads the messages from one sequence up to another. There is none from there up to next.
+func (c *catchUp[R]) readRange(from, end uint64) (rows []numbered[R], next uint64, err error) {
+	for from < end {
+		s, err := c.t.Wire.Read(c.t.ctx, c.stream, wire.Look{Seq: from, Filter: ">"})
+		if s == nil {
+			return rows, c.last + 1, err
+		}
+		if s.Seq >= end {
+			return rows, s.Seq, nil
+		}
+		rows = append(rows, numbered[R]{s.Seq, c.parse(s)})
+		from = s.Seq + 1
+	}
+	return rows, end, nil
+}
