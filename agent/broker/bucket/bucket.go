@@ -197,6 +197,9 @@ func (b *Bucket) watch() error {
 	watched, filters := b.scope, b.scope.filters(b.families)
 	b.mu.Unlock()
 	w, err := kv.WatchFiltered(ctx, filters)
+	if atConsumerLimit(err) {
+		return b.explainLimit(ctx, err)
+	}
 	if err != nil {
 		return wire.Translate(err)
 	}

@@ -18,9 +18,13 @@ func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
 	return s.audit(ctx, "queue "+q.Name, s.plans(q))
 }
 
-// AuditBucket is Audit for the coordination bucket.
+// AuditBucket is Audit for the coordination bucket. It also makes room for a fleet that nears the default limit of consumers.
 func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []string {
-	return s.audit(ctx, "bucket", []plan{s.bucket(c)})
+	p := s.bucket(c)
+	if !s.Fixed {
+		s.admitFleet(ctx, p.name, crowdedConsumers)
+	}
+	return s.audit(ctx, "bucket", []plan{p})
 }
 
 func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (problems []string) {
@@ -40,7 +44,7 @@ func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (proble
 		problem := fmt.Sprintf("stream %s has %s, which makes JetStream drop accepted data", p.name, lossy)
 		if s.Fixed {
 			problems = append(problems, problem+": run setup")
-		} else if _, err := s.wire.UpdateStream(ctx, safe); err != nil {
+		} else if _, err := withinAccount(s.wire.UpdateStream)(ctx, safe); err != nil {
 			problems = append(problems, fmt.Sprintf("%s, and cannot be changed: %v", problem, err))
 		} else {
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)

@@ -11,7 +11,16 @@ import (
 
 // EnsureBucket makes the coordination bucket, or brings it to the settings.
 func (s *Streams) EnsureBucket(ctx context.Context, c config.Coordination) error {
-	return s.ensure(ctx, s.bucket(c))
+	p := s.bucket(c)
+	if err := s.ensure(ctx, p); err != nil {
+		return err
+	}
+	if capsConsumers(s.wire.NC.ConnectedServerVersion()) {
+		s.admitFleet(ctx, p.name, 0)
+	} else { // behind a leaf node, JetStream may be newer than the connected server
+		s.admitFleet(ctx, p.name, crowdedConsumers)
+	}
+	return nil
 }
 
 // bucket is the stream of the coordination bucket. Agents with other queues share it, so its replicas are only ever raised.
@@ -20,6 +29,9 @@ func (s *Streams) bucket(settings config.Coordination) plan {
 		if len(c.Subjects) == 0 { // it is new
 			c.Description, c.Subjects = "Fairlead coordination", []string{"$KV." + s.names.Bucket() + ".>"}
 			c.MaxMsgsPerSubject, c.AllowRollup = 1, true
+			if capsConsumers(s.wire.NC.ConnectedServerVersion()) {
+				c.MaxConsumers = fleetConsumers
+			}
 		}
 		c.Replicas = max(c.Replicas, settings.Replicas, 1)
 		c.MaxAge, c.Discard = 0, jetstream.DiscardNew // or pauses and definitions would be dropped

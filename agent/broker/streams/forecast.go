@@ -83,6 +83,7 @@ func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) strin
 // always answers that the stream is invalid.
 func (s *Streams) tryReserve(ctx context.Context, c jetstream.StreamConfig, bytes int64) error {
 	c.MaxBytes, c.Duplicates = bytes, -1
+	c.MaxConsumers = -1 // a refusal of it would hide that of the size
 	return s.wire.API(ctx, wire.AnswerWait, "STREAM.CREATE."+c.Name, c, &struct{}{})
 }
 

@@ -124,7 +124,7 @@ var ErrNotChanged = errors.New("cannot be changed to what the file says")
 
 // ensure creates a stream, or updates it as planned.
 func (s *Streams) ensure(ctx context.Context, p plan) error {
-	stream, err := s.sized(ctx, p, p.fresh(), nil, s.wire.FindOrMake)
+	stream, err := s.sized(ctx, p, p.fresh(), nil, withinAccount(s.wire.FindOrMake))
 	if err != nil {
 		return fmt.Errorf("broker: stream %s: %w", p.name, wire.Making(err))
 	}
@@ -141,7 +141,7 @@ func (s *Streams) ensure(ctx context.Context, p plan) error {
 	if reflect.DeepEqual(have.Config, want) {
 		return nil
 	}
-	if _, err := s.sized(ctx, p, want, have, s.wire.UpdateStream); err != nil {
+	if _, err := s.sized(ctx, p, want, have, withinAccount(s.wire.UpdateStream)); err != nil {
 		return fmt.Errorf("broker: stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
 	}
 	s.log.Info("stream changed to its definition", "stream", p.name)

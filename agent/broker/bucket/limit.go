@@ -1,0 +1,35 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+)
+
+// codeMaxConsumers is JetStream's error code for a stream that has all the consumers it may.
+const codeMaxConsumers = 10026
+
+func atConsumerLimit(err error) bool {
+	refused, ok := errors.AsType[*nats.APIError](err)
+	return ok && refused.ErrorCode == codeMaxConsumers
+}
+
+// explainLimit adds to a refused watch which limit to raise. NATS gives the same error for the stream's, the account's and the server's.
+func (b *Bucket) explainLimit(ctx context.Context, refusal error) error {
+	name := "KV_" + b.name
+	stream, err := b.w.Stream(ctx, name)
+	if err != nil {
+		return fmt.Errorf("each agent needs a consumer on stream %s: raise max_consumers (%w)", name, refusal)
+	}
+	limit, have := stream.CachedInfo().Config.MaxConsumers, stream.CachedInfo().State.Consumers
+	advice := "raise max_consumers of the NATS account; if it has none, run setup to lift the server's default"
+	switch {
+	case limit > have:
+		advice = fmt.Sprintf("the stream allows %d, so raise max_consumers of the NATS account", limit)
+	case limit > 0:
+		advice = "raise max_consumers of that stream"
+	}
+	return fmt.Errorf("each agent needs a consumer on stream %s, which has %d: %s (%w)", name, have, advice, refusal)
+}
