@@ -75,6 +75,14 @@ func (c *Catalog) Ends(seq uint64) (list []uint64) {
 	return list
 }
 
+// HasDone reports whether a job's newest end says that it is done.
+func (c *Catalog) HasDone(seq uint64) bool {
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		return stateCodes[r.Value] == api.JobDone
+	}
+	return false
+}
+
 // Lists reports whether an end stands for its job in lists. Exactly one end of each job does.
 func (c *Catalog) Lists(e End) bool {
 	if e.Delayed {

@@ -1,8 +1,6 @@
 package tracker
 
 import (
-	"encoding/json"
-	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -93,59 +91,8 @@ func (t *Tracker) ended(c *queue.Transition) {
 	}
 }
 
-// attachOutput gives a job the output of its ack. The agent that took the ack may know an older definition.
-func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
-	switch h := t.q.Definition().History; {
-	case s == nil || s.Output == "" && !s.OutputDropped:
-	case s.OutputDropped || h == nil || int64(len(s.Output)) > h.MaxOutput:
-		job.OutputDropped = true
-	default:
-		job.Output = json.RawMessage(s.Output)
-	}
-}
-
 func (t *Tracker) step(seq uint64, state api.JobState, a api.JobAttempt) {
 	if t.q.Definition().History != nil {
 		t.record(history.Entry{Job: api.Job{Seq: seq, State: state, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}}})
-	}
-}
-
-// Settle has the queue decide a settlement, and records its output and its reason.
-func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status {
-	repeated := s.Output != "" && t.q.State().Finished.Has(s.Seq)
-	dropped := t.recorder.dropped
-	t.settling = s
-	status := t.q.Settle(now, s)
-	t.settling = nil
-	if status != queue.OK || s.Output == "" {
-		return status
-	}
-	if repeated { // the leader that took the first ack may have failed to store its output
-		job := api.Job{Seq: s.Seq, State: api.JobDone, EndedAt: now.UTC()}
-		t.attachOutput(&job, s)
-		t.record(history.Entry{Job: job})
-	}
-	if t.recorder.dropped > dropped {
-		return queue.Unavailable
-	}
-	return status
-}
-
-// Secure returns a function that calls answer once the outputs of the settlements are stored. If they are not stored in time, it
-// first changes the statuses of those acks to unavailable. Call Secure right after the settlements were decided.
-func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
-	if t.q.Definition().History == nil || !slices.ContainsFunc(list, func(s queue.Settlement) bool { return s.Output != "" }) {
-		return answer
-	}
-	mark := t.recorder.recorded
-	return func() {
-		t.whenWritten(mark, func(written bool) {
-			for i := range list {
-				if !written && list[i].Output != "" && statuses[i] == queue.OK {
-					statuses[i] = queue.Unavailable
-				}
-			}
-			answer()
-		})
 	}
 }

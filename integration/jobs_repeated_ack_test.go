@@ -1,0 +1,35 @@
+package integration
+
+import (
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+func TestARepeatedAckWaitsForItsOutput(t *testing.T) {
+	t.Parallel()
+	for name, meanwhile := range map[string]func(*trackedQueue){"same leader": func(*trackedQueue) {}, "next leader": (*trackedQueue).crash} {
+		t.Run(name, func(t *testing.T) {
+			q := startTracked(t, "history: 1h")
+			config := q.historyStream().Config
+			q.member.submit("report")
+			held := q.member.app("q").hold(1)[0]
+			ack := func(a *agent, output api.JSON) api.Status {
+				return a.say(held, api.Settlement{Result: api.Ack, Output: output})
+			}
+			if err := q.jetStream().DeleteStream(t.Context(), config.Name); err != nil {
+				t.Fatal(err)
+			}
+			equal(t, "the ack", ack(q.member, "17"), api.StatusUnavailable)
+			equal(t, "its repetition", ack(q.member, "17"), api.StatusUnavailable)
+			meanwhile(q)
+			if _, err := q.jetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the ack is confirmed", patience, func() bool { return ack(q.member, "17") == api.StatusAlreadySettled })
+			equal(t, "the output", string(q.member.jobBySeq(held.Seq).Output), "17")
+			eventually(t, "another output is answered", patience, func() bool { return ack(q.leader, "18") == api.StatusAlreadySettled })
+			equal(t, "the output after that", string(q.member.jobBySeq(held.Seq).Output), "17")
+		})
+	}
+}
