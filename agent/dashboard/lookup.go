@@ -34,10 +34,16 @@ type Jobs interface {
 	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
 }
 
+// deadLetters is an optional part of [Jobs].
+type deadLetters interface {
+	DeadLetter(ctx context.Context, queue string, seq uint64) (*api.DeadLetter, error)
+}
+
 // jobPage answers /jobs.
 type jobPage struct {
 	*api.JobList
-	Withheld bool `json:"withheld,omitempty"` // an output or a progress was left out
+	Withheld   bool `json:"withheld,omitempty"`    // an output or a progress was left out
+	LetterGone bool `json:"letter_gone,omitempty"` // the one job is dead, and has no dead letter to retry
 }
 
 // tenant answers /tenant?queue=&key=.
@@ -63,6 +69,9 @@ func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page := jobPage{JobList: list}
+	if query.Has("seq") && len(list.Jobs) == 1 {
+		page.LetterGone = h.letterGone(ctx, query.Get("queue"), &list.Jobs[0])
+	}
 	if !h.mayAct(r) || !query.Has("seq") {
 		for i := range list.Jobs {
 			job := &list.Jobs[i]
@@ -114,6 +123,23 @@ func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobLi
 		return nil, err
 	}
 	return &api.JobList{Jobs: []api.Job{*job}}, nil
+}
+
+// letterGone reports whether a dead job is known to have no dead letter. The history keeps the job after its letter is retried or dropped.
+func (h *handler) letterGone(ctx context.Context, queue string, job *api.Job) bool {
+	letters, ok := h.Jobs.(deadLetters)
+	if !ok || job.EndedAt.IsZero() || job.State != api.JobDead && job.Reason == "" {
+		return false
+	}
+	select {
+	case h.lookups <- struct{}{}:
+		defer func() { <-h.lookups }()
+	case <-ctx.Done():
+		return false
+	}
+	_, err := letters.DeadLetter(ctx, queue, job.Seq)
+	refusal, ok := errors.AsType[*api.Error](err)
+	return ok && refusal.Code == api.CodeNotFound
 }
 
 func badRequest(format string, values ...any) error {

@@ -37,7 +37,7 @@ export interface Job {
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean;
 }
-export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean }
+export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean }
 
 /** Content of an element. Strings become text; false and undefined are left out. */
 export type Child = Node | string | false | undefined;

@@ -37,8 +37,9 @@ async function cancel(job) {
   if (done.waiting + done.running === 0) throw new Error('The job had already ended.');
 }
 
-/** @type {(job: Job) => Child[]} */
-function actions(job) {
+/** @type {(job: Job, page: JobPage) => Child[]} */
+function actions(job, page) {
+  if (page.letter_gone) return [h('span.hint', {}, 'Its dead letter was retried, removed or not kept.')];
   const hint = h('span.hint.look-only', {}, `To ${hasEnded(job) ? 'retry' : 'cancel'} it, open the link that `, h('code', {}, 'fairlead dashboard'), ' prints.');
   if (!hasEnded(job)) return [hint, action('Cancel…', () => cancel(job), 'act.danger')];
   if (job.state !== 'dead' && !job.reason) return [];
@@ -81,7 +82,7 @@ export function jobView({ at }, queue, query) {
   return {
     title: jobName(job),
     body: [
-      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), [stateBadge(job)], actions(job)),
+      heading([queueLink(queue.name), tenantLink(queue.name, job.key)], jobName(job), [stateBadge(job)], actions(job, page)),
       error && notice(error, 'bad'),
       h(`p.verdict.${TONES[job.state] ?? ''}`, {}, summary(job, queue, at)),
       h('div.pair.uneven', {}, h('div', {}, card('Timeline', '', timeline(job, at)), ...results(job, page)), card('Details', '', details)),
