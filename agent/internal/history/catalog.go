@@ -75,6 +75,14 @@ func (c *Catalog) Ends(seq uint64) (list []uint64) {
 	return list
 }
 
+// HasDone reports whether a job's newest end says that it is done.
+func (c *Catalog) HasDone(seq uint64) bool {
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		return stateCodes[r.Value] == api.JobDone
+	}
+	return false
+}
+
 // Lists reports whether an end stands for its job in lists. Exactly one end of each job does.
 func (c *Catalog) Lists(e End) bool {
 	if e.Delayed {
@@ -94,8 +102,10 @@ func (c *Catalog) Steps(seq uint64) (list []uint64) {
 	return list
 }
 
-// ByID yields the ends that may have an id, newest first.
-func (c *Catalog) ByID(id jobindex.ID) iter.Seq[End] { return asEnds(c.ends.ByID(id)) }
+// StepByID takes one step of a walk, and yields its ends that may have an id, newest first.
+func (c *Catalog) StepByID(id jobindex.ID, w *jobindex.Walk) iter.Seq[End] {
+	return asEnds(c.ends.StepByID(id, w))
+}
 
 // Below yields the ends below a position, newest first.
 func (c *Catalog) Below(pos uint64) iter.Seq[End] { return asEnds(c.ends.Below(pos)) }
