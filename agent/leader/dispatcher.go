@@ -110,7 +110,7 @@ func (l *leader) attempt(t *taking, now time.Time, stuck *stalls) bool {
 	}
 	dry := l.fill(t, now)
 	switch {
-	case len(t.got) > 0:
+	case len(t.got) > 0 || t.Max <= 0:
 		l.serve(t, dry)
 	case !dry:
 		stuck[t.Accepts] = true

@@ -98,7 +98,7 @@ func (l *leader) beat(r *Request, reply func(*Answer), nudge func()) {
 	if len(revoked) == 0 && l.handOver(r, reply) {
 		return
 	}
-	if now.Sub(f.pulsed) >= l.m.o.Beat/2 { // of many agents, not each needs a look at all tenants
+	if now.Sub(f.pulsed) >= l.m.o.Beat/2 && l.q.HasListing() { // all agents share one, and counts are partial during a listing
 		f.pulse, f.pulsed = l.q.Pulse(now), now
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}

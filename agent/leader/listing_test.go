@@ -126,3 +126,33 @@ func TestNoticesBehindAListingAreTakenInDespiteAFlood(t *testing.T) {
 		t.Errorf("%d of %d are known; still listing: %t", l.q.Known(), last, l.listing)
 	}
 }
+
+// A successor reads only the messages that the journal has not seen.
+func TestAReplacementIsDecidedInTheStepThatSeesIt(t *testing.T) {
+	w := &listingWorld{}
+	l := leaderOf(w, journal.NewState())
+	l.list()
+	for seq := uint64(1); seq <= 2*noticeStep; seq++ {
+		m := &queue.Message{Seq: seq, Line: "p0.a"}
+		if seq <= 2 {
+			m.Replaces = &queue.Replacement{ID: "a:x", Newest: journal.Newest{Turn: seq, Seq: seq, Line: m.Line}}
+		}
+		l.Stored(m)
+	}
+	w.answer(&Listing{Ends: Ends{First: 1}}, nil)
+	if s := l.q.State(); s.Seen.Seq != noticeStep || !s.Finished.Has(1) {
+		t.Errorf("%d are seen; the first one is replaced: %t", s.Seen.Seq, s.Finished.Has(1))
+	}
+}
+
+func TestATakeOfNothingHoldsUpNobody(t *testing.T) {
+	w := &still{has: []*queue.Message{{Seq: 1, Line: "p0.a", Content: "text"}}}
+	l := leaderOf(w, journal.NewState())
+	l.q.Begin(w.Now(), queue.NewListing(1, 1, map[string]int{"p0.a": 1}))
+	for most := range 2 {
+		l.take(&Request{Boot: fmt.Sprint(most), Take: &Take{Max: most}}, func(*Answer) {}, nil)
+	}
+	if l.pump(); len(l.q.State().Out) != 1 {
+		t.Error("the second take got nothing")
+	}
+}

@@ -36,9 +36,10 @@
 //   - All together, and each tenant over all levels, have at most as many messages in flight as they may. A tenant at its limit is
 //     skipped. So is one that has to wait for its rate.
 //   - Where order matters, a message that is out, or waits to be tried again, holds up the rest of its share.
-//   - The same calls give the same decisions: there is no clock, no random number, no lock, and no order of a map.
-//   - No call but [New] and [Queue.Begin] visits all jobs or all tenants. Such work is done in steps: see [Queue.TakeIn],
-//     [Queue.Chores], [Queue.Due] and [Queue.Yielded].
+//   - The same calls give the same decisions: there is no clock, no random number, and no lock. The order of a map decides only in
+//     which step of a listing a vanished subject is noticed.
+//   - Work on all waiting jobs or all of their tenants is done in steps: see [Queue.TakeIn], [Queue.Chores], [Queue.Due] and
+//     [Queue.Yielded]. [New] and [Queue.Begin] are the exceptions, and DESIGN.md lists the scans that remain.
 //   - Memory follows the window, the tenants that have messages, and what is in flight.
 //
 // # Non-guarantees

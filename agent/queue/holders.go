@@ -57,13 +57,20 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 	return revoked
 }
 
-// reclaim takes back the deliveries that a beat should have named.
+// reclaimedAtOnce is more than a few lost answers carry.
+const reclaimedAtOnce = 4 * turnSteps
+
+// reclaim takes back the deliveries that a beat should have named. Of very many, it leaves the rest to the next beats.
 func (q *Queue) reclaim(b *Beat) {
 	takes := make(map[uint64]uint64, len(b.Held))
 	for _, h := range b.Held {
 		takes[h.Seq] = h.Take
 	}
+	left := q.jobs.Holds(b.Boot) - reclaimedAtOnce
 	for seq := range q.jobs.HeldBy(b.Boot) {
+		if q.jobs.Holds(b.Boot) == left {
+			return
+		}
 		switch r, _ := q.delivery(seq); {
 		case r.Take >= b.Open || takes[seq] == r.Take:
 		case q.jobs.Get(seq).Told: // an older agent lets go of it as soon as it is told

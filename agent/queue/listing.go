@@ -131,7 +131,8 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 }
 
 // recountSubject derives how many messages of a subject wait from how many are stored. Whatever becomes of them during a listing only
-// moves them between the terms of that sum, so a subject can be recounted at any step, and more than once.
+// moves them between the terms of that sum, so a subject can be recounted at any step, and more than once. Only a message that is
+// newer than the listing and is removed before its notice leaves the count one short, until the leader notices and lists again.
 func (q *Queue) recountSubject(subject string, stored int) {
 	l := q.lineOf(subject)
 	before := l.Waiting()

@@ -153,10 +153,33 @@ func TestTheJobsOfSilentAgentsComeBackInSteps(t *testing.T) {
 		t.Errorf("%d are silent, and one step has taken back %d jobs", len(silent), s.q.jobs.Count(jobs.Ready))
 	}
 	s.q.Heard(s.now, "3")
+	s.q.Take(s.now, journal.Delivery{Boot: "4", Take: 2}, 0, 1) // it has waited since before the silence
 	for more := true; more; {
 		more = s.q.Chores(s.now)
 	}
 	if s.q.jobs.InFlight() != each || s.q.jobs.Holds("3") != each {
 		t.Errorf("%d jobs are out, %d with the agent that came back", s.q.jobs.InFlight(), s.q.jobs.Holds("3"))
+	}
+}
+
+func TestATimeLimitEndsWhileAJobIsNotIndexed(t *testing.T) {
+	s := newStream(t, config.Queue{Timeout: time.Second})
+	s.publishToTenants(0, turnSteps+1)
+	last := s.next(turnSteps + 1)[turnSteps]
+	s.q.Define(s.q.def)
+	s.now = s.now.Add(time.Minute)
+	if status := s.settle(last, Ack, 0); status != Expired {
+		t.Errorf("a late ack is %s", status)
+	}
+}
+
+func TestVeryManyLostDeliveriesTakeSeveralBeats(t *testing.T) {
+	s := newStream(t, config.Queue{})
+	s.publish(repeat(reclaimedAtOnce+1, "p0.a")...)
+	s.next(reclaimedAtOnce + 1)
+	for _, want := range []int{1, 0} {
+		if s.q.Beat(s.now, &Beat{Boot: "b", Open: s.take + 1}); s.q.jobs.InFlight() != want {
+			t.Errorf("%d are out, want %d", s.q.jobs.InFlight(), want)
+		}
 	}
 }

@@ -77,11 +77,12 @@ func (q *Queue) resetJobs() {
 	q.census = newCensus(q.def.Levels)
 	q.usage.reset(q.at, q.def.Levels)
 	q.refills = make([]timers[*tenant], q.def.Levels)
-	q.jobs.Reset(q.at, q.def.Levels)
+	q.jobs.Reset(q.def.Levels)
 	q.loadJobs()
 }
 
 func (h host) GroupOf(subject string) *jobs.Group  { return &shareOfLine(h.lineOf(subject)).jobs }
+func (h host) Now() journal.Instant                { return h.at }
 func (h host) Instant(t time.Time) journal.Instant { return h.instant(t) }
 
 func (h host) Moved(subject string, from, to jobs.State) {

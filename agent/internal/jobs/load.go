@@ -10,7 +10,6 @@ import (
 // loader is the jobs that the state may have and the table does not have yet.
 type loader struct {
 	pending [][]entry
-	since   journal.Instant
 }
 
 // everyJob lists the jobs of a state, ascending.
@@ -29,8 +28,8 @@ func everyJob(state *journal.State) []entry {
 // Reset empties the table, which [Table.Load] then fills from the state. The owner's groups must be new ones from now on.
 //
 // Until it is full, [Table.Get] and [Table.Apply] load the job that they need, but counts and iterators lack the others.
-func (t *Table) Reset(now journal.Instant, levels int) {
-	t.loader = loader{pending: slices.Concat(t.byAge.pages, t.loader.pending), since: now}
+func (t *Table) Reset(levels int) {
+	t.loader = loader{pending: slices.Concat(t.byAge.pages, t.loader.pending)}
 	t.Counts, t.levels = Counts{}, make([]Counts, levels)
 	t.byAge, t.byDue = index{}, make([]index, levels)
 	t.jobs, t.holders, t.stored = map[uint64]*Job{}, map[string]*holder{}, map[string]int{}
@@ -57,7 +56,7 @@ func (t *Table) Load(most int) {
 
 // load adds a job that the table lacks. It returns nil if the state lacks it too.
 func (t *Table) load(seq uint64) *Job {
-	t.move(t.loader.since, seq)
+	t.move(t.owner.Now(), seq)
 	j := t.jobs[seq]
 	if j != nil {
 		t.owner.Loaded(j)

@@ -16,6 +16,8 @@ const Grace = time.Second
 type Owner interface {
 	// GroupOf finds or makes the group of a subject.
 	GroupOf(subject string) *Group
+	// Now reads the owner's clock.
+	Now() journal.Instant
 	// Instant converts a time to the owner's clock.
 	Instant(time.Time) journal.Instant
 	// Moved is called when a job on a subject has entered the table, changed its state or left. It must not call the table.

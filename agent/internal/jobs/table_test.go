@@ -21,12 +21,12 @@ func TestIndexesAgainstAMap(t *testing.T) {
 	random, state, now := rand.New(rand.NewPCG(1, 1)), journal.NewState(), journal.Instant(time.Hour)
 	lines, boots, want := []string{"p0.a", "p1.a"}, []string{"x", "y"}, map[uint64]*model{}
 	var groups []*Group
-	o := &owner{groupOf: func(line string) *Group { return groups[slices.Index(lines, line)] }}
+	o := &owner{now: &now, groupOf: func(line string) *Group { return groups[slices.Index(lines, line)] }}
 	table := New(state, o)
 	load := func() {
 		groups = []*Group{{Level: 0}, {Level: 1}}
 		o.counts = [Finished + 1]int{}
-		table.Reset(now, len(groups))
+		table.Reset(len(groups))
 		table.Load(100) // operations meet the rest before it is loaded
 	}
 	same := func(what string, got []uint64, count int, keep func(uint64, *model) bool) {
@@ -99,12 +99,14 @@ func TestIndexesAgainstAMap(t *testing.T) {
 }
 
 type owner struct {
+	now     *journal.Instant
 	groupOf func(string) *Group
 	counts  [Finished + 1]int
 }
 
 func (o *owner) GroupOf(subject string) *Group       { return o.groupOf(subject) }
 func (o *owner) Instant(t time.Time) journal.Instant { return journal.InstantOf(t) }
+func (o *owner) Now() journal.Instant                { return *o.now }
 func (o *owner) Loaded(*Job)                         {}
 
 func (o *owner) Moved(_ string, from, to State) {
