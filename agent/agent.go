@@ -82,7 +82,7 @@ type Agent struct {
 	end        context.CancelFunc // ends them
 	loops      sync.WaitGroup
 	serving    chan struct{} // closed when the sockets answer
-	applied    sync.Map      // queue name -> config.Queue that the capsules follow
+	applied    sync.Map      // queue name -> *config.Queue that the capsules follow; never changed
 	sources    sync.Map      // queue name -> []string, what is wrong with its sources
 	drainBegan chan struct{} // closed when nothing more is taken
 	drained    chan struct{} // closed when the drain is over
@@ -203,7 +203,7 @@ func (a *Agent) start(ctx context.Context) error {
 // message of a level that the capsules do not know yet would be served as the lowest one.
 func (a *Agent) followed(queue string) (config.Queue, bool) {
 	if applied, ok := a.applied.Load(queue); ok {
-		return applied.(config.Queue), true
+		return *applied.(*config.Queue), true
 	}
 	return a.group.Definition(queue)
 }

@@ -161,7 +161,7 @@ func (d *definer) define(ctx context.Context) error {
 			d.a.leases.define(def, cc)
 			d.a.capsule(cc.Name).Define(def)
 		}
-		d.a.applied.Store(def.Name, def)
+		d.a.applied.Store(def.Name, new(def))
 		d.effective[def.Name] = hash
 	}
 	d.a.reviewBackOff() // a queue may have got a lease, or have none any more

@@ -32,7 +32,7 @@ func (a *Agent) moveDue(queues []config.Queue) {
 			if !ok || !seat.Position().Leads {
 				return config.Queue{}, false
 			}
-			return def.(config.Queue), true
+			return *def.(*config.Queue), true
 		}
 		a.loops.Go(func() { recurring.Run(a.background, name, led) })
 		a.loops.Go(func() { a.client.Delays.Move(a.background, name, led) })

@@ -19,20 +19,27 @@ func (e engine) Definition(queue string) (config.Queue, bool) { return e.followe
 
 func (e engine) Publish(ctx context.Context, queue string, p broker.Publication) (broker.Receipt, error) {
 	def, end := e.begin(queue, &p)
-	return end(e.client.Publish(ctx, def, p))
+	return end(e.client.Publish(ctx, *def, p))
 }
 
 func (e engine) PublishAsync(queue string, p broker.Publication, done func(broker.Receipt, error)) {
 	def, end := e.begin(queue, &p)
-	e.client.PublishAsync(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
+	e.client.PublishUnder(def, p, func(r broker.Receipt, err error) { done(end(r, err)) })
 }
 
 // begin begins the span of a publish. end is to be called once, with what came of it, and returns what its publisher is told.
-func (e engine) begin(queue string, p *broker.Publication) (def config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
-	def, _ = e.followed(queue)
+func (e engine) begin(queue string, p *broker.Publication) (def *config.Queue, end func(broker.Receipt, error) (broker.Receipt, error)) {
+	if applied, ok := e.applied.Load(queue); ok {
+		def = applied.(*config.Queue)
+	} else {
+		followed, _ := e.followed(queue)
+		def = &followed
+	}
 	span := func(broker.Receipt, error) {}
 	if e.o.Tracer != nil {
-		span = e.o.Tracer.Publish(queue, p)
+		traced := *p // so that only a traced one moves to the heap
+		span = e.o.Tracer.Publish(queue, &traced)
+		*p = traced
 	}
 	return def, func(r broker.Receipt, err error) (broker.Receipt, error) {
 		e.stored(queue, r, err)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -46,7 +47,7 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 			return c.protocolError("more results than lines")
 		}
 		got := BatchLine{Line: line}
-		if err := json.Unmarshal(results.Bytes(), &got.Result); err != nil {
+		if got.Result, err = readBatchResult(results.Bytes()); err != nil {
 			return feed.explain(c.protocolError("result of line %d: %w", line, err))
 		}
 		if err := each(got); err != nil {
@@ -60,6 +61,19 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 		return feed.explain(c.protocolError("the answer ended early"))
 	}
 	return nil
+}
+
+// readBatchResult reads one line of the answer, and the usual one without reflection.
+func readBatchResult(line []byte) (api.BatchResult, error) {
+	rest, opens := bytes.CutPrefix(line, []byte(`{"seq":`))
+	if digits, closes := bytes.CutSuffix(rest, []byte(`,"duplicate":false}`)); opens && closes {
+		if seq, err := strconv.ParseUint(string(digits), 10, 64); err == nil {
+			return api.BatchResult{Seq: seq}, nil
+		}
+	}
+	var result api.BatchResult
+	err := json.Unmarshal(line, &result)
+	return result, err
 }
 
 // feed is the body of a batch: the input as it is. It notes which lines wait for a result.

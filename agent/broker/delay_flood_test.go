@@ -16,7 +16,7 @@ func (r *rig) delayMany(n int, p Publication) {
 	var stored sync.WaitGroup
 	for range n {
 		stored.Add(1)
-		r.publishAt(p.At.Add(-time.Second), r.q, p, func(_ Receipt, err error) {
+		r.publishAt(p.At.Add(-time.Second), new(r.q), p, func(_ Receipt, err error) {
 			if err != nil {
 				r.t.Error(err)
 			}

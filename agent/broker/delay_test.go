@@ -36,7 +36,7 @@ func (r *rig) delayed(after time.Duration, p Publication) string {
 	now := time.Now() // one reading for both: however slow the machine is, the message is published before its time
 	p.At = now.Add(after)
 	stored := make(chan Receipt, 1)
-	r.publishAt(now, r.q, p, func(receipt Receipt, err error) {
+	r.publishAt(now, new(r.q), p, func(receipt Receipt, err error) {
 		if err != nil {
 			r.t.Error(err)
 		}

@@ -26,7 +26,7 @@ const (
 
 // duplicate is a message that JetStream has not stored, because an earlier one had its id.
 type duplicate struct {
-	queue config.Queue
+	queue *config.Queue
 	msg   *nats.Msg
 	ack   wire.PubAck
 	done  func(wire.PubAck, error)
@@ -44,12 +44,12 @@ type duplicates struct {
 }
 
 // enterOnce is enter for a published message: it is a duplicate only of a job that was not withdrawn.
-func (c *Client) enterOnce(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
+func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
 	if c.Lead == nil || len(m.Header[headers.ID]) == 0 {
-		c.enter(q, m, done)
+		c.enter(*q, m, done)
 		return
 	}
-	c.enter(q, m, func(ack wire.PubAck, err error) {
+	c.enter(*q, m, func(ack wire.PubAck, err error) {
 		if err != nil || !ack.Duplicate {
 			done(ack, err)
 			return

@@ -41,7 +41,7 @@ func TestEveryAcceptedDelayedMessageComesUnderALimit(t *testing.T) {
 			for i := range 200 {
 				answered.Add(1)
 				p := Publication{Data: make([]byte, 500*(i%5)), At: now.Add(time.Second)}
-				agents[i%len(agents)].publishAt(now, r.q, p, func(_ Receipt, err error) {
+				agents[i%len(agents)].publishAt(now, new(r.q), p, func(_ Receipt, err error) {
 					defer answered.Done()
 					if err == nil {
 						accepted.Add(1)

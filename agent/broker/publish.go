@@ -56,7 +56,7 @@ func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Re
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) { c.PublishAsync(q, p, done) })
 	if err == nil && r.Duplicate && r.Seq > 0 {
 		if first, _ := c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: r.Seq}); first != nil {
-			r.Level = c.levelOf(q, first.Subject)
+			r.Level = c.levelOf(&q, first.Subject)
 		}
 	}
 	return r, err
@@ -65,13 +65,18 @@ func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Re
 // PublishAsync is Publish without waiting, and without looking up the level of a duplicate: messages are sent in the order
 // of the calls, and stored in it unless one has to be repeated. p's data must not change before done was called, which happens once, from any goroutine; it must not block.
 func (c *Client) PublishAsync(q config.Queue, p Publication, done func(Receipt, error)) {
+	c.PublishUnder(&q, p, done)
+}
+
+// PublishUnder is PublishAsync for a definition that is never changed again, so that the messages under way can share it.
+func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt, error)) {
 	c.publishAt(time.Now(), q, p, done)
 }
 
 // publishAt is PublishAsync at a given time. It delays messages that are to come later than that.
-func (c *Client) publishAt(now time.Time, q config.Queue, p Publication, done func(Receipt, error)) {
+func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done func(Receipt, error)) {
 	if p.Replace {
-		c.replacing.take(q.Name+" "+p.Key+" "+p.ID, func() { done(c.replace(context.Background(), q, p)) })
+		c.replacing.take(q.Name+" "+p.Key+" "+p.ID, func() { done(c.replace(context.Background(), *q, p)) })
 		return
 	}
 	m, err := c.message(q, p, now)
@@ -97,12 +102,11 @@ func (c *Client) mayCome(queue string) bool {
 }
 
 // store stores a message in its queue, or, when it is to come later, among the delayed ones.
-func (c *Client) store(q config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
-	name := q.Name // the callbacks must not move the whole definition to the heap
+func (c *Client) store(q *config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
 	if at.After(now) {
-		c.Delays.Store(q, m, at, func(handle string, level int, duplicate bool, err error) {
+		c.Delays.Store(*q, m, at, func(handle string, level int, duplicate bool, err error) {
 			if err != nil {
-				c.refused(name, err)
+				c.refused(q.Name, err)
 				done(Receipt{}, err)
 				return
 			}
@@ -113,7 +117,7 @@ func (c *Client) store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 	level := c.levelOf(q, m.Subject)
 	c.enterOnce(q, m, func(ack wire.PubAck, err error) {
 		if err != nil {
-			c.refused(name, err)
+			c.refused(q.Name, err)
 			done(Receipt{}, err)
 			return
 		}
@@ -122,8 +126,8 @@ func (c *Client) store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 }
 
 // levelOf returns the level at which a message on a subject is served.
-func (c *Client) levelOf(q config.Queue, subject string) int {
-	return queue.AddressOf(&q, strings.TrimPrefix(subject, c.names.SubjectPrefix(q.Name))).Level
+func (c *Client) levelOf(q *config.Queue, subject string) int {
+	return queue.AddressOf(q, strings.TrimPrefix(subject, c.names.SubjectPrefix(q.Name))).Level
 }
 
 // refused counts a publish that a limit has refused. A store that is full concerns all queues, and the log says so.
@@ -143,7 +147,7 @@ func (c *Client) ownID() []string {
 }
 
 // message returns a publication as the stream stores it.
-func (c *Client) message(q config.Queue, p Publication, now time.Time) (*nats.Msg, error) {
+func (c *Client) message(q *config.Queue, p Publication, now time.Time) (*nats.Msg, error) {
 	key, err := names.EncodeKey(p.Key)
 	if err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func (c *Client) storeNewest(q config.Queue, p Publication, r *queue.Replacement
 	if latest := since.Add(p.Within); p.Within > 0 && latest.After(r.Since) && p.At.After(latest) {
 		p.At = latest
 	}
-	m, err := c.message(q, p, r.Since)
+	m, err := c.message(&q, p, r.Since)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -76,7 +76,7 @@ func (c *Client) storeNewest(q config.Queue, p Publication, r *queue.Replacement
 	text, _ := json.Marshal(r) // cannot fail: numbers, strings and times
 	m.Header[headers.Replace] = []string{string(text)}
 	r.Line = strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name))
-	return wire.Await(context.Background(), func(done func(Receipt, error)) { c.store(q, m, p.At, r.Since, done) })
+	return wire.Await(context.Background(), func(done func(Receipt, error)) { c.store(&q, m, p.At, r.Since, done) })
 }
 
 // first returns the message of which another one was a duplicate; the zero value when it is not stored any more.

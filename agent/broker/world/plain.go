@@ -48,6 +48,10 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 	if end := m.Stored.Add(ttl); ttl > 0 && (m.Expires.IsZero() || end.Before(m.Expires)) {
 		m.Expires = end
 	}
+}
+
+// warnOfKeyFrom warns of a message that has no key only because it did not come through an agent.
+func (w *World) warnOfKeyFrom(def *config.Queue, m *queue.Message, h nats.Header) {
 	// Agents give every message a Nats-Msg-Id, and warn by themselves.
 	if def.FairShare.KeyFrom != nil && h.Get(headers.MsgID) == "" && queue.AddressOf(def, m.Line).Key == "" {
 		w.Log.Warn("fair_share.key_from of queue "+w.name+" does not apply to messages from NATS: put the key into the subject", "queue", w.name, "seq", m.Seq)

@@ -2,96 +2,17 @@ package world
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
-	"github.com/fairlead/fairlead/agent/broker/deadletters"
-	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
-	"github.com/fairlead/fairlead/internal/parse"
 )
-
-// message converts a stored message into one of the queue, with the stored one as its content.
-func (w *World) message(s *wire.Stored) *queue.Message {
-	header := headerSize(s.Header)
-	q := &queue.Message{
-		Seq: s.Seq, Stored: s.Time, Line: strings.TrimPrefix(s.Subject, w.Names.SubjectPrefix(w.name)),
-		Size: len(s.Data) + max(512, header), Content: &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data},
-	}
-	w.Wire.SawSize(header + payloadSize(s))
-	q.Retried = deadletters.IsRetry(s.Header)
-	q.Replaces = replacement(q.Line, q.Seq, s.Header)
-	for name, values := range s.Header {
-		if len(values) == 0 {
-			continue
-		}
-		switch {
-		case strings.EqualFold(name, headers.Weight):
-			q.Weight, _ = parse.Weight(values[0])
-		case strings.EqualFold(name, headers.Cost):
-			q.Cost, _ = headers.ParseCost(values[0]) // the agent that delivers it warns
-		case strings.EqualFold(name, headers.Timeout):
-			q.Timeout, _ = headers.ParseTimeout(values[0])
-		case strings.EqualFold(name, headers.Plan):
-			q.Plan = values[0]
-		case strings.EqualFold(name, headers.ID):
-			q.ID = values[0]
-		case strings.EqualFold(name, headers.Delayed):
-			q.Delayed = values[0]
-		case strings.EqualFold(name, headers.Expires):
-			q.Expires = headers.ParseExpiry(values[0])
-		}
-	}
-	def := w.def()
-	w.heedPlainPublisher(&def, q, s.Header)
-	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
-		q.Expires = s.Time.Add(ttl) // of a raw publisher, or from before the queue had a TTL
-	}
-	return q
-}
-
-// headerSize is about how many bytes headers take.
-func headerSize(h nats.Header) (n int) {
-	for name, values := range h {
-		for _, value := range values {
-			n += len(name) + len(": \r\n") + len(value)
-		}
-	}
-	return n
-}
-
-// payloadSize is the size of a message's payload, which a notice only names.
-func payloadSize(s *wire.Stored) int {
-	if len(s.Data) > 0 {
-		return len(s.Data)
-	}
-	n, _ := strconv.Atoi(lastOf(s.Header["Nats-Msg-Size"]))
-	return n
-}
-
-// replacement returns what a message is to replace; nil when it is nothing.
-func replacement(line string, seq uint64, h nats.Header) *queue.Replacement {
-	text := h.Get(headers.Replace)
-	if text == "" {
-		return nil
-	}
-	r := new(queue.Replacement)
-	if json.Unmarshal([]byte(text), r) != nil || r.ID == "" {
-		return nil // of a raw publisher
-	}
-	r.Line, r.Seq, r.Handle = line, seq, h.Get(headers.Delayed)
-	return r
-}
 
 // get reads one message from a stream's leader; nil when there is none.
 func (w *World) get(stream string, look wire.Look, done func(*wire.Stored, error)) {
@@ -229,11 +150,4 @@ func (w *World) remove(op journal.Op) error {
 // DeadLetter implements leader.World.
 func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
 	w.Dead.Store(w.def(), m, given, func(err error) { w.loop.Post(func() { done(err) }) })
-}
-
-// Parse returns a stored message as the queue sees it, without its content. It is safe for several goroutines.
-func (w *World) Parse(s *wire.Stored) *queue.Message {
-	m := w.message(s)
-	m.Content = nil
-	return m
 }

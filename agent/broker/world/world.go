@@ -254,9 +254,9 @@ func (w *World) hear(l leader.Server) error {
 	prefix := w.Names.NewPrefix(w.name)
 	news, err := w.Wire.NC.Listen(prefix+">", func(m *nats.Msg) {
 		at := markOf(m.Header)
-		stored := w.message(&wire.Stored{Subject: w.Names.SubjectPrefix(w.name) + strings.TrimPrefix(m.Subject, prefix), Seq: at.Seq, Time: at.At, Header: m.Header})
+		stored := w.Parse(&wire.Stored{Subject: w.Names.SubjectPrefix(w.name) + strings.TrimPrefix(m.Subject, prefix), Seq: at.Seq, Time: at.At, Header: m.Header})
 		size, _ := strconv.Atoi(m.Header.Get("Nats-Msg-Size"))
-		stored.Size, stored.Content = stored.Size+size, nil
+		stored.Size += size
 		w.loop.Post(func() { l.Stored(stored) })
 	})
 	if err != nil {

@@ -1,0 +1,102 @@
+package world
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// message converts a stored message into one of the queue, with the stored one as its content.
+func (w *World) message(s *wire.Stored) *queue.Message {
+	q := w.Parse(s)
+	q.Content = &nats.Msg{Subject: s.Subject, Header: s.Header, Data: s.Data}
+	return q
+}
+
+// Parse returns a stored message as the queue sees it, without its content. It is safe for several goroutines.
+func (w *World) Parse(s *wire.Stored) *queue.Message {
+	header, own := surveyHeaders(s.Header)
+	q := &queue.Message{
+		Seq: s.Seq, Stored: s.Time, Line: strings.TrimPrefix(s.Subject, w.Names.SubjectPrefix(w.name)), Size: len(s.Data) + max(512, header),
+	}
+	w.Wire.SawSize(header + payloadSize(s))
+	q.Retried = deadletters.IsRetry(s.Header)
+	def := w.def()
+	if own {
+		readOwnHeaders(q, s.Header)
+		w.heedPlainPublisher(&def, q, s.Header)
+	}
+	w.warnOfKeyFrom(&def, q, s.Header)
+	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
+		q.Expires = s.Time.Add(ttl) // of a raw publisher, or from before the queue had a TTL
+	}
+	return q
+}
+
+// readOwnHeaders reads the Fairlead-* headers that agents store.
+func readOwnHeaders(q *queue.Message, h nats.Header) {
+	q.Replaces = replacement(q.Line, q.Seq, h)
+	for name, values := range h {
+		if len(values) == 0 {
+			continue
+		}
+		switch {
+		case strings.EqualFold(name, headers.Weight):
+			q.Weight, _ = parse.Weight(values[0])
+		case strings.EqualFold(name, headers.Cost):
+			q.Cost, _ = headers.ParseCost(values[0]) // the agent that delivers it warns
+		case strings.EqualFold(name, headers.Timeout):
+			q.Timeout, _ = headers.ParseTimeout(values[0])
+		case strings.EqualFold(name, headers.Plan):
+			q.Plan = values[0]
+		case strings.EqualFold(name, headers.ID):
+			q.ID = values[0]
+		case strings.EqualFold(name, headers.Delayed):
+			q.Delayed = values[0]
+		case strings.EqualFold(name, headers.Expires):
+			q.Expires = headers.ParseExpiry(values[0])
+		}
+	}
+}
+
+// surveyHeaders returns about how many bytes headers take, and whether any of them is a Fairlead-* one.
+func surveyHeaders(h nats.Header) (size int, own bool) {
+	for name, values := range h {
+		own = own || headers.IsOwn(name)
+		for _, value := range values {
+			size += len(name) + len(": \r\n") + len(value)
+		}
+	}
+	return size, own
+}
+
+// payloadSize is the size of a message's payload, which a notice only names.
+func payloadSize(s *wire.Stored) int {
+	if len(s.Data) > 0 {
+		return len(s.Data)
+	}
+	n, _ := strconv.Atoi(lastOf(s.Header["Nats-Msg-Size"]))
+	return n
+}
+
+// replacement returns what a message is to replace; nil when it is nothing.
+func replacement(line string, seq uint64, h nats.Header) *queue.Replacement {
+	text := h.Get(headers.Replace)
+	if text == "" {
+		return nil
+	}
+	r := new(queue.Replacement)
+	if json.Unmarshal([]byte(text), r) != nil || r.ID == "" {
+		return nil // of a raw publisher
+	}
+	r.Line, r.Seq, r.Handle = line, seq, h.Get(headers.Delayed)
+	return r
+}
