@@ -6,6 +6,16 @@
 // them into the queue itself: a schedule stays within its stream, and a stream with schedules cannot refuse what is beyond its limits.
 // So the agent that leads the queue does the last step: twice a second it looks what is due, see [Delays.Move].
 //
+// # Floods
+//
+// The mover keeps a backlog: the earliest handles of each tenant and level, at most 65,536 in all plus 16 for each of them. Before each
+// batch of 64 it checks the stream's last sequence. It reads a few new messages one by one. For a burst it lists the more urgent levels
+// before each batch, and all levels now and then. It lists a tenant again when the tenant's handles run out.
+//
+// JetStream brings everything that is due in one run, in the order of publishing, and then rests for 250 ms. An urgent message can
+// therefore remain scheduled long after its time, and the mover holds lower levels back until it arrives. The mover does not take the
+// scheduled message instead: JetStream may have loaded it already, and would bring it again after its copy was finished.
+//
 // # Once
 //
 // The copy is stored first, and then the original is deleted, so that nothing is lost when the agent stops in between. The next mover then
@@ -21,11 +31,18 @@
 //   - A message that does not fit under the limits of the delay stream is refused, and displaces no other.
 //   - One that was cancelled does not enter it.
 //   - Due messages enter by level. Where the queue keeps tenants apart, those of a level take turns.
+//   - Once its time has come, at most two batches of lower levels enter before it, with the exceptions below.
 //   - In a full queue it waits, and holds up nobody for whom there is room.
 //
 // # Non-guarantees
 //
 //   - A mover that stands still for longer than the dedup window, just between reading a message and writing its copy, can store a second one.
+//   - A message waits for JetStream to bring the flood before it. Only lower levels are held back meanwhile, not other tenants.
+//   - Lower levels are not held back for a level with over 10,000 scheduled messages, for a message published just before its time, or
+//     for more than a ninth of the time while JetStream is idle. Such a message overtakes them once JetStream has brought it.
+//   - When bursts follow each other, a new tenant in one of them can wait for eight times as long as a list takes.
+//   - A list costs in proportion to the subjects that it matches, and the agent holds one page of it. The search for copies reads the
+//     headers of all recent messages in the queue.
 //   - When an operator sets a limit below what the stream holds, JetStream drops the excess at once.
 //   - An id suppresses duplicates among messages for later, and among those that were published at once, not across the two.
 package delays

@@ -1,21 +1,12 @@
 package delays
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
 	"slices"
-	"strconv"
-	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
-
-	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/headers"
-	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
@@ -25,24 +16,15 @@ const (
 	pause = 500 * time.Millisecond
 	// pauseFull is that time while the queue is full: publishers try to get in all the time, and what is due must have its chance.
 	pauseFull = 20 * time.Millisecond
-	// pauseEach is added to it for each message that was found, so that many that wait for room cost the server little.
-	pauseEach = 20 * time.Microsecond
-	// slice is how long the mover works on one list at least, and sliceFactor how many times as long as it took to get the list. Then it
-	// lists again, so that what has fallen due meanwhile need not wait behind a flood.
-	slice       = 100 * time.Millisecond
-	sliceFactor = 4
+	// pauseHeld is that time while a flood is held back for an urgent message.
+	pauseHeld = 20 * time.Millisecond
+	// pauseEach is added for each parked line, so that many tenants that wait for room cost the server little.
+	pauseEach = 100 * time.Microsecond
+	// parkTime is how long a refused line is set aside at least, while others enter.
+	parkTime = 100 * time.Millisecond
 	// atATime is how many messages are moved at the same time.
 	atATime = 64
-	// overdue is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
-	overdue = 10 * time.Second
-	// slack is by how much the clocks of two servers may differ: a due message is dated by one, its copy by another.
-	slack = 5 * time.Minute
-	// mark begins the id of a copy. No encoded key begins so, nor does any id that an agent gives.
-	mark = "=delayed:"
 )
-
-// errEarly means that a message is due by the server's clock, but not by this agent's.
-var errEarly = errors.New("broker: a delayed message is early")
 
 // Move moves the delayed messages of a queue into it when they are due, until ctx ends. definition returns the one in force; it is false
 // while another agent does so.
@@ -50,195 +32,151 @@ var errEarly = errors.New("broker: a delayed message is early")
 // A message enters the queue as one that was just published: at its level, with its key, weight, id and headers, under the queue's limits.
 // One that has expired is removed instead.
 func (d *Delays) Move(ctx context.Context, queue string, definition func() (config.Queue, bool)) {
-	m := &mover{Delays: d, queue: queue}
 	for {
-		def, ok := definition()
-		if ok {
-			err := m.moveAll(ctx, def)
-			if ok = err == nil; !ok && ctx.Err() == nil && !errors.Is(err, wire.ErrUnavailable) {
+		if def, ok := definition(); ok {
+			err := d.newMover(queue, def).run(ctx, definition)
+			if err != nil && ctx.Err() == nil && !errors.Is(err, wire.ErrUnavailable) {
 				d.Warn("delayed messages cannot be moved; trying again", "queue", queue, "error", err)
 			}
 		}
-		if !ok {
-			m = &mover{Delays: d, queue: queue}
-		}
-		if m.more {
-			continue
-		}
-		wait := pause
-		if m.full {
-			wait = pauseFull
-		}
-		select {
-		case <-time.After(wait + time.Duration(m.listed)*pauseEach):
-		case <-ctx.Done():
+		if !sleep(ctx, pause) {
 			return
 		}
 	}
 }
 
-// mover moves the due messages of a queue. Another agent may have done so before.
+// sleep reports whether a time has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// mover moves the due messages of a queue. Another agent may have done so before. One goroutine owns it, and drops it after an error.
 type mover struct {
 	*Delays
-	queue    string
-	listed   int  // how many messages the last look has found
-	full     bool // the queue had no room for them
-	more     bool // the last list was left unfinished
-	turns    turns
-	stranded []names.Delayed // overdue ones of that list, which the next one would lack
-	copies   map[string]bool // handles of messages that are in the queue already
-	from     time.Time       // since when copies has them; zero while JetStream would know
-	large    map[string]bool // handles of messages that do not fit into the queue; looked at again with what is forgotten
-	look     time.Time       // when to look for that
+	arrivals
+	queue   string
+	backlog *backlog
+	streak  int // messages tried since the backlog last ran out or the queue was full
+
+	hold     hold
+	upcoming map[string]upcoming // by class
+	sweep    *sweep              // under way, or nil
+	sweepAt  time.Time
+
+	copies map[string]bool // handles of messages that are in the queue already
+	from   time.Time       // since when copies has them; zero while JetStream would know
+	large  map[string]bool // handles of messages that do not fit into the queue; tried again with each sweep
 }
 
-// moveAll moves due messages in their turns, as far as the queue has room and for one slice of time. If the queue refuses one, those of
-// other tenants and levels still have their turn.
-func (m *mover) moveAll(ctx context.Context, def config.Queue) error {
-	m.full, m.more = false, false
-	began := time.Now()
-	due, err := m.due(ctx)
-	if err != nil || len(due) == 0 {
-		return err
+func (d *Delays) newMover(queue string, def config.Queue) *mover {
+	return &mover{
+		Delays: d, queue: queue, backlog: newBacklog(def), arrivals: arrivals{ofClass: map[string]time.Time{}},
+		upcoming: map[string]upcoming{}, large: map[string]bool{},
 	}
-	oldest := due[0].At
-	due = m.turns.order(def, due)
-	length := max(slice, sliceFactor*time.Since(began))
-	if err := m.findCopies(ctx, def, oldest); err != nil {
-		return err
-	}
-	end, before := time.Now().Add(length), m.turns.clock
-	refused := map[string]bool{}
-	for most := 1; len(due) > 0 && !m.full && !m.more; most = atATime { // the first one tells whether there is room
-		var now []names.Delayed
-		for len(due) > 0 && len(now) < most {
-			if next := due[0]; !refused[next.Class+"."+next.Token] && !m.large[next.Handle] {
-				now = append(now, next)
-			}
-			due = due[1:]
+}
+
+// run moves messages until something fails, ctx ends, another agent leads, or a new definition changes their order.
+func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool)) error {
+	defer func() { m.sweep.stop() }()
+	for {
+		def, ok := definition()
+		if !ok || !m.backlog.follows(def) {
+			return nil
 		}
-		if err := m.moveBatch(ctx, def, now, refused); err != nil {
+		wait, err := m.step(ctx, def)
+		if err != nil {
 			return err
 		}
-		m.more = most > 1 && !m.full && m.turns.clock > before && (len(due) == 0 || time.Now().After(end))
-	}
-	m.stranded = slices.DeleteFunc(due, func(d names.Delayed) bool { return d.Due })
-	return nil
-}
-
-// moveBatch moves messages together, and notes the lines that the queue has refused.
-func (m *mover) moveBatch(ctx context.Context, def config.Queue, batch []names.Delayed, refused map[string]bool) error {
-	for i, err := range m.move(ctx, def, batch) {
-		switch limit := new(wire.FullError); {
-		case err == nil:
-			m.turns.entered(def, batch[i])
-		case errors.As(err, &limit):
-			refused[batch[i].Class+"."+batch[i].Token] = true
-			m.full = m.full || limit.Reason != wire.FullKey && limit.Reason != wire.FullLower // those say nothing of the others
-		case errors.Is(err, wire.ErrTooLarge):
-			m.large[batch[i].Handle] = true
-			m.Warn("a delayed message is larger than the server takes; it waits", "queue", m.queue, "error", err)
-		case !errors.Is(err, errEarly):
-			return err
-		}
-	}
-	return nil
-}
-
-// due lists the messages whose time has come, the oldest first. Now and then it adds what JetStream has not brought. It tries that once:
-// when it is refused at that moment, because the server's store is full or the stream has no leader, the message stays where it is until
-// the server is started again or another one leads the stream.
-func (m *mover) due(ctx context.Context) ([]names.Delayed, error) {
-	began := time.Now()
-	due, _, err := m.under(ctx, m.queue, names.DueToken+".>")
-	m.listed = len(due)
-	if err != nil || began.Before(m.look) {
-		slices.SortFunc(m.stranded, func(a, b names.Delayed) int { return cmp.Compare(a.Handle, b.Handle) })
-		return append(m.stranded, due...), err
-	}
-	began = time.Now()
-	all, now, err := m.under(ctx, m.queue, names.ScheduledToken+".>")
-	m.look, m.large = time.Now().Add(max(time.Minute, 100*time.Since(began))), map[string]bool{} // a long list costs the server something
-	forgotten := 0
-	for forgotten < len(all) && now.Sub(all[forgotten].At) >= overdue {
-		forgotten++
-	}
-	if forgotten > 0 {
-		m.Warn("JetStream has not stored delayed messages again whose time had come; the agent has done it", "queue", m.queue, "messages", forgotten)
-	}
-	return append(all[:forgotten], due...), err
-}
-
-// findCopies finds out which messages an earlier mover has moved and not deleted, when the oldest is due for so long that JetStream may not
-// know the ids of their copies any more. Half of the dedup window is for clocks that differ.
-func (m *mover) findCopies(ctx context.Context, def config.Queue, oldest time.Time) error {
-	if time.Since(oldest) < def.DedupWindow/2 || !m.from.IsZero() && !oldest.Before(m.from) {
-		return nil
-	}
-	m.copies, m.from = map[string]bool{}, oldest
-	from := oldest.Add(-slack)
-	return m.Wire.Scan(ctx, m.Names.Stream(m.queue), jetstream.ConsumerConfig{
-		DeliverPolicy: jetstream.DeliverByStartTimePolicy, OptStartTime: &from, FilterSubject: m.Names.Subjects(m.queue),
-	}, math.MaxInt, func(s *wire.Stored) {
-		if handle := s.Header.Get(headers.Delayed); handle != "" {
-			m.copies[handle] = true
-		}
-	})
-}
-
-// move moves messages together, and returns the result of each. They are stored in order.
-func (m *mover) move(ctx context.Context, def config.Queue, list []names.Delayed) []error {
-	originals, copies, errs := make([]*wire.Stored, len(list)), make([]*nats.Msg, len(list)), make([]error, len(list))
-	var all sync.WaitGroup
-	for i, d := range list {
-		all.Go(func() {
-			originals[i], errs[i] = m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + d.Subject()})
-			if originals[i] != nil {
-				copies[i], errs[i] = m.copyOf(def, d, originals[i])
-			}
-		})
-	}
-	all.Wait()
-	for i, c := range copies {
-		if c == nil {
+		if wait == 0 {
 			continue
 		}
-		all.Add(1)
-		m.Enter(def, c, func(ack wire.PubAck, err error) {
-			if errs[i] = err; err == nil && !ack.Duplicate {
-				m.Counters.DelayedMoved.Add(1)
-			}
-			all.Done()
-		})
-	}
-	all.Wait()
-	ctx = context.WithoutCancel(ctx) // a move that has begun is completed
-	for i, s := range originals {
-		if s != nil && errs[i] == nil {
-			all.Go(func() { _, errs[i] = m.Wire.Delete(ctx, m.Names.DelayStream(m.queue), s.Seq) })
+		if !sleep(ctx, wait) {
+			return nil
+		}
+		if m.hold.active() {
+			m.backlog.wake(time.Now().Add(-pause), atATime) // a parked line may be above the awaited message
+		} else {
+			m.streak = 0
+			m.backlog.wake(time.Now(), math.MaxInt)
 		}
 	}
-	all.Wait()
-	return errs
 }
 
-// copyOf returns a due message as its queue stores it, or nil if it has expired and is only to be deleted.
-func (m *mover) copyOf(def config.Queue, d names.Delayed, s *wire.Stored) (*nats.Msg, error) {
-	now, expires := time.Now(), headers.ParseExpiry(s.Header.Get(headers.Expires))
-	switch {
-	case m.copies[d.Handle]:
-		return nil, nil
-	case d.At.After(now):
-		return nil, errEarly
-	case !expires.IsZero() && !now.Before(expires):
-		m.Counters.Expired.Add(m.queue, strconv.Itoa(levelOf(def, d)))
-		m.report(def, m.endedJob(def, s, api.JobExpired))
-		return nil, nil
+// step looks what is due and moves one batch. It returns how long to wait before the next step.
+func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, error) {
+	if err := m.look(ctx); err != nil {
+		return 0, err
 	}
-	h := headers.Copy(s.Header)
-	h[headers.MsgID], h[headers.Delayed] = []string{mark + d.Handle}, []string{d.Handle}
-	if !expires.IsZero() {
-		headers.SetExpiry(h, expires, now)
+	if err := m.tendSweep(ctx); err != nil {
+		return 0, err
 	}
-	return &nats.Msg{Subject: m.Names.SubjectPrefix(m.queue) + d.Class + "." + d.Token, Header: h, Data: s.Data}, nil
+	if held, err := m.holdBack(ctx); held || err != nil {
+		return pauseHeld, err
+	}
+	extra := time.Duration(len(m.backlog.parked)) * pauseEach
+	if m.backlog.next() == nil {
+		m.forgetCopies()
+		return pause + extra, nil
+	}
+	batch, err := m.nextBatch(ctx)
+	if err != nil || len(batch) == 0 {
+		return 0, err
+	}
+	if err := m.findCopies(ctx, def, batch); err != nil {
+		return 0, err
+	}
+	full, err := m.settle(batch, m.move(ctx, def, batch))
+	if full {
+		return pauseFull + extra, err
+	}
+	return 0, err
+}
+
+// nextBatch takes the messages whose turn it is. They are of one level, because a lower one may have to be held back.
+func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
+	most := atATime
+	if m.streak == 0 {
+		most = 1 // the first one tells whether there is room
+	}
+	for level := m.level(); err == nil && len(batch) < most && m.level() == level; {
+		if l := m.backlog.next(); len(l.handles) > 0 {
+			batch = append(batch, m.backlog.take(l))
+		} else {
+			err = m.refill(ctx, l, batch)
+		}
+	}
+	m.streak += len(batch)
+	return batch, err
+}
+
+// settle returns to the backlog what has not entered the queue, and reports whether the queue is full for everybody.
+func (m *mover) settle(batch []pick, results []error) (full bool, err error) {
+	now, entered := time.Now(), 0
+	for i, p := range slices.Backward(batch) {
+		switch limit, err := new(wire.FullError), results[i]; {
+		case err == nil:
+			entered++
+		case errors.As(err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower: // those say nothing of the others
+			m.backlog.giveBack(p)
+			full = true
+		case errors.As(err, &limit), errors.Is(err, errEarly):
+			m.backlog.giveBack(p)
+			m.backlog.park(p.line, now)
+		case errors.Is(err, wire.ErrTooLarge):
+			m.large[p.Handle] = true
+			m.Warn("a delayed message is larger than the server takes; it waits", "queue", m.queue, "error", err)
+		default:
+			return false, err
+		}
+	}
+	for _, p := range batch {
+		m.backlog.release(p.line)
+	}
+	m.backlog.wake(now.Add(-parkTime), entered) // one retry for each success: full tenants cannot crowd out the others
+	return full, nil
 }

@@ -2,62 +2,110 @@ package delays
 
 import (
 	"cmp"
-	"maps"
-	"slices"
+	"iter"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
-	"github.com/fairlead/fairlead/config"
 )
 
-// lane is the due messages of one tenant at one level. A queue that serves in arrival order has one lane for each level.
-type lane struct {
-	level int
-	token string
+// pick is a message that was taken from the backlog.
+type pick struct {
+	names.Delayed
+	line   *line
+	before uint64 // the line's turn until then
 }
 
-func laneOf(def config.Queue, d names.Delayed) lane {
-	if !def.KeysApart() {
-		return lane{level: levelOf(def, d)}
+// next returns the line whose turn it is, or nil. If it holds no handle, it has to be listed again.
+func (b *backlog) next() *line {
+	if len(b.ready) == 0 {
+		return nil
 	}
-	return lane{levelOf(def, d), d.Token}
+	return b.ready[0]
 }
 
-// turns decides in which order due messages enter their queue. It remembers whose turn it was, because a full queue takes only the
-// first few of each list. The zero value is ready.
-type turns struct {
-	last  map[lane]uint64
-	clock uint64
+// take removes the first message of a line, which uses up its tenant's turn.
+func (b *backlog) take(l *line) pick {
+	p := pick{Delayed: l.message(l.handles[0]), line: l, before: l.turn}
+	l.handles = l.handles[1:]
+	b.size--
+	b.place(l)
+	b.clock++
+	b.setTurn(l, b.clock)
+	return p
 }
 
-// order sorts due messages, given the earliest first: by level, then one of each tenant in turn, beginning with the one that has waited
-// longest for a turn. Each tenant's messages keep their order.
-func (t *turns) order(def config.Queue, due []names.Delayed) []names.Delayed {
-	type place struct {
-		level, round, index int
-		last                uint64
-	}
-	places, rounds := make([]place, len(due)), map[lane]int{}
-	for i, d := range due {
-		l := laneOf(def, d)
-		places[i] = place{level: l.level, round: rounds[l], index: i, last: t.last[l]}
-		rounds[l]++
-	}
-	maps.DeleteFunc(t.last, func(l lane, _ uint64) bool { return rounds[l] == 0 })
-	slices.SortFunc(places, func(a, b place) int {
-		return cmp.Or(cmp.Compare(a.level, b.level), cmp.Compare(a.round, b.round), cmp.Compare(a.last, b.last), cmp.Compare(a.index, b.index))
-	})
-	ordered := make([]names.Delayed, len(due))
-	for i, p := range places {
-		ordered[i] = due[p.index]
-	}
-	return ordered
+// giveBack undoes take, turn included: a full queue accepts only the first few of a batch. Give several back in reverse order.
+func (b *backlog) giveBack(p pick) {
+	b.add(p.Delayed)
+	b.setTurn(p.line, p.before)
 }
 
-// entered notes that a message has had its turn.
-func (t *turns) entered(def config.Queue, d names.Delayed) {
-	if t.last == nil {
-		t.last = map[lane]uint64{}
+// setTurn records a tenant's last turn. A queue that serves in arrival order has no turns.
+func (b *backlog) setTurn(l *line, turn uint64) {
+	if !b.def.KeysApart() {
+		return
 	}
-	t.clock++
-	t.last[laneOf(def, d)] = t.clock
+	for sibling := range b.siblings(l) {
+		sibling.turn = turn
+		b.place(sibling)
+	}
+}
+
+// siblings yields the lines of a tenant at one level. There can be several: a message names the default level, or none.
+func (b *backlog) siblings(l *line) iter.Seq[*line] {
+	return func(yield func(*line) bool) {
+		for _, k := range b.kinds {
+			if s := b.lines[address{k, l.token}]; s != nil && s.level == l.level && !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// park sets aside a line that cannot enter the queue now.
+func (b *backlog) park(l *line, now time.Time) {
+	if l.parked.IsZero() {
+		l.parked = now
+		b.parked = append(b.parked, l)
+		b.place(l)
+	}
+}
+
+// wake brings back at most so many lines that were parked by a time, the longest parked first.
+func (b *backlog) wake(by time.Time, most int) {
+	for ; most > 0 && len(b.parked) > 0 && !b.parked[0].parked.After(by); most-- {
+		l := b.parked[0]
+		b.parked = b.parked[1:]
+		l.parked = time.Time{}
+		b.place(l)
+	}
+}
+
+// lineHeap orders lines by level, then by how long their tenant has waited for a turn, then by the time of their first message.
+type lineHeap []*line
+
+func (h lineHeap) Len() int { return len(h) }
+
+func (h lineHeap) Less(i, j int) bool {
+	a, b := h[i], h[j]
+	return cmp.Or(cmp.Compare(a.level, b.level), cmp.Compare(a.turn, b.turn), cmp.Compare(a.head(), b.head())) < 0
+}
+
+func (h lineHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *lineHeap) Push(x any) {
+	l := x.(*line)
+	l.index = len(*h)
+	*h = append(*h, l)
+}
+
+func (h *lineHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last], l.index = nil, -1
+	*h = (*h)[:last]
+	return l
 }

@@ -1,0 +1,94 @@
+package delays
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
+)
+
+const (
+	// overdue is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
+	overdue = 10 * time.Second
+	// sweepPause is the least time between two sweeps, and sweepRest how many times as long as the last one took.
+	sweepPause = time.Minute
+	sweepRest  = 100
+)
+
+func nextSweep(began time.Time) time.Time {
+	return time.Now().Add(max(sweepPause, sweepRest*time.Since(began)))
+}
+
+// sweep is one search for overdue messages. JetStream tries once to bring a message. If it is refused at that moment, because the
+// store is full or the stream has no leader, the message stays where it is until the server restarts or another one leads the stream.
+//
+// Only a list of all scheduled messages shows them, so the sweep runs beside the mover.
+type sweep struct {
+	cancel context.CancelFunc
+	done   chan struct{} // closed by the sweep; the mover reads the fields below only after that
+
+	first map[address]names.Delayed // the earliest overdue message of each line
+	found int
+	next  time.Time
+	err   error
+}
+
+// startSweep searches for the messages that are overdue at a time by the server's clock.
+func (d *Delays) startSweep(ctx context.Context, queue string, now time.Time) *sweep {
+	ctx, cancel := context.WithCancel(ctx)
+	s := &sweep{cancel: cancel, done: make(chan struct{}), first: map[address]names.Delayed{}}
+	go func() {
+		defer close(s.done)
+		defer cancel()
+		began := time.Now()
+		s.err = d.each(ctx, queue, names.ScheduledToken+".>", allPages, func(one names.Delayed) {
+			if now.Sub(one.At) < overdue {
+				return
+			}
+			s.found++
+			if first, ok := s.first[addressOf(one)]; !ok || one.Handle < first.Handle {
+				s.first[addressOf(one)] = one
+			}
+		})
+		s.next = nextSweep(began)
+	}()
+	return s
+}
+
+// stop ends a sweep, which may be nil, and waits for it.
+func (s *sweep) stop() {
+	if s != nil {
+		s.cancel()
+		<-s.done
+	}
+}
+
+// tendSweep starts a sweep when it is time, and adds the result of a finished one to the backlog.
+func (m *mover) tendSweep(ctx context.Context) error {
+	if m.sweep == nil {
+		if time.Now().Before(m.sweepAt) || m.hold.active() { // during a hold, JetStream is busy with what looks overdue
+			return nil
+		}
+		m.sweep = m.startSweep(ctx, m.queue, m.info.Now)
+		m.stale = !m.sweepAt.IsZero() // list again what was too large, or missed between two pages
+		clear(m.large)
+		if m.info.State.Messages <= shortList { // soon done, and overdue messages keep their place before later ones
+			<-m.sweep.done
+		}
+	}
+	s := m.sweep
+	select {
+	case <-s.done:
+	default:
+		return nil
+	}
+	m.sweep, m.sweepAt = nil, s.next
+	if s.err != nil || s.found == 0 {
+		return s.err
+	}
+	for _, first := range s.first {
+		m.backlog.expect(first)
+	}
+	m.Warn("JetStream has not stored delayed messages again whose time had come; the agent has done it", "queue", m.queue, "messages", s.found)
+	return nil
+}
