@@ -44,7 +44,9 @@ func (m *mover) look(ctx context.Context) error {
 	before := m.info
 	m.info = info
 	switch last := info.State.LastSeq; {
-	case before == nil, m.stale, last < m.seen, !info.Created.Equal(before.Created):
+	case before == nil, last < m.seen, !info.Created.Equal(before.Created):
+		return m.listDue(ctx)
+	case m.stale && (m.streak == 0 || m.backlog.size <= shortList): // not worth interrupting a flood
 		return m.listDue(ctx)
 	case len(m.backlog.lines) == 0 && info.State.Messages != before.State.Messages: // confirm that none was missed
 		return m.listDue(ctx)

@@ -42,7 +42,7 @@
 //     for more than a ninth of the time while JetStream is idle. Such a message overtakes them once JetStream has brought it.
 //   - When bursts follow each other, a new tenant in one of them can wait for eight times as long as a list takes.
 //   - A list costs in proportion to the subjects that it matches, and the agent holds one page of it. The search for copies reads the
-//     headers of all recent messages in the queue.
+//     headers of all recent messages in the queue. No message enters during either, except during the search for overdue ones.
 //   - When an operator sets a limit below what the stream holds, JetStream drops the excess at once.
 //   - An id suppresses duplicates among messages for later, and among those that were published at once, not across the two.
 package delays
