@@ -37,6 +37,8 @@ type Message struct {
 	Take uint64
 	// Tenure is the one that the message was taken in; nil for a queue that needs none.
 	Tenure *Tenure
+
+	line string // its subject behind the queue's prefix
 }
 
 // Taken converts a message that a queue's leader handed out to this agent into one for apps.
@@ -48,7 +50,7 @@ func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time
 	}
 	return &Message{
 		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: f, Data: stored.Data, EnqueuedAt: t.Stored, Asked: asked, Expires: t.Expires,
-		Attempt: t.Attempt, Snoozes: t.Snoozes, Boot: c.boot, Take: take, Tenure: tenure,
+		Attempt: t.Attempt, Snoozes: t.Snoozes, Boot: c.boot, Take: take, Tenure: tenure, line: t.Line,
 	}
 }
 
@@ -101,7 +103,7 @@ func (c *Client) ClearDelayed(m *Message, done func()) {
 		return
 	}
 	go func() {
-		for c.Delays.Clear(context.Background(), m.Queue, m.Delayed) != nil && !c.wire.NC.IsClosed() {
+		for c.Delays.Clear(context.Background(), m.Queue, m.line, m.Delayed) != nil && !c.wire.NC.IsClosed() {
 			time.Sleep(clearAgain)
 		}
 		done()

@@ -39,8 +39,9 @@ func (c *Client) replace(ctx context.Context, q config.Queue, p Publication) (Re
 // stands; zero: itself.
 func (c *Client) replaceWith(ctx context.Context, q config.Queue, p Publication, r *queue.Replacement, since time.Time) (Receipt, error) {
 	receipt, err := c.storeNewest(q, p, r, since, false)
+	_, token, _ := strings.Cut(r.Line, ".")
 	if err == nil && receipt.Duplicate {
-		first := c.first(ctx, q, receipt)
+		first := c.first(ctx, q, token, receipt)
 		if first.Turn == r.Turn && first.Since.Equal(r.Since) {
 			receipt.Duplicate = false // of itself: the answer to the first try was lost
 		} else { // of one that may have been published without this wish
@@ -56,7 +57,7 @@ func (c *Client) replaceWith(ctx context.Context, q config.Queue, p Publication,
 	}
 	r.Seq, r.Handle = receipt.Seq, receipt.Delayed
 	if done, err := c.Lead(ctx, q.Name, leader.Do{Replace: r}); err == nil && done.Replaced != "" {
-		_ = c.Delays.Cancel(ctx, q, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
+		_ = c.Delays.CancelOf(ctx, q, token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
 	}
 	return receipt, nil
 }
@@ -80,14 +81,14 @@ func (c *Client) storeNewest(q config.Queue, p Publication, r *queue.Replacement
 }
 
 // first returns the message of which another one was a duplicate; the zero value when it is not stored any more.
-func (c *Client) first(ctx context.Context, q config.Queue, r Receipt) (n journal.Newest) {
+func (c *Client) first(ctx context.Context, q config.Queue, token string, r Receipt) (n journal.Newest) {
 	switch {
 	case r.Seq > 0:
 		if a, err := c.Lead(ctx, q.Name, leader.Do{Where: r.Seq}); err == nil {
 			n = *a.Newest
 		}
 	case r.Delayed != "":
-		s, _ := c.wire.Read(ctx, c.names.DelayStream(q.Name), wire.Look{Seq: 1, Filter: c.names.DelayPrefix(q.Name) + "*.*.*." + r.Delayed})
+		s, _ := c.wire.Read(ctx, c.names.DelayStream(q.Name), wire.Look{Seq: 1, Filter: c.names.DelayPrefix(q.Name) + "*.*." + token + "." + r.Delayed})
 		if s != nil {
 			n = journal.Newest{Handle: r.Delayed, Since: s.Time}
 		}

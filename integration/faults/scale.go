@@ -19,7 +19,7 @@ var loads = []row{
 	{name: "payloads", fault: "400 tenants with ten 100 KB jobs each", promises: "128 MiB", tests: []string{"TestLargeJobsOfManyTenantsFitInMemory"}},
 	{name: "expired", fault: "an urgent job beside 200,000 expired ones", promises: "0.25 s, same leader", tests: []string{"TestFloodOfExpiredJobs"}},
 	{name: "whale", fault: "an urgent job beside one tenant's 100,000, at 10 ms round trip", promises: "0.25 s, same leader", tests: []string{"TestUrgentJobsBesideADistantWhale"}},
-	{name: "delayed", fault: "an urgent job due just after 20,000 others", promises: "it overtakes them", tests: []string{"TestAHighDelayedMessageOvertakesAFlood"}, pkg: "./agent/broker"},
+	{name: "delayed", fault: "an urgent job due just after 20,000 others", promises: "at most 128 enter before it", tests: []string{"TestAHighDelayedMessageOvertakesAFlood"}, pkg: "./agent/broker"},
 	{name: "rejects", fault: "50,000 rejects at once", promises: "an ack overtakes them", tests: []string{"TestFloodOfRejects"}},
 	{name: "retries-memory", fault: "200,000 jobs backing off, and a failover", promises: "200 MiB", tests: []string{"TestFloodOfRetries"}},
 	{name: "retries-steps", fault: "200,000 jobs backing off, simulated", promises: "no payload reread; no step over 50 ms", tests: []string{"TestNoLongStepWithManyRetries"}, pkg: "./agent/leader"},

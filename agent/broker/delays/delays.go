@@ -90,13 +90,15 @@ func levelOf(q config.Queue, d names.Delayed) int {
 }
 
 // Clear makes sure that nothing is left among the delayed messages of one that is about to be finished: a mover that died after it had
-// moved it has left it there. handle is the one that the message had; "" if it was not delayed.
-func (d *Delays) Clear(ctx context.Context, queue, handle string) error {
-	if _, ok := names.ParseHandle(handle); !ok {
-		return nil // it was not delayed, or by a raw publisher: nothing can have this handle
+// moved it has left it there. handle is the one that the message had; "" if it was not delayed. line is its subject behind the queue's
+// prefix: with a wildcard in its place, the server would search all due messages for each job of a flood.
+func (d *Delays) Clear(ctx context.Context, queue, line, handle string) error {
+	original, ok := names.ParseDelayed(names.DueToken + "." + line + "." + handle)
+	if !ok {
+		return nil // it was not delayed, or by a raw publisher: nothing can have this subject
 	}
 	stream := d.Names.DelayStream(queue)
-	left, err := d.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(queue) + names.DueToken + ".*.*." + handle})
+	left, err := d.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(queue) + original.Subject()})
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return nil
 	}
@@ -157,12 +159,17 @@ func (d *Delays) under(ctx context.Context, queue, filter string) ([]names.Delay
 // [wire.ErrStreamMissing] or [wire.ErrUnavailable], and after [wire.ErrOutcomeUnknown] it may be gone: ask again. Of several who cancel a
 // message, one gets nil. The job ends in the given state.
 func (d *Delays) Cancel(ctx context.Context, q config.Queue, handle string, state api.JobState) error {
+	return d.CancelOf(ctx, q, "*", handle, state)
+}
+
+// CancelOf is Cancel for a message whose key token is known, which spares the server a search through all tenants.
+func (d *Delays) CancelOf(ctx context.Context, q config.Queue, token, handle string, state api.JobState) error {
 	queue := q.Name
 	if _, ok := names.ParseHandle(handle); !ok {
 		return ErrUnknownHandle
 	}
 	began := time.Now()
-	found, now, err := d.under(ctx, queue, "*.*.*."+handle)
+	found, now, err := d.under(ctx, queue, "*.*."+token+"."+handle)
 	if err != nil {
 		return err
 	}
