@@ -18,7 +18,7 @@ var matrix = []row{
 	{"agent-drained", "SIGTERM of an agent", "L1", []string{"terminated"}, "agent",
 		[]string{"TestAStoppedHolderIsFollowedAtOnce", "TestAnIdleHolderIsFollowedAtOnce", "TestTheStandbyTakesOverAndBacksOffAgain"}, ""},
 	{"leader-killed", "kill -9, SIGTERM and SIGSTOP of a queue's leader", "S3-S7 S11 S12", []string{"kill -9", "terminated", "stopped (signal)"}, "agent",
-		[]string{"TestLeadersComeAndGo", "TestTheCapHoldsThroughKillsOfLeaders", "TestARateHoldsAcrossAKilledLeader", "TestOrderedKeysThroughKillsOfLeaders", "TestAFrozenLeader", "TestOrderOverFourAgentsAtEveryPullSize"}, ""},
+		[]string{"TestLeadersComeAndGo", "TestTheCapHoldsThroughKillsOfLeaders", "TestARateHoldsAcrossAKilledLeader", "TestOrderedKeysThroughKillsOfLeaders", "TestAFrozenLeader", "TestOrderOverFourAgentsAtEveryPullSize", "TestAReleasedAgentTakesOverALargeSnapshot"}, ""},
 	{"old-copy", "an older copy of the server's folder is put back", "S5 S6", []string{"older copy"}, "",
 		[]string{"TestAnOlderCopyOfNATS"}, ""},
 	{"app-killed", "kill -9 of an app with 1000 in flight", "S5 S6", []string{"app crash", "kill -9"}, "",

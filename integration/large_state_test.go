@@ -1,0 +1,73 @@
+package integration
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/scaletest"
+)
+
+func TestAcksPassTheReloadOfALargeQueue(t *testing.T) {
+	slow(t)
+	s := newJournalScene(t, "", strings.Replace(journalYAML, "name: q", "name: q, fair_share: true, priority_levels: 2", 1))
+	a, tenants := s.agent, scaletest.Size(100_000)
+	for range scaletest.Size(40) {
+		s.backOff(a, 5000, "connection refused")
+	}
+	s.server.flood(tenants, func(i int) string { return fmt.Sprint("fl.q.q.p1.t", i) }, strconv.Itoa)
+	held, app := a.app("c").hold(900), a.app("c")
+	a.reload("priority_levels: 2", "priority_levels: 3", "reloaded")
+
+	var slowestAck, slowestPull time.Duration
+	acked := make(chan int)
+	go func() {
+		ok := 0
+		defer func() { acked <- ok }()
+		for _, d := range held {
+			began := time.Now()
+			if a.say(d, api.Settlement{Result: api.Ack}) == api.StatusOK {
+				ok++
+			}
+			slowestAck = max(slowestAck, time.Since(began))
+		}
+	}()
+	for range held {
+		began := time.Now()
+		app.take(1, 1)
+		slowestPull = max(slowestPull, time.Since(began))
+	}
+	equal(t, "acks that were accepted", <-acked, len(held))
+	scaletest.Report(t, "slowest ack %d ms, slowest pull %d ms", slowestAck.Milliseconds(), slowestPull.Milliseconds())
+	equal(t, "levels", a.queue("q").Levels, 3)
+	equal(t, "terms", termsOf(a), 1)
+	left := tenants - 2*len(held)
+	equal(t, "the other jobs, and no retry", strings.Contains(strings.Join(data(app.take(left, 500)), " "), "failing"), false)
+}
+
+// A snapshot walks through a large table while that changes, and may name an entry twice.
+func TestAReleasedAgentTakesOverALargeSnapshot(t *testing.T) {
+	slow(t)
+	const jobs, rounds = 12_000, 5
+	s := newJournalScene(t, "", strings.Replace(journalYAML, "name: q", "name: q, retry: {max_attempts: 100}", 1))
+	s.agent.batch("q", notes(jobs, "failing", note{})...)
+	app, attempts := s.agent.app("c"), map[uint64]int{}
+	for range rounds * jobs / 500 {
+		for _, d := range app.hold(500) {
+			attempts[d.Seq]++
+			app.settle = append(app.settle, api.Settlement{Token: d.Token, Result: api.Nack, Delay: "2s"})
+		}
+		app.flush()
+	}
+	s.agent.kill()
+	s.settings.binary = releasedAgent(t, journalV1)
+	for _, d := range startAgent(t, s.settings).app("c").take(jobs, 500) {
+		if d.Attempt != attempts[d.Seq]+1 {
+			t.Fatalf("job %d comes as attempt %d after %d", d.Seq, d.Attempt, attempts[d.Seq])
+		}
+		attempts[d.Seq] = -1
+	}
+}
