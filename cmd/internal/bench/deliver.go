@@ -40,6 +40,9 @@ func (b *bench) deliverPlain(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
+// settlingTrips is after how many round trips a handler is idle again: its ack is confirmed, and its next take has reached the leader.
+const settlingTrips = 8
+
 // singles measures the time from before a publish to the moment when an idle handler has the message.
 func (b *bench) singles(ctx context.Context, c Case, work func(ctx context.Context, arrived func()) error, publish func(context.Context) error) (r Result, err error) {
 	ctx, done := context.WithCancel(ctx)
@@ -48,7 +51,7 @@ func (b *bench) singles(ctx context.Context, c Case, work func(ctx context.Conte
 	go func() { ended <- work(ctx, func() { arrived <- time.Now() }) }()
 	all := make([]time.Duration, min(maxSingles, b.Messages))
 	for i := range all {
-		time.Sleep(pace)
+		time.Sleep(pace + settlingTrips*b.RTT)
 		began := time.Now()
 		if err := publish(ctx); err != nil {
 			return r, err
