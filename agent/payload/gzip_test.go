@@ -111,6 +111,9 @@ func TestDamagedPayloads(t *testing.T) {
 // A bomb costs what the limit allows for, not what it would expand to; and a small one that says that it is large costs
 // next to nothing.
 func TestExpandingIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it has one goroutine, and takes over a minute under the race detector")
+	}
 	bomb := plain(t, make([]byte, 256<<20))
 	cost := func(data []byte, limit int64, want error) uint64 {
 		t.Helper()
