@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-func TestAcksPassTheReloadOfALargeQueue(t *testing.T) {
+func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 	slow(t)
 	s := newJournalScene(t, "", strings.Replace(journalYAML, "name: q", "name: q, fair_share: true, priority_levels: 2", 1))
 	a, tenants := s.agent, scaletest.Size(100_000)
@@ -22,6 +22,7 @@ func TestAcksPassTheReloadOfALargeQueue(t *testing.T) {
 	held, app := a.app("c").hold(900), a.app("c")
 	a.reload("priority_levels: 2", "priority_levels: 3", "reloaded")
 
+	var later []api.Delivery
 	var slowestAck, slowestPull time.Duration
 	acked := make(chan int)
 	go func() {
@@ -37,15 +38,23 @@ func TestAcksPassTheReloadOfALargeQueue(t *testing.T) {
 	}()
 	for range held {
 		began := time.Now()
-		app.take(1, 1)
+		later = append(later, app.take(1, 1)...)
 		slowestPull = max(slowestPull, time.Since(began))
 	}
 	equal(t, "acks that were accepted", <-acked, len(held))
 	scaletest.Report(t, "slowest ack %d ms, slowest pull %d ms", slowestAck.Milliseconds(), slowestPull.Milliseconds())
 	equal(t, "levels", a.queue("q").Levels, 3)
 	equal(t, "terms", termsOf(a), 1)
-	left := tenants - 2*len(held)
-	equal(t, "the other jobs, and no retry", strings.Contains(strings.Join(data(app.take(left, 500)), " "), "failing"), false)
+	later = append(later, app.take(tenants-len(held)-len(later), 500)...)
+	deliveries := map[string]int{}
+	for _, job := range append(data(held), data(later)...) {
+		deliveries[job]++
+	}
+	for i := range tenants { // as many were taken, so no retry is among them
+		if n := deliveries[strconv.Itoa(i)]; n != 1 {
+			t.Fatalf("job %d came %d times", i, n)
+		}
+	}
 }
 
 // A snapshot walks through a large table while that changes, and may name an entry twice.
