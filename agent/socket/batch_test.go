@@ -145,8 +145,8 @@ func TestBatchAnswersInOrder(t *testing.T) {
 			t.Fatalf("line %d: %s, want %s", i, line, want)
 		}
 	}
-	if m := most.Load(); m < together || m > 256 {
-		t.Errorf("%d publishes were under way at a time, want many, and at most 256", m)
+	if m := most.Load(); m < together || m > batchLines {
+		t.Errorf("%d publishes were under way at a time, want %d to %d", m, together, batchLines)
 	}
 	eventually(t, "the budget is whole again", func() bool { return r.free(standard.allBodyBytes) })
 }
