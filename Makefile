@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test short race fuzz faults torture lint bench scale sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz faults torture lint bench scale sizing deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -19,8 +19,11 @@ demo: ## show order and shares
 docs: ## generate the pages that are made of the code
 	go generate ./config
 
-test: ## all tests, the real binary included
+test: ## the quick tests, the real binary included
 	go test ./...
+
+long: ## the quick tests and the long ones, as in CI
+	FAIRLEAD_LONG=1 go test -timeout 30m ./...
 
 short: ## the tests of the packages, without the real binary
 	go test -short $$(go list ./... | grep -v /integration)
@@ -37,7 +40,7 @@ faults: ## every fault that is to be survived, with a table; takes long
 SEED ?= 1
 FAULTS ?= 8
 torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
-	FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
+	FAIRLEAD_LONG=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
 
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...

@@ -157,7 +157,7 @@ func TestTheBucketFollowsTheQueuesReplicas(t *testing.T) {
 func TestADefinitionLargerThanTheServerTakes(t *testing.T) {
 	t.Parallel()
 	tenants, limit := 10_000, "64KB"
-	if os.Getenv("FAIRLEAD_SLOW") != "" {
+	if atFullSize() {
 		tenants, limit = 100_000, "1MB"
 	}
 	var list strings.Builder
@@ -203,9 +203,11 @@ func TestAnAgentWithoutABucketConsumerDoesNotLead(t *testing.T) {
 
 // FAIRLEAD_NATS_2_11 is the path of such a server.
 func TestAServerWithoutSchedulesRefusesDelays(t *testing.T) {
+	slow(t)
+	t.Parallel()
 	server := &natsServer{t: t, port: freePort(t), dir: folder(t), binary: os.Getenv("FAIRLEAD_NATS_2_11")}
 	if server.binary == "" {
-		t.Skip("set FAIRLEAD_NATS_2_11")
+		unavailable(t, "FAIRLEAD_NATS_2_11 names no server")
 	}
 	server.url = fmt.Sprintf("nats://127.0.0.1:%d", server.port)
 	server.start()

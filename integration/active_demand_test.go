@@ -105,7 +105,7 @@ func TestTwoAppsThatCrashAreNotNobody(t *testing.T) {
 	server.store(log, "jobs", "fl.q.jobs.d._", "m")
 	from := log.now()
 	eventually(t, "it is tried ten times", patience, func() bool { return byID(log, "m") >= 10 })
-	if longest := log.record().silence(from, log.now()); longest > 6*time.Second {
+	if longest := log.record().silence(from, log.now()); longest > shared(6*time.Second) {
 		t.Errorf("nobody had it for %v", longest)
 	}
 	attempts := 0

@@ -81,7 +81,7 @@ func TestAPausedIdleHolderHandsOutNothing(t *testing.T) {
 // The server is killed and comes back, again and again: never two at work, and somebody soon after it is back.
 func TestTheServerIsKilledUnderTwoAgents(t *testing.T) {
 	t.Parallel()
-	times := often(10, 2)
+	times := often(10, 3)
 	server, log := startNATS(t), newHistory()
 	a := join(t, log, ordered(server, "a", "", ""), busyFor(2*time.Millisecond))
 	b := join(t, log, ordered(server, "b", "", ""), busyFor(2*time.Millisecond))

@@ -164,15 +164,32 @@ func busyFor(d time.Duration) habits {
 	}}
 }
 
-// within fails unless at least half of the rounds kept a promise: a busy machine may spoil some. Fewer than three rounds say nothing.
+// within fails unless at least half of the rounds kept a promise: a busy machine may spoil some. It needs three rounds to tell.
 func within(t *testing.T, what string, promise time.Duration, rounds []time.Duration) {
 	t.Helper()
-	if len(rounds) < 3 {
-		return
-	}
 	t.Logf("%s: %v", what, rounds)
-	if median(rounds) > shared(promise) {
-		t.Errorf("%s: %v, half of them above %v", what, rounds, shared(promise))
+	if err := judgeRounds(rounds, shared(promise)); err != nil {
+		t.Errorf("%s: %v", what, err)
+	}
+}
+
+func judgeRounds(rounds []time.Duration, limit time.Duration) error {
+	if len(rounds) < 3 {
+		return fmt.Errorf("%d rounds are too few to judge", len(rounds))
+	}
+	if median(rounds) > limit {
+		return fmt.Errorf("%v, half of them above %v", rounds, limit)
+	}
+	return nil
+}
+
+func TestRoundsFailIfTheyAreLateOrTooFew(t *testing.T) {
+	for want, rounds := range map[string][]time.Duration{
+		"<nil>":                                 {1, 9, 5},
+		"[1ns 6ns 9ns], half of them above 5ns": {1, 6, 9},
+		"2 rounds are too few to judge":         {1, 1},
+	} {
+		equal(t, "the judgement", fmt.Sprint(judgeRounds(rounds, 5)), want)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 func TestLargeJobsOfManyTenantsFitInMemory(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	tenants, each := scaletest.Size(400), 10
 	server := startNATS(t)
 	s := settings{nats: server.url, dir: folder(t), yaml: fairLevels}

@@ -77,8 +77,8 @@ git init -q; git add .; git -c user.name=test -c user.email=test@example.com -c 
 		{"go from a clone", `go mod init app; go mod edit -replace github.com/fairlead/fairlead="$ROOT" -require github.com/fairlead/fairlead@v0.0.0`, firstGoJob, true},
 	} {
 		t.Run(way.name, func(t *testing.T) {
-			if way.slow && os.Getenv("FAIRLEAD_SLOW") == "" {
-				t.Skip("set FAIRLEAD_SLOW=1")
+			if way.slow {
+				slow(t)
 			}
 			if _, err := exec.LookPath(strings.Fields(way.install)[0]); err != nil {
 				unavailable(t, err.Error())

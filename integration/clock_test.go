@@ -160,9 +160,11 @@ func TestAgentsClocksJump(t *testing.T) {
 	t.Parallel()
 	server, log := startNATS(t), newHistory()
 	l := server.link(t)
+	// Nobody may lose the lease to a busy machine, or the jumps would be blamed.
+	ttl := time.Duration(often(1, 3)) * leaseTTL
 	start := func(id, url string, h habits) (*member, *clock) {
 		c := newClock(t, "agent "+id)
-		s := ordered(server, id, "", "")
+		s := withTTL(ordered(server, id, "", ""), ttl)
 		s.nats, s.binary, s.env = url, agentBinary, c.env()
 		return join(t, log, s, h), c
 	}
@@ -180,13 +182,13 @@ func TestAgentsClocksJump(t *testing.T) {
 	rolesOf(t, a)
 	b, clockOfB := start("b", server.url, busyFor(10*time.Millisecond))
 	rolesOf(t, a, b)
-	server.store(log, "jobs", "fl.q.jobs.d._", numbered(6000, "m")...)
+	server.store(log, "jobs", "fl.q.jobs.d._", numbered(often(6000, 12_000), "m")...)
 	a.came(log.now())
 	began := log.now()
-	for _, jump := range []time.Duration{time.Minute, -time.Minute, 3 * time.Hour, -3 * time.Hour, 0} {
+	for _, jump := range []time.Duration{time.Minute, -time.Minute, 3 * time.Hour, -3 * time.Hour, 0}[often(0, 2):] {
 		for _, c := range []*clock{clockOfA, clockOfB} {
 			c.set(jump)
-			time.Sleep(leaseTTL * 3 / 2) // a lease that is judged by the time of day is over by now, or for ever
+			time.Sleep(ttl * 3 / 2) // a lease that is judged by the time of day is over by now, or for ever
 			a.came(log.now())
 		}
 	}
@@ -195,19 +197,19 @@ func TestAgentsClocksJump(t *testing.T) {
 		fences[h.Fence] = true
 	}
 	longest := log.record().silence(began, log.now())
-	verdict(t, "L5", len(fences) == 1 && len(by(log, b.agent)) == 0 && longest < time.Second,
-		"%d tenures over ten jumps of up to three hours, nobody at work for %v at most", len(fences), longest.Round(time.Millisecond))
+	verdict(t, "L5", len(fences) == 1 && len(by(log, b.agent)) == 0 && longest < shared(time.Second),
+		"%d tenures over jumps of up to three hours, nobody at work for %v at most", len(fences), longest.Round(time.Millisecond))
 
 	hold <- true
 	<-held
 	clockOfA.set(-time.Hour) // its lease seems to last for an hour more
 	cut := log.now()
 	l.set(linkState{toServer: true, toAgent: true})
-	log.cut(a.name, cut+leaseTTL*2/3+100*time.Millisecond)
+	log.cut(a.name, cut+ttl*2/3+100*time.Millisecond)
 	clockOfA.set(-2 * time.Hour)
 	next := b.came(cut)
 	took := next.Got - cut
-	verdict(t, "L1", took <= leaseTTL+1500*time.Millisecond, "taken over %v after the holder was cut off", took.Round(time.Millisecond))
+	verdict(t, "L1", took <= shared(ttl+1500*time.Millisecond), "taken over %v after the holder was cut off", took.Round(time.Millisecond))
 	close(release)
 	eventually(t, "the late ack is answered", patience, func() bool {
 		hands := by(log, a.agent)
@@ -217,8 +219,8 @@ func TestAgentsClocksJump(t *testing.T) {
 	for _, h := range by(log, a.agent) {
 		last = max(last, h.Got)
 	}
-	verdict(t, "S2", last <= cut+leaseTTL*2/3+100*time.Millisecond, "the last hand-over of the one that was cut off %v after the cut, with a TTL of %v",
-		max(0, last-cut).Round(time.Millisecond), leaseTTL)
+	verdict(t, "S2", last <= cut+ttl*2/3+100*time.Millisecond, "the last hand-over of the one that was cut off %v after the cut, with a TTL of %v",
+		max(0, last-cut).Round(time.Millisecond), ttl)
 	l.change(linkState{})
 	finish(t, server, log, a, b)
 }

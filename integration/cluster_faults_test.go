@@ -39,11 +39,11 @@ func TestEachServerOfAClusterIsKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	f := startFleet(t, c.natsServer, 3, 3)
-	for _, n := range c.nodes {
+	for _, n := range c.nodes[:often(clusterSize, 0)] { // the leaders below are on these servers too
 		f.killNode(c, "one after the other", n)
 	}
 	f.killNode(c, "the leader of the cluster", c.metaLeader())
-	for _, stream := range []string{"FL_Q_jobs", "FL_Q_fair", "KV_fairlead"} {
+	for _, stream := range []string{"KV_fairlead", "FL_Q_fair", "FL_Q_jobs"}[:often(3, 2)] { // TestAServerOfAClusterIsKilled has the last
 		f.killNode(c, "the leader of "+stream, c.leader(stream))
 	}
 	f.end()
@@ -62,7 +62,7 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 	dead := c.leader("FL_J_jobs")
 	dead.kill()
 	killed := log.now()
-	eventually(t, "work goes on without the server", takeover, func() bool {
+	eventually(t, "work goes on without the server", shared(takeover), func() bool {
 		return log.last().Got > killed+time.Second
 	})
 	var gaps []time.Duration
@@ -70,6 +70,6 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 		gaps = append(gaps, stopHolder(t, log, a, b))
 	}
 	slices.Sort(gaps)
-	verdict(t, "L1", gaps[1] <= 250*time.Millisecond, "with a server dead, clean takeovers take %v", gaps)
+	verdict(t, "L1", gaps[1] <= shared(250*time.Millisecond), "with a server dead, clean takeovers take %v", gaps)
 	finish(t, c.natsServer, log, a, b)
 }

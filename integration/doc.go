@@ -3,9 +3,11 @@
 //
 // # Layers
 //
-// go test ./integration/ builds the binary and the server once and takes about two minutes on two cores. With
-// FAIRLEAD_SLOW=1 in the environment it also runs what takes longer: deep backlogs, and each fault of the matrix as often as
-// chance needs.
+// go test ./integration/ builds the binary and the server once and takes a few minutes on two cores. Two variables add to it:
+//
+//   - FAIRLEAD_LONG=1, which CI sets, adds the tests that call slow. They run side by side, so shared widens their time limits.
+//   - FAIRLEAD_SLOW=1, which make faults and make scale set, also adds those that call benchmarkOnly. Every test then runs at its
+//     full size and asks for the promised times, which needs a quiet machine and -parallel=1.
 //
 // # Harness
 //
@@ -19,7 +21,7 @@
 // # Guarantees
 //
 // A test here asserts what users are promised: orders, counts, ratios, answers, exit codes. Where a promise is a time,
-// that time is asserted and no other: of a few rounds, half have to keep it, because machines that tests run on stand still
+// that time is asserted and no other: of three or more rounds, half have to keep it, because machines that tests run on stand still
 // now and then.
 //
 // # Non-guarantees

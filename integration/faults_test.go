@@ -23,14 +23,14 @@ func TestAgentsAreKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(seed(), 7))
 	f := startFleet(t, startNATS(t), 3, 1)
-	for range 10 {
+	for range often(10, 4) {
 		f.goesOn(f.log.now(), patience)
 		time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
 		m := f.members[rng.IntN(len(f.members))]
 		at := f.log.now()
 		m.kill()
 		fair, jobs := f.goesOn(at, clusterTTL+2*time.Second)
-		verdict(t, "L1", jobs <= clusterTTL+500*time.Millisecond || fair > time.Second, "jobs on %v after a kill", jobs.Round(time.Millisecond))
+		verdict(t, "L1", jobs <= shared(clusterTTL+500*time.Millisecond) || fair > time.Second, "jobs on %v after a kill", jobs.Round(time.Millisecond))
 		m.crash()
 		m.again()
 	}
@@ -189,7 +189,7 @@ func TestASlowNetworkThatBreaks(t *testing.T) {
 	t.Parallel()
 	server := startNATS(t)
 	f := startFleet(t, server, 2, 1)
-	for range 3 {
+	for range often(3, 1) {
 		f.goesOn(f.log.now(), patience)
 		from := f.log.now()
 		for _, l := range f.links {
@@ -220,7 +220,7 @@ func TestAStoppedAppsWorkMovesOn(t *testing.T) {
 	stopped := ran()
 	a.publish("jobs", "other")
 	equal(t, "what another app gets meanwhile", string(a.app("main").take(1, 1)[0].Payload()), "other")
-	if took := ran() - stopped; took > 2*time.Second {
+	if took := ran() - stopped; took > shared(2*time.Second) {
 		t.Errorf("another app waited %v", took)
 	}
 	d := a.app("main").pull(1, patience)
@@ -228,7 +228,7 @@ func TestAStoppedAppsWorkMovesOn(t *testing.T) {
 	if len(d) != 1 || string(d[0].Payload()) != "held" || d[0].Attempt != 2 {
 		t.Fatalf("%+v", d)
 	}
-	verdict(t, "S6", took < 6*time.Second, "moved on %v after the stop, with a lease of 4 s", took.Round(time.Millisecond))
+	verdict(t, "S6", took < shared(6*time.Second), "moved on %v after the stop, with a lease of 4 s", took.Round(time.Millisecond))
 	equal(t, "ack", a.say(d[0], api.Settlement{Result: api.Ack}), api.StatusOK)
 	work.signal(syscall.SIGCONT)
 }

@@ -32,6 +32,7 @@ func messagesSent(t *testing.T, monitor string) float64 {
 
 func TestAnIdleFleetCostsTheSamePerAgent(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	const few, settling, window = 10, 10 * time.Second, 10 * time.Second
 	monitor := fmt.Sprint("127.0.0.1:", freePort(t))
 	server := startNATSWith(t, fmt.Sprintf("http: %q\n", monitor))
@@ -45,7 +46,7 @@ func TestAnIdleFleetCostsTheSamePerAgent(t *testing.T) {
 		time.Sleep(window)
 		return (messagesSent(t, monitor) - before) / time.Since(began).Seconds() / float64(n)
 	}
-	small, large := perAgent(few), perAgent(scaletest.Size(200))
+	small, large := perAgent(few), perAgent(often(scaletest.Size(200), 20))
 	scaletest.Report(t, "%.1f messages a second per agent with %d, %.1f with %d", large, len(agents), small, few)
 	equal(t, "an agent has ended", slices.ContainsFunc(agents, func(a *agent) bool { return !a.running() }), false)
 	equal(t, "the cost per agent grew by at most 30%", large > 0 && large <= 1.3*small, true)
@@ -53,13 +54,14 @@ func TestAnIdleFleetCostsTheSamePerAgent(t *testing.T) {
 
 func TestUrgentJobsBesideADistantWhale(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	const trip, target, pulls = 10 * time.Millisecond, 250 * time.Millisecond, 10
 	server := startNATS(t)
 	network := server.link(t)
 	s := settings{id: "lead", nats: network.url, yaml: fairLevels}
 	startAgent(t, s).stop()
-	server.flood(scaletest.Size(100_000), func(int) string { return "fl.q.jobs.p2.whale" }, strconv.Itoa)
-	server.flood(scaletest.Size(1000), func(i int) string { return fmt.Sprint("fl.q.jobs.p2.t", i) }, strconv.Itoa)
+	server.flood(often(scaletest.Size(100_000), 10_000), func(int) string { return "fl.q.jobs.p2.whale" }, strconv.Itoa)
+	server.flood(often(scaletest.Size(1000), 100), func(i int) string { return fmt.Sprint("fl.q.jobs.p2.t", i) }, strconv.Itoa)
 	network.change(linkState{delay: trip / 2})
 	lead := startAgent(t, s)
 	eventually(t, "the first agent leads", patience, func() bool { return termsOf(lead) > 0 })
@@ -75,6 +77,6 @@ func TestUrgentJobsBesideADistantWhale(t *testing.T) {
 		app.flush()
 	}
 	scaletest.Report(t, "the slowest of %d pulls took %d ms", pulls, longest.Milliseconds())
-	equal(t, "it met the target", longest <= target, true)
+	equal(t, "it met the target", longest <= shared(target), true)
 	equal(t, "terms", termsOf(lead, member), 1)
 }

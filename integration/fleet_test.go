@@ -141,7 +141,7 @@ func (f *fleet) backlog() (n int) {
 // scene at a time, asks for it.
 func (f *fleet) catchesUp() {
 	f.t.Helper()
-	if os.Getenv("FAIRLEAD_SLOW") != "" {
+	if atFullSize() {
 		eventually(f.t, "the backlog is gone, under the same load", recovery, func() bool { return f.backlog() < 20 })
 	}
 }

@@ -56,7 +56,7 @@ func (q *trackedQueue) warmWhileWorking() (longest time.Duration) {
 
 // FAIRLEAD_JOBS sets another size than a million.
 func TestJobLookupsCostTheSameAmongAMillion(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	const calls = 500
 	many, err := strconv.Atoi(os.Getenv("FAIRLEAD_JOBS"))
 	if err != nil {

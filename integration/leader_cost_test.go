@@ -41,8 +41,9 @@ func overhear(t *testing.T, server *natsServer, during time.Duration) (total int
 
 func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	const window = 10
-	queues := scaletest.Size(50)
+	queues := often(scaletest.Size(50), 20)
 	var names []string
 	for i := range queues {
 		names = append(names, fmt.Sprint("q", i))
@@ -62,7 +63,7 @@ func TestIdleQueuesSpreadAndStayQuiet(t *testing.T) {
 		})
 	}
 	began, led := time.Now(), map[string]int{}
-	eventually(t, "leadership is even", 45*time.Second, func() bool {
+	eventually(t, "leadership is even", shared(45*time.Second), func() bool {
 		time.Sleep(time.Second)
 		clear(led)
 		for _, name := range names {
@@ -138,7 +139,7 @@ func TestParkedTakeOfAKilledAgent(t *testing.T) {
 }
 
 func TestParkedTakeSavesRoundTrips(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	const trip = 100 * time.Millisecond
 	server := startNATS(t)
 	_, member := distantPair(t, server, journalYAML, trip)
@@ -153,7 +154,7 @@ func TestParkedTakeSavesRoundTrips(t *testing.T) {
 		took = append(took, time.Since(began))
 		member.say(all[0], api.Settlement{Result: api.Ack})
 	}
-	t.Logf("from publish to delivery: %v", took)
+	scaletest.Report(t, "%d ms from publish to delivery at best", slices.Min(took).Milliseconds())
 	if slices.Min(took) > 4*trip { // the link delays packets that follow each other twice
 		t.Errorf("more than four round trips of %v", trip)
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -20,9 +19,9 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// often is how many times something is done: fewer times when the slow tests are not asked for.
+// often is how many times something is done: fewer times unless tests run at full size.
 func often(slow, quick int) int {
-	if os.Getenv("FAIRLEAD_SLOW") != "" {
+	if atFullSize() {
 		return slow
 	}
 	return quick

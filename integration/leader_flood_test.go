@@ -36,11 +36,12 @@ func highWaterMiB(a *agent) int {
 
 func TestFloodOfExpiredJobs(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	yaml := strings.Replace(journalYAML, "name: q", "name: q, priority_levels: 2, ttl: 1s", 1)
 	s := newJournalScene(t, "", yaml)
 	s.agent.publish("q", "urgent", "Fairlead-Priority", "0", "Fairlead-TTL", "1h")
 	s.agent.stop()
-	s.server.flood(scaletest.Size(200_000), func(int) string { return "fl.q.q.p1._" }, strconv.Itoa)
+	s.server.flood(often(scaletest.Size(200_000), 20_000), func(int) string { return "fl.q.q.p1._" }, strconv.Itoa)
 	time.Sleep(time.Second) // the ttl
 	lead := startAgent(t, s.settings)
 	eventually(t, "the first agent leads", patience, func() bool { return termsOf(lead) == 1 })
@@ -51,13 +52,15 @@ func TestFloodOfExpiredJobs(t *testing.T) {
 	member.publish("q", "last", "Fairlead-Priority", "1", "Fairlead-TTL", "1h")
 	equal(t, "jobs behind the flood", len(app.pull(64, patience)), 1)
 	scaletest.Report(t, "the urgent job took %d ms, the flood %d ms", urgent.Milliseconds(), time.Since(began).Milliseconds())
-	equal(t, "it came early", urgent < time.Since(began)/2, true)
-	equal(t, "it met the target", urgent <= 250*time.Millisecond, true)
+	if atFullSize() { // a small flood is over too soon to compare
+		equal(t, "it came early", urgent < time.Since(began)/2, true)
+	}
+	equal(t, "it met the target", urgent <= shared(250*time.Millisecond), true)
 	equal(t, "terms", termsOf(lead, member), 1)
 }
 
 func TestFloodOfRejects(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	jobs := scaletest.Size(50_000)
 	yaml := "queues: [{name: q}]\ncapsules: [{name: c, queues: [q], concurrency: 60000, lease: 10m}]\n"
 	s := newJournalScene(t, "", yaml)
@@ -89,7 +92,7 @@ func TestFloodOfRejects(t *testing.T) {
 }
 
 func TestFloodOfRetries(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	s := newJournalScene(t, "", journalYAML)
 	for range scaletest.Size(40) {
 		s.backOff(s.agent, 5000, "connection refused")

@@ -47,7 +47,7 @@ func TestLeadersComeAndGo(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, startNATS(t), 4, 1)
 	var killed, stopped []time.Duration
-	for range often(3, 1) {
+	for range 3 {
 		f.goesOn(f.log.now(), patience)
 		m := f.leader("fair")
 		at := f.log.now()

@@ -24,7 +24,7 @@ func (f litterFlood) run(t *testing.T, server *natsServer, a *agent) (most jetst
 	if err != nil {
 		t.Fatal(err)
 	}
-	app, each, payload, began := a.app("main"), scaletest.Size(f.jobs)/rounds, strings.Repeat("x", f.bytes), time.Now()
+	app, each, payload, began := a.app("main"), f.jobs/rounds, strings.Repeat("x", f.bytes), time.Now()
 	for range rounds {
 		server.flood(each, func(i int) string { return fmt.Sprint("fl.q.jobs.p1.t", i%f.tenants) }, func(int) string { return payload })
 		app.take(each, 1000)
@@ -44,13 +44,14 @@ func (f litterFlood) run(t *testing.T, server *natsServer, a *agent) (most jetst
 
 func TestAFloodBehindAPausedJobIsCleaned(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	for _, tenants := range []int{1, 100} {
 		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
 			server := startNATS(t)
 			a := startAgent(t, settings{nats: server.url, yaml: fairLevels})
 			a.must("pause", "jobs", "--key", "paused")
 			a.publish("jobs", "first", api.HeaderKey, "paused", api.HeaderPriority, "1")
-			most, rate := litterFlood{jobs: 640_000, bytes: 1000, tenants: tenants}.run(t, server, a)
+			most, rate := litterFlood{jobs: often(scaletest.Size(640_000), 100_000), bytes: 1000, tenants: tenants}.run(t, server, a)
 			scaletest.Report(t, "%d-tenant flood: %d stored, at %d a second", tenants, most.Msgs, rate)
 			equal(t, "at most 80,000 were stored at once", most.Msgs <= 80_000, true)
 			a.must("resume", "jobs", "--key", "paused")
@@ -59,16 +60,18 @@ func TestAFloodBehindAPausedJobIsCleaned(t *testing.T) {
 	}
 }
 
-// No purge can remove these, so each takes a request of its own, over a network.
+// No purge can remove these, so each takes a request of its own, over a network. Only the full size could exceed the bound; the small
+// one shows that the hung job survives.
 func TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	server := startNATS(t)
 	network := server.link(t)
 	network.change(linkState{delay: time.Millisecond})
 	a := startAgent(t, settings{nats: network.url, yaml: strings.Replace(fairLevels, "concurrency:", "lease: 1h, concurrency:", 1)})
 	a.publish("jobs", "first", api.HeaderKey, "t0", api.HeaderPriority, "1")
 	hung := a.app("main").hold(1)[0]
-	most, rate := litterFlood{jobs: 1_000_000, bytes: 2000, tenants: 1}.run(t, server, a)
+	most, rate := litterFlood{jobs: often(scaletest.Size(1_000_000), 30_000), bytes: 2000, tenants: 1}.run(t, server, a)
 	scaletest.Report(t, "%d MiB stored, at %d a second", most.Bytes>>20, rate)
 	equal(t, "at most 1 GiB was stored at once", most.Bytes <= 1<<30, true)
 	equal(t, "giving the hung job back", a.say(hung, api.Settlement{Result: api.Nack}), api.StatusOK)

@@ -57,10 +57,22 @@ func sideBySide() {
 	}
 }
 
-// slow skips a test unless the slower layer was asked for.
+// atFullSize reports whether tests have a quiet machine to themselves, as under make faults and make scale. They then use their full
+// sizes and hold the product to its promised times.
+func atFullSize() bool { return os.Getenv("FAIRLEAD_SLOW") != "" }
+
+// slow marks a test that takes too long for go test ./... and runs in CI. It must pass on a busy machine.
 func slow(t *testing.T) {
 	t.Helper()
-	if os.Getenv("FAIRLEAD_SLOW") == "" {
-		t.Skip("takes long; set FAIRLEAD_SLOW=1 to run it")
+	if os.Getenv("FAIRLEAD_LONG") == "" && !atFullSize() {
+		t.Skip("takes long; set FAIRLEAD_LONG=1 to run it")
+	}
+}
+
+// benchmarkOnly marks a measurement that means nothing on a busy machine. A table in integration/faults must list it.
+func benchmarkOnly(t *testing.T) {
+	t.Helper()
+	if !atFullSize() {
+		t.Skip("a benchmark; make scale, make sizing or make faults runs it")
 	}
 }

@@ -23,15 +23,15 @@ func (f *fleet) split(c *cluster, what string, n *node, silently bool) {
 	f.goesOn(f.log.now(), patience)
 	n.heal()
 	back := f.log.now()
-	eventually(f.t, "all agents work again", 2*recovery, func() bool { return f.at(back) == len(f.members) })
+	eventually(f.t, "all agents work again", shared(2*recovery), func() bool { return f.at(back) == len(f.members) })
 	all := f.log.now() - back
 	f.catchesUp()
 	took := f.log.now() - back
 	c.awaitHealthy()
 	healthy := f.log.now() - back
 	f.log.outage(from)
-	verdict(f.t, "L1", jobs <= limit, "jobs on after %v, at most %v", jobs.Round(100*time.Millisecond), limit)
-	verdict(f.t, "L6", took <= recovery, "all agents work %v, and no backlog %v after the end", all.Round(100*time.Millisecond), took.Round(100*time.Millisecond))
+	verdict(f.t, "L1", jobs <= shared(limit), "jobs on after %v, at most %v", jobs.Round(100*time.Millisecond), shared(limit))
+	verdict(f.t, "L6", took <= shared(recovery), "all agents work %v, and no backlog %v after the end", all.Round(100*time.Millisecond), took.Round(100*time.Millisecond))
 	f.t.Logf("all servers current %v after the end", healthy.Round(100*time.Millisecond))
 }
 
@@ -64,9 +64,11 @@ func TestAServerOfAClusterIsCutOff(t *testing.T) {
 		publishers = append(publishers, publishAs(t, f.log, fmt.Sprint("fair", i), "fair", 7, 60*time.Millisecond, m),
 			publishAs(t, f.log, fmt.Sprint("jobs", i), "jobs", 0, 200*time.Millisecond, m))
 	}
-	f.split(c, "the leader of the ordered queue", c.leader("FL_Q_jobs"), false)
 	f.split(c, "the leader of the leases", c.leader("KV_fairlead"), false)
-	f.split(c, "the leader of the cluster", c.metaLeader(), false)
+	if atFullSize() {
+		f.split(c, "the leader of the ordered queue", c.leader("FL_Q_jobs"), false)
+		f.split(c, "the leader of the cluster", c.metaLeader(), false)
+	}
 	f.split(c, "the leader of the ordered queue, silently", c.leader("FL_Q_jobs"), true)
 	for _, p := range publishers {
 		p.stop()

@@ -20,7 +20,7 @@ const patience = time.Minute
 // stands still now and then: only the fault matrix, which runs one scene at a time, asks for the promise itself. What is asked for here still
 // tells "at once" from "when the lease ends".
 func shared(d time.Duration) time.Duration {
-	if os.Getenv("FAIRLEAD_SLOW") != "" {
+	if atFullSize() {
 		return d
 	}
 	return 4*d + 2*time.Second

@@ -114,6 +114,7 @@ func cpu(t *testing.T, p *process) time.Duration {
 // Ten thousand tenants are served in turn, and cost nothing once they are idle.
 func TestTenThousandTenants(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	server := startNATS(t)
 	s := settings{nats: server.url, dir: folder(t), yaml: fairLevels}
 	startAgent(t, s).stop()
@@ -137,7 +138,7 @@ func TestTenThousandTenants(t *testing.T) {
 
 // A take costs the same with 10,000 and with a million waiting, the agent needs as much memory, and begins as fast.
 func TestAMillionWaiting(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	const few, many, rounds, taken = 10_000, 1_000_000, 7, 4000
 	server := startNATS(t)
 	s := settings{nats: server.url, dir: folder(t), yaml: strings.ReplaceAll(fairLevels, "jobs", "deep")}
@@ -186,6 +187,7 @@ func TestAMillionWaiting(t *testing.T) {
 // the memory of the agent does not grow from one time to the next.
 func TestTenThousandLeasesEndAtOnce(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	const n = 10_000
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: `
@@ -236,7 +238,7 @@ capsules:
 	equal(t, "what comes at last", len(app.take(n, 1000)), n)
 	app.empty()
 	verdict(t, "S6", true, "%d leases ended at once, three times: each message came again once each time", n)
-	verdict(t, "L2", worst < time.Second, "what another app asked for meanwhile took %v at most", worst.Round(time.Millisecond))
+	verdict(t, "L2", worst < shared(time.Second), "what another app asked for meanwhile took %v at most", worst.Round(time.Millisecond))
 	verdict(t, "S8", memory[2] <= memory[0]*3/2+20, "%v MiB after each time", memory)
 }
 

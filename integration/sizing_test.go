@@ -14,7 +14,7 @@ type sizingCase struct{ agents, queues, tenants, payload, jobs int }
 
 // TestSizing varies one dimension at a time, and checks that every agent fits the chart's memory limit.
 func TestSizing(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	scaletest.Report(t, "| agents | queues | tenants | payload, bytes | jobs | idle MiB | peak MiB | idle millicores per agent | agents' CPU µs per job | NATS CPU µs per job |")
 	scaletest.Report(t, "|%s", strings.Repeat(" ---: |", 10))
 	for _, c := range []sizingCase{

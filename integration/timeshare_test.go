@@ -39,7 +39,6 @@ type handlerRun struct {
 }
 
 func newShareRig(t *testing.T) *shareRig {
-	slow(t)
 	r := &shareRig{t: t, server: startNATS(t), ended: func(string) {}}
 	for _, id := range []string{"first", "second"} {
 		a := startAgent(t, settings{id: id, nats: r.server.url, yaml: `
@@ -140,6 +139,7 @@ func (r *shareRig) within(what string, got, least, most float64) {
 
 // slowAndQuick gives tenant a jobs of a second, and another one jobs of 10 ms.
 func slowAndQuick(t *testing.T, other string) *shareRig {
+	benchmarkOnly(t)
 	r := newShareRig(t)
 	r.backlog("a", 500, time.Second)
 	r.backlog(other, 30_000, 10*time.Millisecond)
@@ -167,6 +167,7 @@ func TestTimeShareWithOneHandler(t *testing.T) {
 }
 
 func TestTimeShareOfATenantThatLeavesAfterEachJob(t *testing.T) {
+	benchmarkOnly(t)
 	r := newShareRig(t)
 	conn := r.server.connect()
 	r.ended = func(key string) {
@@ -186,17 +187,22 @@ func TestTimeShareByWeight(t *testing.T) {
 	r.share("heavy", 68, 80)
 }
 
+// Equal turns would give the slow tenants 91 percent. A busy machine adds to the cost of every job, which favours them a little.
 func TestTimeShareOfMoreTenantsThanHandlers(t *testing.T) {
+	slow(t)
+	t.Parallel()
 	r := newShareRig(t)
 	for i := range 5 {
 		r.backlog(fmt.Sprint("slow", i), 100, time.Second)
 		r.backlog(fmt.Sprint("quick", i), 500, 100*time.Millisecond)
 	}
 	r.work(2, 2)
-	r.share("slow", 44, 56)
+	r.share("slow", float64(often(44, 35)), float64(often(56, 75)))
 }
 
 func TestTimeShareOfJobsThatHang(t *testing.T) {
+	slow(t)
+	t.Parallel()
 	r := newShareRig(t)
 	r.backlog("a", 2000, 50*time.Millisecond)
 	r.backlog("b", 8000, 50*time.Millisecond)
@@ -229,6 +235,7 @@ func TestTimeShareKeepsALightTenantsWaitShort(t *testing.T) {
 }
 
 func TestTimeShareDoesNotPunishUsingIdleWorkers(t *testing.T) {
+	benchmarkOnly(t)
 	r := newShareRig(t)
 	r.backlog("a", 1000, time.Second)
 	r.work(8, 8)

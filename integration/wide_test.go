@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
 // Each take of an agent that does not lead costs several round trips, so throughput scales only if the jobs under way grow with the
 // free handlers. The network is slow enough that round trips decide, and not the machine.
 func TestThroughputGrowsWithFreeHandlers(t *testing.T) {
-	slow(t)
+	benchmarkOnly(t)
 	server := startNATS(t)
 	network := server.link(t)
 	leads := startAgent(t, settings{id: "leads", nats: network.url, yaml: fairLevels})
@@ -40,7 +41,7 @@ func TestThroughputGrowsWithFreeHandlers(t *testing.T) {
 		return float64(jobs) / time.Since(began).Seconds()
 	}
 	narrow, wide := rate(64), rate(512)
-	t.Logf("%.0f jobs a second with 64 handlers, %.0f with 512", narrow, wide)
+	scaletest.Report(t, "%.0f jobs a second with 64 handlers, %.0f with 512", narrow, wide)
 	if wide < 3*narrow {
 		t.Error("eight times the handlers do less than three times the work")
 	}

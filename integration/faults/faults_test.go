@@ -13,7 +13,7 @@ import (
 // Every scenario that a row names exists, and names and rows are there once.
 func TestTheMatrixNamesTestsThatExist(t *testing.T) {
 	seen := map[string]bool{}
-	for _, r := range slices.Concat(matrix, soaks) {
+	for _, r := range slices.Concat(matrix, soaks, loads) {
 		if seen[r.name] || r.name == "" || r.fault == "" || r.promises == "" || len(r.tests) == 0 {
 			t.Errorf("row %+v", r)
 		}
@@ -42,10 +42,11 @@ func TestTheMatrixNamesTestsThatExist(t *testing.T) {
 	}
 }
 
-// Tests allow for more than is promised when others run beside them. Each of those is in the matrix, which asks for the promise itself.
+// Tests allow for more than is promised when others run beside them, and benchmarks do not run at all. Each of those is in a table,
+// which asks for the promise itself.
 func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
-	var strict []string
-	for _, r := range matrix {
+	strict := []string{sizingTest}
+	for _, r := range slices.Concat(matrix, loads) {
 		strict = append(strict, r.tests...)
 	}
 	files, err := filepath.Glob("../*_test.go")
@@ -59,7 +60,7 @@ func TestTheMatrixAsksForThePromisedTimes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, test := range regexp.MustCompile(`(?ms)^func (Test\w+)\(.*?^}`).FindAllSubmatch(text, -1) {
-			if !regexp.MustCompile(`\b(shared|within)\(`).Match(test[0]) {
+			if !regexp.MustCompile(`\b(shared|within|benchmarkOnly|slowAndQuick)\(`).Match(test[0]) {
 				continue
 			}
 			if found++; !slices.Contains(strict, string(test[1])) {

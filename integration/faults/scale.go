@@ -19,6 +19,8 @@ var loads = []row{
 	{name: "payloads", fault: "400 tenants with ten 100 KB jobs each", promises: "128 MiB", tests: []string{"TestLargeJobsOfManyTenantsFitInMemory"}},
 	{name: "expired", fault: "an urgent job beside 200,000 expired ones", promises: "0.25 s, same leader", tests: []string{"TestFloodOfExpiredJobs"}},
 	{name: "whale", fault: "an urgent job beside one tenant's 100,000, at 10 ms round trip", promises: "0.25 s, same leader", tests: []string{"TestUrgentJobsBesideADistantWhale"}},
+	{name: "parked", fault: "a job for a waiting app, at 100 ms round trip", promises: "four round trips", tests: []string{"TestParkedTakeSavesRoundTrips"}},
+	{name: "handlers", fault: "512 handlers instead of 64, at 20 ms round trip", promises: "three times the throughput", tests: []string{"TestThroughputGrowsWithFreeHandlers"}},
 	{name: "delayed", fault: "an urgent job due just after 20,000 others", promises: "at most 128 enter before it", tests: []string{"TestAHighDelayedMessageOvertakesAFlood"}, pkg: "./agent/broker"},
 	{name: "rejects", fault: "50,000 rejects at once", promises: "an ack overtakes them", tests: []string{"TestFloodOfRejects"}},
 	{name: "retries-memory", fault: "200,000 jobs backing off, and a failover", promises: "200 MiB", tests: []string{"TestFloodOfRetries"}},
@@ -30,6 +32,9 @@ var loads = []row{
 	{name: "paused", fault: "640,000 jobs of 1 KB behind a paused one", promises: "status answers; at most 80,000 stored", tests: []string{"TestAFloodBehindAPausedJobIsCleaned"}},
 	{name: "hung", fault: "a million jobs of 2 KB behind a hung one of the same tenant, at 2 ms round trip", promises: "status answers; at most 1 GiB stored", tests: []string{"TestAFloodBehindItsOwnTenantsJobStaysWithinTheBound"}},
 }
+
+// sizingTest reports the lines of the sizing table.
+const sizingTest = "TestSizing"
 
 // outcome is what the tests of some rows did at one size.
 type outcome struct {
@@ -104,14 +109,13 @@ func scaleTable(w io.Writer, rows []row, outcomes []outcome) (held bool) {
 
 // runSizing prints the sizing table, whose lines the test reports.
 func runSizing(size string) (held bool, err error) {
-	const name = "TestSizing"
 	if size == "both" {
 		size = scaletest.Usual
 	}
-	o, err := measure([]row{{tests: []string{name}}}, size)
+	o, err := measure([]row{{tests: []string{sizingTest}}}, size)
 	if err != nil {
 		return false, err
 	}
-	fmt.Println(strings.Join(scaletest.Figures(o.output, name), "\n"))
-	return o.passed[name], nil
+	fmt.Println(strings.Join(scaletest.Figures(o.output, sizingTest), "\n"))
+	return o.passed[sizingTest], nil
 }
