@@ -33,16 +33,18 @@ func operateWith(t *testing.T, binary string, a *agent, args ...string) {
 
 func TestStoresOfOtherReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{beforeJournal, journalV1} {
+	for _, commit := range append([]string{beforeJournal}, journalReleases...) {
 		t.Run("upgrade from "+commit, func(t *testing.T) {
 			t.Parallel()
 			handOverStore(t, releasedAgent(t, commit), fairlead)
 		})
 	}
-	t.Run("rollback to "+journalV1, func(t *testing.T) {
-		t.Parallel()
-		handOverStore(t, fairlead, releasedAgent(t, journalV1))
-	})
+	for _, commit := range journalReleases {
+		t.Run("rollback to "+commit, func(t *testing.T) {
+			t.Parallel()
+			handOverStore(t, fairlead, releasedAgent(t, commit))
+		})
+	}
 }
 
 // handOverStore leaves a job in every state with one binary, and expects another to find them all.
@@ -135,17 +137,23 @@ func TestAnAgentWaitsForThoseWithoutAJournal(t *testing.T) {
 
 func TestClientsAndAgentsOfDifferentReleases(t *testing.T) {
 	t.Parallel()
+	for _, commit := range journalReleases {
+		t.Run(commit, func(t *testing.T) { t.Parallel(); mixClientsAndAgents(t, commit) })
+	}
+}
+
+func mixClientsAndAgents(t *testing.T, commit string) {
 	for _, language := range clientLanguages {
 		for _, older := range []string{"client", "agent"} {
 			t.Run(language+" with the released "+older, func(t *testing.T) {
 				t.Parallel()
-				clients, binary := releaseTree(t, journalV1), fairlead
+				clients, binary := releaseTree(t, commit), fairlead
 				if older == "agent" {
-					clients, binary = "..", releasedAgent(t, journalV1)
+					clients, binary = "..", releasedAgent(t, commit)
 				}
 				a := startAgent(t, settings{yaml: everyRelease, binary: binary})
 				for _, job := range []string{"a quick", "b slow", "c flaky", "d bad"} {
-					operateWith(t, releasedAgent(t, journalV1), a, "publish", "jobs", job)
+					operateWith(t, releasedAgent(t, commit), a, "publish", "jobs", job)
 				}
 				log := filepath.Join(folder(t), "succeeded")
 				startClientWorker(t, a, clients, language, log)
@@ -162,8 +170,13 @@ func TestClientsAndAgentsOfDifferentReleases(t *testing.T) {
 // Each step replaces the older of two agents, so each release leads the other and takes over from it.
 func TestARollingUpgradeAndRollbackRunEachJobOnce(t *testing.T) {
 	t.Parallel()
+	for _, commit := range journalReleases {
+		t.Run(commit, func(t *testing.T) { t.Parallel(); rollWithHeldJobs(t, releasedAgent(t, commit)) })
+	}
+}
+
+func rollWithHeldJobs(t *testing.T, released string) {
 	server := startNATS(t)
-	released := releasedAgent(t, journalV1)
 	leader := startAgent(t, settings{id: "first", nats: server.url, yaml: everyRelease, binary: released})
 	leader.app("main").empty()
 	for step, binary := range []string{fairlead, fairlead, released, released} {

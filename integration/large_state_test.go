@@ -13,9 +13,10 @@ import (
 
 func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 	slow(t)
+	t.Parallel()
 	s := newJournalScene(t, "", strings.Replace(journalYAML, "name: q", "name: q, fair_share: true, priority_levels: 2", 1))
-	a, tenants := s.agent, scaletest.Size(100_000)
-	for range scaletest.Size(40) {
+	a, tenants := s.agent, often(scaletest.Size(100_000), 10_000)
+	for range often(scaletest.Size(40), 4) {
 		s.backOff(a, 5000, "connection refused")
 	}
 	s.server.flood(tenants, func(i int) string { return fmt.Sprint("fl.q.q.p1.t", i) }, strconv.Itoa)
@@ -60,6 +61,13 @@ func TestAReloadOfALargeQueueDeliversEachJobOnce(t *testing.T) {
 // A snapshot walks through a large table while that changes, and may name an entry twice.
 func TestAReleasedAgentTakesOverALargeSnapshot(t *testing.T) {
 	slow(t)
+	t.Parallel()
+	for _, commit := range journalReleases {
+		t.Run(commit, func(t *testing.T) { takeOverALargeSnapshot(t, releasedAgent(t, commit)) })
+	}
+}
+
+func takeOverALargeSnapshot(t *testing.T, released string) {
 	const jobs, rounds = 12_000, 5
 	s := newJournalScene(t, "", strings.Replace(journalYAML, "name: q", "name: q, retry: {max_attempts: 100}", 1))
 	s.agent.batch("q", notes(jobs, "failing", note{})...)
@@ -72,7 +80,7 @@ func TestAReleasedAgentTakesOverALargeSnapshot(t *testing.T) {
 		app.flush()
 	}
 	s.agent.kill()
-	s.settings.binary = releasedAgent(t, journalV1)
+	s.settings.binary = released
 	for _, d := range startAgent(t, s.settings).app("c").take(jobs, 500) {
 		if d.Attempt != attempts[d.Seq]+1 {
 			t.Fatalf("job %d comes as attempt %d after %d", d.Seq, d.Attempt, attempts[d.Seq])

@@ -14,7 +14,19 @@ import (
 const (
 	beforeJournal = "65bc27f"
 	journalV1     = "e89be54"
+	withJobTable  = "7565c45"
 )
+
+// journalReleases can share a queue with the code under test. They are the commits of .ci/releases.
+var journalReleases = []string{journalV1, withJobTable}
+
+func TestEveryReleaseIsTested(t *testing.T) {
+	text, err := os.ReadFile("../.ci/releases")
+	if err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "the releases", fmt.Sprint(strings.Fields(string(text))), fmt.Sprint(journalReleases))
+}
 
 // building keeps parallel tests from building the same program twice.
 var building sync.Mutex
@@ -87,13 +99,17 @@ func buildGoWorker(t *testing.T, tree string) string {
 	if binary, ok := goWorkers[tree]; ok {
 		return binary
 	}
-	source, err := filepath.Abs("testdata/worker/main.go")
+	source, err := filepath.Abs("testdata/worker")
 	if err != nil {
 		t.Fatal(err)
 	}
 	binary := filepath.Join(filepath.Dir(fairlead), fmt.Sprint("worker", len(goWorkers)))
+	args := []string{"build", "-C", tree, "-o", binary, filepath.Join(source, "main.go")}
+	if !strings.HasPrefix(filepath.Base(tree), journalV1) {
+		args = append(args, filepath.Join(source, "snooze.go"))
+	}
 	// A file named on the command line takes its imports from the module of the working directory.
-	if out, err := exec.Command("go", "build", "-C", tree, "-o", binary, source).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Fatalf("building the Go worker: %v\n%s", err, out)
 	}
 	goWorkers[tree] = binary

@@ -3,7 +3,7 @@ import { openSync, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const { Reject, work } = createRequire(import.meta.url)(process.argv[3]);
+const { Reject, Snooze, work } = createRequire(import.meta.url)(process.argv[3]);
 const succeeded = openSync(process.argv[2], 'a');
 
 await work('main', async (message) => {
@@ -11,5 +11,8 @@ await work('main', async (message) => {
   if (kind === 'slow') await sleep(300);
   if (kind === 'flaky' && message.attempt === 1) throw new Error('the first attempt fails');
   if (kind === 'bad') throw new Reject('a bad job');
+  const first = message.attempt === 1 && !message.snoozes;
+  if (kind === 'snoozes' && first) throw new Snooze('500ms');
+  if (kind === 'throttled' && first) throw new Snooze('100ms', 'a 429', { scope: 'key' });
   writeSync(succeeded, `${id}\n`);
 }, { concurrency: 8 });
