@@ -114,14 +114,16 @@ func (r *torture) killWorker() {
 	i := r.random.IntN(len(r.workers))
 	r.alive(r.workers[i])
 	r.workers[i].kill()
-	r.workers[i] = startClientWorker(r.t, r.agents[i], "..", clientLanguages[i], r.log)
+	r.workers[i] = startClientWorker(r.t, r.tapped[i], "..", clientLanguages[i], r.log)
 }
 
 func (r *torture) killServer() {
 	n := r.anyServer()
+	killed := time.Now()
 	n.kill()
 	r.last(4 * time.Second)
 	n.again()
+	r.ledger.amend(func() { r.ledger.deaths = append(r.ledger.deaths, serverDeath{killed, time.Now()}) })
 }
 
 func (r *torture) cutServer() {
@@ -155,12 +157,19 @@ func (r *torture) mirrorAndFlood() {
 	}
 }
 
-// mayForget allows every job that a queue's stream still holds to run once more.
-func (r *torture) mayForget(queue string) {
+// stored returns the range of sequences in a queue's stream.
+func (r *torture) stored(queue string) lostRecord {
+	held := lostRecord{queue: queue}
 	r.onStream("FL_Q_"+queue, func(_ context.Context, s jetstream.Stream) error {
-		r.forgotten += int(s.CachedInfo().State.Msgs)
+		held.first, held.last = s.CachedInfo().State.FirstSeq, s.CachedInfo().State.LastSeq
 		return nil
 	})
+	return held
+}
+
+// mayForget allows each of these jobs to run once more.
+func (r *torture) mayForget(loss lostRecord) {
+	r.ledger.amend(func() { r.ledger.losses = append(r.ledger.losses, loss) })
 }
 
 // purgeJournal forgets nothing, because the leader lives until it has written its state again.
@@ -180,9 +189,11 @@ func (r *torture) purgeJournal() {
 func (r *torture) truncateJournal() {
 	queue := r.anyQueue()
 	leader := r.leaderOf(queue)
-	r.mayForget(queue)
+	loss := r.stored(queue)
 	r.onStream("FL_J_"+queue, func(ctx context.Context, s jetstream.Stream) error { return s.Purge(ctx, jetstream.WithPurgeKeep(1)) })
 	r.killAgent(leader)
+	loss.last = r.stored(queue).last
+	r.mayForget(loss)
 }
 
 // capStream leaves a stream little room for a while. A cap below its contents would have NATS itself delete them.
@@ -236,7 +247,7 @@ func (r *torture) restoreQueue() {
 		for i := range 100 {
 			r.ledger.accept(ledgerJob{id: fmt.Sprint(prefix, i), kind: "quick"})
 		}
-		r.mayForget("plain")
+		r.mayForget(r.stored("plain"))
 		saved = operator.backup(stream)
 		operator.request("$JS.API.STREAM.DELETE."+stream, nil)
 	})

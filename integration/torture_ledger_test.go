@@ -2,75 +2,268 @@ package integration
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A ledgerJob is a job whose publish was accepted.
+// The promises that an audit checks.
+const (
+	promiseKept      = "no accepted job is lost"
+	promiseDead      = "only rejected jobs are dead"
+	promiseOrder     = "ordered keys keep their order"
+	promiseOnce      = "only interrupted jobs run again"
+	promiseAcked     = "no job comes after its ack was confirmed"
+	promiseCancelled = "a cancelled job ends in no other way"
+	promiseReplaced  = "a version that was replaced before its time never runs"
+	promiseNotEarly  = "no delay or snooze is cut short"
+)
+
+var torturePromises = []string{promiseKept, promiseDead, promiseOrder, promiseOnce, promiseAcked, promiseCancelled, promiseReplaced, promiseNotEarly}
+
+// A ledgerJob is a job whose publish was accepted. Each version of a replaced job is one.
 type ledgerJob struct {
-	id   string
-	kind string // tells testdata/worker what to do: quick, slow, flaky or bad
+	id   string // the first word of its payload
+	kind string // tells testdata/worker what to do
 	lane string // jobs of one lane must first succeed in the order of their acceptance; "" is no order
+
+	due       time.Time // the earliest end of its delay; zero without one
+	optional  bool      // a cancellation or a newer version may have removed it
+	cancelled bool      // a cancellation was confirmed
+	replaced  time.Time // when a newer version was confirmed
 }
+
+// A lostRecord is the sequences that a queue stored when an operator destroyed the record of which had ended.
+type lostRecord struct {
+	queue       string
+	first, last uint64
+}
+
+// A serverDeath lasts from the kill until the server runs again.
+type serverDeath struct{ from, to time.Time }
 
 // A jobLedger accounts for the jobs of a torture run.
 type jobLedger struct {
 	mu       sync.Mutex
-	accepted []ledgerJob
+	accepted []*ledgerJob
+	losses   []lostRecord
+	deaths   []serverDeath
 }
 
-func (l *jobLedger) accept(job ledgerJob) {
+// accept adds a job. Only amend may change it afterwards.
+func (l *jobLedger) accept(job ledgerJob) *ledgerJob {
+	l.amend(func() { l.accepted = append(l.accepted, &job) })
+	return &job
+}
+
+func (l *jobLedger) amend(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.accepted = append(l.accepted, job)
+	change()
+}
+
+// jobOutcomes is what became of the jobs, by id.
+type jobOutcomes struct {
+	succeeded  []string // in the order of the workers' log
+	dead       map[string]bool
+	deliveries map[string][]tappedDelivery
 }
 
 // A jobAudit compares accepted jobs with their outcomes.
 type jobAudit struct {
-	accepted    int
-	repeats     int      // successes beyond a job's first
-	missing     []string // good jobs that never succeeded, and bad ones without a dead letter
-	wronglyDead []string
-	outOfOrder  []string
+	accepted, cancelled, replaced, snoozed int
+
+	repeats   int                 // successes beyond a job's first
+	forgotten int                 // of the repeats, those that a lost record explains
+	broken    map[string][]string // ids, by promise
 }
 
-// audit takes the ids of successes, in their order, and those of dead letters.
-func (l *jobLedger) audit(succeeded []string, dead map[string]bool) jobAudit {
+func (l *jobLedger) audit(o jobOutcomes) jobAudit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	first := map[string]int{}
-	for position, id := range slices.Backward(succeeded) {
+	first, successes := map[string]int{}, map[string]int{}
+	for position, id := range slices.Backward(o.succeeded) {
 		first[id] = position
+		successes[id]++
 	}
-	found := jobAudit{accepted: len(l.accepted), repeats: len(succeeded) - len(first)}
+	found := jobAudit{accepted: len(l.accepted), repeats: len(o.succeeded) - len(first), broken: map[string][]string{}}
 	reached := map[string]int{}
 	for _, job := range l.accepted {
-		position, ran := first[job.id]
-		switch {
-		case job.kind == "bad" && dead[job.id]:
-		case dead[job.id]:
-			found.wronglyDead = append(found.wronglyDead, job.id)
-		case !ran:
-			found.missing = append(found.missing, job.id)
-		case job.lane != "" && position < reached[job.lane]:
-			found.outOfOrder = append(found.outOfOrder, job.id)
-		default:
-			reached[job.lane] = position
+		c := l.caseOf(job, o.deliveries[job.id])
+		c.successes, c.dead = successes[job.id], o.dead[job.id]
+		found.add(c)
+		if job.lane == "" || job.optional || c.successes == 0 {
+			continue
+		}
+		if first[job.id] < reached[job.lane] {
+			found.broken[promiseOrder] = append(found.broken[promiseOrder], job.id)
+		} else {
+			reached[job.lane] = first[job.id]
 		}
 	}
 	return found
 }
 
-func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
-	var l jobLedger
-	for _, job := range []ledgerJob{
-		{"twice", "quick", ""}, {"lost", "quick", ""}, {"rejected", "bad", ""}, {"vanished", "bad", ""},
-		{"healthy", "quick", ""}, {"first", "quick", "acme"}, {"second", "quick", "acme"},
-	} {
-		l.accept(job)
+func (a *jobAudit) add(c jobCase) {
+	for promise, broken := range c.verdicts() {
+		if broken {
+			a.broken[promise] = append(a.broken[promise], c.id)
+		}
 	}
-	found := l.audit(strings.Fields("twice second first twice"), map[string]bool{"rejected": true, "healthy": true})
-	equal(t, "audit", fmt.Sprint(found), "{7 1 [lost vanished] [healthy] [second]}")
+	a.forgotten += min(c.losses, max(c.successes-1, 0))
+	if c.cancelled {
+		a.cancelled++
+	}
+	if c.replacedInTime() {
+		a.replaced++
+	}
+	if c.count(func(d tappedDelivery) bool { return !d.wakes.IsZero() }) > 0 {
+		a.snoozed++
+	}
+}
+
+// A jobCase is all the evidence about one job.
+type jobCase struct {
+	*ledgerJob
+	deliveries []tappedDelivery
+	successes  int
+	dead       bool
+	losses     int  // how often the record of its end was destroyed while it was stored
+	doubled    bool // it entered its queue twice, because a server died as it fell due
+}
+
+func (l *jobLedger) caseOf(job *ledgerJob, deliveries []tappedDelivery) jobCase {
+	const moving = 2 * time.Second // how long before a death a job may have fallen due and still be on its way
+	c := jobCase{ledgerJob: job, deliveries: deliveries}
+	for _, loss := range l.losses {
+		if c.count(func(d tappedDelivery) bool { return d.queue == loss.queue && d.seq >= loss.first && d.seq <= loss.last }) > 0 {
+			c.losses++
+		}
+	}
+	c.doubled = c.count(func(d tappedDelivery) bool { return d.seq != deliveries[0].seq }) > 0 &&
+		slices.ContainsFunc(l.deaths, func(death serverDeath) bool {
+			return job.due.After(death.from.Add(-moving)) && job.due.Before(death.to)
+		})
+	return c
+}
+
+// verdicts says for each promise about a single job whether it is broken.
+func (c jobCase) verdicts() map[string]bool {
+	extraLives := c.losses
+	if c.doubled {
+		extraLives++
+	}
+	acked := c.count(func(d tappedDelivery) bool { return slices.Contains(d.acks, api.StatusOK) })
+	return map[string]bool{
+		promiseKept:      !c.optional && !c.dead && c.successes == 0,
+		promiseDead:      c.dead && c.kind != "bad",
+		promiseOnce:      c.successes > min(len(c.deliveries), 1+c.count(tappedDelivery.interrupted)+extraLives),
+		promiseAcked:     c.count(c.followedAfterAck) > extraLives,
+		promiseCancelled: c.cancelled && (c.dead || acked > 0) && extraLives == 0,
+		promiseReplaced:  c.replacedInTime() && len(c.deliveries) > 0,
+		promiseNotEarly:  c.count(func(d tappedDelivery) bool { return d.seen.Before(c.due) || c.losses == 0 && c.wokenEarly(d) }) > 0,
+	}
+}
+
+func (c jobCase) count(holds func(tappedDelivery) bool) (n int) {
+	for _, d := range c.deliveries {
+		if holds(d) {
+			n++
+		}
+	}
+	return n
+}
+
+func (c jobCase) replacedInTime() bool { return !c.replaced.IsZero() && c.replaced.Before(c.due) }
+
+// followedAfterAck ignores deliveries of an earlier round: a frozen agent passes on what it was given long before.
+func (c jobCase) followedAfterAck(d tappedDelivery) bool {
+	return !d.confirmed.IsZero() && c.count(func(next tappedDelivery) bool {
+		return next.seen.After(d.confirmed) && (next.round >= d.round || next.seq != d.seq)
+	}) > 0
+}
+
+func (c jobCase) wokenEarly(d tappedDelivery) bool {
+	return c.count(func(next tappedDelivery) bool {
+		return next.seq == d.seq && next.round > d.round && next.seen.Before(d.wakes)
+	}) > 0
+}
+
+// interrupted reports whether the worker had reason to expect the job again.
+func (d tappedDelivery) interrupted() bool {
+	return d.revoked || d.orphaned || len(d.acks) > 0 && d.acks[0] != api.StatusOK
+}
+
+// describe lists the evidence about a job, for a failure's message.
+func (l *jobLedger) describe(id string, o jobOutcomes) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	const clock = "15:04:05.000"
+	job := l.accepted[slices.IndexFunc(l.accepted, func(job *ledgerJob) bool { return job.id == id })]
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s (%s): due %s, replaced %s, cancelled %v, dead %v", id, job.kind, job.due.Format(clock), job.replaced.Format(clock), job.cancelled, o.dead[id])
+	for _, d := range o.deliveries[id] {
+		fmt.Fprintf(&text, "\n  %s seq %d, round %d: acks %q, confirmed %s, revoked %v, orphaned %v, snoozed until %s",
+			d.seen.Format(clock), d.seq, d.round, d.acks, d.confirmed.Format(clock), d.revoked, d.orphaned, d.wakes.Format(clock))
+	}
+	return text.String()
+}
+
+func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	acked := func(seq uint64, round int, second int64) tappedDelivery {
+		return tappedDelivery{queue: "q", seq: seq, round: round, seen: at(second), acks: []api.Status{api.StatusOK}, confirmed: at(second + 1)}
+	}
+	type seen = []tappedDelivery
+	for name, c := range map[string]struct {
+		job        ledgerJob
+		deliveries seen
+		successes  int
+		dead       bool
+		want       []string
+	}{
+		"done":                       {deliveries: seen{acked(1, 1, 10)}, successes: 1},
+		"lost":                       {want: []string{promiseKept}},
+		"rejected":                   {job: ledgerJob{kind: "bad"}, dead: true},
+		"rejected and gone":          {job: ledgerJob{kind: "bad"}, want: []string{promiseKept}},
+		"healthy and dead":           {dead: true, want: []string{promiseDead}},
+		"run without a delivery":     {successes: 1, want: []string{promiseOnce}},
+		"again after its ack":        {deliveries: seen{acked(1, 1, 10), acked(1, 1, 20)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
+		"at two workers":             {deliveries: seen{acked(1, 1, 10), acked(1, 2, 10)}, successes: 2, want: []string{promiseOnce}},
+		"again, and never acked":     {deliveries: seen{{seq: 1}, acked(1, 2, 20)}, successes: 2, want: []string{promiseOnce}},
+		"again after a refused ack":  {deliveries: seen{{seq: 1, acks: []api.Status{api.StatusExpired}}, acked(1, 2, 20)}, successes: 2},
+		"again after its worker":     {deliveries: seen{{seq: 1, orphaned: true}, acked(1, 2, 20)}, successes: 2},
+		"late from a frozen agent":   {deliveries: seen{acked(1, 2, 10), {seq: 1, round: 1, seen: at(20), revoked: true}}, successes: 2},
+		"again after a lost record":  {deliveries: seen{acked(50, 1, 10), acked(50, 1, 20)}, successes: 2},
+		"twice after a lost record":  {deliveries: seen{acked(50, 1, 10), acked(50, 1, 20), acked(50, 1, 30)}, successes: 3, want: []string{promiseAcked, promiseOnce}},
+		"doubled as a server died":   {job: ledgerJob{due: at(100)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2},
+		"doubled at another time":    {job: ledgerJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
+		"cancelled":                  {job: ledgerJob{optional: true, cancelled: true}},
+		"cancelled and acked":        {job: ledgerJob{optional: true, cancelled: true}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseCancelled}},
+		"replaced too late":          {job: ledgerJob{optional: true, due: at(5), replaced: at(6)}, deliveries: seen{acked(1, 1, 10)}, successes: 1},
+		"replaced in time, yet run":  {job: ledgerJob{optional: true, due: at(5), replaced: at(4)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseReplaced}},
+		"before its delay is over":   {job: ledgerJob{due: at(11)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseNotEarly}},
+		"before its snooze is over":  {deliveries: seen{{seq: 1, round: 1, wakes: at(11)}, acked(1, 2, 10)}, successes: 1, want: []string{promiseNotEarly}},
+		"just as its snooze is over": {deliveries: seen{{seq: 1, round: 1, wakes: at(10)}, acked(1, 2, 10)}, successes: 1},
+	} {
+		l := jobLedger{losses: []lostRecord{{"q", 40, 60}, {"other", 1, 2}}, deaths: []serverDeath{{at(99), at(103)}}}
+		c.job.id = "job"
+		l.accept(c.job)
+		found := l.audit(jobOutcomes{slices.Repeat([]string{"job"}, c.successes), map[string]bool{"job": c.dead}, map[string]seen{"job": c.deliveries}})
+		equal(t, name, fmt.Sprint(slices.Sorted(maps.Keys(found.broken))), fmt.Sprint(c.want))
+	}
+}
+
+func TestTheLedgerFindsAnOvertakenJob(t *testing.T) {
+	var l jobLedger
+	l.accept(ledgerJob{id: "first", lane: "acme"})
+	l.accept(ledgerJob{id: "second", lane: "acme"})
+	l.accept(ledgerJob{id: "other", lane: "globex"})
+	found := l.audit(jobOutcomes{succeeded: strings.Fields("other second first second")})
+	equal(t, "out of order", fmt.Sprint(found.broken[promiseOrder]), "[second]")
 }

@@ -28,11 +28,11 @@ queues:
 capsules:
   - {name: main, queues: [ordered, fair, plain], concurrency: 100}
 `
-	// Odd seeds use the settings that the last release has; even seeds use newer ones.
-	tortureReleased = "fair_share: true"
+	// Every fourth seed uses only the settings of the oldest release with a journal.
+	tortureOldest   = "fair_share: true"
 	tortureIsolated = "fair_share: {by: time}, timeout: 20s, history: 1h, limits: {in_flight: 16, headroom: 1, rate: 500/s}"
 
-	tortureFaultsByDefault = 3
+	tortureFaultsByDefault = 8
 	// tortureRepeats is how many jobs one fault may make run again: those of 3 workers with 8 handlers, running and unconfirmed.
 	tortureRepeats = 3 * 8 * 2
 	// torturePublishes bounds each publisher, however long the faults take.
@@ -52,17 +52,19 @@ type torture struct {
 	agents  []*agent
 	workers []*process
 	clients []*client.Client
-	log     string // the file of successes
+	admins  []*client.Client
+	tap     *wiretap
+	tapped  []*agent // what each worker takes for its agent
+	log     string   // the file of successes
 	ledger  jobLedger
 
-	// publishing is read-locked during each publish, so that a backup can be complete.
+	// publishing is read-locked during each publish and cancellation, so that a backup can be complete.
 	publishing sync.RWMutex
-	// forgotten counts jobs that may run again because an operator destroyed the record of their end.
-	forgotten int
 }
 
 // TestTorture is make torture. FAIRLEAD_SEED, FAIRLEAD_FAULTS and FAIRLEAD_RELEASE choose the run.
 func TestTorture(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	faults := tortureFaultsByDefault
 	if text := os.Getenv("FAIRLEAD_FAULTS"); text != "" {
@@ -77,7 +79,8 @@ func TestTorture(t *testing.T) {
 	defer publishers.Wait()
 	defer stop()
 	for i, queue := range tortureQueues {
-		publishers.Go(func() { r.publish(ctx, queue, rand.New(rand.NewPCG(seed(), uint64(i+1)))) })
+		p := &torturePublisher{torture: r, queue: queue, random: rand.New(rand.NewPCG(seed(), uint64(i+1)))}
+		publishers.Go(func() { p.run(ctx) })
 	}
 	r.mirrorAndFlood()
 	order := r.random.Perm(len(tortureFaults))
@@ -88,19 +91,23 @@ func TestTorture(t *testing.T) {
 		r.last(time.Second)
 	}
 	r.cluster.awaitHealthy()
+	if os.Getenv("FAIRLEAD_RELEASE") != journalV1 { // it cannot snooze
+		r.awaitEveryOperation()
+	}
 	stop()
 	publishers.Wait()
 	r.judge(faults)
 }
 
 func startTorture(t *testing.T) *torture {
-	binary, extra := fairlead, tortureReleased
-	if commit := os.Getenv("FAIRLEAD_RELEASE"); commit != "" {
+	binary, extra, commit := fairlead, tortureIsolated, os.Getenv("FAIRLEAD_RELEASE")
+	if commit != "" {
 		binary = releasedAgent(t, commit)
-	} else if seed()%2 == 0 {
-		extra = tortureIsolated
 	}
-	r := &torture{t: t, random: rand.New(rand.NewPCG(seed(), 0)), cluster: startCluster(t), log: filepath.Join(folder(t), "succeeded")}
+	if commit == journalV1 || seed()%4 == 0 {
+		extra = tortureOldest
+	}
+	r := &torture{t: t, random: rand.New(rand.NewPCG(seed(), 0)), cluster: startCluster(t), tap: newWiretap(), log: filepath.Join(folder(t), "succeeded")}
 	r.cluster.auth = []nats.Option{nats.MaxReconnects(-1), nats.ReconnectWait(100 * time.Millisecond)}
 	var err error
 	if r.js, err = jetstream.New(r.cluster.connect()); err != nil {
@@ -109,42 +116,18 @@ func startTorture(t *testing.T) *torture {
 	for _, language := range clientLanguages {
 		file := settings{id: language, nats: r.cluster.url, dir: folder(t), binary: binary, yaml: fmt.Sprintf(tortureFile, extra)}
 		a := startAgent(t, file)
-		c := client.New(a.socket)
+		c, admin, tapped := client.New(a.socket), client.New(a.admin), r.tap.before(t, a)
 		t.Cleanup(c.Close)
+		t.Cleanup(admin.Close)
 		r.files = append(r.files, file)
 		r.agents = append(r.agents, a)
 		r.clients = append(r.clients, c)
-		r.workers = append(r.workers, startClientWorker(t, a, "..", language, r.log))
+		r.admins = append(r.admins, admin)
+		r.tapped = append(r.tapped, tapped)
+		r.workers = append(r.workers, startClientWorker(t, tapped, "..", language, r.log))
 	}
 	r.probe("first")
 	return r
-}
-
-// publish sends jobs of all kinds through random agents until ctx ends.
-func (r *torture) publish(ctx context.Context, queue string, random *rand.Rand) {
-	pace := time.NewTicker(30 * time.Millisecond)
-	defer pace.Stop()
-	for n := 0; n < torturePublishes && ctx.Err() == nil; n++ {
-		<-pace.C
-		job := ledgerJob{id: fmt.Sprint(queue, "-", n), kind: "quick"}
-		if kinds, roll := []string{"slow", "flaky", "flaky", "bad"}, random.IntN(30); roll < len(kinds) {
-			job.kind = kinds[roll]
-		}
-		m := client.Message{ID: job.id, Key: fmt.Sprint("tenant", random.IntN(8)), Data: []byte(job.id + " " + job.kind)}
-		switch queue {
-		case "ordered":
-			job.lane = m.Key
-		case "fair":
-			m.Priority = strconv.Itoa(random.IntN(3))
-			m.Delay = time.Duration(max(random.IntN(8)-5, 0)) * time.Second
-		}
-		r.publishing.RLock()
-		_, err := r.clients[random.IntN(len(r.clients))].Publish(ctx, queue, m)
-		r.publishing.RUnlock()
-		if err == nil { // nothing is promised for the others
-			r.ledger.accept(job)
-		}
-	}
 }
 
 // probe has every queue accept one more job at every agent.
@@ -181,46 +164,67 @@ func (r *torture) retry(step func(context.Context) error) error {
 	}
 }
 
+// outcomes returns what has become of the jobs, and an error while a queue is not empty or cannot be asked.
+func (r *torture) outcomes(ctx context.Context) (o jobOutcomes, err error) {
+	o.dead = map[string]bool{}
+	for _, queue := range tortureQueues {
+		if q, failed := r.clients[0].Queue(ctx, queue, 0); failed != nil {
+			err = fmt.Errorf("queue %s: %w", queue, failed)
+		} else if q.Waiting+q.InFlight+q.Delayed > 0 {
+			err = fmt.Errorf("a queue is not empty: %+v", q.QueueSummary)
+		}
+		list, failed := r.admins[0].Dead(ctx, queue, 1000)
+		if failed != nil {
+			err = fmt.Errorf("dead letters of %s: %w", queue, failed)
+			continue
+		}
+		for _, letter := range list.Dead {
+			o.dead[letter.ID] = true
+		}
+	}
+	o.succeeded = succeededJobs(r.log)
+	o.deliveries = r.tap.deliveries()
+	return o, err
+}
+
+// awaitEveryOperation keeps a short run going until it has something to check for each promise.
+func (r *torture) awaitEveryOperation() {
+	r.insist("cancelling, replacing and snoozing", func(context.Context) error {
+		found := r.ledger.audit(jobOutcomes{deliveries: r.tap.deliveries()})
+		if found.cancelled == 0 || found.replaced == 0 || found.snoozed == 0 {
+			return fmt.Errorf("%d jobs were cancelled, %d replaced and %d snoozed", found.cancelled, found.replaced, found.snoozed)
+		}
+		return nil
+	})
+}
+
 // judge waits for the queues to empty, and accounts for every accepted job.
 func (r *torture) judge(faults int) {
 	r.probe("last")
-	admin := client.New(r.agents[0].admin)
-	defer admin.Close()
+	var outcomes jobOutcomes
 	var found jobAudit
-	stalled := r.retry(func(ctx context.Context) error {
-		dead := map[string]bool{}
-		var unfinished error
-		for _, queue := range tortureQueues {
-			q, err := r.clients[0].Queue(ctx, queue, 0)
-			if err != nil {
-				return fmt.Errorf("queue %s: %w", queue, err)
-			}
-			if q.Waiting+q.InFlight+q.Delayed > 0 {
-				unfinished = fmt.Errorf("a queue is not empty: %+v", q.QueueSummary)
-			}
-			list, err := admin.Dead(ctx, queue, 1000)
-			if err != nil {
-				return fmt.Errorf("dead letters of %s: %w", queue, err)
-			}
-			for _, letter := range list.Dead {
-				dead[letter.ID] = true
-			}
+	stalled := r.retry(func(ctx context.Context) (err error) {
+		outcomes, err = r.outcomes(ctx)
+		found = r.ledger.audit(outcomes)
+		if missing := len(found.broken[promiseKept]); err == nil && missing > 0 {
+			return fmt.Errorf("the queues are empty, but %d jobs are missing", missing)
 		}
-		found = r.ledger.audit(succeededJobs(r.log), dead)
-		if unfinished == nil && len(found.missing) > 0 {
-			return fmt.Errorf("the queues are empty, but %d jobs are missing", len(found.missing))
-		}
-		return unfinished
+		return err
 	})
-	r.t.Logf("seed %d: %d faults, %d jobs accepted, %d missing, %d repeated", seed(), faults, found.accepted, len(found.missing), found.repeats)
-	none := func(promise string, ids []string) {
-		verdict(r.t, promise, len(ids) == 0, "%d jobs: %v", len(ids), ids[:min(len(ids), 20)])
-	}
+	r.t.Logf("seed %d: %d faults, %d jobs accepted, %d cancelled, %d replaced, %d snoozed, %d missing, %d repeated", seed(), faults,
+		found.accepted, found.cancelled, found.replaced, found.snoozed, len(found.broken[promiseKept]), found.repeats)
 	verdict(r.t, "every queue recovers", stalled == nil, "%v", stalled)
-	none("no accepted job is lost", found.missing)
-	none("only rejected jobs are dead", found.wronglyDead)
-	none("ordered keys keep their order", found.outOfOrder)
-	verdict(r.t, "only interrupted jobs run again", found.repeats <= faults*tortureRepeats+r.forgotten, "%d repeats", found.repeats)
+	for _, promise := range torturePromises {
+		ids := found.broken[promise]
+		verdict(r.t, promise, len(ids) == 0, "%d jobs: %v", len(ids), ids[:min(len(ids), 20)])
+		for _, id := range ids[:min(len(ids), 5)] {
+			r.t.Log(r.ledger.describe(id, outcomes))
+		}
+	}
+	verdict(r.t, "a fault interrupts few jobs", found.repeats-found.forgotten <= faults*tortureRepeats, "%d repeats", found.repeats-found.forgotten)
+	if r.t.Failed() {
+		r.t.Logf("to repeat: make torture SEED=%d FAULTS=%d RELEASE=%s", seed(), faults, os.Getenv("FAIRLEAD_RELEASE"))
+	}
 	for i := range r.agents {
 		r.alive(r.agents[i].process)
 		r.alive(r.workers[i])
