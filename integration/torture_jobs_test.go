@@ -107,8 +107,10 @@ func (p *torturePublisher) cancel(ctx context.Context, admin *client.Client, m c
 	if ctx.Err() != nil {
 		return
 	}
+	asked := time.Now()
 	removed, err := admin.Cancel(ctx, p.queue, api.CancelRequest{ID: m.ID, Key: &m.Key})
 	p.ledger.amend(func() {
+		job.cancellation = fmt.Sprintf("%s, after %v: %+v, %v", asked.Format(ledgerClock), time.Since(asked).Round(time.Millisecond), removed, err)
 		job.cancelled = err == nil && removed.Waiting+removed.Running > 0
 		job.optional = job.cancelled || err != nil
 	})

@@ -26,16 +26,19 @@ const (
 
 var torturePromises = []string{promiseKept, promiseDead, promiseOrder, promiseOnce, promiseAcked, promiseCancelled, promiseReplaced, promiseNotEarly}
 
+const ledgerClock = "15:04:05.000"
+
 // A ledgerJob is a job whose publish was accepted. Each version of a replaced job is one.
 type ledgerJob struct {
 	id   string // the first word of its payload
 	kind string // tells testdata/worker what to do
 	lane string // jobs of one lane must first succeed in the order of their acceptance; "" is no order
 
-	due       time.Time // the earliest end of its delay; zero without one
-	optional  bool      // a cancellation or a newer version may have removed it
-	cancelled bool      // a cancellation was confirmed
-	replaced  time.Time // when a newer version was confirmed
+	due          time.Time // the earliest end of its delay; zero without one
+	optional     bool      // a cancellation or a newer version may have removed it
+	cancelled    bool      // a cancellation was confirmed
+	cancellation string    // when it was asked for, and its answer
+	replaced     time.Time // when a newer version was confirmed
 }
 
 // A lostRecord is the sequences that a queue stored when an operator destroyed the record of which had ended.
@@ -203,13 +206,12 @@ func (d tappedDelivery) interrupted() bool {
 func (l *jobLedger) describe(id string, o jobOutcomes) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	const clock = "15:04:05.000"
 	job := l.accepted[slices.IndexFunc(l.accepted, func(job *ledgerJob) bool { return job.id == id })]
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s (%s): due %s, replaced %s, cancelled %v, dead %v", id, job.kind, job.due.Format(clock), job.replaced.Format(clock), job.cancelled, o.dead[id])
+	fmt.Fprintf(&text, "%s (%s): due %s, replaced %s, cancellation %q, dead %v", id, job.kind, job.due.Format(ledgerClock), job.replaced.Format(ledgerClock), job.cancellation, o.dead[id])
 	for _, d := range o.deliveries[id] {
 		fmt.Fprintf(&text, "\n  %s seq %d, round %d: acks %q, confirmed %s, revoked %v, orphaned %v, snoozed until %s",
-			d.seen.Format(clock), d.seq, d.round, d.acks, d.confirmed.Format(clock), d.revoked, d.orphaned, d.wakes.Format(clock))
+			d.seen.Format(ledgerClock), d.seq, d.round, d.acks, d.confirmed.Format(ledgerClock), d.revoked, d.orphaned, d.wakes.Format(ledgerClock))
 	}
 	return text.String()
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -218,7 +220,7 @@ func (r *torture) judge(faults int) {
 		ids := found.broken[promise]
 		verdict(r.t, promise, len(ids) == 0, "%d jobs: %v", len(ids), ids[:min(len(ids), 20)])
 		for _, id := range ids[:min(len(ids), 5)] {
-			r.t.Log(r.ledger.describe(id, outcomes))
+			r.t.Logf("%s\n  a lookup finds %s", r.ledger.describe(id, outcomes), r.lookUp(id))
 		}
 	}
 	verdict(r.t, "a fault interrupts few jobs", found.repeats-found.forgotten <= faults*tortureRepeats, "%d repeats", found.repeats-found.forgotten)
@@ -229,6 +231,18 @@ func (r *torture) judge(faults int) {
 		r.alive(r.agents[i].process)
 		r.alive(r.workers[i])
 	}
+}
+
+// lookUp returns what an agent says about a job that a publisher has named, and its other versions.
+func (r *torture) lookUp(name string) string {
+	id, _, _ := strings.Cut(name, ".")
+	queue, _, _ := strings.Cut(id, "-")
+	a := r.agents[0]
+	_, text, err := a.call(a.http, http.MethodGet, "/v1/queues/"+queue+"/jobs?id="+id, nil)
+	if err != nil {
+		return err.Error()
+	}
+	return string(text)
 }
 
 // alive fails the run if a process has ended without being told to.
