@@ -20,11 +20,12 @@ const (
 	promiseOnce      = "only interrupted jobs run again"
 	promiseAcked     = "no job comes after its ack was confirmed"
 	promiseCancelled = "a cancelled job ends in no other way"
+	promiseCounted   = "a cancellation that removes a job says so"
 	promiseReplaced  = "a version that was replaced before its time never runs"
 	promiseNotEarly  = "no delay or snooze is cut short"
 )
 
-var torturePromises = []string{promiseKept, promiseDead, promiseOrder, promiseOnce, promiseAcked, promiseCancelled, promiseReplaced, promiseNotEarly}
+var torturePromises = []string{promiseKept, promiseDead, promiseOrder, promiseOnce, promiseAcked, promiseCancelled, promiseCounted, promiseReplaced, promiseNotEarly}
 
 const ledgerClock = "15:04:05.000"
 
@@ -161,9 +162,11 @@ func (c jobCase) verdicts() map[string]bool {
 	if c.doubled {
 		extraLives++
 	}
+	vanished := !c.optional && !c.dead && c.successes == 0
 	acked := c.count(func(d tappedDelivery) bool { return slices.Contains(d.acks, api.StatusOK) })
 	return map[string]bool{
-		promiseKept:      !c.optional && !c.dead && c.successes == 0,
+		promiseKept:      vanished && c.cancellation == "",
+		promiseCounted:   vanished && c.cancellation != "",
 		promiseDead:      c.dead && c.kind != "bad",
 		promiseOnce:      c.successes > min(len(c.deliveries), 1+c.count(tappedDelivery.interrupted)+extraLives),
 		promiseAcked:     c.count(c.followedAfterAck) > extraLives,
@@ -246,6 +249,7 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 		"doubled as a server died":   {job: ledgerJob{due: at(100)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2},
 		"doubled at another time":    {job: ledgerJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
 		"cancelled":                  {job: ledgerJob{optional: true, cancelled: true}},
+		"cancelled, but not counted": {job: ledgerJob{cancellation: "0 jobs"}, want: []string{promiseCounted}},
 		"cancelled and acked":        {job: ledgerJob{optional: true, cancelled: true}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseCancelled}},
 		"replaced too late":          {job: ledgerJob{optional: true, due: at(5), replaced: at(6)}, deliveries: seen{acked(1, 1, 10)}, successes: 1},
 		"replaced in time, yet run":  {job: ledgerJob{optional: true, due: at(5), replaced: at(4)}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseReplaced}},
