@@ -70,9 +70,11 @@ func (p *torturePublisher) publishOne(ctx context.Context, m client.Message) {
 // publishVersions publishes one id three times with Replace.
 func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message) {
 	var older []*ledgerJob
+	var failed []string
 	m.Replace, m.Delay = "true", p.drawDelay()
 	for version := range 3 {
-		accepted := p.send(ctx, m, ledgerJob{id: fmt.Sprint(m.ID, ".v", version), kind: "quick"})
+		id := fmt.Sprint(m.ID, ".v", version)
+		accepted := p.send(ctx, m, ledgerJob{id: id, kind: "quick", rivals: failed})
 		p.ledger.amend(func() {
 			for _, job := range older {
 				job.optional = true // a publish that failed may have been stored
@@ -83,6 +85,8 @@ func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message
 		})
 		if accepted != nil {
 			older = append(older, accepted)
+		} else {
+			failed = append(failed, id)
 		}
 	}
 }

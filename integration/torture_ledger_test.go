@@ -38,6 +38,7 @@ type ledgerJob struct {
 	due          time.Time // the earliest end of its delay; zero without one
 	optional     bool      // a cancellation or a newer version may have removed it
 	cancelled    bool      // a cancellation was confirmed
+	rivals       []string  // older versions whose publish failed; one may have been stored after this job, and replaced it
 	cancellation string    // when it was asked for, and its answer
 	replaced     time.Time // when a newer version was confirmed
 }
@@ -100,6 +101,7 @@ func (l *jobLedger) audit(o jobOutcomes) jobAudit {
 	for _, job := range l.accepted {
 		c := l.caseOf(job, o.deliveries[job.id])
 		c.successes, c.dead = successes[job.id], o.dead[job.id]
+		c.outdone = slices.ContainsFunc(job.rivals, func(rival string) bool { return len(o.deliveries[rival]) > 0 })
 		found.add(c)
 		if job.lane == "" || job.optional || c.successes == 0 {
 			continue
@@ -138,6 +140,7 @@ type jobCase struct {
 	successes  int
 	dead       bool
 	losses     int  // how often the record of its end was destroyed while it was stored
+	outdone    bool // one of its rivals was delivered
 	doubled    bool // it entered its queue twice, because a server died as it fell due
 }
 
@@ -162,7 +165,7 @@ func (c jobCase) verdicts() map[string]bool {
 	if c.doubled {
 		extraLives++
 	}
-	vanished := !c.optional && !c.dead && c.successes == 0
+	vanished := !c.optional && !c.outdone && !c.dead && c.successes == 0
 	acked := c.count(func(d tappedDelivery) bool { return slices.Contains(d.acks, api.StatusOK) })
 	return map[string]bool{
 		promiseKept:      vanished && c.cancellation == "",
@@ -249,6 +252,8 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 		"doubled as a server died":   {job: ledgerJob{due: at(100)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2},
 		"doubled at another time":    {job: ledgerJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
 		"cancelled":                  {job: ledgerJob{optional: true, cancelled: true}},
+		"replaced by a late version": {job: ledgerJob{rivals: []string{"late"}}},
+		"lost beside a lost version": {job: ledgerJob{rivals: []string{"lost"}}, want: []string{promiseKept}},
 		"cancelled, but not counted": {job: ledgerJob{cancellation: "0 jobs"}, want: []string{promiseCounted}},
 		"cancelled and acked":        {job: ledgerJob{optional: true, cancelled: true}, deliveries: seen{acked(1, 1, 10)}, successes: 1, want: []string{promiseCancelled}},
 		"replaced too late":          {job: ledgerJob{optional: true, due: at(5), replaced: at(6)}, deliveries: seen{acked(1, 1, 10)}, successes: 1},
@@ -260,7 +265,7 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 		l := jobLedger{losses: []lostRecord{{"q", 40, 60}, {"other", 1, 2}}, deaths: []serverDeath{{at(99), at(103)}}}
 		c.job.id = "job"
 		l.accept(c.job)
-		found := l.audit(jobOutcomes{slices.Repeat([]string{"job"}, c.successes), map[string]bool{"job": c.dead}, map[string]seen{"job": c.deliveries}})
+		found := l.audit(jobOutcomes{slices.Repeat([]string{"job"}, c.successes), map[string]bool{"job": c.dead}, map[string]seen{"job": c.deliveries, "late": {{}}}})
 		equal(t, name, fmt.Sprint(slices.Sorted(maps.Keys(found.broken))), fmt.Sprint(c.want))
 	}
 }
