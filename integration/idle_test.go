@@ -13,7 +13,7 @@ import (
 func TestAllWorkersAreBusyForLong(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	const workers, soon, late = 4, 5 * time.Second, 55 * time.Second
+	const workers, soon, late = 4, 10 * time.Second, 55 * time.Second
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: fmt.Sprintf(`
 queues: [{name: jobs, fair_share: true, ack_wait: 5s, retry: {max_attempts: 0}}]

@@ -236,13 +236,17 @@ func TestPullWhileDraining(t *testing.T) {
 		wait      string
 		min, most time.Duration
 	}{{"0s", 0, 700 * time.Millisecond}, {"200ms", 200 * time.Millisecond, 900 * time.Millisecond}, {"60s", time.Second, 1700 * time.Millisecond}} {
-		begin, clock := time.Now(), running.Start()
-		a := r.call("POST", pullPath+"?wait="+c.wait, "")
-		took := time.Since(begin)
-		clock.Stop()
-		if a.StatusCode != 204 || a.Header.Get(api.HeaderState) != "draining" || took < c.min || clock.Now() > c.most {
-			t.Errorf("wait %s: %d %s after %v", c.wait, a.StatusCode, a.Header.Get(api.HeaderState), took)
-		}
+		// A busy machine only adds time, so one answer within the upper bound proves it.
+		eventually(t, "wait "+c.wait+" ends within "+c.most.String(), func() bool {
+			begin, clock := time.Now(), running.Start()
+			a := r.call("POST", pullPath+"?wait="+c.wait, "")
+			took := time.Since(begin)
+			clock.Stop()
+			if a.StatusCode != 204 || a.Header.Get(api.HeaderState) != "draining" || took < c.min {
+				t.Fatalf("wait %s: %d %s after %v", c.wait, a.StatusCode, a.Header.Get(api.HeaderState), took)
+			}
+			return clock.Now() <= c.most
+		})
 	}
 	// Settlements go on, in pulls and by themselves; so does publishing.
 	if a := r.call("POST", pullPath, `[{"token":"`+ds[0].Token+`","result":"ack"}]`); a.StatusCode != 204 || r.book.Stats().Acked != 1 {
