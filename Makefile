@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz faults torture lint bench scale sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz faults torture check lint bench scale sizing deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -41,6 +41,10 @@ SEED ?= 1
 FAULTS ?= 8
 torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
 	FAIRLEAD_LONG=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
+
+SEEDS ?= 200
+check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit
+	FAIRLEAD_LONG=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 60m -parallel 8 -run '^TestChecker$$' ./integration
 
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...
