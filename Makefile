@@ -23,7 +23,7 @@ test: ## the quick tests, the real binary included
 	go test ./...
 
 long: ## the quick tests and the long ones, as in CI
-	FAIRLEAD_LONG=1 go test -timeout 30m ./...
+	LONG_TESTS=1 go test -timeout 30m ./...
 
 short: ## the tests of the packages, without the real binary
 	go test -short $$(go list ./... | grep -v /integration)
@@ -40,11 +40,11 @@ faults: ## every fault that is to be survived, with a table; takes long
 SEED ?= 1
 FAULTS ?= 8
 torture: ## random faults on a cluster, and every job accounted for: SEED=n FAULTS=n RELEASE=commit
-	FAIRLEAD_LONG=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
+	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_FAULTS=$(FAULTS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 30m -v -run '^TestTorture$$' ./integration
 
 SEEDS ?= 200
 check: ## random operations, judged by the promises: SEED=first SEEDS=n RELEASE=commit
-	FAIRLEAD_LONG=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 60m -parallel 8 -run '^TestChecker$$' ./integration
+	LONG_TESTS=1 FAIRLEAD_SEED=$(SEED) FAIRLEAD_SEEDS=$(SEEDS) FAIRLEAD_RELEASE=$(RELEASE) go test -count=1 -timeout 60m -parallel 8 -run '^TestChecker$$' ./integration
 
 lint: ## golangci-lint, built from source the first time
 	go run $(GOLANGCI) run --allow-parallel-runners ./...

@@ -201,13 +201,13 @@ func TestAnAgentWithoutABucketConsumerDoesNotLead(t *testing.T) {
 	worker.take(1, 1)
 }
 
-// FAIRLEAD_NATS_2_11 is the path of such a server.
+// NATS_SERVER_2_11 is the path of such a server.
 func TestAServerWithoutSchedulesRefusesDelays(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	server := &natsServer{t: t, port: freePort(t), dir: folder(t), binary: os.Getenv("FAIRLEAD_NATS_2_11")}
+	server := &natsServer{t: t, port: freePort(t), dir: folder(t), binary: os.Getenv("NATS_SERVER_2_11")}
 	if server.binary == "" {
-		unavailable(t, "FAIRLEAD_NATS_2_11 names no server")
+		unavailable(t, "NATS_SERVER_2_11 names no server")
 	}
 	server.url = fmt.Sprintf("nats://127.0.0.1:%d", server.port)
 	server.start()

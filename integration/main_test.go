@@ -64,8 +64,8 @@ func atFullSize() bool { return os.Getenv("FAIRLEAD_SLOW") != "" }
 // slow marks a test that takes too long for go test ./... and runs in CI. It must pass on a busy machine.
 func slow(t *testing.T) {
 	t.Helper()
-	if os.Getenv("FAIRLEAD_LONG") == "" && !atFullSize() {
-		t.Skip("takes long; set FAIRLEAD_LONG=1 to run it")
+	if os.Getenv("LONG_TESTS") == "" && !atFullSize() {
+		t.Skip("takes long; set LONG_TESTS=1 to run it")
 	}
 }
 
