@@ -41,6 +41,21 @@ func (s *Set) Has(seq uint64) bool {
 	return c != nil && c[seq%chunkBits/64]>>(seq%64)&1 != 0
 }
 
+// hasFrom reports whether the set has a sequence from seq on.
+func (s *Set) hasFrom(seq uint64) bool {
+	for k := range s.chunks { // any of them
+		if k > seq/chunkBits && *s.chunks[k] != (chunk{}) {
+			return true
+		}
+	}
+	for end := (seq/chunkBits + 1) * chunkBits; seq < end; seq++ {
+		if s.Has(seq) {
+			return true
+		}
+	}
+	return false
+}
+
 // Add puts seq into the set.
 func (s *Set) Add(seq uint64) {
 	if s.Has(seq) {

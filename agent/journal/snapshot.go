@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -68,9 +69,23 @@ type byBody struct {
 // a leader.
 const latestFinishers = 512
 
-// widest is how many sequences there can be between the oldest unfinished message and the newest finished one. It bounds the memory
-// that a damaged state can take.
-const widest = 1 << 34
+// mostFinished is how many messages can be finished behind the oldest unfinished one. It bounds the memory that a damaged state can take.
+const mostFinished = 1 << 34
+
+// plausible reports whether the runs of a set can be real. The distances between them take no memory, and may have any size.
+func plausible(floor uint64, runs []uint64) bool {
+	at, finished := floor, uint64(0)
+	for i, n := range runs {
+		if n > math.MaxUint64-at {
+			return false
+		}
+		at += n
+		if i%2 == 1 {
+			finished += n
+		}
+	}
+	return finished <= mostFinished
+}
 
 // Split cuts an encoded state into parts of about this many bytes, between characters.
 func Split(state []byte, size int) (parts [][]byte) {
@@ -167,11 +182,8 @@ func decodeState(parts [][]byte) (*State, error) {
 	if j.Version > Version {
 		return nil, fmt.Errorf("%w: a state has version %d", ErrVersion, j.Version)
 	}
-	total := uint64(0)
-	for _, n := range j.Finished {
-		if total += n; n > widest || total > widest {
-			return nil, errors.New("journal: a state is damaged: what is finished spans more than a stream can hold")
-		}
+	if !plausible(j.Floor, j.Finished) {
+		return nil, errors.New("journal: a state is damaged: more is finished than a stream can hold")
 	}
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {

@@ -53,6 +53,9 @@ type Mark struct {
 	At  time.Time `json:"at"`
 }
 
+// Is reports whether two marks name the same message.
+func (m Mark) Is(o Mark) bool { return m.Seq == o.Seq && m.At.Equal(o.At) }
+
 // Named is a tenant's plan, and the message that names it.
 type Named struct {
 	Plan string `json:"plan"`

@@ -38,6 +38,10 @@ type Evidence struct {
 	Later       Mark // the first message stored after State.Seen.At
 	AtSeen      Mark // the first message from State.Seen.Seq on; see [State.Probes]
 	AtFork      Mark // the first message from Stream.Fork.Seq on
+	AtKept      Mark // the first message from [State.Kept] on
+	// Now is the time by the server's clock, and Late says that this is well behind the leader's.
+	Now  time.Time
+	Late bool
 }
 
 // Mismatch says how a stream differs from its journal.
@@ -48,29 +52,42 @@ const (
 	OtherStream Mismatch = "the queue's stream is not the one that its journal describes"
 	LostEnd     Mismatch = "the NATS server has lost the end of the queue's stream"
 	Revived     Mismatch = "messages that had left the queue's stream unfinished are back"
+	Foreign     Mismatch = "the queue's journal has finished messages that its stream never had"
 )
 
 // Probes returns the sequences to read for Evidence.AtSeen and Evidence.AtFork. 0 means that the read is not needed.
 func (s *State) Probes(e *Evidence) (seen, fork uint64) {
-	if s.Stream == nil || s.Stream.Origin != e.Origin {
+	switch {
+	case s.Stream == nil:
+		return s.Seen.Seq, 0
+	case s.Stream.Origin != e.Origin:
 		return 0, 0
 	}
-	if e.Origin == 0 && s.Stream.Created != e.Created {
-		seen = s.Seen.Seq
+	return s.Seen.Seq, s.Stream.Fork.Seq
+}
+
+// Kept returns the sequence to read for Evidence.AtKept, once the rest of the evidence is there: the newest one that a cut leaves.
+// It is 0 if there will be no cut.
+func (s *State) Kept(e *Evidence) uint64 {
+	from, why := s.mismatch(e)
+	if why == "" {
+		return 0
 	}
-	return seen, s.Stream.Fork.Seq
+	return min(s.Seen.Seq, from-1)
 }
 
 // Bind makes the state describe the stream that was found. It forgets every message that it cannot vouch for, so that a doubt repeats
 // work and never loses any. It returns the Cut that it applied, which the next record must carry, or nil when everything matches.
 func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	from, why := s.mismatch(e)
+	clockWentBack := s.clockWentBack(e)
 	bound := Stream{Origin: e.Origin, Created: e.Created}
 	if s.Stream != nil && why != OtherStream {
 		bound.Vanished, bound.Fork = s.Stream.Vanished, s.Stream.Fork
 	}
 	s.Stream = &bound
 	if why == "" {
+		s.redate(e.AtSeen)
 		return nil, ""
 	}
 	bound.Vanished.To = min(bound.Vanished.To, from)
@@ -80,7 +97,7 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	if from <= bound.Fork.Seq {
 		bound.Fork = Mark{}
 	}
-	if why == LostEnd {
+	if why == LostEnd && !clockWentBack {
 		bound.Fork = Mark{Seq: from, At: s.Seen.At}
 		if restored := time.UnixMicro(e.Created).UTC(); e.Later.Seq == 0 && restored.After(s.Seen.At) {
 			bound.Fork.At = restored
@@ -88,33 +105,76 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	}
 	cut := &Op{Kind: Cut, Seq: from}
 	s.Apply(cut)
+	s.redate(e.AtKept)
 	return cut, why
+}
+
+// redate gives Seen the stored time of its own message, if that is the one found. A cut changes only its sequence.
+func (s *State) redate(found Mark) {
+	if found.Seq == s.Seen.Seq && found.Seq > 0 {
+		s.Seen = found
+	}
+}
+
+// intact reports whether the newest message that the journal knows is still stored. That vouches for all older ones, whatever the
+// server's clock has done.
+func (s *State) intact(e *Evidence) bool { return e.AtSeen.Seq > 0 && e.AtSeen.Is(s.Seen) }
+
+// reused reports whether another message has the sequence of the newest one that the journal knows. Right after a cut, an older agent
+// has left the time of a lost message in Seen.
+func (s *State) reused(e *Evidence) bool {
+	justCut := s.Stream != nil && s.Stream.Fork.Seq == s.Seen.Seq+1
+	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.intact(e) && !justCut
+}
+
+// clockWentBack reports whether new messages may bear earlier times than those that the journal knows.
+func (s *State) clockWentBack(e *Evidence) bool {
+	return e.Late || !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.reused(e) && e.AtSeen.At.Before(s.Seen.At)
+}
+
+// lostFrom returns from which sequence on the stream may have other messages than the journal knows; 0 if it has lost none. Equal
+// marks say whether it has. Times only narrow down where, and stand in when the newest message has been removed.
+func (s *State) lostFrom(e *Evidence) uint64 {
+	if s.intact(e) && e.Last+1 >= s.Finished.Floor() {
+		return 0
+	}
+	from := e.Last + 1
+	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
+		from = min(from, e.Later.Seq)
+	}
+	switch {
+	case from > s.Seen.Seq && from >= s.Finished.Floor() && !s.reused(e):
+		return 0
+	case s.clockWentBack(e) || from > s.Seen.Seq && s.reused(e):
+		return min(from, max(e.First, 1))
+	}
+	return from
 }
 
 // mismatch returns the first sequence that the state is wrong about.
 func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 	from = e.Last + 1
-	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
-		from = min(from, e.Later.Seq)
-	}
-	if from <= s.Seen.Seq || from < s.Finished.Floor() {
-		why = LostEnd
+	if lost := s.lostFrom(e); lost > 0 {
+		from, why = lost, LostEnd
+	} else if s.Finished.hasFrom(from) { // an older leader has believed a header
+		why = Foreign
 	}
 	known := s.Stream
 	switch {
-	case known == nil && why == "":
-		return 0, ""
+	case known == nil && why != LostEnd:
+		return from, why
 	case known == nil: // without an identity, a lost end and an older stream look the same
 		return 1, OtherStream
 	case known.Origin != e.Origin:
 		return 1, OtherStream
-	case e.Origin == 0 && known.Created != e.Created && (e.AtSeen.Seq != s.Seen.Seq || !e.AtSeen.At.Equal(s.Seen.At)):
+	case e.Origin == 0 && known.Created != e.Created && !e.AtSeen.Is(s.Seen):
 		return 1, OtherStream
 	}
 	if back := max(e.First, known.Vanished.From); back < known.Vanished.To && back < from {
 		from, why = back, Revived
 	}
-	if e.AtFork.Seq > 0 && !e.AtFork.At.After(known.Fork.At) {
+	vouched := s.intact(e) && s.Seen.Seq >= known.Fork.Seq
+	if e.AtFork.Seq > 0 && !e.AtFork.At.After(known.Fork.At) && !vouched {
 		from, why = min(from, known.Fork.Seq), Revived
 	}
 	return from, why

@@ -72,6 +72,12 @@ func (f *fleet) lacking(feature string) (n int) {
 	return n
 }
 
+// lacks reports whether a member is known not to understand a feature.
+func (f *fleet) lacks(boot, feature string) bool {
+	p := f.peers[boot]
+	return p != nil && !slices.Contains(p.Features, feature)
+}
+
 // silentBeats is after how many missed beats a member no longer counts as part of the fleet.
 const silentBeats = 5
 

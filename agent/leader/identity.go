@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -14,6 +15,10 @@ type inspection struct {
 	found journal.Evidence
 }
 
+// lateClock is by how much a server's clock has to be behind the leader's to be suspected of having gone back. It exceeds the time that
+// an answer may take.
+const lateClock = 10 * time.Second
+
 // begin asks for the ends first: a message stored from now on is later than all that the journal has seen.
 func (i *inspection) begin() {
 	i.l.w.Look(func(ends Ends, err error) {
@@ -21,7 +26,8 @@ func (i *inspection) begin() {
 			return
 		}
 		i.l.ends = ends
-		i.found = journal.Evidence{Origin: ends.Origin, Created: ends.Created, First: ends.First, Last: ends.Last}
+		i.found = journal.Evidence{Origin: ends.Origin, Created: ends.Created, First: ends.First, Last: ends.Last, Now: ends.Now}
+		i.found.Late = !ends.Now.IsZero() && i.l.w.Now().Sub(ends.Now) > lateClock
 		i.l.w.Since(i.state.Seen.At, i.gotLater)
 	})
 }
@@ -32,7 +38,8 @@ func (i *inspection) gotLater(later journal.Mark, err error) {
 	}
 	i.found.Later = later
 	seen, fork := i.state.Probes(&i.found)
-	i.probe(seen, &i.found.AtSeen, func() { i.probe(fork, &i.found.AtFork, i.conclude) })
+	probeKept := func() { i.probe(i.state.Kept(&i.found), &i.found.AtKept, i.conclude) }
+	i.probe(seen, &i.found.AtSeen, func() { i.probe(fork, &i.found.AtFork, probeKept) })
 }
 
 var errUnread = errors.New("the stream did not say whether it has a message")
@@ -43,7 +50,7 @@ func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 		next()
 		return
 	}
-	i.l.w.Read(queue.Read{Filter: ">", From: from, Max: 1}, func(m []*queue.Message, complete bool, err error) {
+	i.l.w.Read(queue.Read{Filter: ">", From: from, Max: 1, Sure: true}, func(m []*queue.Message, complete bool, err error) {
 		if err == nil && len(m) == 0 && !complete {
 			err = errUnread
 		}
@@ -51,7 +58,7 @@ func (i *inspection) probe(from uint64, found *journal.Mark, next func()) {
 			return
 		}
 		if len(m) > 0 {
-			*found = journal.Mark{Seq: m[0].Seq, At: m[0].Stored}
+			*found = m[0].Mark()
 		}
 		next()
 	})
@@ -79,71 +86,4 @@ func (i *inspection) failed(err error) bool {
 		l.w.After(l.m.pause(), l.unless(i.begin))
 	}
 	return true
-}
-
-// pinned is the World of one term. It ties the term to the copy of the stream that the leader saw first, and ends the term when
-// another one appears: the next leader inspects that before it removes anything.
-type pinned struct {
-	World
-	l    *leader
-	seen *Ends // nil before the first look
-}
-
-var errReplaced = errors.New("the queue's stream was replaced or restored")
-
-// Look implements World.
-func (p *pinned) Look(done func(Ends, error)) {
-	before := p.seen
-	p.World.Look(func(ends Ends, err error) {
-		if err == nil {
-			err = p.compare(before, ends)
-		}
-		done(ends, err)
-	})
-}
-
-// List implements World.
-func (p *pinned) List(done func(*Listing, error)) {
-	before := p.seen
-	p.World.List(func(list *Listing, err error) {
-		if err == nil {
-			err = p.compare(before, list.Ends)
-		}
-		done(list, err)
-	})
-}
-
-// Remove implements World. It looks first, because a purge names only a sequence and would empty an older stream. JetStream has no
-// conditional purge, so a whole restore between the two requests would go unnoticed.
-func (p *pinned) Remove(op journal.Op, done func(error)) {
-	p.Look(func(_ Ends, err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		p.World.Remove(op, done)
-	})
-}
-
-// compare checks an answer against what was known when it was asked for: answers can overtake each other.
-func (p *pinned) compare(before *Ends, now Ends) error {
-	if before != nil && (now.Origin != before.Origin || now.Created != before.Created || now.First < before.First || now.Last < before.Last) {
-		p.l.stop(errReplaced.Error())
-		return errReplaced
-	}
-	p.seen = &now
-	if p.l.q != nil {
-		p.l.q.State().NoteFirst(now.First)
-	}
-	return nil
-}
-
-// reused reports whether a new message has a sequence that the journal knows of an earlier one. The term must end before it hears
-// of a message beyond the old end: that would erase the evidence that the next leader needs.
-func (l *leader) reused(m *queue.Message) bool {
-	if l.q == nil || l.m.breaks(ruleCut) {
-		return false
-	}
-	seen := l.q.State().Seen
-	return m.Seq <= seen.Seq && m.Stored.After(seen.At)
 }

@@ -12,6 +12,8 @@ import (
 type Tracker interface {
 	// Stored takes the notice of a new message.
 	Stored(m *queue.Message)
+	// Interrupted says that JetStream did not answer: its server may have restarted, and lost writes.
+	Interrupted()
 	// Heard notes the name of a run of an agent.
 	Heard(now time.Time, boot, agent string)
 	// Settle is [queue.Queue.Settle], and records the settlement's output.
@@ -76,6 +78,7 @@ func (untracked) Heard(time.Time, string, string)  {}
 func (untracked) Before(proceed func())            { proceed() }
 func (untracked) Ask(_ []byte, reply func([]byte)) { reply(nil) }
 func (untracked) Warning() string                  { return "" }
+func (untracked) Interrupted()                     {}
 func (untracked) Stop()                            {}
 
 func (untracked) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() { return answer }

@@ -14,6 +14,7 @@ import (
 type reader struct {
 	skipped time.Time // when a skipped message was last logged
 	ends    Ends
+	notices notices
 	looking bool   // at the ends of the stream
 	unheard uint64 // the last message of the stream when it was looked at, if nothing had been heard of that
 	noticed bool   // a notice has arrived since unheard was set
@@ -37,7 +38,7 @@ const recountEvery = 5 * time.Second
 
 // Stored implements Server.
 func (l *leader) Stored(m *queue.Message) {
-	if l.reused(m) {
+	if l.q != nil && !l.m.breaks(ruleCut) && l.notices.hear(m.Mark(), l.q.State().Seen) {
 		l.stop(errReplaced.Error())
 		return
 	}
@@ -54,7 +55,7 @@ func (l *leader) stored(m *queue.Message) {
 		l.noted = append(l.noted, m)
 		return
 	}
-	if known := l.q.Known(); m.Seq > known+1 {
+	if l.gapBefore(m) {
 		if !l.relisting {
 			l.list() // some were not heard of
 			l.noted = append(l.noted, m)
@@ -67,10 +68,18 @@ func (l *leader) stored(m *queue.Message) {
 	}
 }
 
+// gapBefore reports whether messages before a new one may have gone unheard.
+func (l *leader) gapBefore(m *queue.Message) bool {
+	return m.Seq > l.q.Known()+1 || l.notices.doubt && m.Seq > l.q.State().Seen.Seq
+}
+
 // count tells the queue of a message that leaves no gap behind the known ones.
 func (l *leader) count(m *queue.Message) {
 	l.warnOf(m.Line)
-	l.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: m.Stored}, m.Plan)
+	if m.Seq > l.q.Known() {
+		l.notices.led = l.w.Now()
+	}
+	l.q.Stored(m.Line, m.Mark(), m.Plan)
 	l.newest = m
 }
 
@@ -101,6 +110,9 @@ func (l *leader) read() {
 			if l.stopped() || l.q != q {
 				return
 			}
+			if heard := l.heardOf(messages); len(heard) < len(messages) {
+				messages, complete = heard, true // the read has passed all that is known
+			}
 			if err != nil || len(messages) == 0 && !complete {
 				// A replica may be behind. What is asked for again is asked for after a moment.
 				l.w.After(l.m.pause(), l.unless(func() {
@@ -117,6 +129,18 @@ func (l *leader) read() {
 			l.pump()
 		})
 	}
+}
+
+// heardOf leaves out the messages of a read that are newer than all known ones, unless their notices are evidently on the way.
+func (l *leader) heardOf(messages []*queue.Message) []*queue.Message {
+	if l.notices.flowing(l.w.Now()) {
+		return messages
+	}
+	newest := max(l.q.Known(), l.q.State().Seen.Seq)
+	for len(messages) > 0 && messages[len(messages)-1].Seq > newest {
+		messages = messages[:len(messages)-1]
+	}
+	return messages
 }
 
 // resume pumps again, behind the events that have arrived, if the queue has stopped early.
@@ -157,7 +181,7 @@ func (l *leader) saw(m *queue.Message) {
 	if m.Replaces != nil {
 		l.replaces(m.Replaces)
 	}
-	l.q.Saw(journal.Mark{Seq: m.Seq, At: m.Stored})
+	l.q.Saw(m.Mark())
 }
 
 // early answers a read of the message that was heard of last. Its headers say all that a decision needs, so that its content is read while
@@ -181,7 +205,7 @@ func (l *leader) early(r queue.Read) bool {
 			f()
 		}
 	}
-	l.w.Read(queue.Read{From: m.Seq, Max: 1}, over)
+	l.w.Read(queue.Read{From: m.Seq, Max: 1, Stored: m.Stored}, over)
 	l.w.After(l.m.o.Patience/4, func() { over(nil, false, nil) })
 	l.q.Got(r, []*queue.Message{m}, false)
 	l.w.Soon(l.unless(l.pump))

@@ -132,7 +132,7 @@ func (l *leader) inspected(state *journal.State, cut *journal.Op) {
 	if r.records.Damaged() || r.head.Last == 0 && l.ends.Messages > 0 {
 		l.m.log.Error("the queue's journal has lost records; stored messages that it no longer knows count as waiting, and may run again")
 	}
-	if r.records.Damaged() || r.head.From == 0 {
+	if r.records.Damaged() || r.head.From == 0 || cut != nil {
 		l.log.RequestSnapshot()
 	}
 	r.then()

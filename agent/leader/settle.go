@@ -21,8 +21,10 @@ func (l *leader) settle(r *Request, reply func(*Answer)) {
 	now := l.w.Now()
 	l.q.Heard(now, r.Boot)
 	v := &verdict{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
+	timed := !l.fleet.lacks(r.Boot, journal.FeatureIsolation)
 	for i := range r.Settle {
 		s := &r.Settle[i]
+		s.Timed = timed && s.Boot == r.Boot
 		status := l.tracked().Settle(now, s)
 		switch {
 		case status == queue.AlreadySettled && l.m.breaks(ruleBy):

@@ -99,6 +99,8 @@ type Ends struct {
 	// Origin and Created identify the stream; see journal.Stream.
 	Origin  uint64
 	Created int64
+	// LastAt is when the message at Last was stored, if it still is; otherwise any time. Now is the time by the server's clock.
+	LastAt, Now time.Time
 }
 
 // Listing lists the messages of a stream.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
 )
@@ -28,6 +29,9 @@ type Message struct {
 	Replaces *Replacement
 	Content  any // for whoever hands it out
 }
+
+// Mark identifies the message.
+func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.Stored} }
 
 // DeclaredCost returns the message's cost, or the default of 1.
 func (m *Message) DeclaredCost() int64 {

@@ -45,6 +45,8 @@ type Settlement struct {
 	Fence uint64
 	// Again is true when the agent repeats the request, because it has not heard what became of the first one.
 	Again bool
+	// Timed is true when the agent that held the job has sent the settlement. That agent enforces the time limit, so it was in time.
+	Timed bool
 	// By is the run of an agent that gives the message back without its app's word, for instance because its lease is over. That is
 	// up to the agent that speaks for the delivery; an app can settle at every agent.
 	By string
@@ -105,8 +107,8 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 	} else if j.Isolation == journal.Alone && how.Result != Unused && how.Result != Lost {
 		q.survived(s, key)
 	}
-	// A settlement that had to be repeated was in time at its agent, which enforces the limit itself.
-	if j.State == jobs.Revoking && !how.Again && how.Result != Unused && how.Result != TimedOut {
+	// Only without the holder's word does the leader's clock decide, and not about a request that has waited for a leader.
+	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
 	}
 	q.usage.settle(q.at, s.level, key, &how, cost)

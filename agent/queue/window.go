@@ -1,6 +1,10 @@
 package queue
 
-import "github.com/fairlead/fairlead/agent/internal/backlog"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/backlog"
+)
 
 // turnSteps bounds how many items of one kind a call handles: expired messages, outdated turns, timers, subjects of a listing.
 const turnSteps = 1024
@@ -14,6 +18,8 @@ type Read struct {
 	Bytes  int    // no further message is wanted once so many bytes have come; 0: the reader chooses
 	Last   uint64 // who has read this sequence need not ask whether there are more; 0: unknown
 	Sure   bool   // only the stream's leader may answer; Max is 1
+	// Stored is when the one message that is wanted was stored, if that is known. It spares asking the stream's leader.
+	Stored time.Time
 
 	ahead *backlog.Read // nil: of a returned message
 }

@@ -3,7 +3,6 @@ package delays
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -92,13 +91,9 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, in
 	return nil
 }
 
-// countUnder counts the subjects under a filter. A page beyond the end has their number and no list.
+// countUnder counts the subjects under a filter.
 func (d *Delays) countUnder(ctx context.Context, queue, filter string) (uint64, error) {
-	info, err := d.Wire.Info(ctx, d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)+filter, math.MaxInt32)
-	if err != nil {
-		return 0, err
-	}
-	return uint64(info.Total), nil
+	return d.Wire.CountSubjects(ctx, d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)+filter)
 }
 
 // classesOf returns the class tokens that name a level.

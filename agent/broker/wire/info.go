@@ -30,6 +30,7 @@ type StreamInfo struct {
 		Bytes    uint64            `json:"bytes"`
 		FirstSeq uint64            `json:"first_seq"`
 		LastSeq  uint64            `json:"last_seq"`
+		LastTime time.Time         `json:"last_ts"` // when the message at LastSeq was stored
 		Subjects map[string]uint64 `json:"subjects"`
 	} `json:"state"`
 	Created time.Time `json:"created"`
@@ -48,6 +49,7 @@ func (w *Wire) SubjectsWithin(ctx context.Context, limit time.Duration, stream, 
 // Align moves the end of a listing of all subjects up to the messages that it counts. The server reads a stream's state first and its
 // subjects a moment later, so the counts can include messages beyond LastSeq; a leader would count those again when it hears of them.
 // look returns the stream's present state. A listing of several pages describes no single moment, and stays as it is.
+// LastTime is zero once the end has moved.
 func (i *StreamInfo) Align(look func() (*StreamInfo, error)) error {
 	var counted uint64
 	for _, n := range i.State.Subjects {
@@ -61,7 +63,7 @@ func (i *StreamInfo) Align(look func() (*StreamInfo, error)) error {
 		return err
 	}
 	if last := i.State.LastSeq + counted - i.State.Messages; last <= now.State.LastSeq {
-		i.State.LastSeq, i.State.Messages = last, counted
+		i.State.LastSeq, i.State.Messages, i.State.LastTime = last, counted, time.Time{}
 	}
 	return nil
 }

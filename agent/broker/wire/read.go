@@ -29,11 +29,33 @@ type Look struct {
 	Time *time.Time `json:"start_time,omitempty"`
 }
 
-const noMessage = 10037 // JetStream's answer when there is no such message
+const noMessage = 10037 // JetStream's answer when there is no such message, or its store fails
 
-// Read looks at one message. It returns nil when there is none, for which it takes no mirror's or lagging replica's word. It is safe
-// across a leaf node's link; only there may it show a message that was deleted a moment ago.
+// after reports whether the look begins behind a message.
+func (l Look) after(seq uint64, stored time.Time) bool {
+	if l.Time != nil {
+		return l.Time.After(stored)
+	}
+	return l.Seq > seq
+}
+
+// Read looks at one message. It returns nil when there is none, for which it takes no mirror's or lagging replica's word, and no word
+// that the stream's counts contradict: see [ErrUnreadable]. It is safe across a leaf node's link; only there may it show a message that
+// was deleted a moment ago.
 func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error) {
+	for range absenceRounds {
+		if m, err := w.readOnce(ctx, stream, l); m != nil || err != nil {
+			return m, err
+		}
+		if absent, err := w.absent(ctx, stream, l); absent || err != nil {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("broker: reading from %s: %w", stream, ErrUnreadable)
+}
+
+// readOnce is Read without a second witness: nil may also mean that the server's store has failed.
+func (w *Wire) readOnce(ctx context.Context, stream string, l Look) (*Stored, error) {
 	at, err := w.locate(ctx, stream)
 	switch {
 	case err != nil:

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"strconv"
@@ -34,6 +35,7 @@ type location struct {
 	remote   bool // it holds users' messages, and the way to it may cross a leaf node's link
 	large    bool // its messages are, on average
 	replicas int
+	leader   string // the name of the server that leads it
 }
 
 type locations struct {
@@ -47,6 +49,9 @@ func (w *Wire) noteLocation(stream string, info *StreamInfo) {
 	nc := w.NC.Current()
 	at := location{server: nc.ConnectedServerName(), until: time.Now().Add(localAge), replicas: info.Config.Replicas}
 	c := info.Cluster
+	if c != nil {
+		at.leader = c.Leader
+	}
 	local := c == nil || c.Leader == at.server || c.Name != "" && c.Name == nc.ConnectedClusterName()
 	if !local && info.Config.AllowDirect { // the journal and the bucket do not, and their writers leave room for base64
 		at.remote, at.until = true, time.Now().Add(remoteAge)
@@ -108,11 +113,29 @@ func (w *Wire) DirectSafe(stream string) bool {
 	return !at.remote || !at.large && time.Now().After(w.locations.caution)
 }
 
-// readRemote reads one message of a remote stream. It asks the stream's leader only to confirm that there is none, or when NATS
-// allows no other way.
+// readRemote reads one message of a remote stream. It asks the stream's leader only to confirm that there is none, to confirm a replica's
+// message that is small enough for that, or when NATS allows no other way.
 func (w *Wire) readRemote(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	ctx, cancel := context.WithTimeout(ctx, AnswerWait+Wait(w.NC.MaxPayload()))
 	defer cancel()
+	m, err := w.readAnyCopy(ctx, stream, l, at)
+	if m == nil || at.replicas == 1 || !w.fitsEncoded(m) {
+		return m, err
+	}
+	// A replica can hold another message under the same sequence.
+	if same, err := w.readAtLeader(ctx, stream, Look{Seq: m.Seq}); err != nil || same != nil && same.Time.Equal(m.Time) {
+		return same, err
+	}
+	return w.readAtLeader(ctx, stream, l)
+}
+
+// fitsEncoded reports whether a message crosses a leaf node's link in base64.
+func (w *Wire) fitsEncoded(m *Stored) bool {
+	return w.MaxPayload() >= int64(base64.StdEncoding.EncodedLen(Size(&nats.Msg{Header: m.Header, Data: m.Data}))+directHeaders)
+}
+
+// readAnyCopy reads one message of a remote stream from whichever replica answers.
+func (w *Wire) readAnyCopy(ctx context.Context, stream string, l Look, at location) (*Stored, error) {
 	direct := w.DirectSafe(stream)
 	if direct {
 		if m := w.readDirect(ctx, stream, l); m != nil {

@@ -12,25 +12,61 @@ import (
 // scanPage is how many messages one request of a scan brings.
 const scanPage = 5000
 
+// leaderTries is how often ScanAtLeader makes a consumer. A cluster puts each on a replica of its own choice.
+const leaderTries = 8
+
 // Scan hands the messages of a stream to f without their payloads, in order, until there are no more or f had most of them. from says
 // where to begin, and with which subjects. Errors wrap [ErrStreamMissing] or [ErrUnavailable].
 func (w *Wire) Scan(ctx context.Context, stream string, from jetstream.ConsumerConfig, most int, f func(*Stored)) error {
+	consumer, err := w.scanner(ctx, stream, from)
+	if err != nil {
+		return err
+	}
+	defer w.dismiss(consumer)
+	return scan(ctx, consumer, most, f)
+}
+
+// ScanAtLeader is Scan for an index, which must not learn from a replica that holds other messages than the stream's leader. Describe
+// the stream with [Wire.Info] first.
+func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.ConsumerConfig, most int, f func(*Stored)) error {
+	for range leaderTries {
+		consumer, err := w.scanner(ctx, stream, from)
+		if err != nil {
+			return err
+		}
+		if at, on := w.lastLocation(stream), consumer.CachedInfo().Cluster; at.replicas <= 1 || on == nil || on.Leader == at.leader {
+			defer w.dismiss(consumer)
+			return scan(ctx, consumer, most, f)
+		}
+		w.dismiss(consumer)
+	}
+	return fmt.Errorf("%w: the leader of %s was given no consumer", ErrUnavailable, stream)
+}
+
+// scanner makes the consumer of a scan.
+func (w *Wire) scanner(ctx context.Context, stream string, from jetstream.ConsumerConfig) (jetstream.Consumer, error) {
 	from.Description = "Fairlead reads headers"
 	from.AckPolicy, from.HeadersOnly, from.MemoryStorage, from.Replicas = jetstream.AckNonePolicy, true, true, 1
 	from.InactiveThreshold = 10 * time.Second // should this agent not come to delete it
 	consumer, err := w.JS.CreateConsumer(ctx, stream, from)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		return fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
+		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
 	}
 	if err != nil {
-		return fmt.Errorf("broker: reading %s: %w", stream, Translate(err))
+		return nil, fmt.Errorf("broker: reading %s: %w", stream, Translate(err))
 	}
-	defer func() {
-		//nolint:contextcheck // the consumer goes also when ctx has ended
-		ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
-		defer cancel()
-		_ = w.JS.DeleteConsumer(ctx, stream, consumer.CachedInfo().Name)
-	}()
+	return consumer, nil
+}
+
+// dismiss deletes a consumer, also when the context of its scan has ended.
+func (w *Wire) dismiss(consumer jetstream.Consumer) {
+	ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
+	defer cancel()
+	_ = w.JS.DeleteConsumer(ctx, consumer.CachedInfo().Stream, consumer.CachedInfo().Name)
+}
+
+func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*Stored)) error {
+	stream := consumer.CachedInfo().Stream
 	delivered := uint64(0)
 	for left := consumer.CachedInfo().NumPending; left > 0 && most > 0; {
 		batch, err := consumer.Fetch(min(int(left), most, scanPage), jetstream.FetchMaxWait(AnswerWait))

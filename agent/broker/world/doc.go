@@ -10,7 +10,8 @@
 //   - Functions of the member are called on its loop, one after the other, and never after [World.Close].
 //   - No method waits for the network.
 //   - A record is written behind the one that it names, or not at all.
-//   - What is said not to exist was asked of the stream's leader, not of a replica that may be behind.
+//   - What is said not to exist was asked of the stream's leader, not of a replica that may be behind, and the stream's counts agree.
+//   - What a replica says exists was compared with the stream's leader.
 //
 // # Non-guarantees
 //

@@ -38,12 +38,12 @@ const (
 // Read implements leader.World.
 //
 // Any replica of the stream, and any mirror of it, may answer a direct read. A mirror can lag, filter, rename subjects or drop
-// old messages, so nothing it says is used. A replica can only lag: its messages count, its "no more" does not. An answer without
-// a message does not name its sender, so only the stream's leader can confirm it.
+// old messages, so nothing it says is used. A replica can lag, so its "no more" does not count, and it can differ: see vouched. An answer
+// without a message does not name its sender, so only the stream's leader can confirm it.
 func (w *World) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	x := &reading{Read: r, next: r.From, done: done}
 	// An agent that does not lead reads only large payloads, by sequence, and has yet to find out where the stream is.
-	if r.Sure || r.Filter == "" && !w.Wire.Local(w.Names.Stream(w.name)) {
+	if r.Sure || w.onlyLeader(x) || r.Filter == "" && !w.Wire.Local(w.Names.Stream(w.name)) {
 		w.confirm(x)
 		return
 	}
@@ -105,8 +105,8 @@ func (w *World) readAnswered(text string, m *nats.Msg) {
 		w.avoidMirror(id)
 	case !w.follows(id, m.Header):
 		w.readOver(id, false, nil)
-	case sender == "":
-		w.readOver(id, true, nil)
+	case sender == "": // a batch also ends at a message that the server cannot read, and then its count is not used up
+		w.readOver(id, cmp.Or(lastOf(m.Header["Nats-Num-Pending"]), "0") == "0", nil)
 	default:
 		at := markOf(m.Header)
 		got := w.message(&wire.Stored{Subject: lastOf(m.Header["Nats-Subject"]), Seq: at.Seq, Time: at.At, Header: m.Header, Data: m.Data})
@@ -210,11 +210,13 @@ func (w *World) conclude(x *reading, ended bool, err error) {
 	if x.cursor != nil || len(x.messages) == x.Max {
 		w.goOn(x)
 	}
-	if complete && (len(x.messages) == 0 || w.replicas.Load() != 1) {
-		w.confirm(x)
-		return
-	}
-	w.loop.Post(func() { x.done(x.messages, complete, err) })
+	w.vouched(x, func() {
+		if complete && (len(x.messages) == 0 || w.replicas.Load() != 1) {
+			w.confirm(x)
+			return
+		}
+		w.loop.Post(func() { x.done(x.messages, complete, err) })
+	})
 }
 
 // confirm ends a read by asking the stream's leader for the next message.

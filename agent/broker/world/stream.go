@@ -89,7 +89,10 @@ func (w *World) list(filter string, pageWait time.Duration) (*leader.Listing, er
 
 func endsOf(i *wire.StreamInfo) leader.Ends {
 	s := &i.State
-	return leader.Ends{First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes, Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro()}
+	return leader.Ends{
+		First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes,
+		Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro(), LastAt: s.LastTime, Now: i.Now,
+	}
 }
 
 // Since implements leader.World.

@@ -305,8 +305,8 @@ func (w *World) fetchFar(a *leader.Answer, done func()) {
 			continue
 		}
 		open++
-		w.Read(queue.Read{From: t.Seq, Max: 1}, func(m []*queue.Message, _ bool, _ error) {
-			if len(m) > 0 {
+		w.Read(queue.Read{From: t.Seq, Max: 1, Stored: t.Stored}, func(m []*queue.Message, _ bool, _ error) {
+			if len(m) > 0 && m[0].Stored.Equal(t.Stored) {
 				t.Content = m[0].Content
 			}
 			over()
@@ -323,4 +323,6 @@ type reads struct {
 	// cursors are where reads of many messages go on, by filter.
 	cursors map[string]*cursor
 	vain    time.Time // when no consumer was to be had
+	// diverged is when a replica was last found to differ from the stream's leader.
+	diverged time.Time
 }

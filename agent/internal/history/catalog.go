@@ -34,10 +34,26 @@ func endOf(r jobindex.Row[uint64]) End {
 // Catalog finds entries by sequence, id, tenant and state. The zero value is empty.
 type Catalog struct {
 	ends  jobindex.Index[uint64]   // by id, and by tenant and state; the value is the sequence
-	bySeq jobindex.Index[uint8]    // the same ends, grouped by sequence; the value is the state's code
+	bySeq jobindex.Index[ending]   // the same ends, grouped by sequence
 	steps jobindex.Index[struct{}] // grouped by sequence
 	term  int64                    // the newest that has written
 }
+
+// ending tells the ends of one sequence apart. A stream that was restored, or has lost its end, gives a sequence to two jobs.
+type ending struct {
+	owner jobindex.ID // of the tenant and the id; 0 if the entry has neither
+	state uint8
+}
+
+func endingOf(s Summary) ending {
+	e := ending{state: uint8(codeOf(s.End))}
+	if s.Key != "" || s.ID != "" {
+		e.owner = jobindex.IDOf(s.Key + "\x00" + s.ID)
+	}
+	return e
+}
+
+func (e ending) sameJob(o ending) bool { return e.owner == o.owner || e.owner == 0 || o.owner == 0 }
 
 // Add adds a batch. Batches are added in the order of their sequences.
 func (c *Catalog) Add(batch uint64, contents Contents) {
@@ -56,19 +72,28 @@ func (c *Catalog) Add(batch uint64, contents Contents) {
 		case deposed && len(c.Ends(s.Seq)) > 0:
 			continue
 		default:
-			c.bySeq.Add(jobindex.Row[uint8]{Pos: pos, Group: jobindex.Group(s.Seq), Value: uint8(class)})
+			c.bySeq.Add(jobindex.Row[ending]{Pos: pos, Group: jobindex.Group(s.Seq), Value: endingOf(s)})
 		}
 		c.ends.Add(jobindex.Row[uint64]{Pos: pos, Group: jobindex.GroupOf(s.Key, class), ID: jobindex.IDOf(s.ID), Value: s.Seq})
 	}
 }
 
-// Ends returns the positions of a job's ends, newest first. There are several when a leader wrote one that its journal never confirmed,
-// or wrote it twice. The newest counts, and those with another state are left out.
-func (c *Catalog) Ends(seq uint64) (list []uint64) {
-	var state uint8
+// Ends returns the positions of the ends of the latest job with a sequence, newest first. There are several when a leader wrote one that
+// its journal never confirmed, or wrote it twice. The newest counts, and those with another state are left out.
+func (c *Catalog) Ends(seq uint64) []uint64 { return c.EndsWith(seq, math.MaxUint64) }
+
+// EndsWith is Ends for the job that has an end at a position.
+func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
+	var wanted, newest ending
 	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
-		if len(list) == 0 || r.Value == state {
-			state = r.Value
+		if r.Pos <= pos {
+			wanted = r.Value
+			break
+		}
+	}
+	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
+		if r.Value.sameJob(wanted) && (len(list) == 0 || r.Value.state == newest.state) {
+			newest = r.Value
 			list = append(list, r.Pos)
 		}
 	}
@@ -78,7 +103,7 @@ func (c *Catalog) Ends(seq uint64) (list []uint64) {
 // HasDone reports whether a job's newest end says that it is done.
 func (c *Catalog) HasDone(seq uint64) bool {
 	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
-		return stateCodes[r.Value] == api.JobDone
+		return stateCodes[r.Value.state] == api.JobDone
 	}
 	return false
 }
@@ -88,7 +113,7 @@ func (c *Catalog) Lists(e End) bool {
 	if e.Delayed {
 		return true
 	}
-	ends := c.Ends(e.Seq)
+	ends := c.EndsWith(e.Seq, e.Pos)
 	return len(ends) > 0 && ends[len(ends)-1] == e.Pos
 }
 

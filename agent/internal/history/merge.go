@@ -14,9 +14,13 @@ func Complete(job *api.Job) bool {
 	return !job.EnqueuedAt.IsZero() && !unstarted && !unrun && len(job.Attempts) >= min(job.Attempt, api.MaxJobAttempts)
 }
 
-// Merge fills the gaps in a job from an older entry. It never changes the state or the output.
+// Merge fills the gaps in a job from an older entry. It never changes the state or the output, and takes nothing from another job that
+// had the same sequence.
 func Merge(job, older *api.Job) {
-	if job.EnqueuedAt.IsZero() && !older.EnqueuedAt.IsZero() {
+	if !job.EnqueuedAt.IsZero() && !older.EnqueuedAt.IsZero() && !job.EnqueuedAt.Equal(older.EnqueuedAt) {
+		return
+	}
+	if job.EnqueuedAt.IsZero() && older.State.Ended() && !older.EnqueuedAt.IsZero() {
 		job.ID, job.Key, job.Delayed = older.ID, older.Key, older.Delayed
 		job.Priority, job.EnqueuedAt = older.Priority, older.EnqueuedAt
 	}

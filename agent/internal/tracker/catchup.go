@@ -66,8 +66,8 @@ func (c *catchUp[R]) scan() error {
 	}
 	defer flush()
 	from := jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: c.from}
-	return c.t.Wire.Scan(c.t.ctx, c.stream, from, int(min(c.last-c.from+1, math.MaxInt32)), func(s *wire.Stored) {
-		if rows = append(rows, numbered[R]{s.Seq, c.parse(s)}); len(rows) == pageRows {
+	return c.t.Wire.ScanAtLeader(c.t.ctx, c.stream, from, int(min(c.last-c.from+1, math.MaxInt32)), func(s *wire.Stored) {
+		if rows = append(rows, numbered[R]{s.Seq, s.Time, c.parse(s)}); len(rows) == pageRows {
 			flush()
 		}
 	})
@@ -106,7 +106,7 @@ func (c *catchUp[R]) readRange(from, end uint64) (rows []numbered[R], next uint6
 		if s.Seq >= end {
 			return rows, s.Seq, nil
 		}
-		rows = append(rows, numbered[R]{s.Seq, c.parse(s)})
+		rows = append(rows, numbered[R]{s.Seq, s.Time, c.parse(s)})
 		from = s.Seq + 1
 	}
 	return rows, end, nil

@@ -3,6 +3,7 @@ package tracker
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
@@ -19,7 +20,7 @@ func (s *search) readEnded(seq uint64) (*api.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	job, err := s.fromHistory(seq)
+	job, err := s.fromHistory(seq, latest)
 	if job != nil || err != nil {
 		return job, err
 	}
@@ -54,8 +55,8 @@ func (s *search) readDead(pos uint64) (*api.Job, error) {
 	if !ok {
 		return nil, nil
 	}
-	job, err := s.fromHistory(letter.Seq)
-	if job == nil || job.State != api.JobDead || job.ID != letter.ID {
+	job, err := s.fromHistory(letter.Seq, latest)
+	if job == nil || job.State != api.JobDead || job.ID != letter.ID || !job.EnqueuedAt.Equal(letter.EnqueuedAt) {
 		job = deadJob(&letter)
 	}
 	return job, err
@@ -70,13 +71,17 @@ func deadJob(d *api.DeadLetter) *api.Job {
 	return job
 }
 
-// fromHistory returns an ended job; nil if the history has none, or only an end that the journal never confirmed.
-func (s *search) fromHistory(seq uint64) (*api.Job, error) {
+// latest is a position behind all entries of the history.
+const latest = math.MaxUint64
+
+// fromHistory returns the job that has an end at a position, or the latest one with the sequence. It is nil if the history has none, or
+// only an end that the journal never confirmed.
+func (s *search) fromHistory(seq, pos uint64) (*api.Job, error) {
 	ends, err := s.positions(func() []uint64 {
 		if !s.q.State().Finished.Has(seq) {
 			return nil
 		}
-		return s.catalog.Ends(seq)
+		return s.catalog.EndsWith(seq, pos)
 	})
 	if len(ends) == 0 {
 		return nil, err

@@ -36,7 +36,7 @@ func (t *Tracker) started(c *queue.Transition) {
 	}
 	r := run{origin: originOf(c.Message), started: now, agent: t.stories.agents[c.Op.Boot].name}
 	t.stories.running[c.Seq] = r
-	t.step(c.Seq, api.JobRunning, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: now, Agent: r.agent})
+	t.step(api.Job{Seq: c.Seq, State: api.JobRunning}, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: now, Agent: r.agent})
 }
 
 func (t *Tracker) returned(c *queue.Transition) {
@@ -48,7 +48,7 @@ func (t *Tracker) returned(c *queue.Transition) {
 		job.Attempts = job.Attempts[:last]
 	default:
 		t.endAttempt(now, &job, op.Why)
-		t.step(op.Seq, api.JobRetrying, job.Attempts[last])
+		t.step(api.Job{Seq: op.Seq, State: api.JobRetrying, EnqueuedAt: job.EnqueuedAt}, job.Attempts[last])
 	}
 	t.stories.remember(&job)
 }
@@ -91,8 +91,10 @@ func (t *Tracker) ended(c *queue.Transition) {
 	}
 }
 
-func (t *Tracker) step(seq uint64, state api.JobState, a api.JobAttempt) {
+// step records one attempt of a job that goes on.
+func (t *Tracker) step(job api.Job, a api.JobAttempt) {
 	if t.q.Definition().History != nil {
-		t.record(history.Entry{Job: api.Job{Seq: seq, State: state, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}}})
+		job.Attempt, job.Attempts = a.Attempt, []api.JobAttempt{a}
+		t.record(history.Entry{Job: job})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/journal"
 )
 
 const (
@@ -33,8 +34,9 @@ type sink[R any] interface {
 }
 
 type numbered[R any] struct {
-	seq uint64
-	row R
+	seq    uint64
+	stored time.Time // zero if it is not known
+	row    R
 }
 
 // follower keeps an index complete up to a sequence of a stream. Notices extend it for free; any gap is read from the stream.
@@ -55,6 +57,10 @@ type follower[R any] struct {
 	round *round        // nil unless the follower is catching up
 	early []numbered[R] // consecutive notices beyond next
 
+	// newest is the latest indexed message whose stored time is known. While the stream has it, it has not lost any before it.
+	newest journal.Mark
+	wrote  uint64 // the leader's latest write to an own stream
+
 	removed uint64 // how many messages had left the stream at the latest sync
 }
 
@@ -74,26 +80,37 @@ type round struct {
 }
 
 // heard takes the notice of a stored message.
-func (f *follower[R]) heard(seq uint64, row R) {
-	if seq > f.next {
+func (f *follower[R]) heard(r numbered[R]) {
+	if r.seq > f.next {
 		f.outdate()
 	}
 	switch n := len(f.early); {
-	case seq == f.next:
-		f.index.Add(seq, row)
-		f.next++
-	case seq < f.next || f.round == nil:
-	case n == earlyRows || n > 0 && f.early[n-1].seq+1 != seq:
-		f.early = append(f.early[:0], numbered[R]{seq, row})
+	case r.seq == f.next:
+		f.add(r)
+	case r.seq < f.next || f.round == nil:
+	case n == earlyRows || n > 0 && f.early[n-1].seq+1 != r.seq:
+		f.early = append(f.early[:0], r)
 	default:
-		f.early = append(f.early, numbered[R]{seq, row})
+		f.early = append(f.early, r)
 	}
+}
+
+// written is heard for a write of the leader's own. Those come in order, so one that does not advance shows a lost end.
+func (f *follower[R]) written(seq uint64, row R) {
+	if seq <= f.wrote {
+		f.reset()
+	}
+	f.wrote = seq
+	if seq < f.next { // a read was faster, or the index has another message there: the next sync tells
+		f.outdate()
+	}
+	f.heard(numbered[R]{seq: seq, row: row})
 }
 
 // reset empties the index. The next query builds it again.
 func (f *follower[R]) reset() {
 	f.index.DropBelow(f.next)
-	f.next, f.early, f.removed = 0, nil, 0
+	f.next, f.early, f.removed, f.newest = 0, nil, 0, journal.Mark{}
 	f.epoch++
 	f.outdate()
 	f.endRound(nil)
@@ -118,7 +135,8 @@ func (f *follower[R]) endRound(err error) {
 func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uint64, err error) {
 	var before uint64
 	var known trust
-	if err := f.t.on(func() { before, known = f.next, f.trust }); err != nil {
+	var newest journal.Mark
+	if err := f.t.on(func() { before, known, newest = f.next, f.trust, f.newest }); err != nil {
 		return 0, err
 	}
 	began := time.Now()
@@ -132,7 +150,11 @@ func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uin
 	if err != nil {
 		return 0, err
 	}
-	if info.State.LastSeq+1 < before { // the stream was made anew, or has lost its end
+	reused, err := f.reused(newest, info)
+	if err != nil {
+		return 0, err
+	}
+	if reused || info.State.LastSeq+1 < before { // the stream was made anew, or has lost its end
 		f.t.post(f.reset)
 	}
 	for {
@@ -150,6 +172,16 @@ func (f *follower[R]) sync(deadline time.Time, enough func() bool) (messages uin
 		case <-f.t.ctx.Done():
 		}
 	}
+}
+
+// reused reports whether the stream has another message under the sequence of an indexed one. It runs off the loop.
+func (f *follower[R]) reused(indexed journal.Mark, info *wire.StreamInfo) (bool, error) {
+	state := &info.State
+	if indexed.Seq < max(state.FirstSeq, 1) || indexed.Seq > state.LastSeq || indexed.Is(journal.Mark{Seq: state.LastSeq, At: state.LastTime}) {
+		return false, nil
+	}
+	s, err := f.t.Wire.Read(f.t.ctx, f.stream, wire.Look{Seq: indexed.Seq})
+	return s != nil && !s.Time.Equal(indexed.At), err
 }
 
 // reach starts to catch up with a stream as it was when asked. It returns the round to wait for; nil if there is no need.
@@ -201,6 +233,9 @@ func (f *follower[R]) add(r numbered[R]) int {
 	}
 	f.index.Add(r.seq, r.row)
 	f.next = r.seq + 1
+	if !r.stored.IsZero() {
+		f.newest = journal.Mark{Seq: r.seq, At: r.stored}
+	}
 	if f.rowsOf == nil {
 		return 1
 	}

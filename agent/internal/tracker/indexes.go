@@ -125,11 +125,18 @@ func (t *Tracker) parseBatch(s *wire.Stored) history.Contents {
 func (t *Tracker) Stored(m *queue.Message) {
 	if t.queued.next > 0 {
 		t.followLevels()
-		t.queued.heard(m.Seq, rowOf(m))
+		t.queued.heard(numbered[queuedRow]{m.Seq, m.Stored, rowOf(m)})
 	}
 	if len(t.watches.byID[m.ID]) > 0 {
 		t.watches.entered(m.Seq, m.ID, queue.AddressOf(t.q.Definition(), m.Line).Key)
 	}
+}
+
+// Interrupted drops the indexes whose newest message is often removed, and then cannot vouch for the others. The queue's own stream
+// needs none of this: the term ends when that has lost its end.
+func (t *Tracker) Interrupted() {
+	t.delayed.reset()
+	t.dead.reset()
 }
 
 // followLevels drops the queue's index when a new definition moves jobs between levels.

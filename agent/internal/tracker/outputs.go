@@ -25,18 +25,14 @@ func (t *Tracker) attachOutput(job *api.Job, s *queue.Settlement) {
 
 // Settle has the queue decide a settlement, and records its output and its reason.
 func (t *Tracker) Settle(now time.Time, s *queue.Settlement) queue.Status {
-	repeated := s.Output != "" && t.q.State().Finished.Has(s.Seq)
+	if s.Output != "" && t.q.State().Finished.Has(s.Seq) {
+		t.late[s] = true
+	}
 	dropped := t.recorder.dropped
 	t.settling = s
 	status := t.q.Settle(now, s)
 	t.settling = nil
-	if status != queue.OK || s.Output == "" {
-		return status
-	}
-	if repeated { // the leader that took the first ack may have failed to store its output
-		t.recordOutput(now, s)
-	}
-	if t.recorder.dropped > dropped {
+	if status == queue.OK && s.Output != "" && t.recorder.dropped > dropped {
 		return queue.Unavailable
 	}
 	return status
@@ -52,6 +48,7 @@ func (t *Tracker) recordOutput(now time.Time, s *queue.Settlement) {
 // Secure returns a function that calls answer once the outputs of the settlements are stored. If they are not stored in time, it
 // first changes the statuses of those acks to unavailable. Call Secure right after the settlements were decided.
 func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func() {
+	defer clear(t.late)
 	if t.q.Definition().History == nil {
 		return answer
 	}
@@ -59,9 +56,9 @@ func (t *Tracker) Secure(list []queue.Settlement, statuses []queue.Status, answe
 	for i := range list {
 		switch s := &list[i]; {
 		case s.Output == "":
-		case statuses[i] == queue.OK:
+		case statuses[i] == queue.OK && !t.late[s]:
 			accepted = append(accepted, i)
-		case statuses[i] == queue.AlreadySettled && t.ackedBefore(s):
+		case (statuses[i] == queue.OK || statuses[i] == queue.AlreadySettled) && t.ackedBefore(s):
 			repeated = append(repeated, i)
 		}
 	}
@@ -96,7 +93,7 @@ func (t *Tracker) ackedBefore(s *queue.Settlement) bool {
 	return s.Result == queue.Ack && why == journal.Acked && by == s.Delivery
 }
 
-// restoreOutputs stores the outputs of the acks that an app has repeated, if the history lacks their jobs: the first output may have
+// restoreOutputs stores the outputs of the acks that an app or its agent has repeated, if the history lacks their jobs: the first output may have
 // died with its leader. A stored output is never replaced. It calls finish once, by the deadline, with the acks that remain in doubt.
 func (t *Tracker) restoreOutputs(list []queue.Settlement, repeated []int, deadline time.Time, finish func(unstored []int)) {
 	unstored := repeated

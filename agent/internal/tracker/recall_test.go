@@ -25,7 +25,7 @@ func TestOnlyAnOrdinaryStoredJobIsRecalled(t *testing.T) {
 		tracker, m := offline(t), &queue.Message{Seq: 1, ID: "order-17", Line: "d.acme", Stored: now}
 		change(tracker, m)
 		tracker.queued.next = 1
-		tracker.queued.heard(1, rowOf(m))
+		tracker.queued.heard(numbered[queuedRow]{seq: 1, row: rowOf(m)})
 		got := tracker.recall(slices.Collect(tracker.queuedRows.From(1))[0], "order-17")
 		if name != "ordinary" {
 			m = nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -35,8 +36,9 @@ type recorder struct {
 	slow     bool   // somebody has given up waiting for that write
 	failure  error  // of the last write
 	waiting  []writeWaiter
-	shed     time.Time // when a publisher last had the history give up room
-	timing   bool      // a timer for waiting runs
+	shed     time.Time     // when a publisher last had the history give up room
+	spared   atomic.Uint64 // see halveHistory; written off the loop
+	timing   bool          // a timer for waiting runs
 }
 
 type writeWaiter struct {
@@ -188,7 +190,7 @@ func (t *Tracker) write(def *config.Queue, entries []history.Entry) (n int, err 
 		if err != nil {
 			return n, err
 		}
-		t.post(func() { t.history.heard(seq, batch.Contents) })
+		t.post(func() { t.history.written(seq, batch.Contents) })
 		n += len(batch.Summaries)
 	}
 	return n, nil
@@ -248,13 +250,20 @@ func (t *Tracker) shed() {
 	}()
 }
 
-// halveHistory makes room in a full store, which the queue needs more than its history does.
+// halveHistory makes room in a full store, which the queue needs more than its history does. The batches that the first time spares
+// set a floor for the term: if another stream takes the room, giving up more would not help.
 func (t *Tracker) halveHistory() error {
 	info, err := t.Wire.Info(t.ctx, t.history.stream, "", 0)
-	if err != nil || info.State.Messages == 0 {
+	if err != nil {
 		return err
 	}
+	have, spared := info.State.Messages, &t.recorder.spared
+	spared.CompareAndSwap(0, have/2)
+	keep := max(have/2, spared.Load())
+	if keep >= have {
+		return nil
+	}
 	t.Warn("JetStream's store is full: dropping the older half of the history", "queue", t.name)
-	_, err = t.Wire.Purge(t.ctx, t.history.stream, info.State.FirstSeq+(info.State.Messages+1)/2, "")
+	_, err = t.Wire.Purge(t.ctx, t.history.stream, info.State.FirstSeq+have-keep, "")
 	return err
 }

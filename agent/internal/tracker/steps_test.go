@@ -22,7 +22,7 @@ func flooded(t *testing.T) *Tracker {
 	tracker := offline(t)
 	tracker.queued.next = 1
 	for seq := range uint64(floodRows) {
-		tracker.queued.heard(seq+1, floodRow)
+		tracker.queued.heard(numbered[queuedRow]{seq: seq+1, row: floodRow})
 	}
 	return tracker
 }
@@ -44,7 +44,7 @@ func TestARecountTakesStepsWhileJobsComeAndGo(t *testing.T) {
 		if x.recount == nil || x.recount.next != steps*jobindex.StepRows+1 {
 			t.Fatalf("after %d steps: %+v", steps, x.recount)
 		}
-		tracker.queued.heard(tracker.queued.next, floodRow)
+		tracker.queued.heard(numbered[queuedRow]{seq: tracker.queued.next, row: floodRow})
 		for _, seq := range []uint64{x.recount.next - 1, x.recount.next} { // on both sides of the cursor
 			finished.Add(seq)
 			x.finished(seq)
@@ -93,7 +93,7 @@ func TestJobsAheadAreCountedInStepsAndOnce(t *testing.T) {
 		}
 	}
 	for range 4 { // the index grows past the job
-		tracker.queued.heard(tracker.queued.next, floodRow)
+		tracker.queued.heard(numbered[queuedRow]{seq: tracker.queued.next, row: floodRow})
 	}
 	if known := c.step(); !known || c.ahead != floodSteps+2 {
 		t.Errorf("%d ahead, want %d; known: %v", c.ahead, floodSteps+2, known)
@@ -140,8 +140,8 @@ func TestTheHistoryIsIndexedInStepsOfEntries(t *testing.T) {
 	batch := history.Contents{Summaries: make([]history.Summary, 1024)}
 	var read []numbered[history.Contents]
 	for seq := uint64(1); seq <= pageRows; seq++ {
-		read = append(read, numbered[history.Contents]{seq, batch})
-		f.heard(pageRows+seq, batch) // written while the page was read
+		read = append(read, numbered[history.Contents]{seq: seq, row: batch})
+		f.heard(numbered[history.Contents]{seq: pageRows+seq, row: batch}) // written while the page was read
 	}
 	c := &catchUp[history.Contents]{follower: f}
 	c.apply(read, pageRows+1)

@@ -54,7 +54,8 @@ type Tracker struct {
 	// Owned by the loop.
 	q        *queue.Queue
 	term     leader.Term
-	settling *queue.Settlement // that the queue is deciding about
+	settling *queue.Settlement          // that the queue is deciding about
+	late     map[*queue.Settlement]bool // of one request: those whose jobs had ended before
 	stories  stories
 	recorder recorder
 	watches  watches
@@ -67,7 +68,7 @@ func New(p Parts, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
 		Parts: p, name: q.Definition().Name, term: term, turns: make(chan struct{}, queriesAtATime),
-		q: q, ids: ids{tidied: time.Now()}, stories: newStories(), watches: newWatches(),
+		q: q, ids: ids{tidied: time.Now()}, stories: newStories(), watches: newWatches(), late: map[*queue.Settlement]bool{},
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	t.makeIndexes()

@@ -70,13 +70,13 @@ func TestNoticesNeverLeaveAGapInTheIndex(t *testing.T) {
 	f, row := &tracker.queued, queuedRow{line: "d.acme"}
 	f.next, f.round = 1, &round{over: make(chan struct{})}
 	for _, seq := range []uint64{1, 3, 5, 6} { // those of 2 and 4 are lost
-		f.heard(seq, row)
+		f.heard(numbered[queuedRow]{seq: seq, row: row})
 	}
-	f.extend([]numbered[queuedRow]{{1, row}, {2, row}, {3, row}}, 4)
+	f.extend([]numbered[queuedRow]{{seq: 1, row: row}, {seq: 2, row: row}, {seq: 3, row: row}}, 4)
 	if f.next != 4 {
 		t.Fatalf("complete below %d, want 4", f.next)
 	}
-	f.extend([]numbered[queuedRow]{{4, row}, {5, row}}, 6)
+	f.extend([]numbered[queuedRow]{{seq: 4, row: row}, {seq: 5, row: row}}, 6)
 	if f.next != 7 || tracker.queuedRows.Len() != 6 {
 		t.Errorf("%d rows below %d, want each of 6 once", tracker.queuedRows.Len(), f.next)
 	}

@@ -26,7 +26,7 @@ func (s *search) read(r ref) (*Found, error) {
 	case r.seq == 0:
 		job, err = s.entry(r.pos)
 	default:
-		job, err = s.fromHistory(r.seq)
+		job, err = s.fromHistory(r.seq, r.pos)
 	}
 	return ended(job), err
 }

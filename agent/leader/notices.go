@@ -1,0 +1,39 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// unbroken is for how long after a notice the stream is taken to be the same. No server restarts in less.
+const unbroken = 100 * time.Millisecond
+
+// notices follows the notices of new messages, and says when they cannot vouch for the stream.
+//
+// A stream that has lost its end gives sequences again. The evidence is the journal's newest mark, so that must not move past the old
+// end before the term has ended. The zero value has heard nothing.
+type notices struct {
+	last  journal.Mark
+	led   time.Time // when a notice last extended the known messages
+	doubt bool      // something may have gone unheard since the stream was last checked
+}
+
+// hear takes a notice, and reports whether it proves that sequences are given again. newest is the journal's mark.
+func (n *notices) hear(m, newest journal.Mark) (reused bool) {
+	before := n.last
+	n.last = m
+	switch {
+	case m.Seq <= before.Seq && !m.Is(before):
+		return true
+	case m.Seq < newest.Seq: // a read was faster, or it is another message: the notice of the newest one will tell
+		n.doubt = true
+	case m.Seq == newest.Seq:
+		n.doubt = false
+		return !m.Is(newest)
+	}
+	return false
+}
+
+// flowing reports whether notices come so steadily that a read may run ahead of them.
+func (n *notices) flowing(now time.Time) bool { return now.Sub(n.led) < unbroken }
