@@ -7,7 +7,6 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/schedules"
@@ -47,7 +46,11 @@ func (e engine) Delayed(ctx context.Context, queue string, most int) (*api.Delay
 
 func (e engine) CancelDelayed(ctx context.Context, queue, handle string) error {
 	def, _ := e.group.Definition(queue)
-	return delayError(queue, e.client.Delays.Cancel(ctx, def, handle, api.JobCancelled))
+	cancelled, err := e.client.CancelDelayed(ctx, def, handle)
+	if err == nil && !cancelled {
+		return &api.Error{Code: api.CodeUnknownHandle, Message: "queue " + queue + " has no delayed message with this handle: it is in the queue by now, or was cancelled; fairlead delayed list " + queue + " shows those that are left"}
+	}
+	return delayError(queue, err)
 }
 
 // delayError translates the broker's errors of calls about delayed messages.
@@ -55,10 +58,6 @@ func delayError(queue string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, delays.ErrDue):
-		return &api.Error{Code: api.CodeUnknownHandle, Message: "its time has come: it is in the queue, or about to be, and is delivered like any other"}
-	case errors.Is(err, delays.ErrUnknownHandle):
-		return &api.Error{Code: api.CodeUnknownHandle, Message: "queue " + queue + " has no delayed message with this handle: it is in the queue by now, or was cancelled; fairlead delayed list " + queue + " shows those that are left"}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the message may be cancelled; cancel it again to know"}
 	case errors.Is(err, wire.ErrStreamMissing):

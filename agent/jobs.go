@@ -46,7 +46,7 @@ func (e engine) cancelByReading(ctx context.Context, queue string, r api.CancelR
 	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
 	if p.Until == 0 {
 		def, _ := e.followed(queue)
-		done.Waiting, err = e.client.Delays.CancelAll(ctx, def, r)
+		done.Waiting, err = e.client.CancelAllDelayed(ctx, def, r)
 		if done.More = full(); err != nil || done.More {
 			return done, err
 		}

@@ -61,7 +61,7 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 	s.Seat = leader.Sit(loop, leader.Options{
 		Definition: q, Agent: a.settings().Agent.ID, Boot: a.client.Boot(), Watch: !a.settings().Coordination.Lead, World: w, Logger: a.log.Named("leader").With("queue", q.Name),
 		Track:     a.client.Tracking(loop, w.Parse),
-		NewLeader: func() { a.client.Jobs.Wake(q.Name) },
+		NewLeader: func() { a.client.NewLeader(q.Name) },
 		Holds:     map[string]string{starting: "this agent has not set the queue up yet"},
 		Revoked:   func(list []queue.Holding) { a.book.Lose(q.Name, list) },
 		Work:      func() { a.work(q.Name) },
@@ -135,7 +135,7 @@ func (a *Agent) control(name string) {
 	}
 }
 
-// upgradeNotice returns a warning if a feature of a queue waits for older agents, or its history cannot be written.
+// upgradeNotice returns a warning if a feature of a queue waits for older agents, its history cannot be written, or due jobs cannot enter it.
 func (a *Agent) upgradeNotice(queue string) []string {
 	if s := a.seat(queue); s != nil {
 		if notice := s.Position().Notice; notice != "" {

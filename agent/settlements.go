@@ -3,7 +3,6 @@ package agent
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
@@ -82,21 +81,12 @@ func (a *Agent) boundOutput(m *broker.Message, how *queue.Settlement) {
 }
 
 func (e engine) Finish(list []*broker.Message, how []queue.Settlement, done func([]api.Status)) {
-	e.client.ClearDelayed(list[0], func() { // the others were not delayed
-		e.settle(list, how, done)
-	})
+	e.settle(list, how, done)
 }
 
-// expirySlack is how long after its TTL a snoozed job comes back, so that it has expired by the leader's clock too.
-const expirySlack = time.Second
-
 func (e engine) Return(m *broker.Message, how queue.Settlement, done func(api.Status)) {
-	if how.Result == queue.Lost || how.Result == queue.Unused || how.Result == queue.TimedOut { // its app has not said so
+	if !how.Said && (how.Result == queue.Lost || how.Result == queue.Unused || how.Result == queue.TimedOut) {
 		how.By = e.client.Boot()
-	}
-	// A job expires only at its turn. Until then it would hold up its ordered key, and count as stored.
-	if left := time.Until(m.Expires); how.Result == queue.Snooze && !how.WholeKey && !m.Expires.IsZero() && left < how.Delay {
-		how.Delay = min(how.Delay, max(left, 0)+expirySlack)
 	}
 	e.logReturn(m, &how)
 	e.settle([]*broker.Message{m}, []queue.Settlement{how}, func(answers []api.Status) {

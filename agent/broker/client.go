@@ -76,6 +76,7 @@ type Client struct {
 	absent     sync.Map // queue -> time.Time since when nobody answers at its stream
 	replacing  turns
 	duplicates sync.Map // queue -> *duplicates
+	unled      sync.Map // queues for whose leader a delayed publish has waited in vain
 	shedding   sync.Map // queues whose history was just asked for room
 
 	life        context.Context // until Close
@@ -149,13 +150,13 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	c.Streams = streams.New(c.wire, c.names, c.log)
 	c.Streams.Expect(o.Queues)
 	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterAndWait}
-	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Warn: c.throttled.Warn}
+	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Ask: c.askRuling, Warn: c.throttled.Warn}
 	return c.initJobs()
 }
 
 // NewWorld returns the world of a queue's member that runs on a loop. def returns the definition in force. The world is to be closed.
 func (c *Client) NewWorld(name string, def func() config.Queue, loop *loop.Loop) (*world.World, error) {
-	return world.New(world.Parts{Wire: c.wire, Names: c.names, Streams: c.Streams, Dead: c.Dead, Log: c.throttled}, name, def, loop)
+	return world.New(world.Parts{Wire: c.wire, Names: c.names, Streams: c.Streams, Dead: c.Dead, Delays: c.Delays, Log: c.throttled}, name, def, loop)
 }
 
 // CheckAccess checks whether this agent could work with NATS; see [streams.Streams.Check].

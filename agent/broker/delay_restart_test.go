@@ -37,9 +37,7 @@ func TestDelaysSurviveAServerRestart(t *testing.T) {
 			time.Sleep(time.Until(away) + 100*time.Millisecond) // that is what is tested: it runs out meanwhile
 			s.start()
 			r.reconnected()
-			if err := r.Delays.Cancel(within(t), r.q, cancelled, "cancelled"); err != nil {
-				t.Error(err)
-			}
+			r.cancelDelayed(cancelled)
 			until(t, "both have come", func() bool { return r.stored() == 3 })
 			if early := time.Until(later); early > 0 {
 				t.Errorf("the last one came %v early", early)
@@ -54,27 +52,24 @@ func TestDelaysSurviveAServerRestart(t *testing.T) {
 	}
 }
 
-// An ack of a delayed message that comes while the server is away is carried out when that is back.
-func TestADelayedMessageIsClearedWhenTheServerIsBack(t *testing.T) {
+// The original of a job that has entered is removed after a restart of the server too, and is not copied again.
+func TestAnOriginalIsRemovedWhenTheServerIsBack(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	s := newOutside(t)
 	r := s.rig(arrivalOrder)
 	r.delayed(100*time.Millisecond, Publication{Level: 0, Data: []byte("due")})
 	r.due(1)
 	r.halfMove("due.>")
-	m := r.take(1)[0]
+	r.finish()
+	r.finished()
 	s.stop()
-	cleared := make(chan struct{})
-	r.ClearDelayed(m, func() { close(cleared) })
-	select {
-	case <-cleared:
-		t.Error("cleared without a server")
-	case <-time.After(6 * time.Second): // longer than a request has
-	}
 	s.start()
-	wait(t, cleared, "the end of its original")
-	if r.leftDelayed() != 0 {
-		t.Error("the original is still there")
+	r.reconnected()
+	r.mover()
+	until(t, "the original is gone", func() bool { return r.leftDelayed() == 0 })
+	r.delayed(100*time.Millisecond, Publication{Level: 0, Data: []byte("behind")})
+	if got := payloads(r.take(1)); got != "behind " {
+		t.Errorf("got %s", got)
 	}
 }
 
@@ -90,7 +85,8 @@ func TestDelaysWithoutTheirStream(t *testing.T) {
 	wantError(t, "publish", err, delays.ErrNoStream)
 	_, err = r.Delays.List(within(t), r.q, 10)
 	wantError(t, "list", err, wire.ErrStreamMissing)
-	wantError(t, "cancel", r.Delays.Cancel(within(t), r.q, names.NewHandle(time.Now().Add(time.Hour)), "cancelled"), wire.ErrStreamMissing)
+	_, err = r.CancelDelayed(within(t), r.q, names.NewHandle(time.Now().Add(time.Hour)))
+	wantError(t, "cancel", err, wire.ErrStreamMissing)
 	if counts, err := r.Delays.Counts(within(t), r.q); err != nil || len(counts) != 3 {
 		t.Errorf("%v, %v", counts, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
@@ -66,7 +67,14 @@ func (r *rig) due(n int) {
 }
 
 // leftDelayed counts the delayed messages, due ones included.
-func (r *rig) leftDelayed() int { return r.delayedUnder(">") }
+func (r *rig) leftDelayed() int { return r.delayedUnder("*.*.>") }
+
+func (r *rig) cancelDelayed(handle string) {
+	r.t.Helper()
+	if done, err := r.CancelDelayed(within(r.t), r.q, handle); !done || err != nil {
+		r.t.Fatalf("cancelled: %t, %v", done, err)
+	}
+}
 
 // A delayed message enters its queue as it was published, at its time, and not before.
 func TestADelayedMessageComesAsItWasPublished(t *testing.T) {
@@ -141,9 +149,7 @@ func TestADelayedIDIsStoredOncePerKey(t *testing.T) {
 		t.Errorf("%d are delayed", n)
 	}
 	// The first is cancelled: its id is free again.
-	if err := r.Delays.Cancel(within(t), r.q, first, "cancelled"); err != nil {
-		t.Fatal(err)
-	}
+	r.cancelDelayed(first)
 	again, err = r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "1", At: time.Now().Add(time.Hour)})
 	if err != nil || again.Duplicate || again.Delayed == "" || again.Delayed == first {
 		t.Errorf("after the cancel: %+v, %v", again, err)
@@ -229,6 +235,10 @@ func (r *rig) halfMove(filter string) {
 	if err != nil || s == nil {
 		r.t.Fatal(s, err)
 	}
+	job, _ := r.Delays.Job(r.q.Name, s)
+	if ruling, err := r.askRuling(within(r.t), r.q.Name, leader.Delays{Due: []queue.DelayedJob{job}}); err != nil || !ruling.Enter[0] {
+		r.t.Fatal(ruling, err)
+	}
 	d, _ := names.ParseDelayed(strings.TrimPrefix(s.Subject, "fl.delay.orders."))
 	h := nats.Header{headers.MsgID: {"=delayed:" + d.Handle}, headers.Delayed: {d.Handle}}
 	m := &nats.Msg{Subject: "fl.q.orders." + d.Class + "." + d.Token, Header: h, Data: s.Data}
@@ -237,8 +247,7 @@ func (r *rig) halfMove(filter string) {
 	}
 }
 
-// A mover that died between the two halves of a move leaves one copy: found by its id inside the dedup window, and by a look
-// through the queue when that is over.
+// A mover that died between the two halves of a move leaves one copy: the leader knows of it, also when the dedup window is over.
 func TestAMoverDiesBetweenCopyAndDelete(t *testing.T) {
 	for _, window := range []time.Duration{2 * time.Minute, 100 * time.Millisecond} {
 		t.Run(window.String(), func(t *testing.T) {
@@ -257,24 +266,17 @@ func TestAMoverDiesBetweenCopyAndDelete(t *testing.T) {
 	}
 }
 
-// The same when the copy was handed out and finished before the next mover came: it is finished only after its original was
-// deleted.
-func TestACopyIsFinishedAfterItsOriginal(t *testing.T) {
+// The same when the copy was handed out and finished before the next mover came.
+func TestACopyIsFinishedBeforeItsOriginalIsRemoved(t *testing.T) {
 	r := newRig(t, func(q *config.Queue) { arrivalOrder(q); q.DedupWindow = 100 * time.Millisecond })
 	r.delayed(150*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
 	r.due(1)
 	r.halfMove("due.>")
-	m := r.take(1)[0]
-	cleared := make(chan struct{})
-	r.ClearDelayed(m, func() { close(cleared) }) // as the agent does first
-	wait(t, cleared, "the end of its original")
-	r.settle(m, queue.Ack, "")
+	r.finish()
 	until(t, "it has been removed", func() bool { return r.stored() == 0 })
-	if r.leftDelayed() != 0 {
-		t.Error("the original is still there")
-	}
 	time.Sleep(200 * time.Millisecond) // the window is over
 	r.mover()
+	until(t, "the original is gone", func() bool { return r.leftDelayed() == 0 })
 	r.delayed(500*time.Millisecond, Publication{Level: 0, Data: []byte("behind")})
 	if got := payloads(r.take(1)); got != "behind " || r.stored() != 1 {
 		t.Errorf("got %s, %d are stored", got, r.stored())

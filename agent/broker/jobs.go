@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/finder"
 	"github.com/fairlead/fairlead/agent/internal/tracker"
@@ -39,11 +38,6 @@ func (c *Client) initJobs() error {
 			c.Jobs.Wake("")
 		}
 	})
-	c.Delays.Ended = func(queue string, jobs []api.Job) {
-		if err := c.report(queue, tracker.Query{Ended: jobs}); err != nil {
-			c.throttled.Warn("the queue's leader was not told that delayed jobs have ended: a history will lack them", "queue", queue, "error", err)
-		}
-	}
 	return nil
 }
 
@@ -67,7 +61,7 @@ func (c *Client) report(queue string, q tracker.Query) error {
 	return err
 }
 
-// shedHistory has a queue's history, if it has one, give up room after a full store has refused a job. It does not block.
+// shedHistory has a queue's history and its ballast give up room after a full store has refused a job. It does not block.
 func (c *Client) shedHistory(queue string) {
 	if _, busy := c.shedding.LoadOrStore(queue, true); busy {
 		return

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -37,8 +36,6 @@ type Message struct {
 	Take uint64
 	// Tenure is the one that the message was taken in; nil for a queue that needs none.
 	Tenure *Tenure
-
-	line string // its subject behind the queue's prefix
 }
 
 // Taken converts a message that a queue's leader handed out to this agent into one for apps.
@@ -50,7 +47,7 @@ func (c *Client) Taken(name string, t *queue.Taken, take uint64, asked time.Time
 	}
 	return &Message{
 		Queue: name, Seq: t.Seq, Level: t.Level, Key: t.Key, Fields: f, Data: stored.Data, EnqueuedAt: t.Stored, Asked: asked, Expires: t.Expires,
-		Attempt: t.Attempt, Snoozes: t.Snoozes, Boot: c.boot, Take: take, Tenure: tenure, line: t.Line,
+		Attempt: t.Attempt, Snoozes: t.Snoozes, Boot: c.boot, Take: take, Tenure: tenure,
 	}
 }
 
@@ -90,22 +87,4 @@ func Referred(boot, reference string) (*Message, bool) {
 	seq, _ := strconv.ParseUint(parts[2], 36, 64)
 	m := &Message{Queue: parts[3], Seq: seq, Boot: boot, Take: take, Fields: headers.Fields{Headers: map[string]string{}}, Attempt: 1}
 	return m, string(m.AppendReference(nil)) == reference // else something in it was no number, or not written as here
-}
-
-// clearAgain is the pause before JetStream is asked again to remove a delayed message.
-const clearAgain = time.Second
-
-// ClearDelayed makes sure that nothing is left among the delayed messages of one that is about to be finished, and calls done then, however
-// long that takes: its app has said what became of it. See [delays.Delays.Clear].
-func (c *Client) ClearDelayed(m *Message, done func()) {
-	if m.Delayed == "" {
-		done()
-		return
-	}
-	go func() {
-		for c.Delays.Clear(context.Background(), m.Queue, m.line, m.Delayed) != nil && !c.wire.NC.IsClosed() {
-			time.Sleep(clearAgain)
-		}
-		done()
-	}()
 }

@@ -104,13 +104,11 @@ func (c *Client) mayCome(queue string) bool {
 // store stores a message in its queue, or, when it is to come later, among the delayed ones.
 func (c *Client) store(q *config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
 	if at.After(now) {
-		c.Delays.Store(*q, m, at, func(handle string, level int, duplicate bool, err error) {
+		c.storeDelayed(q, m, at, now, func(r Receipt, err error) {
 			if err != nil {
 				c.refused(q.Name, err)
-				done(Receipt{}, err)
-				return
 			}
-			done(Receipt{Delayed: handle, Level: level, Duplicate: duplicate}, nil)
+			done(r, err)
 		})
 		return
 	}

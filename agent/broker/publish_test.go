@@ -270,6 +270,7 @@ func TestAWriteIsRepeatedInsideTheDedupWindow(t *testing.T) {
 		t.Run(fmt.Sprint(tt.window, tt.later), func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, func(q *config.Queue) { q.DedupWindow = tt.window })
+			r.delayed(time.Hour, Publication{}) // the first one also stores ballast
 			for _, stream := range []string{r.names.Stream(r.q.Name), r.names.DelayStream(r.q.Name)} {
 				r.editStream(stream, func(c *jetstream.StreamConfig) { c.NoAck, c.RePublish = true, nil })
 			}

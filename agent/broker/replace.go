@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +21,8 @@ import (
 // replace stores a message that takes the place of the one that waits under its id.
 //
 // The message says so in a header, so that the queue's leader finishes the other one although this agent may die. The publisher is
-// answered when the leader has done it. Without a leader the next one does, before it hands out anything.
+// answered when the leader has done it. Without a leader the next one does, before it hands out anything; but it does not look among the
+// delayed messages, so the outcome of a delayed version is then unknown.
 func (c *Client) replace(ctx context.Context, q config.Queue, p Publication) (Receipt, error) {
 	key, err := names.EncodeKey(p.Key)
 	if err != nil {
@@ -56,15 +58,22 @@ func (c *Client) replaceWith(ctx context.Context, q config.Queue, p Publication,
 		return receipt, err
 	}
 	r.Seq, r.Handle = receipt.Seq, receipt.Delayed
-	if done, err := c.Lead(ctx, q.Name, leader.Do{Replace: r}); err == nil && done.Replaced != "" {
-		_ = c.Delays.CancelOf(ctx, q, token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
+	switch done, err := c.Lead(ctx, q.Name, leader.Do{Replace: r}); {
+	case err != nil && r.Handle != "":
+		return Receipt{}, fmt.Errorf("%w: the job is stored, but no leader has replaced the older ones yet", wire.ErrOutcomeUnknown)
+	case err == nil && done.Replaced != "":
+		_, _ = c.canceller().Cancel(ctx, q, token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
 	}
 	return receipt, nil
 }
 
 // storeNewest stores a message with what it replaces. again is true when another one has its id.
 func (c *Client) storeNewest(q config.Queue, p Publication, r *queue.Replacement, since time.Time, again bool) (Receipt, error) {
-	if latest := since.Add(p.Within); p.Within > 0 && latest.After(r.Since) && p.At.After(latest) {
+	latest := since.Add(p.Within)
+	if !latest.After(r.Since) { // the first one's time is over, or this is the first
+		latest = r.Since.Add(p.Within)
+	}
+	if p.Within > 0 && p.At.After(latest) {
 		p.At = latest
 	}
 	m, err := c.message(&q, p, r.Since)
@@ -88,7 +97,7 @@ func (c *Client) first(ctx context.Context, q config.Queue, token string, r Rece
 			n = *a.Newest
 		}
 	case r.Delayed != "":
-		s, _ := c.wire.Read(ctx, c.names.DelayStream(q.Name), wire.Look{Seq: 1, Filter: c.names.DelayPrefix(q.Name) + "*.*." + token + "." + r.Delayed})
+		s, _ := c.Delays.Next(ctx, q.Name, token, r.Delayed, 1)
 		if s != nil {
 			n = journal.Newest{Handle: r.Delayed, Since: s.Time}
 		}

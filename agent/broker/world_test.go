@@ -30,7 +30,7 @@ func (r *rig) sit(boot string) *seated {
 		panic(err)
 	}
 	s.Seat = leader.Sit(loop, leader.Options{
-		Definition: def, Agent: boot, Boot: boot, World: w, Logger: hclog.NewNullLogger(),
+		Definition: def, Agent: boot, Boot: boot, World: w, Logger: hclog.NewNullLogger(), Track: r.Tracking(loop, w.Parse),
 		Work: func() {
 			select {
 			case s.work <- struct{}{}:

@@ -41,6 +41,7 @@ func (b *Book) giveBackLocked(backs []giveBack) {
 	})
 	b.loops.Go(func() {
 		for _, back := range backs {
+			back.how.Said = back.said && back.result == TimedOut
 			b.leaders.Return(back.m, back.how, func(st api.Status) { b.gaveBack(back, st) })
 		}
 	})

@@ -188,7 +188,7 @@ func (a ack) goesWith(o ack) bool {
 	return a.owner == o.owner && a.m.Queue == o.m.Queue && !a.alone() && !o.alone()
 }
 
-func (a ack) alone() bool { return a.m.Delayed != "" || a.said.output != "" }
+func (a ack) alone() bool { return a.said.output != "" }
 
 // finish has the leader end deliveries of one queue and one owner.
 func (b *Book) finish(acks []ack) {

@@ -208,8 +208,7 @@ func TestSettleGivesUpWithItsContext(t *testing.T) {
 	})
 }
 
-// The acks of a list go to each queue's leader together, as far as one request holds them and one owner has their slots. That of a message
-// that was delayed goes alone.
+// The acks of a list go to each queue's leader together, as far as one request holds them and one owner has their slots.
 func TestAcksOfAListGoTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeBroker{manual: true}
@@ -230,7 +229,7 @@ func TestAcksOfAListGoTogether(t *testing.T) {
 		for before := 0; f.finish(); before = o.slots() + other.slots() {
 			together = append(together, o.slots()+other.slots()-before)
 		}
-		if !slices.Equal(together, []int{leader.MaxSettle, 1, 1, 1, 1, 1}) || o.slots() != leader.MaxSettle+2 || other.slots() != 3 {
+		if !slices.Equal(together, []int{leader.MaxSettle, 1, 1, 3}) || o.slots() != leader.MaxSettle+2 || other.slots() != 3 {
 			t.Errorf("%v acks went together; %d and %d slots are free", together, o.slots(), other.slots())
 		}
 	})

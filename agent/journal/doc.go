@@ -16,6 +16,7 @@
 //	plan    a message named the plan that its tenant has from then on
 //	newest  a message is the newest of its id: it replaces those that wait
 //	stale   a message has a newer version: it is handed out once at most
+//	delayed a delayed job holds its id, may enter the queue, has entered it, has ended, or was removed
 //	begin   all messages of a level before this one were handed out: the next leader need not read them
 //	use     what a tenant or the queue has spent of its rate and budget; snoozes and crashes
 //	revoke  a delivery that is about to be cancelled keeps its slot

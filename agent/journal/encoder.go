@@ -28,6 +28,7 @@ type Encoder struct {
 	plans    *frozen[string, Named]
 	newest   *frozen[string, Newest]
 	accounts *frozen[string, Account]
+	delayed  *frozen[string, Delayed]
 
 	steps  []step
 	text   []byte // encoded, and not yet returned
@@ -91,6 +92,8 @@ func (e *Encoder) preserve(op *Op) {
 		e.plans.preserve(op.Line)
 	case Replace:
 		e.newest.preserve(op.Line)
+	case Delay:
+		e.delayed.preserve(op.Line)
 	case Use:
 		e.accounts.preserve(op.Line)
 	case Revoke, Release:
@@ -104,11 +107,13 @@ func (e *Encoder) preserve(op *Op) {
 func newEncoder(s *State) *Encoder {
 	e := &Encoder{
 		state: s, out: freeze(s.Out), back: freeze(s.Back), revoked: freeze(s.Ledger.Revoked),
-		plans: freeze(s.Plans), newest: freeze(s.Newest), accounts: freeze(s.Ledger.Tenants),
+		plans: freeze(s.Plans), newest: freeze(s.Newest), accounts: freeze(s.Ledger.Tenants), delayed: freeze(s.Delayed),
 	}
 	e.open(s.smallFields())
 	finished, ids := s.Finished.clone(), s.IDs.Clone()
-	obsolete := func(n Newest) bool { return n.Seq > 0 && finished.Has(n.Seq) && !ids.Withdrawn.Has(n.Seq) } // nothing is left to replace
+	obsolete := func(n Newest) bool { // nothing is left to replace
+		return n.Seq > 0 && finished.Has(n.Seq) && !ids.Withdrawn.Has(n.Seq) && n.Sweep == nil
+	}
 	e.steps = []step{
 		e.finished(finished.runs()),
 		table(e, `,"out":[`, ']', e.out, nil, func(seq uint64, r Running) { e.value(outBodyOf(seq, r)) }),
@@ -116,6 +121,7 @@ func newEncoder(s *State) *Encoder {
 		e.remains(&s.Remains),
 		object(e, `,"plans":{`, e.plans, nil),
 		object(e, `,"newest":{`, e.newest, obsolete),
+		object(e, `,"delayed":{`, e.delayed, nil),
 	}
 	if !s.Ledger.IsZero() {
 		e.ledger(s.Ledger)

@@ -20,6 +20,7 @@ const (
 	Use
 	Revoke
 	Release
+	Delay
 )
 
 // Why a message is finished.
@@ -47,7 +48,7 @@ type Op struct {
 	Seq uint64
 	// Line is the message's subject behind the queue's prefix: its level and its key, such as "p0.acme". A Done needs it only for
 	// a message that nobody had. Of a Clean it limits Seq to subjects that it covers; "" is all. Of a Begin it is such a filter, of a Plan
-	// the tenant's key, of a Replace the tenant and the id.
+	// the tenant's key, of a Replace the tenant and the id, of a Delay the handle.
 	Line string
 	Delivery
 	// Origin is the delivery that the message's token names, where another run of an agent speaks for it since: Out.
@@ -62,6 +63,8 @@ type Op struct {
 	Terms   Terms     // Out
 	Past    Past      // Back
 	Usage   *Usage    // Use; Line is the tenant's key
+	Delayed *Delayed  // Delay; nil forgets the job
+	At      Instant   // Out, Back: when the message expires, if that is news. Plan: when it was published
 	// Plain is true when a message is known to have no id of its publisher's. It is not written: after a recovery every message
 	// may have one.
 	Plain bool
@@ -69,7 +72,7 @@ type Op struct {
 
 // Upper bounds of encoded sizes, in bytes.
 const (
-	fixedBytes  = 200 // the names, numbers and times of an operation, or of a Newest
+	fixedBytes  = 200 // the names, numbers and times of an operation, of a Delayed, or of half a Newest
 	seqBytes    = 21
 	escapeBytes = 6
 )
@@ -78,7 +81,13 @@ const (
 func (op *Op) Size() int {
 	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot) + seqBytes*len(op.Seqs) + op.isolationSize()
 	if n := op.Newest; n != nil {
-		size += fixedBytes + textSize(n.Line, n.Handle, n.Kept)
+		size += 2*fixedBytes + textSize(n.Line, n.Handle, n.Kept)
+	}
+	if d := op.Delayed; d != nil {
+		size += fixedBytes + textSize(d.Line, d.ID, d.Why)
+	}
+	if op.At != 0 {
+		size += 2 * seqBytes
 	}
 	return size
 }

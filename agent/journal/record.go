@@ -129,7 +129,7 @@ func appendGroup(b []byte, ops []Op) []byte {
 	switch op.Kind {
 	case Out:
 		b = appendSeqs(append(b, `{"out":[`...), ops)
-		b = appendLines(b, ops)
+		b = appendExpiries(appendLines(b, ops), ops)
 		b = appendString(append(b, `,"to":`...), op.Boot)
 		b = appendNumber(b, "take", op.Take)
 		if op.Fence > 0 {
@@ -159,6 +159,7 @@ func appendGroup(b []byte, ops []Op) []byte {
 		if op.Final != "" {
 			b = appendString(append(b, `,"final":`...), op.Final)
 		}
+		b = appendAt(b, op)
 	case Fence:
 		b = strconv.AppendUint(append(b, `{"fence":`...), op.Fence, 10)
 	case Cut:
@@ -177,11 +178,13 @@ func appendGroup(b []byte, ops []Op) []byte {
 	case Plan:
 		b = appendString(append(b, `{"plan":`...), op.Why)
 		b = appendString(append(b, `,"key":`...), op.Line)
-		b = appendNumber(b, "seq", op.Seq)
+		b = appendAt(appendNumber(b, "seq", op.Seq), op)
 	case Replace:
 		newest, _ := json.Marshal(op.Newest) // cannot fail: numbers, strings and a time
 		b = append(append(b, `{"newest":`...), newest...)
 		b = appendString(append(b, `,"id":`...), op.Line)
+	case Delay:
+		b = appendDelay(b, op)
 	case Stale:
 		b = strconv.AppendUint(append(b, `{"stale":`...), op.Seq, 10)
 	case Begin:
@@ -224,6 +227,30 @@ func appendLines(b []byte, ops []Op) []byte {
 		b = strconv.AppendInt(b, int64(ops[i].Attempt), 10)
 	}
 	return append(b, ']')
+}
+
+// appendExpiries writes when messages that were handed out expire, unless none does.
+func appendExpiries(b []byte, ops []Op) []byte {
+	some := false
+	for i := range ops {
+		some = some || ops[i].At != 0
+	}
+	if !some {
+		return b
+	}
+	b = append(b, `,"expire":[`...)
+	for i := range ops {
+		b = append(strconv.AppendInt(b, int64(ops[i].At), 10), ',')
+	}
+	b[len(b)-1] = ']'
+	return b
+}
+
+func appendAt(b []byte, op *Op) []byte {
+	if op.At == 0 {
+		return b
+	}
+	return appendNumber(b, "at", uint64(op.At))
 }
 
 func appendNumber(b []byte, name string, n uint64) []byte {
@@ -277,6 +304,10 @@ type group struct {
 	Use      *Usage     `json:"use"`
 	Revoke   uint64     `json:"revoke"`
 	Release  uint64     `json:"release"`
+	Expire   []Instant  `json:"expire"`
+	At       Instant    `json:"at"`
+	Delayed  string     `json:"delayed"`
+	Is       *Delayed   `json:"is"`
 	Terms
 	Past
 }
@@ -339,6 +370,9 @@ func (g *group) ops(list []Op) []Op {
 			if i < len(g.Attempts) {
 				op.Attempt = g.Attempts[i]
 			}
+			if i < len(g.Expire) {
+				op.At = g.Expire[i]
+			}
 			list = append(list, op)
 		}
 	case g.Acked != nil:
@@ -350,7 +384,7 @@ func (g *group) ops(list []Op) []Op {
 			list = append(list, Op{Kind: Done, Seq: seq, Why: g.Why, Line: g.Line})
 		}
 	case g.Back > 0:
-		list = append(list, Op{Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final, Past: g.Past})
+		list = append(list, Op{Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final, Past: g.Past, At: g.At})
 	case g.Clean != nil:
 		list = append(list, Op{Kind: Clean, Seq: g.Clean.Below, Line: g.Clean.Line, Seqs: g.Clean.Seqs})
 	case g.Cut > 0:
@@ -358,7 +392,9 @@ func (g *group) ops(list []Op) []Op {
 	case g.Fence > 0:
 		list = append(list, Op{Kind: Fence, Fence: g.Fence})
 	case g.Plan != "":
-		list = append(list, Op{Kind: Plan, Seq: g.Seq, Line: g.Key, Why: g.Plan})
+		list = append(list, Op{Kind: Plan, Seq: g.Seq, Line: g.Key, Why: g.Plan, At: g.At})
+	case g.Delayed != "":
+		list = append(list, Op{Kind: Delay, Line: g.Delayed, Delayed: g.Is})
 	case g.Newest != nil:
 		list = append(list, Op{Kind: Replace, Line: g.ID, Newest: g.Newest})
 	case g.Use != nil:

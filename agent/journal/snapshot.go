@@ -31,6 +31,8 @@ type snapshot struct {
 	Stale    []uint64            `json:"stale,omitempty"`
 	Ledger   Ledger              `json:"ledger,omitzero"`
 	IDs      IDs                 `json:"ids,omitzero"`
+	Delayed  map[string]Delayed  `json:"delayed,omitempty"`
+	Unsure   Instant             `json:"unsure,omitempty"`
 }
 
 type outBody struct {
@@ -44,6 +46,7 @@ type outBody struct {
 	ForTake uint64 `json:"for_take,omitempty"`
 	Terms
 	Past
+	Expires Instant `json:"expires,omitempty"`
 }
 
 type backBody struct {
@@ -56,6 +59,7 @@ type backBody struct {
 	Why     string    `json:"why,omitempty"`
 	Final   string    `json:"final,omitempty"`
 	Past
+	Expires Instant `json:"expires,omitempty"`
 }
 
 type byBody struct {
@@ -101,7 +105,7 @@ func Split(state []byte, size int) (parts [][]byte) {
 
 // smallFields returns the fields of a snapshot that are encoded at once.
 func (s *State) smallFields() *snapshot {
-	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
+	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Unsure: s.Unsure}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}
@@ -115,11 +119,11 @@ func (s *State) smallFields() *snapshot {
 }
 
 func outBodyOf(seq uint64, r Running) *outBody {
-	return &outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past}
+	return &outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past, r.Expires}
 }
 
 func backBodyOf(seq uint64, b Returned) *backBody {
-	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past}
+	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past, b.Expires}
 }
 
 // read decodes a snapshot from its parts. The list of returned messages can have tens of megabytes, so its entries go straight into
@@ -152,7 +156,7 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 		return err
 	}
 	b.Line, b.From, b.Why = shared(b.Line), shared(b.From), shared(b.Why)
-	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past}
+	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past, Expires: b.Expires}
 	return nil
 }
 
@@ -187,7 +191,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	}
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {
-		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past}
+		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past, Expires: o.Expires}
 	}
 	for line, seqs := range j.Remains { // each by itself
 		at := uint64(0)
@@ -200,7 +204,8 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Cleaning = Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs}
 	}
 	s.Ledger = j.Ledger
-	s.IDs = j.IDs
+	s.IDs, s.Unsure = j.IDs, j.Unsure
+	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
 	if j.Plans != nil {
 		s.Plans = j.Plans

@@ -24,6 +24,7 @@ type Running struct {
 	Plain    bool // see Op
 	Terms    Terms
 	Past     Past
+	Expires  Instant // 0: never, or unknown
 }
 
 // Token is the delivery that the message's token names.
@@ -44,6 +45,7 @@ type Returned struct {
 	Final   string // why it is given up; "" when it is not
 	Plain   bool   // see Op
 	Past    Past
+	Expires Instant // 0: never, or unknown
 }
 
 // Mark names a message by its sequence and by when it was stored: a server that lost the end of a stream gives a sequence
@@ -58,8 +60,9 @@ func (m Mark) Is(o Mark) bool { return m.Seq == o.Seq && m.At.Equal(o.At) }
 
 // Named is a tenant's plan, and the message that names it.
 type Named struct {
-	Plan string `json:"plan"`
-	Seq  uint64 `json:"seq"`
+	Plan string  `json:"plan"`
+	Seq  uint64  `json:"seq"`
+	At   Instant `json:"at,omitempty"` // when it was published; 0: unknown
 }
 
 // Newest is the newest message of an id whose publishers want it to replace the one that waits.
@@ -73,6 +76,9 @@ type Newest struct {
 	// Freed is set when a job was withdrawn that JetStream does not know by the id: a delayed version, or a retried dead letter.
 	// Finished messages up to this sequence no longer hold the id. Older agents ignore it.
 	Freed uint64 `json:"freed,omitempty"`
+	// Published is when the message itself was, and Sweep what it has yet to replace. Older agents ignore both.
+	Published Instant `json:"published,omitempty"`
+	Sweep     *Sweep  `json:"sweep,omitempty"`
 }
 
 // Name tells messages of an id apart, from their publishing to their end.
@@ -90,10 +96,13 @@ type State struct {
 	Remains  Remains
 	Begins   map[string]uint64 // by filter: all of its messages before that are finished, in Out, or in Back
 	Fence    uint64
-	Seen     Mark              // the newest message that is known
-	Plans    map[string]Named  // by tenant
-	Newest   map[string]Newest // by tenant and id
-	Stale    map[uint64]bool   // unfinished messages that are not to be handed out again: a newer one of their id is there
+	Seen     Mark               // the newest message that is known
+	Plans    map[string]Named   // by tenant
+	Newest   map[string]Newest  // by tenant and id
+	Stale    map[uint64]bool    // unfinished messages that are not to be handed out again: a newer one of their id is there
+	Delayed  map[string]Delayed // by handle
+	// Unsure is until when an id may be free although no entry of Delayed says so, because there were too many. Only snapshots carry it.
+	Unsure Instant
 	// Cleaning is the last removal that was decided. It may not have been carried out when its leader stopped.
 	Cleaning Op
 	Ledger   Ledger
@@ -115,7 +124,10 @@ type finisher struct {
 
 // NewState returns the state of an empty journal.
 func NewState() *State {
-	return &State{Out: map[uint64]Running{}, Back: map[uint64]Returned{}, Begins: map[string]uint64{}, Plans: map[string]Named{}, Newest: map[string]Newest{}, Stale: map[uint64]bool{}, by: map[uint64]finisher{}}
+	return &State{
+		Out: map[uint64]Running{}, Back: map[uint64]Returned{}, Begins: map[string]uint64{}, Plans: map[string]Named{},
+		Newest: map[string]Newest{}, Stale: map[uint64]bool{}, Delayed: map[string]Delayed{}, by: map[uint64]finisher{},
+	}
 }
 
 // Apply carries out one operation.
@@ -126,11 +138,11 @@ func (s *State) Apply(op *Op) {
 	switch op.Kind {
 	case Out:
 		if !s.Finished.Has(op.Seq) {
-			past := s.Back[op.Seq].Past
+			past, expires := s.Back[op.Seq].Past, op.At
 			if op.Origin.Boot != "" {
-				past = s.Out[op.Seq].Past
+				past, expires = s.Out[op.Seq].Past, s.Out[op.Seq].Expires
 			}
-			s.Out[op.Seq] = Running{op.Line, op.Delivery, op.Origin, op.Attempt, op.Fence, op.Plain, op.Terms, past}
+			s.Out[op.Seq] = Running{op.Line, op.Delivery, op.Origin, op.Attempt, op.Fence, op.Plain, op.Terms, past, expires}
 			delete(s.Back, op.Seq)
 		}
 	case Done:
@@ -145,11 +157,13 @@ func (s *State) Apply(op *Op) {
 			line = r.Line
 			delete(s.Out, op.Seq)
 		} else {
-			r.Delivery = s.Back[op.Seq].From // it is put off again without another delivery
+			r.Delivery, r.Expires = s.Back[op.Seq].From, s.Back[op.Seq].Expires // it is put off again without another delivery
 		}
-		s.Back[op.Seq] = Returned{shared(line), r.Token(), op.Attempt, op.Until, shared(op.Why), op.Final, r.Plain || op.Plain, op.Past}
+		s.Back[op.Seq] = Returned{shared(line), r.Token(), op.Attempt, op.Until, shared(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)}
 	case Use, Revoke, Release:
 		s.applyIsolation(op)
+	case Delay:
+		s.applyDelay(op)
 	case Fence:
 		s.Fence = max(s.Fence, op.Fence)
 	case Clean:
@@ -157,7 +171,7 @@ func (s *State) Apply(op *Op) {
 	case Cut:
 		s.cut(op.Seq)
 	case Plan:
-		s.Plans[op.Line] = Named{op.Why, op.Seq}
+		s.Plans[op.Line] = Named{op.Why, op.Seq, op.At}
 		forget(s.Plans, func(p Named) uint64 { return p.Seq })
 	case Replace:
 		s.Newest[op.Line] = *op.Newest
@@ -262,6 +276,7 @@ func Covers(filter, line string) bool {
 func (s *State) cut(seq uint64) {
 	s.Finished.Cut(seq)
 	s.IDs.cut(seq)
+	s.cutDelayed(seq)
 	s.Seen.Seq = min(s.Seen.Seq, seq-1)
 	s.Cleaning.Seq = min(s.Cleaning.Seq, seq)
 	s.Cleaning.Seqs = slices.DeleteFunc(slices.Clone(s.Cleaning.Seqs), func(q uint64) bool { return q >= seq })
@@ -285,7 +300,7 @@ func (s *State) cut(seq uint64) {
 		}
 	}
 	for key, p := range s.Plans {
-		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1)}
+		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1), p.At}
 	}
 	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return max(n.Seq, n.Freed) >= seq })
 	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })

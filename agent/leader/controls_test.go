@@ -27,6 +27,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		{"by", ruleBy, 23, func(*weather) {}},
 		{"backoff", ruleBackoff, 7, func(w *weather) { w.ban = true }},
 		{"room", ruleRoom, 0, func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
+		{"entry", ruleEntry, 301, func(w *weather) { mixed(w); w.only, w.busy = "crash", 0.5 }},
 		{"trim", ruleTrim, 0, func(w *weather) { w.power, w.only, w.messages = true, "server", 6 }},
 	} {
 		t.Run(x.name, func(t *testing.T) {

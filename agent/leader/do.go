@@ -26,27 +26,28 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 		l.tracked().Ask(d.Jobs, func(result []byte) { reply(l.answer(Answer{Jobs: result})) })
 	case d.Standings != nil:
 		l.standings(d.Standings, reply)
+	case d.Delays != nil:
+		l.delays(d.Delays, reply)
 	case d.Plan != nil: // after all that can be Optional
 		reply(l.answer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	case d.Peek != nil:
 		l.peek(d.Peek, 0, nil, reply)
 	case d.Newest != nil:
-		newest := l.q.Newest(*d.Newest)
+		newest := l.q.IDs(l.w.Now()).Newest(*d.Newest)
 		reply(l.answer(Answer{Newest: &newest}))
 	case d.Where > 0:
 		l.readOne(d.Where, func(m *queue.Message) {
 			var found journal.Newest
 			if m != nil && m.Replaces != nil {
 				found = m.Replaces.Newest
+				found.Seq, found.Line, found.Handle = m.Seq, m.Line, m.Delayed
 			} else if m != nil {
 				found = journal.Newest{Seq: m.Seq, Line: m.Line, Since: m.Stored}
 			}
 			reply(l.answer(Answer{Newest: &found}))
 		})
 	case d.Replace != nil:
-		l.newer = append(l.newer, replacing{d.Replace, func(handle string) {
-			l.commit(func() { reply(l.answer(Answer{Replaced: handle})) })
-		}})
+		l.newer = append(l.newer, replacing{d.Replace, reply})
 	case d.Purge != nil:
 		l.purge(d.Purge, reply)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Peer is what a member says about its agent in each beat. Older agents say nothing, which reads as "may lead, and knows no feature".
 type Peer struct {
-	Features []string `json:"features,omitempty"` // of the journal, that it understands
+	Features []string `json:"features,omitempty"` // that it understands: see abilities
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
 	Willing  bool     `json:"willing,omitempty"`  // it would take the queue over now
 	Leads    int      `json:"leads,omitempty"`    // how many queues it leads
@@ -78,6 +78,16 @@ func (f *fleet) lacks(boot, feature string) bool {
 	return p != nil && !slices.Contains(p.Features, feature)
 }
 
+// outdated reports whether any member, also one that never leads, lacks a feature.
+func (f *fleet) outdated(feature string) bool {
+	for boot := range f.peers { // any of them
+		if f.lacks(boot, feature) {
+			return true
+		}
+	}
+	return false
+}
+
 // silentBeats is after how many missed beats a member no longer counts as part of the fleet.
 const silentBeats = 5
 
@@ -121,8 +131,8 @@ func (l *leader) beat(r *Request, reply func(*Answer), nudge func()) {
 
 // pushRevocations has the holders of revoked jobs beat at once. The answer to a beat names them, and waits for the journal, so a lost
 // or repeated nudge does no harm.
-func (l *leader) pushRevocations() {
-	for _, r := range l.q.Revocations() {
+func (l *leader) pushRevocations(list []queue.Revocation) {
+	for _, r := range list {
 		if p := l.fleet.peers[r.Boot]; p != nil && p.nudge != nil {
 			l.w.Soon(p.nudge)
 			p.nudge = nil

@@ -1,9 +1,12 @@
 package leader
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -22,9 +25,13 @@ type Tracker interface {
 	Secure(list []queue.Settlement, statuses []queue.Status, answer func()) func()
 	// Before calls proceed when the journal may write what was decided so far, within half a second.
 	Before(proceed func())
+	// DelayedEnded records the end of a delayed job, and calls then when the history has it or is in trouble.
+	DelayedEnded(r delayed.Removal, then func())
+	// WhenSwept calls then when the newest version of an id has replaced all older jobs, within [ids.SweepPatience].
+	WhenSwept(id string, then func())
 	// Ask answers a query. Both are opaque to the leader.
 	Ask(query []byte, reply func(result []byte))
-	// Warning returns a sentence for status while the history cannot be written, or "".
+	// Warning returns a sentence for status while the history cannot be written or due jobs cannot enter, or "".
 	Warning() string
 	// Stop ends the tracker with the term.
 	Stop()
@@ -34,10 +41,11 @@ type Tracker interface {
 type Term struct {
 	Number int64
 	Queue  *queue.Queue
-	// Commit writes the queue's decisions into the journal, and calls then when all so far are confirmed.
+	// Commit writes the queue's decisions into the journal, and calls then when all so far are confirmed. If they end delayed jobs,
+	// it also waits briefly for their removal.
 	Commit func(then func())
-	// Saw must be called for a message that the tracker has read, before it decides about it.
-	Saw func(m *queue.Message)
+	// Mixed reports whether some agents may be too old to ask the leader about the ids of delayed jobs.
+	Mixed func() bool
 	// Progress returns that of a running job, or "".
 	Progress func(seq uint64) api.JSON
 }
@@ -48,10 +56,11 @@ func (l *leader) track() {
 		return
 	}
 	commit := func(then func()) {
-		l.commit(then)
+		l.carryOut(then)
 		l.pump()
 	}
-	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Saw: l.saw, Progress: l.progressOf})
+	mixed := func() bool { return l.fleet.outdated(featureRulings) }
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Mixed: mixed, Progress: l.progressOf})
 }
 
 // tracked returns the tracker, or a stand-in that keeps nothing.
@@ -64,11 +73,8 @@ func (l *leader) tracked() Tracker {
 
 // warning returns what every agent's status should say about a queue that still serves; "" is nothing.
 func (l *leader) warning() string {
-	history := l.tracked().Warning()
-	if history != "" && l.fleet.notice != "" {
-		history += "; "
-	}
-	return history + l.fleet.notice
+	all := []string{l.tracked().Warning(), l.fleet.notice}
+	return strings.Join(slices.DeleteFunc(all, func(one string) bool { return one == "" }), "; ")
 }
 
 type untracked struct{ *queue.Queue }
@@ -81,13 +87,16 @@ func (untracked) Warning() string                  { return "" }
 func (untracked) Interrupted()                     {}
 func (untracked) Stop()                            {}
 
+func (untracked) DelayedEnded(_ delayed.Removal, then func()) { then() }
+func (untracked) WhenSwept(_ string, then func())             { then() }
+
 func (untracked) Secure(_ []queue.Settlement, _ []queue.Status, answer func()) func() { return answer }
 
 // standings tells what has become of the holders of ids, once the journal has it.
 func (l *leader) standings(holders []queue.Holder, reply func(*Answer)) {
 	list := make([]queue.Standing, len(holders))
 	for i, h := range holders {
-		list[i] = l.q.StandingOf(h)
+		list[i] = l.q.IDs(l.w.Now()).StandingOf(h)
 	}
 	l.commit(func() { reply(l.answer(Answer{Standings: list})) })
 }

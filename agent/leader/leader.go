@@ -39,6 +39,7 @@ type leader struct {
 	evictor
 	recovery recovery
 	dead     deadLetters
+	removals removals
 	fleet    fleet
 	failures failures
 	tracker  Tracker             // see tracked
@@ -81,6 +82,7 @@ func (l *leader) start() {
 	l.w.After(l.m.o.Beat, l.tick)
 	l.w.After(l.m.o.Beat/2, l.tidy)
 	l.moveDeadLetters()
+	l.removeDelayed()
 }
 
 // stop ends the term: another one leads, or nobody can.
@@ -233,6 +235,11 @@ func (l *leader) watchDeadlines() {
 // define follows another definition.
 func (l *leader) define(def config.Queue) {
 	l.q.Define(def)
+	l.redefined()
+}
+
+// redefined does what [queue.Queue.Define] asks for.
+func (l *leader) redefined() {
 	if l.ready() { // else it is about to be listed
 		l.list()
 		l.doChores()

@@ -99,8 +99,7 @@ func (l *leader) takeListing(list *queue.Listing) {
 func (l *leader) takeNoted(before int) {
 	for len(l.noted) > max(before-noticeStep, 0) {
 		m := l.noted[0]
-		if !l.q.HasListing() || m.Seq > l.q.Known()+1 { // the definition has changed, or some were not heard of
-			l.replace()
+		if !l.q.HasListing() || l.gapBefore(m) { // the definition has changed, or some were not heard of
 			l.listing = false
 			l.list()
 			return
@@ -108,7 +107,6 @@ func (l *leader) takeNoted(before int) {
 		l.noted[0], l.noted = nil, l.noted[1:]
 		l.count(m)
 	}
-	l.replace() // a record between two steps names these messages as seen, and the next leader would not read them
 	if left := len(l.noted); left > 0 {
 		l.q.Due(l.w.Now())
 		l.w.After(0, l.unless(func() { l.takeNoted(left) }))

@@ -135,7 +135,7 @@ func TestAReplacementIsDecidedInTheStepThatSeesIt(t *testing.T) {
 	for seq := uint64(1); seq <= 2*noticeStep; seq++ {
 		m := &queue.Message{Seq: seq, Line: "p0.a"}
 		if seq <= 2 {
-			m.Replaces = &queue.Replacement{ID: "a:x", Newest: journal.Newest{Turn: seq, Seq: seq, Line: m.Line}}
+			m.ID, m.Replaces = "x", &queue.Replacement{ID: "a:x", Newest: journal.Newest{Turn: seq, Seq: seq, Line: m.Line}}
 		}
 		l.Stored(m)
 	}

@@ -42,3 +42,15 @@ func TestBeatsAreBounded(t *testing.T) {
 		t.Errorf("%d are revoked, and %d of %d are out", len(revoked), len(q.State().Out), all)
 	}
 }
+
+func TestClosingEndsThoughTheOwnTermIsNotReady(t *testing.T) {
+	s := newScene(t, 1)
+	s.store(1, "p0.k1")
+	a := s.agents[0]
+	held := s.hold(a, 1, queue.Ack)
+	a.member.lead.phase = recovering
+	a.member.Settle(held, func([]queue.Status) { t.Error("a leader that is not ready has answered") })
+	closed := false
+	a.member.Close(func() { closed = true })
+	s.until("it is closed", func() bool { return closed })
+}

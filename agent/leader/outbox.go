@@ -131,9 +131,11 @@ func (m *Member) flushUpTo(flights int) {
 		if m.Leads() && n == &m.outbox.acks { // a request costs nothing here
 			most = max(most, MaxSettle)
 		}
-		for len(n.waiting) > 0 && n.flights < most && !m.closed {
+		// A leader in this process may answer at once that it is not ready, which puts the calls back.
+		for left := len(n.waiting); left > 0 && len(n.waiting) > 0 && n.flights < most && !m.closed; {
 			calls, list := n.next(m.w.MaxPayload() - requestBytes)
 			n.flights++
+			left -= len(calls)
 			m.ask(Request{Settle: list}, func(a *Answer) { m.settled(n, calls, len(list), a) }, nil)
 		}
 	}

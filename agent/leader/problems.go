@@ -26,6 +26,7 @@ const (
 	listingStream
 	readingStream
 	cleaningStream
+	removingDelayed
 	storingDead
 	activities
 )
@@ -39,6 +40,7 @@ var problemOf = [activities]Problem{
 	listingStream:   {"stream_list", "the queue's stream cannot be listed: "},
 	readingStream:   {"stream_read", "the queue's messages cannot be read: "},
 	cleaningStream:  {"stream_clean", "finished messages cannot be removed: "},
+	removingDelayed: {"delayed_clean", "delayed jobs that have ended cannot be removed: "},
 	storingDead:     {"dead_letters", "dead letters cannot be stored: "},
 }
 

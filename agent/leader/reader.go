@@ -21,7 +21,7 @@ type reader struct {
 	listing bool
 	listed  time.Time        // when the stream was, last
 	noted   []*queue.Message // stored meanwhile
-	newer   []replacing
+	newer   []replacing      // versions whose publishers were faster than their notices
 
 	newest  *queue.Message // that was heard of last; nil once it is read
 	reading *queue.Message // that can be handed out, but whose content is being read
@@ -44,9 +44,6 @@ func (l *leader) Stored(m *queue.Message) {
 	}
 	l.noticed = true
 	l.tracked().Stored(m)
-	if m.Replaces != nil {
-		l.replaces(m.Replaces)
-	}
 	l.stored(m)
 }
 
@@ -80,6 +77,7 @@ func (l *leader) count(m *queue.Message) {
 		l.notices.led = l.w.Now()
 	}
 	l.q.Stored(m.Line, m.Mark(), m.Plan)
+	l.q.Admit(l.w.Now(), m)
 	l.newest = m
 }
 
@@ -100,7 +98,6 @@ func (l *leader) warnOf(subject string) {
 // read has messages read that will be needed soon.
 func (l *leader) read() {
 	l.q.LimitReadAhead(l.share.Update(l.m.o.ReadAhead, l.q.ReadsAhead()))
-	defer l.resume()
 	for _, r := range l.q.Reads() {
 		if l.early(r) {
 			continue
@@ -122,7 +119,9 @@ func (l *leader) read() {
 				return
 			}
 			for _, m := range messages {
-				l.saw(m)
+				if m.Seq > l.q.State().Seen.Seq { // the next leader catches up only on what is newer
+					l.saw(m)
+				}
 				l.warnOfSkipped(r, m)
 			}
 			l.q.Got(r, messages, complete)
@@ -143,9 +142,9 @@ func (l *leader) heardOf(messages []*queue.Message) []*queue.Message {
 	return messages
 }
 
-// resume pumps again, behind the events that have arrived, if the queue has stopped early.
+// resume pumps again, behind the events that have arrived, after the queue has stopped early.
 func (l *leader) resume() {
-	if !l.q.Yielded() || l.resuming {
+	if l.resuming {
 		return
 	}
 	l.resuming = true
@@ -173,16 +172,8 @@ func (l *leader) warnOfSkipped(r queue.Read, m *queue.Message) {
 	}
 }
 
-// saw notes a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.
-func (l *leader) saw(m *queue.Message) {
-	if m.Seq <= l.q.State().Seen.Seq {
-		return
-	}
-	if m.Replaces != nil {
-		l.replaces(m.Replaces)
-	}
-	l.q.Saw(m.Mark())
-}
+// saw shows the queue a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.
+func (l *leader) saw(m *queue.Message) { l.q.Admit(l.w.Now(), m) }
 
 // early answers a read of the message that was heard of last. Its headers say all that a decision needs, so that its content is read while
 // the journal is written. It does so for one message at a time: of many, several are read together.

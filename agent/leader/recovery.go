@@ -156,19 +156,19 @@ func (l *leader) open(q *queue.Queue) {
 	l.q = q
 	l.track()
 	l.q.Control(l.m.controls)
-	l.dead.add(l.q.GivenUp()...)
 	l.log.Open(state)
 	if cut := l.recovery.cut; cut != nil {
 		l.log.Add(*cut)
 	}
 	l.inheritFeatures(l.recovery.head)
+	l.collect()      // what the previous leader has left undone
 	l.listing = true // so that what is stored meanwhile is only noted
 	list := func() {
 		l.listing = false
 		l.list()
 	}
 	l.clean(state.Cleaning, func() { // the previous leader may not have got to it
-		if l.ends.Last > state.Seen.Seq && len(state.Newest) > 0 {
+		if l.ends.Last > state.Seen.Seq && l.ends.Messages > 0 {
 			l.hear(state.Seen, list)
 			return
 		}

@@ -7,39 +7,48 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// replacing is a message that is to replace others, as soon as the leader has heard of it.
+// replacing is a version whose publisher waits for an answer.
 type replacing struct {
 	*queue.Replacement
-	then func(handle string)
+	reply func(*Answer)
 }
 
-// replaces notes what a message replaces. The record that knows of the message has that: whoever leads next reads only what is newer.
-func (l *leader) replaces(r *queue.Replacement) {
-	l.newer = append(l.newer, replacing{r, func(string) {}})
-}
-
+// replace decides about the versions that the leader has heard of. Each is answered when the journal has what it replaces.
 func (l *leader) replace() {
+	var heard []replacing
 	l.newer = slices.DeleteFunc(l.newer, func(r replacing) bool {
-		if r.Seq > l.q.Known() {
-			return false
+		if r.Seq <= l.q.Known() {
+			heard = append(heard, r)
 		}
-		r.then(l.q.Replace(r.Replacement))
-		return true
+		return r.Seq <= l.q.Known()
 	})
+	for _, r := range heard {
+		l.q.IDs(l.w.Now()).Published(r.Replacement)
+		steps := 2
+		arrive := func() {
+			if steps--; steps == 0 {
+				l.commit(func() { r.reply(l.answer(Answer{})) })
+			}
+		}
+		l.carryOut(arrive)
+		l.tracked().WhenSwept(r.ID, arrive)
+	}
 }
 
 // unheard bounds how many messages a new leader reads that were stored after the last record of the one before.
 const unheard = 1024
 
-// hear finds out whether there are any among them that replace others: only the leader before was told, and it has not written that down.
-// When they cannot be read, their publishers say it.
+// hear shows those messages to the queue: a version among them replaces jobs that would start first. When they cannot be read, their
+// publishers say it.
 func (l *leader) hear(seen journal.Mark, then func()) {
 	l.w.Read(queue.Read{Filter: ">", From: seen.Seq + 1, Max: unheard}, func(messages []*queue.Message, _ bool, _ error) {
 		if l.stopped() {
 			return
 		}
 		for _, m := range messages {
-			l.saw(m)
+			if m.Replaces != nil || m.Delayed != "" {
+				l.saw(m)
+			}
 		}
 		then()
 	})

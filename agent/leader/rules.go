@@ -19,6 +19,7 @@ const (
 	ruleBackoff                   // who led in vain waits longer each time
 	ruleRoom                      // a full store does not stop acks
 	ruleTrim                      // states are kept until they are on the disk
+	ruleEntry                     // a delayed job is copied only when the journal says so
 )
 
 // breaks reports whether a test has broken a rule.

@@ -156,6 +156,7 @@ func TestRevocationsArePushed(t *testing.T) {
 		a.member.o.Revoked = func([]queue.Holding) { told = true }
 		s.store(1, "p0.k1")
 		s.hold(a, 1, queue.Ack)
+		s.check.all[i].cancelled = true
 		s.agents[0].member.Do(Do{Purge: &Purge{Cancel: true}}, func(*Answer) {})
 		if took := s.until("the holder is told", func() bool { return told }); took > 50*ms {
 			t.Errorf("%s was told after %v", a.boot, took)

@@ -71,7 +71,7 @@ type Position struct {
 	Leads       bool      // it is this one
 	queue.Pulse           // as the leader said last: once a second
 	Problems    []Problem // why the queue cannot be led or served
-	Notice      string    // which feature waits for older agents, or why the history cannot be written; "": none
+	Notice      string    // what is wrong although the queue serves, such as a feature that waits for older agents; "": none
 }
 
 // Position returns what is known here now.

@@ -39,6 +39,9 @@ func (l *leader) settle(r *Request, reply func(*Answer)) {
 		v.statuses[i] = status
 	}
 	l.commit(l.tracked().Secure(r.Settle, v.statuses, v.committed))
+	if !l.q.HasListing() {
+		l.redefined()
+	}
 }
 
 // committed sends the answer, which the journal now backs. As a courtesy it first waits for the dead letters, so that the app finds

@@ -117,6 +117,9 @@ func (s *sim) start(name int) {
 	})
 	a.member.Control(s.controls)
 	a.after(s.between(0, 5*ms), a.pull)
+	if s.w.mixed {
+		a.move()
+	}
 }
 
 // logger has what an agent says in the log of the run.

@@ -15,8 +15,10 @@ type check struct {
 	s         *sim
 	all       []*fate
 	bySeq     map[uint64]*fate
-	holds     []*simHeld    // what apps have
-	power     time.Duration // when it last failed
+	times     map[uint64]time.Time // of the latest message with a sequence
+	spare     map[uint64]bool      // copies that the journal has refused
+	holds     []*simHeld           // what apps have
+	power     time.Duration        // when it last failed
 	lastFirst map[string]int
 	fence     uint64
 	terms     int
@@ -41,15 +43,22 @@ type fate struct {
 	off       bool // cut off with the end of the stream
 	poison    bool // it kills its agent
 	cancelled bool // somebody has asked for that
+	doubted   bool // see check.cut
 	given     int  // to apps
 	outs      int  // decided
 
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time
+
+	headers
+	original *simOriginal // nil unless it was delayed
 }
 
 func newCheck(s *sim) *check {
-	return &check{s: s, snoozes: map[string]simSnooze{}, bySeq: map[uint64]*fate{}, lastFirst: map[string]int{}, starts: map[string][]time.Duration{}}
+	return &check{
+		s: s, snoozes: map[string]simSnooze{}, bySeq: map[uint64]*fate{}, times: map[uint64]time.Time{}, spare: map[uint64]bool{},
+		lastFirst: map[string]int{}, starts: map[string][]time.Duration{},
+	}
 }
 
 func (c *check) fail(what, f string, a ...any) {
@@ -57,20 +66,28 @@ func (c *check) fail(what, f string, a ...any) {
 	c.fails = append(c.fails, what)
 }
 
-func (c *check) stored(m *simMessage) *fate {
-	f := &fate{id: len(c.all) + 1, seq: m.seq, at: m.at, line: m.line}
+func (c *check) published(line string, h headers) *fate {
+	f := &fate{id: len(c.all) + 1, at: c.s.now, line: line, headers: h}
 	f.poison = !c.s.w.calm && c.s.w.only != "none" && c.s.p(0.005)
-	c.all = append(c.all, f)
-	c.bySeq[m.seq] = f
-	c.turns.stored(f)
+	if c.all = append(c.all, f); c.s.w.mixed {
+		c.s.log("message %d is published on %s: %+v", f.id, line, h)
+	}
 	return f
+}
+
+func (c *check) stored(m *simMessage) {
+	m.of.seq, c.bySeq[m.seq], c.times[m.seq] = m.seq, m.of, m.when
+	c.turns.stored(m.of)
 }
 
 func (c *check) removed(m *simMessage) {
 	if c.s.w.room > 0 && (m.of.acked || m.of.dead) { // with a full store that comes first, and the journal later
 		m.of.finished = true
 	}
-	if !m.of.finished {
+	if (c.s.w.leaf || m.of.doubted) && (m.of.acked || m.of.deadOld) { // another record than the lost one says so
+		m.of.finished = true
+	}
+	if !m.of.finished && !c.spare[m.seq] {
 		c.fail("lost", "message %d (%d) removed unfinished", m.of.id, m.seq)
 	}
 }
@@ -78,6 +95,11 @@ func (c *check) removed(m *simMessage) {
 // done is called for each message that the journal says is done.
 func (c *check) done(o *journal.Op, in uint64) {
 	f := c.bySeq[o.Seq]
+	if o.Why == journal.Superfluous {
+		c.spare[o.Seq] = true
+		return
+	}
+	c.judgeEnd(f, o.Why)
 	switch {
 	case o.Why == journal.Acked && !f.acked:
 		c.fail("lost", "message %d finished, but no app has acked it", f.id)
@@ -99,7 +121,7 @@ func (c *check) buried(f *fate) {
 	switch {
 	case f.dead:
 		c.fail("dead twice", "message %d", f.id)
-	case f.finished:
+	case f.finished && !f.doubted:
 		c.fail("acked and dead", "message %d", f.id)
 	}
 	f.dead = true
@@ -126,6 +148,7 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 	s.log("   -> %s message %d (seq %d %s) take %d attempt %d", h.a.boot, f.id, m.Seq, m.Line, h.token.Take, m.Attempt)
 	f.given++
 	c.judgeSnooze(h)
+	c.judgeStart(f, sent)
 	switch since, paused := s.paused[m.Key]; {
 	case f.ok:
 		c.fail("delivered after ok", "message %d", f.id)
@@ -236,6 +259,22 @@ func (c *check) powerFailed(v *simServer) {
 		f.deadOld, f.dead, f.given = f.deadOld || f.dead, false, 0
 	}
 	clear(c.lastFirst)
+}
+
+// cut is called when a leader doubts the messages from a sequence on. Once the server's clock has stepped, nothing says which of them
+// were lost: they may run again, but none may be lost.
+func (c *check) cut(from uint64) {
+	if c.s.srv.skew == 0 {
+		return
+	}
+	for _, f := range c.all {
+		if f.seq >= from {
+			f.doubted, f.ok, f.deadOld, f.dead, f.given = true, false, f.deadOld || f.dead, false, 0
+		}
+	}
+	for _, h := range c.holds {
+		h.excused = h.excused || h.seq >= from
+	}
 }
 
 // started judges a start by those before it. A record may be written later than it was decided.

@@ -108,19 +108,26 @@ func (s *sim) restartServer() {
 	d, v := s.between(50*ms, 800*ms), s.srv
 	s.log("the server is down for %v", d)
 	v.down = s.now + d
-	v.starts++
+	if v.forgetCopies(); !s.w.leaf {
+		v.starts++
+	}
 	if s.w.power && s.p(0.5) {
 		s.log("   and loses what was not synced")
 		v.syncedQ()
 		v.syncedJ()
 		s.check.powerFailed(v)
+		if s.w.clock {
+			v.skew += s.between(0, 10*sec) - 7*sec
+		}
 		v.syncQ()
 		v.syncJ()
 	}
 	s.at(v.down, func() {
 		for _, b := range s.agents {
 			s.check.ends(b)
-			b.run(b.reconnected)
+			if !s.w.leaf {
+				b.run(b.reconnected)
+			}
 		}
 	})
 }

@@ -23,6 +23,10 @@ type simServer struct {
 	syncedQ func()           // goes back to what was synced
 	syncedJ func()
 
+	delayed []*simOriginal
+	copied  map[*fate]time.Duration // when: the window of ids
+	skew    time.Duration           // of its clock
+
 	journalBytes int // its max_bytes; 0: none
 	served       int // messages that reads have brought
 }
@@ -31,6 +35,7 @@ type simServer struct {
 type simMessage struct {
 	seq  uint64
 	at   time.Duration
+	when time.Time // by the server's clock
 	line string
 	gone time.Duration // when it was removed; 0: there
 	of   *fate
@@ -44,7 +49,7 @@ type simRecord struct {
 }
 
 func newServer(s *sim) *simServer {
-	v := &simServer{s: s, dead: map[uint64]*fate{}, lastJ: 2}
+	v := &simServer{s: s, dead: map[uint64]*fate{}, copied: map[*fate]time.Duration{}, lastJ: 2}
 	v.recs = []simRecord{{seq: 1, data: journal.Reserve()}, {seq: 2, data: journal.Beginning(2)}}
 	v.syncQ()
 	v.syncJ()
@@ -61,10 +66,17 @@ func (v *simServer) count() (n int) {
 	return n
 }
 
+func (v *simServer) clock() time.Time { return epoch.Add(v.s.now + v.skew) }
+
 func (v *simServer) store(line string) *simMessage {
+	return v.storeFor(line, v.s.check.published(line, headers{}))
+}
+
+// storeFor stores a job, or a copy of a delayed one.
+func (v *simServer) storeFor(line string, f *fate) *simMessage {
 	v.lastQ++
-	m := &simMessage{seq: v.lastQ, at: v.s.now, line: line}
-	m.of = v.s.check.stored(m)
+	m := &simMessage{seq: v.lastQ, at: v.s.now, when: v.clock(), line: line, of: f}
+	v.s.check.stored(m)
 	v.msgs = append(v.msgs, m)
 	for _, a := range v.s.agents { // a hint that can be lost
 		if srv := a.serving; srv != nil && a.up(core, in) && v.s.now >= a.island && !v.s.p(v.s.w.loss) {
@@ -119,6 +131,9 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 	} else if r.Term != v.leading {
 		v.s.check.fail("two leaders write", "term %d behind %d", r.Term, v.leading)
 	}
+	if v.s.w.leaf && !r.Seen.At.Equal(v.s.check.times[r.Seen.Seq]) { // it speaks of lost messages, and its mark says so
+		return v.lastJ, nil
+	}
 	for i := range r.Ops {
 		last := r.Ops[i].Seq // that it speaks of
 		switch op := &r.Ops[i]; op.Kind {
@@ -128,6 +143,11 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 			v.s.check.out(op)
 		case journal.Back:
 			v.s.check.back(op)
+		case journal.Cut:
+			v.s.check.cut(op.Seq)
+			last = 0
+		case journal.Delay:
+			v.s.check.ruled(op.Line, op.Delayed)
 		case journal.Begin, journal.Clean:
 			last = max(last, 1) - 1
 		default:
@@ -160,11 +180,12 @@ func (v *simServer) remove(f func(*simMessage) bool) {
 }
 
 func (v *simServer) ends() Ends {
-	e := Ends{First: v.lastQ + 1, Last: v.lastQ}
+	e := Ends{First: v.lastQ + 1, Last: v.lastQ, Now: v.clock()}
 	for _, m := range v.msgs {
 		if m.gone == 0 {
 			e.First = min(e.First, m.seq)
 			e.Messages++
+			e.LastAt = m.when
 		}
 	}
 	return e
@@ -173,7 +194,7 @@ func (v *simServer) ends() Ends {
 // read reads messages. A replica that is behind shows what was removed, and does not know what is new.
 func (v *simServer) read(r queue.Read) (list []*queue.Message, complete bool) {
 	t := v.s.now
-	if v.s.w.stale && v.s.p(0.3) {
+	if v.s.w.stale && !r.Sure && v.s.p(0.3) {
 		t -= v.s.between(0, 60*ms)
 	}
 	complete = true
@@ -196,7 +217,15 @@ func (v *simServer) read(r queue.Read) (list []*queue.Message, complete bool) {
 }
 
 func (v *simServer) message(m *simMessage) *queue.Message {
-	return &queue.Message{Seq: m.seq, Stored: epoch.Add(m.at), Line: m.line, Plan: v.s.w.named(m.line), Size: 1, Content: m.of}
+	f := m.of
+	read := &queue.Message{
+		Seq: m.seq, Stored: m.when, Line: m.line, Plan: v.s.w.named(m.line), Size: 1, Content: f,
+		ID: f.name, Delayed: f.handle, Expires: timeOf(f.expires), Replaces: f.replaces,
+	}
+	if f.original != nil {
+		read.Published = f.original.job.Published
+	}
+	return read
 }
 
 // syncs has the server write to its disk now and then, one stream after the other.
@@ -235,7 +264,7 @@ func (v *simServer) syncJ() {
 		if len(v.recs) > 0 {
 			first = v.recs[0].seq
 		}
-		v.recs, v.lastJ, v.leading = nil, last, 0
+		v.recs, v.lastJ = nil, last
 		for _, r := range c {
 			if r.seq < first {
 				continue

@@ -61,6 +61,10 @@ type weather struct {
 	plans           bool    // two tenants are premium ones
 	rates           bool    // for all, and for each tenant
 	unruly          bool    // see the function of that name
+	mixed           bool    // likewise
+	unreadable      float64 // reads of messages that fail
+	leaf            bool    // connections outlive the server
+	clock           bool    // the server's clock steps when its power fails
 	credit          int     // messages of an app at a time
 
 	distance time.Duration // added to every packet's way; members park their takes
@@ -103,6 +107,15 @@ var weathers = []struct {
 	{"ordered", func(w *weather) { w.ordered = true }},
 	{"unruly, ordered", func(w *weather) { unruly(w); w.ordered = true }},
 	{"unruly, capped", func(w *weather) { unruly(w); w.limit, w.total = 2, 5 }},
+	{"unruly, unkeyed", func(w *weather) {
+		unruly(w)
+		w.define = func(def *config.Queue) { def.Timeout, def.FairShare.Enabled = simTimeout, false }
+	}},
+	{"mixed", mixed},
+	{"mixed, crashes", func(w *weather) { mixed(w); w.only, w.nack = "crash", 0.4 }},
+	{"mixed, restarts", func(w *weather) { mixed(w); w.only = "server" }},
+	{"mixed, capped", func(w *weather) { mixed(w); w.limit, w.nack, w.slow = 1, 0.4, 0.15 }},
+	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *weather) { w.sac = true }},
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
 	{"operators", func(w *weather) { w.operators, w.limit, w.messages = true, 2, 2 }},
@@ -115,6 +128,8 @@ var weathers = []struct {
 	{"parked, calm", func(w *weather) { calm(w); w.distance = ms }},
 	{"power", func(w *weather) { w.power = true }},
 	{"power only", func(w *weather) { w.power, w.only, w.nack = true, "server", 0.5 }},
+	{"power behind a leaf", func(w *weather) { w.power, w.only, w.leaf = true, "server", true }},
+	{"power and clock", func(w *weather) { w.power, w.only, w.clock = true, "server", true }},
 	{"full", func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
 	{"full before anybody leads", func(w *weather) { w.room, w.backlog, w.loss, w.late, w.only = 12, true, 0, 0, "none" }},
 }
@@ -182,7 +197,11 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 	s.srv = newServer(s)
 	s.lease.s = s
 	count := (60 + s.r.Intn(60)) * w.messages
-	publish := func() { s.publish(fmt.Sprintf("p%d.k%d", s.r.Intn(2), s.r.Intn(4))) }
+	publishOn := s.publish
+	if w.mixed {
+		publishOn = s.publishMixed
+	}
+	publish := func() { publishOn(fmt.Sprintf("p%d.k%d", s.r.Intn(2), s.r.Intn(4))) }
 	if w.backlog {
 		for range count {
 			publish()
@@ -212,7 +231,9 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 	if w.calm {
 		s.at(3*sec, s.check.waits)
 	}
-	s.at(faultsEnd, func() { s.w.loss, s.w.busy, s.w.late, s.w.deadLettersFull, s.w.unsure = 0, 0, 0, 0, 0 })
+	s.at(faultsEnd, func() {
+		s.w.loss, s.w.busy, s.w.late, s.w.deadLettersFull, s.w.unsure, s.w.unreadable = 0, 0, 0, 0, 0, 0
+	})
 	s.play()
 	return s.check
 }

@@ -70,7 +70,10 @@ func (a *simAgent) up(what, dir way) bool {
 // apart: some agents can talk to each other, but neither to the others nor to JetStream.
 func apart(a, b *simAgent) bool { return (a.s.now < a.island) != (b.s.now < b.island) }
 
-var errSilence = errors.New("no answer")
+var (
+	errSilence    = errors.New("no answer")
+	errUnreadable = errors.New("the disk fails")
+)
 
 // call asks JetStream for something. The answer can be lost or late, and it was done all the same.
 func call[T any](a *simAgent, op func(v *simServer) (T, error), done func(T, error)) {
@@ -262,8 +265,8 @@ func (a *simAgent) Look(done func(Ends, error)) {
 func (a *simAgent) Since(at time.Time, done func(journal.Mark, error)) {
 	call(a, func(v *simServer) (journal.Mark, error) {
 		for _, m := range v.msgs {
-			if t := epoch.Add(m.at); m.gone == 0 && t.After(at) {
-				return journal.Mark{Seq: m.seq, At: t}, nil
+			if m.gone == 0 && m.when.After(at) {
+				return journal.Mark{Seq: m.seq, At: m.when}, nil
 			}
 		}
 		return journal.Mark{}, nil
@@ -277,6 +280,9 @@ func (a *simAgent) Read(r queue.Read, done func([]*queue.Message, bool, error)) 
 		complete bool
 	}
 	call(a, func(v *simServer) (result, error) {
+		if v.s.p(v.s.w.unreadable) {
+			return result{}, errUnreadable
+		}
 		messages, complete := v.read(r)
 		return result{messages, complete}, nil
 	}, func(res result, err error) { done(res.messages, res.complete, err) })

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/internal/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -73,6 +74,8 @@ type World interface {
 	Read(r queue.Read, done func(messages []*queue.Message, complete bool, err error))
 	// Remove deletes what a journal.Clean names. The more single messages that is, the more it deletes at a time.
 	Remove(op journal.Op, done func(error))
+	// RemoveDelayed deletes a job from the stream of delayed ones, if it is there.
+	RemoveDelayed(r delayed.Removal, done func(error))
 	// DeadLetter stores the dead letter of a message, once however often it is asked to, if the queue keeps any.
 	DeadLetter(m *queue.Message, given journal.Returned, done func(error))
 }
@@ -174,6 +177,7 @@ type Do struct {
 	// Jobs is a query for the [Tracker], and Standings asks about the holders of ids. Send both as [Do.Optional].
 	Jobs      []byte         `json:"jobs,omitempty"`
 	Standings []queue.Holder `json:"standings,omitempty"`
+	Delays    *Delays        `json:"delays,omitempty"`
 }
 
 // State says how a leader answers.
@@ -208,7 +212,7 @@ type Answer struct {
 	Until    uint64          `json:"until,omitempty"`   // the newest message that the purge is to remove
 	Next     uint64          `json:"next,omitempty"`    // where it goes on; 0: it has ended
 	Newest   *journal.Newest `json:"newest,omitempty"`
-	Replaced string          `json:"replaced,omitempty"` // the handle of a delayed message
+	Replaced string          `json:"replaced,omitempty"` // from an older leader: a delayed version that the publisher is to remove
 
 	// Modern is true, to a beat and a dry take, if the leader negotiates features and parks takes.
 	Modern   bool          `json:"modern,omitempty"`
@@ -222,4 +226,5 @@ type Answer struct {
 
 	Jobs      []byte           `json:"jobs,omitempty"`
 	Standings []queue.Standing `json:"standings,omitempty"`
+	Ruling    *Ruling          `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
 }

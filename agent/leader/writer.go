@@ -40,37 +40,54 @@ func (b *barriers) pop(reached wal.Ticket) func() {
 
 // commit writes the queue's decisions into the journal, and calls then when the journal has them and all earlier ones.
 func (l *leader) commit(then func()) {
-	decided := l.collect()
+	decided := len(l.collect().Ops) > 0
 	switch {
 	case then == nil:
-	case l.log.Released() == l.log.Added() && len(l.onRelease) == 0, !decided && l.m.breaks(ruleBarrier):
+	case !decided && l.m.breaks(ruleBarrier):
 		then()
 	default:
-		l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
+		l.whenReleased(then)
 	}
 	l.flushSoon()
 }
 
-// collect moves the queue's decisions to the log, and reports whether there were any.
-func (l *leader) collect() bool {
-	ops := l.q.Decided()
-	for i := range ops {
-		if o := &ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && l.m.o.Finished != nil {
+// collect moves the queue's decisions to the log, and has their other effects wait for that. It returns them all.
+func (l *leader) collect() queue.Effects {
+	e := l.q.Effects()
+	for i := range e.Ops {
+		if o := &e.Ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && l.m.o.Finished != nil {
 			l.m.o.Finished(o.Why, queue.AddressOf(l.q.Definition(), o.Line))
 		}
 	}
-	l.log.Add(ops...)
-	l.pushRevocations()
-	if len(ops) == 0 {
-		return false
+	l.log.Add(e.Ops...)
+	if len(e.Ops) > 0 {
+		l.decided = l.w.Now()
 	}
-	l.decided = l.w.Now()
-	if givenUp := l.q.GivenUp(); l.m.breaks(ruleIntent) {
+	l.pushRevocations(e.Revocations)
+	if e.Resume {
+		l.resume()
+	}
+	if removals := e.Removals; len(removals) > 0 {
+		l.removals.plan(removals)
+		l.whenReleased(func() { l.beginRemovals(removals) })
+	}
+	switch givenUp := e.GivenUp; {
+	case len(givenUp) == 0:
+	case l.log.Stored() == l.log.Added() || l.m.breaks(ruleIntent):
 		l.dead.add(givenUp...)
-	} else if len(givenUp) > 0 {
+	default:
 		l.onStore = append(l.onStore, barrier{l.log.Added(), func() { l.dead.add(givenUp...) }})
 	}
-	return true
+	return e
+}
+
+// whenReleased calls then when all operations in the log may take effect.
+func (l *leader) whenReleased(then func()) {
+	if l.log.Released() == l.log.Added() && len(l.onRelease) == 0 {
+		then()
+		return
+	}
+	l.onRelease = append(l.onRelease, barrier{l.log.Added(), then})
 }
 
 // refuse forces a record before an app is told that it has lost a message. A leader that was replaced does not know what its

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/timers"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -15,10 +16,10 @@ import (
 type accounts struct {
 	changed      map[string]bool // tenants
 	queueChanged bool
-	stretch      journal.Instant // the oldest stretch of starts that has changed; 0: none
-	snoozed      journal.Instant // when the last snooze of a key ends
-	expiries     timers[string]  // one for each tenant in the ledger
-	lastSnoozed  []string        // keys, the latest first; for status where tenants are not told apart
+	stretch      journal.Instant     // the oldest stretch of starts that has changed; 0: none
+	snoozed      journal.Instant     // when the last snooze of a key ends
+	expiries     timers.Heap[string] // one for each tenant in the ledger
+	lastSnoozed  []string            // keys, the latest first; for status where tenants are not told apart
 }
 
 // listedSnoozes bounds accounts.lastSnoozed.
@@ -36,7 +37,7 @@ func (q *Queue) openAccounts() {
 	for _, key := range slices.Sorted(maps.Keys(q.state.Ledger.Tenants)) {
 		a := q.accountOf(key)
 		q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
-		q.accounts.expiries.add(q.timeOf(a.Expires), key)
+		q.accounts.expiries.Add(q.timeOf(a.Expires), key)
 		if a.Snoozed > q.at {
 			q.accounts.noteSnooze(key)
 		}
@@ -47,12 +48,12 @@ func (q *Queue) openAccounts() {
 // next leader drops them too.
 func (q *Queue) closeAccounts() bool {
 	for range turnSteps {
-		key, ok := q.accounts.expiries.take(q.now)
+		key, ok := q.accounts.expiries.Take(q.now)
 		if !ok {
 			return true
 		}
 		if expires := q.state.Ledger.Tenants[key].Expires; expires > q.at {
-			q.accounts.expiries.add(q.timeOf(expires), key)
+			q.accounts.expiries.Add(q.timeOf(expires), key)
 		} else {
 			delete(q.state.Ledger.Tenants, key)
 		}
@@ -69,14 +70,14 @@ func (q *Queue) writeAccounts() {
 			from--
 		}
 		usage := &journal.Usage{Account: ledger.Queue, Queue: true, Starts: slices.Clone(ledger.Starts[from:])}
-		q.ops = append(q.ops, journal.Op{Kind: journal.Use, Usage: usage})
+		q.effects.Ops = append(q.effects.Ops, journal.Op{Kind: journal.Use, Usage: usage})
 		a.queueChanged, a.stretch = false, 0
 	}
 	if len(a.changed) == 0 {
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(a.changed)) {
-		q.ops = append(q.ops, journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: ledger.Tenants[key]}})
+		q.effects.Ops = append(q.effects.Ops, journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: ledger.Tenants[key]}})
 	}
 	a.changed = map[string]bool{}
 }
@@ -87,7 +88,7 @@ func (q *Queue) accountOf(key string) journal.Account { return q.state.Ledger.Te
 func (q *Queue) save(t *tenant, key string, a journal.Account) {
 	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refills(&a, a.Spent), a.Crashed.Add(crashMemory))
 	if _, known := q.state.Ledger.Tenants[key]; !known {
-		q.accounts.expiries.add(q.timeOf(a.Expires), key)
+		q.accounts.expiries.Add(q.timeOf(a.Expires), key)
 	}
 	q.state.Apply(&journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: a}})
 	q.accounts.changed[key] = true

@@ -4,7 +4,7 @@ import "time"
 
 // Chores does one step of the work that [Queue.Define] and [Queue.GiveUp] have left, and reports whether there is more.
 func (q *Queue) Chores(now time.Time) (more bool) {
-	done := q.loadJobs() && q.loseSilent() && q.closeAccounts()
+	done := q.loadJobs() && q.loseSilent() && q.closeAccounts() && q.delayed.Upkeep(turnSteps)
 	q.Due(now)
 	return !done
 }

@@ -23,16 +23,27 @@ func (q *Queue) timeOf(i journal.Instant) time.Time {
 	return q.began.Add(i.Sub(q.origin))
 }
 
+// wall is the time of day. TTLs and windows of ids follow it, because publishers have set them by theirs.
+func (q *Queue) wall() journal.Instant { return journal.InstantOf(q.now) }
+
+// fromWall converts a time of day to the leader's clock; 0 stays 0.
+func (q *Queue) fromWall(i journal.Instant) journal.Instant {
+	if i == 0 {
+		return 0
+	}
+	return max(i+q.at-q.wall(), 1)
+}
+
 func (q *Queue) elapsed() time.Duration { return q.at.Sub(q.origin) }
 
-// Due tells the queue what time it is: backoffs, snoozes and time limits end, and rates allow more. It returns when to call it next; the
+// Due tells the queue what time it is: backoffs, snoozes, time limits and TTLs end, and rates allow more. It returns when to call it next; the
 // zero time is never.
 func (q *Queue) Due(now time.Time) time.Time {
 	q.advance(now)
 	if len(q.census.marked) >= turnSteps { // so that they never add up to a long step
 		q.recount()
 	}
-	next := q.nextTimer(q.def.Levels - 1)
+	next := sooner(q.nextTimer(q.def.Levels-1), q.fromWall(q.deadlines.Next()))
 	if next != 0 && next <= q.at {
 		return q.now.Add(overduePause)
 	}
@@ -65,7 +76,7 @@ func sooner(a, b journal.Instant) journal.Instant {
 // nextTimer returns when the first timer of a level or a higher one is due; 0 is never.
 func (q *Queue) nextTimer(lowest int) (next journal.Instant) {
 	for level := range lowest + 1 {
-		next = sooner(next, sooner(q.jobs.NextDue(level), q.instant(q.refills[level].next())))
+		next = sooner(next, sooner(q.jobs.NextDue(level), q.instant(q.refills[level].Next())))
 	}
 	return next
 }
@@ -88,12 +99,23 @@ func (q *Queue) fireTimers() {
 			left--
 		}
 	}
+	for ; left > 0; left-- { // nothing waits for these: a start checks its own message
+		m, ok := q.deadlines.Take(q.wall())
+		if !ok {
+			return
+		}
+		q.admit(m)
+	}
 }
 
 func (q *Queue) fireJob(level int) bool {
-	j := q.jobs.Advance(q.at, level)
+	j, expired := q.jobs.Advance(q.at, level)
 	if j == nil {
 		return false
+	}
+	if expired {
+		q.finish(j.Seq, journal.Expired)
+		return true
 	}
 	from := jobs.BackingOff
 	if j.State == jobs.Revoking {
@@ -108,7 +130,7 @@ func (q *Queue) fireJob(level int) bool {
 }
 
 func (q *Queue) fireRefill(level int) bool {
-	t, ok := q.refills[level].take(q.now)
+	t, ok := q.refills[level].Take(q.now)
 	if ok && t.reminder <= q.at && len(t.shares) > 0 {
 		q.reckon(t)
 		q.refreshTenant(t)
@@ -120,6 +142,6 @@ func (q *Queue) fireRefill(level int) bool {
 func (q *Queue) remind(t *tenant) {
 	if t.reminder > q.at && len(t.shares) > 0 && t.shares[0].level < t.remindedIn {
 		t.remindedIn = t.shares[0].level
-		q.refills[t.remindedIn].add(q.timeOf(t.reminder), t)
+		q.refills[t.remindedIn].Add(q.timeOf(t.reminder), t)
 	}
 }

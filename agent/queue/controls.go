@@ -26,6 +26,9 @@ func (q *Queue) Control(set api.QueueControls) {
 	}
 }
 
+// pausedKey reports whether an operator has paused a tenant. That counts only while the definition tells tenants apart.
+func (q *Queue) pausedKey(key string) bool { return q.pauses[key] && q.def.KeysApart() }
+
 // again looks again at a tenant that may run now, or may not any more.
 func (q *Queue) again(key string) {
 	if t := q.tenants[key]; t != nil && q.keyed {

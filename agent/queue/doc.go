@@ -24,7 +24,7 @@
 //
 // # Decisions
 //
-// Each call that decides something changes the [journal.State] at once, and [Queue.Decided] returns the operations. The caller
+// Each call that decides something changes the [journal.State] at once, and [Queue.Effects] returns the operations. The caller
 // writes them down, and lets them take effect only when that is confirmed.
 //
 // A job that has left the backlog is in the table of package jobs until it ends. DESIGN.md explains rates, revocation and crash isolation.
@@ -39,7 +39,7 @@
 //   - The same calls give the same decisions: there is no clock, no random number, and no lock. The order of a map decides only in
 //     which step of a listing a vanished subject is noticed.
 //   - Work on all waiting jobs or all of their tenants is done in steps: see [Queue.TakeIn], [Queue.Chores], [Queue.Due] and
-//     [Queue.Yielded]. [New] and [Queue.Begin] are the exceptions, and DESIGN.md lists the scans that remain.
+//     [Effects]. [New] and [Queue.Begin] are the exceptions, and DESIGN.md lists the scans that remain.
 //   - Memory follows the window, the tenants that have messages, and what is in flight.
 //
 // # Non-guarantees

@@ -60,7 +60,7 @@ func poisonCrashes(m Taken) Settlement {
 
 // failover has another leader begin from the encoded records and a snapshot of them.
 func (f *fleet) failover() {
-	record, err := journal.Decode((&journal.Record{Ops: f.q.Decided()}).Encode(nil))
+	record, err := journal.Decode((&journal.Record{Ops: taken(&f.effects().Ops)}).Encode(nil))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func (f *fleet) failover() {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.q = New(f.q.def, state, f.now)
+	f.q, f.kept = New(f.q.def, state, f.now), Effects{}
 	f.list()
 }
 
@@ -90,7 +90,7 @@ func (f *fleet) run(d time.Duration) {
 		if f.now.Nanosecond() == 0 {
 			f.q.GiveUp(f.now)
 		}
-		for _, seq := range f.q.GivenUp() {
+		for _, seq := range taken(&f.effects().GivenUp) {
 			f.dead[AddressOf(&f.q.def, f.q.subjectOf(seq)).Key]++
 			f.q.DeadLettered(seq)
 		}

@@ -85,7 +85,7 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 		return say(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused")
 	case t == nil:
 		return nil
-	case q.keyed && q.pauses[a.Key]:
+	case q.pausedKey(a.Key):
 		return say(Held{Key: &a.Key, Waiting: t.waiting(), Because: HeldByPause}, "the tenant is paused")
 	}
 	if h := q.snoozeHeld(a.Key, max(t.waiting(), 1)); h != nil {

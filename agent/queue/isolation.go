@@ -126,8 +126,7 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 		case m == nil:
 			q.needed[degree] = seq
 			return s, nil, degree
-		case !m.Expires.IsZero() && !m.Expires.After(q.now):
-			q.finish(seq, journal.Expired)
+		case !q.admit(m):
 		case !q.putOff(s, m):
 			return s, m, degree
 		}
@@ -137,13 +136,14 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 }
 
 // putOff sets aside the next message of a share if it must not start as it is: it needs more isolation than it has, it is not due, or
-// its key is snoozed in a queue that cannot skip tenants. That is no attempt.
+// its key is snoozed in a queue that may not skip tenants. That is no attempt.
 func (q *Queue) putOff(s *share, m *Message) bool {
 	if m.Delay == 0 && q.state.Ledger.Queue.Crashed == 0 && (q.keyed || len(q.state.Ledger.Tenants) == 0) {
 		return false
 	}
 	a, b := q.accountOf(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
 	op := journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: m.ID == ""}
+	op.At = journal.InstantOf(m.Expires)
 	op.Past.Isolation = max(b.Past.Isolation, q.isolationAfter(b.Attempt, b.Past))
 	// Where tenants are not told apart, nothing else keeps a whole backlog from being set aside.
 	if q.quarantines(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < returnedAhead) {

@@ -16,7 +16,11 @@ import (
 func (s *stream) say(m Taken, how Settlement) Status {
 	r, _ := s.q.delivery(m.Seq)
 	how.Seq, how.Delivery = m.Seq, r.Token()
-	return s.q.Settle(s.now, &how)
+	status := s.q.Settle(s.now, &how)
+	if !s.q.HasListing() {
+		s.list()
+	}
+	return status
 }
 
 // expect takes all that may start, and checks how many that are and what holds the rest.
@@ -183,6 +187,21 @@ func TestASnoozedTenantLosesNoAttemptAndDelaysNobody(t *testing.T) {
 	}
 }
 
+func TestASnoozeSetsNoJobAside(t *testing.T) {
+	s := newStream(t, config.Queue{})
+	s.q.Control(api.QueueControls{PausedKeys: []api.PausedKey{{Key: "b"}}}) // left from an earlier definition
+	s.publish(append(repeat(1000, "p0.a"), "p0.b", "p0.c", "p0.b")...)
+	s.say(s.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
+	s.runs("the others, in the order of their arrival", 1001, 1002, 1003)
+	if n := len(s.q.state.Back); n != 1 {
+		t.Errorf("the journal has %d jobs that came back", n)
+	}
+	s.now = s.now.Add(time.Minute)
+	if s.restart(); s.q.keyed {
+		t.Error("the next leader tells tenants apart although none is snoozed")
+	}
+}
+
 func TestARevokedJobKeepsItsSlot(t *testing.T) {
 	ends := map[string]func(*fleet, Taken){
 		"settled":      func(f *fleet, m Taken) { f.say(m, Settlement{Result: Ack}) },
@@ -201,7 +220,7 @@ func TestARevokedJobKeepsItsSlot(t *testing.T) {
 			f.now = f.now.Add(2*time.Second + jobs.Grace)
 			f.expect(0, api.HeldByInFlight)
 			want := Holding{Seq: 1, Take: 1, Cancelled: cancel, TimedOut: !cancel, Keep: true}
-			if told := f.q.Revocations(); len(told) != 1 || told[0] != (Revocation{"b", want}) {
+			if told := taken(&f.effects().Revocations); len(told) != 1 || told[0] != (Revocation{"b", want}) {
 				t.Errorf("pushed: %+v", told)
 			}
 			f.failover()
@@ -235,7 +254,7 @@ func TestLossesEscalate(t *testing.T) {
 			f.now = f.now.Add(time.Second)
 		}
 	}
-	if story != "0s:0 0s:0 1s:1 2s:2 3s:2 " || len(f.q.GivenUp()) != 1 {
+	if story != "0s:0 0s:0 1s:1 2s:2 3s:2 " || len(taken(&f.effects().GivenUp)) != 1 {
 		t.Errorf("times and isolations: %s", story)
 	}
 }
@@ -300,7 +319,7 @@ func TestNothingNewIsJournalledForAnOlderFleet(t *testing.T) {
 	s.say(got[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
 	s.q.Cancel(got[1].Message)
 	s.say(got[1], Settlement{Result: Ack})
-	ops := s.q.Decided()
+	ops := taken(&s.effects().Ops)
 	for _, op := range ops {
 		if len(ops) != 4 || op.Kind > journal.Back || op.Terms != (journal.Terms{}) || op.Past != (journal.Past{}) {
 			t.Errorf("one of %d operations is %+v", len(ops), op)

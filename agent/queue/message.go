@@ -12,19 +12,20 @@ import (
 
 // Message is a message that the queue has read from its stream.
 type Message struct {
-	Seq     uint64
-	Stored  time.Time
-	Line    string           // its subject behind the queue's prefix
-	Weight  fairshare.Weight // its own; 0: none, or none that can be used
-	Plan    string           // that it names for its tenant; "": none
-	Expires time.Time        // not to be handed out from then on; the zero time is never
-	ID      string           // of its publisher's; "": none
-	Delayed string           // the handle that it had while it was delayed; "": none
-	Retried bool             // it is the copy of a dead letter
-	Size    int              // of what is kept in memory
-	Cost    *int64           // declared by its publisher; nil: 1
-	Timeout time.Duration    // of one attempt; 0: the queue's
-	Delay   time.Duration    // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
+	Seq       uint64
+	Stored    time.Time
+	Line      string           // its subject behind the queue's prefix
+	Weight    fairshare.Weight // its own; 0: none, or none that can be used
+	Plan      string           // that it names for its tenant; "": none
+	Expires   time.Time        // not to be handed out from then on; the zero time is never
+	ID        string           // of its publisher's; "": none
+	Delayed   string           // the handle that it had while it was delayed; "": none
+	Published time.Time        // of one that was delayed; zero: unknown
+	Retried   bool             // it is the copy of a dead letter
+	Size      int              // of what is kept in memory
+	Cost      *int64           // declared by its publisher; nil: 1
+	Timeout   time.Duration    // of one attempt; 0: the queue's
+	Delay     time.Duration    // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
 	// Replaces is set for a message that is to replace others of its id.
 	Replaces *Replacement
 	Content  any // for whoever hands it out

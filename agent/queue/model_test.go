@@ -67,11 +67,11 @@ func (o *oracle) ready(m *Message) bool {
 	}
 	for _, other := range o.messages { // nothing is overtaken by those behind it
 		b := AddressOf(&o.def, other.Line)
-		if o.done[other.Seq] || b.Level != a.Level || b.Key != a.Key && o.def.KeysApart() {
+		if expired := !other.Expires.IsZero() && !other.Expires.After(o.now); expired || o.done[other.Seq] || b.Level != a.Level || b.Key != a.Key && o.def.KeysApart() {
 			continue
 		}
 		later := o.until[other.Seq].After(o.now)
-		first := other.Seq < m.Seq && (other.Expires.IsZero() || other.Expires.After(o.now))
+		first := other.Seq < m.Seq
 		if o.taken[m.Seq] && !o.taken[other.Seq] {
 			first = false // m came back, and was in another level before
 		}
@@ -274,7 +274,7 @@ func TestAgainstAnOracle(t *testing.T) {
 					}
 				}
 			}
-			for _, m := range o.messages { // what expires is finished when its turn comes
+			for _, m := range o.messages {
 				if !m.Expires.IsZero() && o.q.state.Finished.Has(m.Seq) && !o.done[m.Seq] {
 					if m.Expires.After(o.now) {
 						t.Fatalf("%d expired too soon", m.Seq)

@@ -6,21 +6,33 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// learn notes the plan that a message names: its tenant has that from then on. A name that the definition does not have says nothing.
-func (q *Queue) learn(line string, seq uint64, plan string) {
-	if _, ok := q.def.Plans[plan]; !ok {
+// namesPlan reports whether a name is that of a plan. One that the definition does not have says nothing.
+func (q *Queue) namesPlan(name string) bool {
+	_, ok := q.def.Plans[name]
+	return ok
+}
+
+// learn notes the plan that a message of the queue names: its tenant has that from then on.
+func (q *Queue) learn(line string, at journal.Mark, plan string) {
+	if !q.namesPlan(plan) {
 		return
 	}
-	key := AddressOf(&q.def, line).Key
+	if key := AddressOf(&q.def, line).Key; q.state.Plans[key].Seq < at.Seq {
+		q.setPlan(key, journal.Named{Plan: plan, Seq: at.Seq, At: journal.InstantOf(at.At)})
+	}
+}
+
+// setPlan gives a tenant the plan of its latest publish.
+func (q *Queue) setPlan(key string, latest journal.Named) {
 	// Notices come in order, reads do not. A plan that is named again has to be recorded again while a message between the two may
 	// still turn up with another plan.
 	had := q.state.Plans[key]
-	noticed := had.Seq > q.backlog.ListedTo() && seq <= q.Known()+1
-	if had.Seq >= seq || had.Plan == plan && noticed {
+	noticed := had.Seq > q.backlog.ListedTo() && latest.Seq <= q.Known()+1
+	if had.Plan == latest.Plan && (noticed || had.Seq == latest.Seq) {
 		return
 	}
-	q.decide(journal.Op{Kind: journal.Plan, Seq: seq, Line: key, Why: plan})
-	if t := q.tenants[key]; t != nil && had.Plan != plan {
+	q.decide(journal.Op{Kind: journal.Plan, Seq: max(latest.Seq, had.Seq), Line: key, Why: latest.Plan, At: latest.At})
+	if t := q.tenants[key]; t != nil && had.Plan != latest.Plan {
 		q.provide(t)
 		q.again(key)
 	}

@@ -194,7 +194,7 @@ func TestRetrySurvives(t *testing.T) {
 	s.now = s.now.Add(1)
 	s.settle(s.next(1)[0], Nack, 0)
 	s.restart()
-	if d := s.q.GivenUp(); len(d) != 1 {
+	if d := taken(&s.effects().GivenUp); len(d) != 1 {
 		t.Errorf("givenUp: %v", d)
 	}
 }

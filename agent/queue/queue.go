@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/backlog"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/ids"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/timers"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
@@ -14,14 +17,17 @@ import (
 
 // Queue is one queue as its leader sees it. It is not safe for several goroutines. Make one with [New].
 type Queue struct {
-	def   config.Queue
-	state *journal.State
-	ops   []journal.Op // decided, and not yet fetched by Decided
-	jobs  *jobs.Table
+	def     config.Queue
+	state   *journal.State
+	effects Effects // not yet fetched
 
-	observer    func(Transition)
-	revocations []Revocation // not yet fetched by Revocations
-	compatible  bool         // see JournalIsolation
+	jobs      *jobs.Table
+	delayed   *delayed.Table
+	ids       *ids.Registry
+	deadlines jobs.Deadlines[*Message] // of fresh messages, without their contents
+
+	observer   func(Transition)
+	compatible bool // see JournalIsolation
 
 	keyed     bool // tenants are told apart
 	serial    bool // a message that is out, or waits to be tried again, holds up its share
@@ -34,7 +40,6 @@ type Queue struct {
 	waiting subjectCounts
 	intake  intake
 	swept   uint64 // messages in memory up to it may have been removed
-	yielded bool   // see Yielded
 
 	shares  map[shareKey]*share
 	tenants map[string]*tenant
@@ -48,7 +53,7 @@ type Queue struct {
 	ceiling  ceiling
 	opens    journal.Instant // no job starts before; see reckonQueue
 	accounts accounts
-	refills  []timers[*tenant] // tenants that have to wait, by their highest level
+	refills  []timers.Heap[*tenant] // tenants that have to wait, by their highest level
 
 	look   int            // how much litter there has to be for a look at it
 	peak   int            // the most messages that were unfinished at a time since the last removal of a level
@@ -61,7 +66,6 @@ type Queue struct {
 	needed  [journal.Alone + 1]uint64 // by isolation: such a message whose turn it is
 	fetched map[uint64]*Message       // messages that came back, and were read again, or are unread
 	size    int                       // theirs
-	givenUp []uint64                  // given up, and not yet fetched by GivenUp
 
 	heard   map[string]time.Time        // when each agent's run was heard last
 	silent  []string                    // runs whose jobs are being taken back
@@ -81,10 +85,12 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 	q := &Queue{state: state, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
 	q.at = q.origin
 	q.jobs = jobs.New(state, host{q})
+	q.delayed = delayed.New(state, registrar{q})
+	q.ids = ids.New(state, q.delayed, registrar{q})
 	q.openAccounts()
 	q.Define(def)
 	for j := range q.Jobs().Ascend(jobs.GivenUp, 0) {
-		q.givenUp = append(q.givenUp, j.Seq)
+		q.effects.GivenUp = append(q.effects.GivenUp, j.Seq)
 	}
 	for j := range q.inFlight() {
 		r, _ := q.delivery(j.Seq)
@@ -101,10 +107,16 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 // Define changes the definition. The waiting messages have to be listed again, and many jobs leave [Queue.Chores].
 func (q *Queue) Define(def config.Queue) {
 	q.def = def
-	q.keyed = def.KeysApart()
+	q.keyed = q.needsKeys()
 	q.serial = def.SingleActiveConsumer || def.OrderedKeys
 	q.followLimits()
 	q.Forget()
+}
+
+// needsKeys reports whether tenants have to be told apart. That costs memory and time for each of them, so a queue that has no rule
+// about tenants begins with it only when one is snoozed. With a single active consumer, nothing may overtake a snoozed job.
+func (q *Queue) needsKeys() bool {
+	return q.def.KeysApart() || !q.def.SingleActiveConsumer && q.accounts.snoozed > q.at
 }
 
 // Forget forgets all waiting messages, as if nothing had been read or listed. The state of the others stays.
@@ -125,26 +137,6 @@ func (q *Queue) Definition() *config.Queue { return &q.def }
 
 // State returns the state of the queue's messages. Do not change it.
 func (q *Queue) State() *journal.State { return q.state }
-
-// reusedOps bounds the buffer of operations that a queue keeps between two calls of Decided.
-const reusedOps = 512
-
-// Decided returns the operations that were decided since the last call. The next decision may overwrite them.
-func (q *Queue) Decided() []journal.Op {
-	q.writeAccounts()
-	if len(q.ops) == 0 {
-		return nil
-	}
-	ops := q.ops
-	q.ops = ops[:0]
-	if cap(ops) > reusedOps {
-		q.ops = make([]journal.Op, 0, reusedOps)
-	}
-	if q.compatible {
-		return journal.WithoutIsolation(ops)
-	}
-	return ops
-}
 
 // JournalIsolation says whether the fleet understands [journal.FeatureIsolation]; a new queue assumes that it does. While it does not,
 // all rules still apply, but their operations are not written, so the next leader may not know of them.

@@ -1,101 +1,193 @@
 package queue
 
 import (
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 )
+
+// announce has the queue hear of a stored message, with its headers.
+func (s *stream) announce(m *Message) {
+	s.q.Stored(m.Line, m.Mark(), "")
+	s.q.Admit(s.now, m)
+}
+
+// nextVersion returns what a publisher writes into the header of a version of the id "1" of tenant a.
+func (s *stream) nextVersion(line string, within time.Duration) *Replacement {
+	turn := s.q.IDs(s.now).Newest("a:1").Turn + 1
+	return &Replacement{Newest: journal.Newest{Turn: turn, Line: line, Since: s.now}, ID: "a:1", Within: within}
+}
+
+// version publishes one more message of that id.
+func (s *stream) version(line string, within time.Duration) *Replacement {
+	r, m := s.nextVersion(line, within), s.store(line)
+	m.ID, m.Replaces, r.Seq = "1", r, m.Seq
+	s.q.Stored(line, m.Mark(), "")
+	s.q.IDs(s.now).Published(r)
+	return r
+}
+
+// later describes a job of that id that is due in a second.
+func (s *stream) later(version *Replacement) *DelayedJob {
+	job := &DelayedJob{Job: delayed.Job{Handle: names.NewHandle(s.now.Add(time.Second)), Line: "p0.a", ID: "1", Published: s.now}, Replaces: version}
+	if version != nil {
+		version.Handle = job.Handle
+	}
+	return job
+}
+
+// copyIn stores a copy of a delayed job, whether the queue has allowed that or not.
+func (s *stream) copyIn(job *DelayedJob) uint64 {
+	m := s.store(job.Line)
+	m.ID, m.Delayed, m.Published, m.Replaces = job.ID, job.Handle, job.Published, job.Replaces
+	s.announce(m)
+	return m.Seq
+}
+
+// runs takes and acks all that can start, and compares the sequences.
+func (s *stream) runs(why string, want ...uint64) {
+	s.t.Helper()
+	var got []uint64
+	for _, m := range s.next(9) {
+		got = append(got, m.Seq)
+		s.settle(m, Ack, 0)
+	}
+	if !slices.Equal(got, want) {
+		s.t.Fatalf("%s: got %v, want %v", why, got, want)
+	}
+}
 
 // Of the messages of an id that wait, only the newest one is handed out, whoever leads; and the first one waits no longer for the sake of
 // later ones than its publisher allows.
 func TestReplace(t *testing.T) {
 	s := newStream(t, fair(2))
-	turn := uint64(0)
-	// version publishes one more message of the id.
-	version := func(line string, within time.Duration) *Replacement {
-		turn++
-		m := s.store(line)
-		s.q.Stored(line, journal.Mark{Seq: m.Seq, At: s.now}, "")
-		r := &Replacement{Newest: journal.Newest{Turn: s.q.Newest("a:1").Turn + 1, Seq: m.Seq, Line: line, Since: s.now}, ID: "a:1", Within: within}
-		s.q.Replace(r)
-		return r
-	}
-	want := func(why string, want ...uint64) {
-		t.Helper()
-		var got []uint64
-		for _, m := range s.next(9) {
-			got = append(got, m.Seq)
-			s.settle(m, Ack, 0)
-		}
-		if len(got) != len(want) || len(got) > 0 && got[0] != want[0] || len(got) > 1 && got[1] != want[1] {
-			t.Errorf("%s: got %v, want %v", why, got, want)
-		}
-	}
+	s.publish("p1.a", "p1.b")
+	s.messages[0].ID = "1"
+	s.version("p0.a", 0)
+	s.q.IDs(s.now).Published(s.version("p0.a", 0)) // told again
+	s.runs("one without the wish and one with it are replaced", 4, 2)
 
-	s.publish("p1.a")
-	plain := journal.Newest{Seq: 1, Line: "p1.a", Since: s.now}
-	s.publish("p1.b")
-	r := version("p0.a", 0)
-	r.First, r.Newest.Turn = plain, 9
-	r.Seq = s.store("p0.a").Seq
-	s.q.Stored("p0.a", journal.Mark{Seq: r.Seq, At: s.now}, "")
-	s.q.Replace(r)
-	s.q.Replace(r) // told again
-	want("one without the wish and one with it are replaced", 4, 2)
-
-	version("p1.a", 0)
+	s.version("p1.a", 0)
 	s.restart()
-	second := version("p1.a", 0)
+	second := s.version("p1.a", 0)
 	s.restart()
-	s.q.Replace(second) // whoever published it was not answered
-	want("another leader knows it", 6)
+	s.q.IDs(s.now).Published(second) // whoever published it was not answered
+	s.runs("another leader knows it", 6)
 
-	version("p1.a", 0)
+	s.version("p1.a", 0)
 	running := s.next(1)[0]
-	version("p1.a", 0)
-	want("what an app has stays its", 8)
+	s.version("p1.a", 0)
+	s.runs("what an app has stays its", 8)
 	s.restart()
 	s.settle(running, Nack, 0)
-	want("when it fails there is a newer one")
-	version("p1.a", 0)
-	want("the next", 9)
+	s.runs("when it fails there is a newer one")
+	s.version("p1.a", 0)
+	s.runs("the next", 9)
 
-	version("p1.a", time.Minute)
+	s.version("p1.a", time.Minute)
 	s.now = s.now.Add(50 * time.Second)
-	version("p1.a", time.Minute)
+	s.version("p1.a", time.Minute)
 	s.now = s.now.Add(20 * time.Second)
-	third := version("p1.a", time.Minute)
-	s.q.Replace(third)
-	want("the first one's time is over", 11, 12)
+	s.q.IDs(s.now).Published(s.version("p1.a", time.Minute))
+	s.runs("the first one's time is over", 11, 12)
 }
 
 // A delayed message replaces, and is replaced, like any other.
 func TestReplaceDelayed(t *testing.T) {
 	s := newStream(t, fair(1))
-	delayed := func(handle string, turn uint64) *Replacement {
-		return &Replacement{Newest: journal.Newest{Turn: turn, Handle: handle, Since: s.now}, ID: "a:1"}
-	}
-	comes := func(r *Replacement) {
-		m := s.store("p0.a")
-		s.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: s.now}, "")
-		r.Seq, r.Line = m.Seq, m.Line
-		s.q.Replace(r)
-	}
+	first := s.later(s.nextVersion("p0.a", 0))
+	s.q.IDs(s.now).Published(first.Replaces)
+	second, third := s.later(s.nextVersion("p0.a", 0)), s.later(s.nextVersion("p0.a", 0)) // at once
+	s.q.IDs(s.now).Published(second.Replaces)
+	s.q.IDs(s.now).Published(third.Replaces)
 	var replaced []string
-	first, second, third := delayed("h1", 1), delayed("h2", 2), delayed("h3", 2) // the last two at once
-	for _, r := range []*Replacement{first, second, third} {
-		replaced = append(replaced, s.q.Replace(r))
+	for _, r := range s.effects().Removals {
+		replaced = append(replaced, r.Handle+" "+r.Why)
 	}
-	if got := strings.Join(replaced, " "); got != " h1 h2" {
-		t.Errorf("replaced %q", got)
+	if want := []string{first.Handle + " replaced", second.Handle + " replaced"}; !slices.Equal(replaced, want) {
+		t.Errorf("removes %q, want %q", replaced, want)
 	}
 	s.restart()
-	comes(first)
-	comes(third)
-	comes(second)
-	if got := s.next(9); len(got) != 1 || got[0].Seq != 2 {
-		t.Errorf("got %v", got)
+	for _, job := range []*DelayedJob{first, third, second} {
+		if got := s.q.Enter(s.now, job); got != (job == third) {
+			t.Errorf("job %s enters: %t", job.Handle, got)
+		}
+		s.copyIn(job)
 	}
+	s.runs("only the newest one", 2)
+}
+
+func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
+	for _, oldDelayed := range []bool{false, true} {
+		for _, newDelayed := range []bool{false, true} {
+			s := newStream(t, fair(1))
+			old := s.later(nil)
+			if !oldDelayed {
+				s.publish("p0.a")
+				s.messages[0].ID = "1"
+			}
+			s.now = s.now.Add(time.Millisecond)
+			var want uint64
+			if newDelayed {
+				job := s.later(s.nextVersion("p0.a", 0))
+				s.q.IDs(s.now).Published(job.Replaces)
+				s.restart()
+				s.q.Enter(s.now, job)
+				want = s.copyIn(job)
+			} else {
+				want = s.version("p0.a", 0).Seq
+				s.restart()
+			}
+			if oldDelayed && s.q.Enter(s.now, old) {
+				t.Errorf("the old job enters; the version is delayed: %t", newDelayed)
+			}
+			s.runs("only the version", want)
+		}
+	}
+}
+
+func TestAHeaderReplacesOnlyJobsOfItsOwnTenantAndID(t *testing.T) {
+	s := newStream(t, fair(1))
+	victim := s.version("p0.a", 0)
+	forged := s.store("p0.b")
+	forged.ID, forged.Replaces = "1", s.nextVersion("p0.a", 0)
+	forged.Replaces.First = victim.Newest
+	s.announce(forged)
+	s.runs("both", 1, 2)
+}
+
+func TestOneCopyOfADelayedJobCounts(t *testing.T) {
+	s := newStream(t, fair(1))
+	job := s.later(nil)
+	s.q.Enter(s.now, job)
+	first := s.copyIn(job)
+	s.runs("the first copy", first)
+	s.restart()
+	if s.q.Enter(s.now, job) || len(s.effects().Removals) != 1 {
+		t.Errorf("the next leader lets it enter again, or removes %v", s.effects().Removals)
+	}
+	s.copyIn(job)
+	s.runs("a second copy")
+}
+
+func TestADelayedJobEndsUntilItsCopyIsAdmitted(t *testing.T) {
+	s := newStream(t, fair(1))
+	early, late := s.later(nil), s.later(nil)
+	late.ID = "2"
+	s.q.Enter(s.now, early)
+	s.q.Enter(s.now, late)
+	if !s.q.IDs(s.now).EndDelayed(&early.Job, journal.Cancelled) {
+		t.Error("a job that is only being copied cannot be cancelled")
+	}
+	s.copyIn(early)
+	seq := s.copyIn(late)
+	if s.q.IDs(s.now).EndDelayed(&late.Job, journal.Cancelled) {
+		t.Error("a job that has entered was cancelled among the delayed ones")
+	}
+	s.restart()
+	s.runs("the one that was not cancelled", seq)
 }

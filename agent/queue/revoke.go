@@ -11,18 +11,10 @@ type Revocation struct {
 	Holding
 }
 
-// Revocations returns the deliveries that were revoked since the last call. Tell their agents once the decisions so far are confirmed.
-// The answers to beats repeat them.
-func (q *Queue) Revocations() []Revocation {
-	list := q.revocations
-	q.revocations = nil
-	return list
-}
-
 // announce queues the revocation of a job that is in the state Revoking.
 func (q *Queue) announce(seq uint64) {
 	r, _ := q.delivery(seq)
-	q.revocations = append(q.revocations, Revocation{r.Boot, q.revocation(seq, r.Take)})
+	q.effects.Revocations = append(q.effects.Revocations, Revocation{r.Boot, q.revocation(seq, r.Take)})
 }
 
 func (q *Queue) revocation(seq, take uint64) Holding {

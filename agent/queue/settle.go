@@ -45,6 +45,8 @@ type Settlement struct {
 	Fence uint64
 	// Again is true when the agent repeats the request, because it has not heard what became of the first one.
 	Again bool
+	// Said is true if the app has settled the delivery, although its agent reports another result. It stays in that agent.
+	Said bool
 	// Timed is true when the agent that held the job has sent the settlement. That agent enforces the time limit, so it was in time.
 	Timed bool
 	// By is the run of an agent that gives the message back without its app's word, for instance because its lease is over. That is
@@ -65,7 +67,7 @@ const (
 	Unavailable    Status = "unavailable" // it cannot be moved to the dead letters for now, and is as soon as it can
 )
 
-// Settle ends a delivery.
+// Settle ends a delivery. The first snooze of a tenant may have the effect of [Queue.Define]: see [Queue.HasListing].
 func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if q.def.SingleActiveConsumer && s.Fence > 0 && s.Fence < q.state.Fence {
 		return LeaseLost
@@ -78,7 +80,11 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if s.By != "" && s.By != r.Boot {
 		return Expired
 	}
-	return q.end(&r, *s)
+	status := q.end(&r, *s)
+	if !q.keyed && q.needsKeys() {
+		q.Define(q.def)
+	}
+	return status
 }
 
 // end frees the slot of a delivery, whether its app has settled it or it is taken back.
@@ -240,8 +246,11 @@ func (q *Queue) freed(s *share) {
 }
 
 // finish ends a message that is out, or came back.
-func (q *Queue) finish(seq uint64, why string) {
+func (q *Queue) finish(seq uint64, why string) { q.finishWith(q.reread(seq), seq, why) }
+
+// finishWith is finish for a caller that may have the message at hand.
+func (q *Queue) finishWith(m *Message, seq uint64, why string) {
 	s := shareOfJob(q.jobs.Get(seq))
-	q.decideOn(q.reread(seq), journal.Op{Kind: journal.Done, Seq: seq, Line: q.subjectOf(seq), Why: why})
+	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: seq, Line: q.subjectOf(seq), Why: why})
 	q.changed(s)
 }

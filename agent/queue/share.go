@@ -112,7 +112,7 @@ func (q *Queue) refreshTenant(t *tenant) {
 // open reports whether the limits of a share and its tenant allow a start.
 func (q *Queue) open(s *share) bool {
 	t := s.tenant
-	if q.keyed && (q.pauses[s.key] || t.capped || q.early(t) || t.quarantined && runningAlone(&s.jobs.Counts) > 0) {
+	if q.keyed && (q.pausedKey(s.key) || t.capped || q.early(t) || t.quarantined && runningAlone(&s.jobs.Counts) > 0) {
 		return false
 	}
 	return !q.serial || s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) == 0

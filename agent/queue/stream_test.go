@@ -33,6 +33,7 @@ type stream struct {
 	take     uint64
 	largest  int         // bytes that a read brings, about; 0 is any number
 	most     int         // bytes that were in memory
+	kept     Effects     // see effects
 	behind   func() bool // whether the replica that is asked next does not know what is new
 }
 
@@ -48,6 +49,22 @@ func newStream(t tb, def config.Queue) *stream {
 	s.q = New(def, state, s.now)
 	s.list()
 	return s
+}
+
+// effects returns the effects that the test has not taken yet.
+func (s *stream) effects() *Effects {
+	e, k := s.q.Effects(), &s.kept
+	k.Ops, k.Revocations = append(k.Ops, e.Ops...), append(k.Revocations, e.Revocations...)
+	k.GivenUp, k.Removals = append(k.GivenUp, e.GivenUp...), append(k.Removals, e.Removals...)
+	k.Resume = k.Resume || e.Resume
+	return k
+}
+
+// taken returns a value, and clears it.
+func taken[T any](v *T) T {
+	was := *v
+	*v = *new(T)
+	return was
 }
 
 // fair is a definition with so many levels in which tenants share.
@@ -77,7 +94,7 @@ func (s *stream) restart() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.q = New(s.q.def, state, s.now)
+	s.q, s.kept = New(s.q.def, state, s.now), Effects{}
 	s.list()
 }
 
@@ -96,7 +113,7 @@ func (s *stream) listing() *Listing {
 func (s *stream) fill() {
 	for try := 0; ; try++ {
 		reads := s.q.Reads()
-		if len(reads) == 0 && !s.q.Yielded() {
+		if len(reads) == 0 && !taken(&s.effects().Resume) {
 			return
 		}
 		if try > 100_000 {
@@ -412,7 +429,7 @@ func TestRetry(t *testing.T) {
 		}
 	}
 	s.settle(m, Nack, Backoff)
-	if d := s.q.GivenUp(); len(d) != 1 || d[0] != 1 {
+	if d := taken(&s.effects().GivenUp); len(d) != 1 || d[0] != 1 {
 		t.Errorf("givenUp: %v", d)
 	}
 	if got := s.next(9); len(got) != 1 || got[0].Seq != 2 {

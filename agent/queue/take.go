@@ -70,12 +70,12 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 		if s, m, degree := q.peekIsolated(accepts); s != nil {
 			return s, m, degree
 		}
-		s, m := q.peek(q.now)
+		s, m := q.peek()
 		if s == nil {
 			return q.peekIsolated(accepts) // they may have yielded to work that was not there
 		}
 		if steps == turnSteps {
-			q.yielded = true
+			q.effects.Resume = true
 			return s, nil, journal.Shared
 		}
 		if m == nil || !q.putOff(s, m) {
@@ -106,7 +106,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	q.remove(s, m)
 	q.decideOn(m, journal.Op{
 		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
-		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1},
+		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: journal.InstantOf(m.Expires),
 	})
 	if ticket != (fairshare.Ticket{}) {
 		q.jobs.Get(m.Seq).Ticket = ticket
@@ -154,8 +154,8 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	return s != nil
 }
 
-// peek returns the share whose turn it is, and its message if that was read. Messages that have expired are finished on the way.
-func (q *Queue) peek(now time.Time) (*share, *Message) {
+// peek returns the share whose turn it is, and its message if that was read. Messages that must not start are finished on the way.
+func (q *Queue) peek() (*share, *Message) {
 	for steps := 0; ; steps++ {
 		level, ok := q.nextLevel()
 		if !ok || q.overdueAt(level) {
@@ -165,10 +165,9 @@ func (q *Queue) peek(now time.Time) (*share, *Message) {
 		m, l := q.first(s)
 		switch {
 		case steps == turnSteps:
-			q.yielded = true
+			q.effects.Resume = true
 			return s, nil
-		case m != nil && !m.Expires.IsZero() && !m.Expires.After(now):
-			q.discard(s, m, journal.Expired)
+		case m != nil && !q.admit(m):
 		case m != nil && m.Seq != s.order:
 			q.refresh(s) // now it is known where it stands among the others
 		case m != nil:
@@ -185,17 +184,6 @@ func (q *Queue) peek(now time.Time) (*share, *Message) {
 			q.refresh(s) // it was believed to have something
 		}
 	}
-}
-
-// discard finishes the first message of a share, which nobody has.
-func (q *Queue) discard(s *share, m *Message, why string) {
-	if s.returned() != 0 {
-		q.finish(m.Seq, why)
-		return
-	}
-	q.remove(s, m)
-	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == ""})
-	q.refresh(s)
 }
 
 // remove takes the first message of a share out of the window, unless it came back.

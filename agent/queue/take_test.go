@@ -18,7 +18,7 @@ func BenchmarkTurns(b *testing.B) {
 		s.now = s.now.Add(time.Millisecond)
 		got := s.next(64)
 		s.ack(got)
-		s.q.Decided()
+		s.effects().Ops = s.kept.Ops[:0]
 		left -= len(got)
 	}
 }

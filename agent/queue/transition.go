@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/timers"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -32,13 +33,25 @@ func (q *Queue) Jobs() *jobs.Table {
 	return q.jobs
 }
 
+// StateOf returns where a stored message stands.
+func (q *Queue) StateOf(now time.Time, seq uint64) jobs.State {
+	q.advance(now)
+	if j := q.jobs.Get(seq); j != nil {
+		return j.State
+	}
+	if q.state.Finished.Has(seq) {
+		return jobs.Finished
+	}
+	return jobs.Fresh
+}
+
 // decide carries out an operation, and keeps it for the journal. The caller refreshes the share.
 func (q *Queue) decide(op journal.Op) { q.decideOn(nil, op) }
 
 // decideOn is decide for a message that is at hand. Whatever follows from a job's change of state, whichever the cause, happens here.
 func (q *Queue) decideOn(m *Message, decided journal.Op) {
-	q.ops = append(q.ops, decided)
-	op := &q.ops[len(q.ops)-1]
+	q.effects.Ops = append(q.effects.Ops, decided)
+	op := &q.effects.Ops[len(q.effects.Ops)-1]
 	var change Transition
 	if q.observer != nil {
 		change = Transition{Seq: op.Seq, At: q.now, Op: op, Message: m, Out: q.state.Out[op.Seq], Back: q.state.Back[op.Seq]}
@@ -49,6 +62,9 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 			q.observer(change)
 		}
 		return // it is not about a job
+	}
+	if was.State == jobs.Fresh {
+		q.deadlines.Remove(op.Seq)
 	}
 	if len(q.fetched) > 0 && is != jobs.Ready {
 		q.letGo(op.Seq)
@@ -62,7 +78,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		}
 	}
 	if is == jobs.GivenUp {
-		q.givenUp = append(q.givenUp, op.Seq)
+		q.effects.GivenUp = append(q.effects.GivenUp, op.Seq)
 	}
 	if q.observer != nil {
 		change.From, change.To = was.State, is
@@ -76,14 +92,15 @@ func (q *Queue) resetJobs() {
 	q.isolation.reset(q.def.Levels)
 	q.census = newCensus(q.def.Levels)
 	q.usage.reset(q.at, q.def.Levels)
-	q.refills = make([]timers[*tenant], q.def.Levels)
+	q.refills = make([]timers.Heap[*tenant], q.def.Levels)
 	q.jobs.Reset(q.def.Levels)
 	q.loadJobs()
 }
 
-func (h host) GroupOf(subject string) *jobs.Group  { return &shareOfLine(h.lineOf(subject)).jobs }
-func (h host) Now() journal.Instant                { return h.at }
-func (h host) Instant(t time.Time) journal.Instant { return h.instant(t) }
+func (h host) GroupOf(subject string) *jobs.Group         { return &shareOfLine(h.lineOf(subject)).jobs }
+func (h host) Now() journal.Instant                       { return h.at }
+func (h host) FromWall(i journal.Instant) journal.Instant { return h.fromWall(i) }
+func (h host) Instant(t time.Time) journal.Instant        { return h.instant(t) }
 
 func (h host) Moved(subject string, from, to jobs.State) {
 	if h.keyed {

@@ -50,7 +50,7 @@ func (q *Queue) Saw(at journal.Mark) {
 // Stored notes a new message, behind all others, and the plan that it names for its tenant; "" is none.
 func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	q.Saw(at)
-	q.learn(subject, at.Seq, plan)
+	q.learn(subject, at, plan)
 	if at.Seq <= q.Known() {
 		return
 	}

@@ -74,14 +74,6 @@ func (q *Queue) Reads() []Read {
 	return reads
 }
 
-// Yielded reports whether a call since the last one stopped early to keep its step short. No read or timer resumes that work:
-// try the waiting takes and [Queue.Reads] again soon.
-func (q *Queue) Yielded() bool {
-	yielded := q.yielded || q.backlog.More()
-	q.yielded = false
-	return yielded
-}
-
 // Got takes the result of a read. complete is true when the stream had nothing more for it at the time when it was asked for;
 // a replica that may be behind does not know that. When nothing is known, because the read failed, it is false and there are
 // no messages: the read is asked for again.
@@ -89,7 +81,8 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	items := make([]backlog.Item, len(messages))
 	for i := len(messages) - 1; i >= 0; i-- { // the newest first, so that each tenant's plan is decided once
 		m := messages[i]
-		q.learn(m.Line, m.Seq, m.Plan)
+		q.learn(m.Line, m.Mark(), m.Plan)
+		q.watchExpiry(m)
 		items[i] = backlog.Item{Seq: m.Seq, Subject: m.Line, Size: m.Size, Value: m}
 	}
 	if r.ahead == nil {

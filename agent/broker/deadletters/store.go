@@ -177,7 +177,7 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 		class = names.Class(*level)
 	}
 	// It is none of the delayed any more, and its tenant may have another plan by now, which the queue knows.
-	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Plan, headers.Replace)
+	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace)
 	h[headers.MsgID] = []string{retryMark + identity(d.Seq, d.EnqueuedAt)}
 	if r := d.replacement(); r != nil {
 		h[headers.Replace] = r

@@ -80,7 +80,7 @@ func (m *mover) listDue(ctx context.Context) error {
 func (m *mover) list(ctx context.Context, filter string) (found int, err error) {
 	add := m.backlog.relist()
 	err = m.each(ctx, m.queue, filter, allPages, func(d names.Delayed) {
-		if found++; !m.large[d.Handle] {
+		if found++; !m.skips(d.Handle) {
 			add(d)
 		}
 	})
@@ -168,7 +168,7 @@ func (m *mover) refill(ctx context.Context, l *line, batch []pick) error {
 	own := slices.DeleteFunc(slices.Clone(batch), func(p pick) bool { return p.line != l })
 	err := m.each(ctx, m.queue, l.message("*").Subject(), 1, func(d names.Delayed) {
 		taken := slices.ContainsFunc(own, func(p pick) bool { return p.Handle == d.Handle })
-		if !taken && !m.large[d.Handle] && (d.Due || m.info.Now.Sub(d.At) >= overdue) {
+		if !taken && !m.skips(d.Handle) && (d.Due || m.info.Now.Sub(d.At) >= overdue) {
 			m.backlog.add(d)
 		}
 	})

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// recordOverhead covers what JetStream counts besides subject, headers and payload, and the header that fences a write.
-	recordOverhead = 34 + 64
+	// storedOverhead is what JetStream counts besides subject, headers and payload. recordOverhead adds the header that fences a write.
+	storedOverhead = 34
+	recordOverhead = storedOverhead + 64
 	// unfencedShare is the fraction of a limit that one agent may write without a fence, while the stream is under half full. A thousand
 	// agents that do so at the same moment still fit.
 	unfencedShare = 4096

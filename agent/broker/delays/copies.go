@@ -3,111 +3,146 @@ package delays
 import (
 	"context"
 	"errors"
-	"math"
-	"slices"
-	"strconv"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
-const (
-	// slack is by how much the clocks of two servers may differ: a due message is dated by one, its copy by another.
-	slack = 5 * time.Minute
-	// mark begins the id of a copy. No encoded key begins so, nor does any id that an agent gives.
-	mark = "=delayed:"
+// mark begins the id of a copy. No encoded key begins so, nor does any id that an agent gives.
+const mark = "=delayed:"
+
+var (
+	// errEarly means that a message is due by the server's clock, but not by this agent's.
+	errEarly = errors.New("broker: a delayed message is early")
+	// errOldLeader means that another agent has taken over, which moves the messages by itself.
+	errOldLeader = fmt.Errorf("%w: an older agent leads the queue", wire.ErrUnavailable)
 )
 
-// errEarly means that a message is due by the server's clock, but not by this agent's.
-var errEarly = errors.New("broker: a delayed message is early")
-
-// findCopies finds out which messages an earlier mover has moved and not deleted, when one of a batch is due for so long that JetStream
-// may not know the id of its copy any more. Half of the dedup window is for clocks that differ.
-func (m *mover) findCopies(ctx context.Context, def config.Queue, batch []pick) error {
-	oldest := slices.MinFunc(batch, func(a, b pick) int { return a.At.Compare(b.At) }).At
-	if time.Since(oldest) < def.DedupWindow/2 || !m.from.IsZero() && !oldest.Before(m.from) {
-		return nil
-	}
-	m.copies, m.from = map[string]bool{}, m.backlog.oldest
-	from := m.from.Add(-slack)
-	return m.Wire.Scan(ctx, m.Names.Stream(m.queue), jetstream.ConsumerConfig{
-		DeliverPolicy: jetstream.DeliverByStartTimePolicy, OptStartTime: &from, FilterSubject: m.Names.Subjects(m.queue),
-	}, math.MaxInt, func(s *wire.Stored) {
-		handle := s.Header.Get(headers.Delayed)
-		if at, ok := names.ParseHandle(handle); ok && !at.Before(m.from) {
-			m.copies[handle] = true
-		}
-	})
+// transfer is one message on its way into the queue.
+type transfer struct {
+	pick
+	original *wire.Stored // nil if it is gone, or the leader removes it
+	copy     *nats.Msg
+	size     int64 // of the copy in the queue's stream
+	err      error
 }
 
-// forgetCopies frees a long list of copies once no message is left to check against it.
-func (m *mover) forgetCopies() {
-	if len(m.copies) > shortList && len(m.backlog.lines) == 0 && len(m.large) == 0 {
-		m.copies, m.from = nil, time.Time{}
-	}
-}
+func (t *transfer) goesOn() bool { return t.original != nil && t.err == nil }
 
 // move moves messages together, and returns the result of each. They are stored in order.
-func (m *mover) move(ctx context.Context, def config.Queue, list []pick) []error {
-	originals, copies, errs := make([]*wire.Stored, len(list)), make([]*nats.Msg, len(list)), make([]error, len(list))
+func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]transfer, error) {
+	batch := make([]transfer, len(list))
 	var all sync.WaitGroup
-	for i, d := range list {
-		all.Go(func() {
-			originals[i], errs[i] = m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + d.Subject()})
-			if originals[i] != nil {
-				copies[i], errs[i] = m.copyOf(def, d.Delayed, originals[i])
-			}
-		})
-	}
-	all.Wait()
-	for i, c := range copies {
-		if c == nil {
+	for i := range batch {
+		t := &batch[i]
+		t.pick = list[i]
+		if t.size = m.room.sizes[t.Handle]; m.room.hopeless(t.size) {
+			t.err = errNoRoom
 			continue
 		}
-		all.Add(1)
-		m.Enter(def, c, func(ack wire.PubAck, err error) {
-			if errs[i] = err; err == nil && !ack.Duplicate {
-				m.Counters.DelayedMoved.Add(1)
-			}
-			all.Done()
-		})
+		all.Go(func() { m.load(ctx, t) })
 	}
 	all.Wait()
-	ctx = context.WithoutCancel(ctx) // a move that has begun is completed
-	for i, s := range originals {
-		if s != nil && errs[i] == nil {
-			all.Go(func() { _, errs[i] = m.Wire.Delete(ctx, m.Names.DelayStream(m.queue), s.Seq) })
+	if err := m.askLeader(ctx, batch); err != nil {
+		return nil, err
+	}
+	for i := range batch {
+		if t := &batch[i]; t.goesOn() {
+			all.Add(1)
+			m.Enter(def, t.copy, func(ack wire.PubAck, err error) {
+				if t.err = err; err == nil && !ack.Duplicate {
+					m.Counters.DelayedMoved.Add(1)
+				}
+				all.Done()
+			})
 		}
 	}
 	all.Wait()
-	return errs
+	m.deleteOriginals(ctx, batch)
+	return batch, nil
 }
 
-// copyOf returns a due message as its queue stores it, or nil if it has expired and is only to be deleted.
-func (m *mover) copyOf(def config.Queue, d names.Delayed, s *wire.Stored) (*nats.Msg, error) {
-	now, expires := time.Now(), headers.ParseExpiry(s.Header.Get(headers.Expires))
-	switch {
-	case m.copies[d.Handle]:
-		return nil, nil
-	case d.At.After(now):
-		return nil, errEarly
-	case !expires.IsZero() && !now.Before(expires):
-		m.Counters.Expired.Add(m.queue, strconv.Itoa(levelOf(def, d)))
-		m.report(def, m.endedJob(def, s, api.JobExpired))
-		return nil, nil
+// load reads a message, and makes its copy.
+func (m *mover) load(ctx context.Context, t *transfer) {
+	t.original, t.err = m.Wire.Read(ctx, m.Names.DelayStream(m.queue), wire.Look{Seq: 1, Filter: m.Names.DelayPrefix(m.queue) + t.Subject()})
+	if t.original == nil {
+		return
 	}
-	h := headers.Copy(s.Header)
-	h[headers.MsgID], h[headers.Delayed] = []string{mark + d.Handle}, []string{d.Handle}
-	if !expires.IsZero() {
+	now := time.Now()
+	t.copy = m.copyOf(m.queue, t.Delayed, t.original.Header, t.original.Data, now)
+	switch t.size = sizeOf(t.copy); {
+	case t.At.After(now):
+		t.err = errEarly
+	case m.room.hopeless(t.size):
+		t.err = errNoRoom
+	}
+}
+
+// askLeader leaves the messages that may enter. The leader has cancelled, replaced or expired the others, or has their copies already.
+func (m *mover) askLeader(ctx context.Context, batch []transfer) error {
+	var asked []*transfer
+	var due []queue.DelayedJob
+	for i := range batch {
+		if t := &batch[i]; t.goesOn() {
+			job, _ := m.Job(m.queue, t.original)
+			asked, due = append(asked, t), append(due, job)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	ruling, err := m.Ask(ctx, m.queue, leader.Delays{Due: due})
+	if err != nil {
+		return fmt.Errorf("%w: %w", wire.ErrUnavailable, err)
+	}
+	if ruling == nil || len(ruling.Enter) != len(due) {
+		return errOldLeader
+	}
+	for i, t := range asked {
+		if !ruling.Enter[i] {
+			t.original = nil
+		}
+	}
+	return nil
+}
+
+// deleteOriginals completes the moves that have begun, also after ctx has ended.
+func (m *mover) deleteOriginals(ctx context.Context, batch []transfer) {
+	var all sync.WaitGroup
+	for i := range batch {
+		if t := &batch[i]; t.goesOn() {
+			all.Go(func() {
+				_, t.err = m.Wire.Delete(context.WithoutCancel(ctx), m.Names.DelayStream(m.queue), t.original.Seq)
+			})
+		}
+	}
+	all.Wait()
+	var moved []string
+	for i := range batch {
+		if t := &batch[i]; t.goesOn() {
+			moved = append(moved, t.Handle)
+		}
+	}
+	if len(moved) > 0 {
+		_, _ = m.Ask(ctx, m.queue, leader.Delays{Moved: moved}) // without this, the leader looks for the originals itself
+	}
+}
+
+// copyOf returns a delayed message as its queue stores it. It names no plan: that has counted since its publish.
+func (d *Delays) copyOf(name string, one names.Delayed, stored nats.Header, data []byte, now time.Time) *nats.Msg {
+	h := headers.Copy(stored, headers.Plan)
+	h[headers.MsgID], h[headers.Delayed] = []string{mark + one.Handle}, []string{one.Handle}
+	if expires := headers.ParseExpiry(stored.Get(headers.Expires)); !expires.IsZero() {
 		headers.SetExpiry(h, expires, now)
 	}
-	return &nats.Msg{Subject: m.Names.SubjectPrefix(m.queue) + d.Class + "." + d.Token, Header: h, Data: s.Data}, nil
+	return &nats.Msg{Subject: d.Names.SubjectPrefix(name) + one.Class + "." + one.Token, Header: h, Data: data}
 }

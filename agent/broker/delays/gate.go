@@ -38,21 +38,25 @@ type write struct {
 // each is fenced by the stream's last sequence, so that two agents never take the same room.
 type gate struct {
 	*Delays
-	stream string
-	room   capacity // owned by run
+	queue, stream string
+	room          capacity // owned by run
+	ballast       ballast  // likewise
 
 	mu      sync.Mutex
 	waiting []write
 	running bool
 }
 
-// admit stores a message in a queue's delay stream if it fits. It does not block.
-func (d *Delays) admit(queue string, w write) {
+func (d *Delays) gateOf(queue string) *gate {
 	found, ok := d.gates.Load(queue)
 	if !ok {
-		found, _ = d.gates.LoadOrStore(queue, &gate{Delays: d, stream: d.Names.DelayStream(queue)})
+		found, _ = d.gates.LoadOrStore(queue, &gate{Delays: d, queue: queue, stream: d.Names.DelayStream(queue)})
 	}
-	g := found.(*gate)
+	return found.(*gate)
+}
+
+// admit stores a message in the delay stream if it fits. It does not block.
+func (g *gate) admit(w write) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, w)
@@ -80,7 +84,11 @@ func (g *gate) run() {
 
 // round answers at least one write, and returns those that need a new look at the stream.
 func (g *gate) round(writes []write) []write {
-	if err := g.measure(); err != nil {
+	err := g.measure()
+	if err == nil {
+		err = g.stow(writes)
+	}
+	if err != nil {
 		for _, w := range writes {
 			w.done(wire.PubAck{}, err)
 		}
@@ -99,12 +107,13 @@ func (g *gate) round(writes []write) []write {
 	return nil
 }
 
-// measure reads the stream's limits and use.
+// measure reads the stream's limits, its use and its ballast.
 func (g *gate) measure() error {
 	var info jetstream.StreamInfo
-	err := g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, struct{}{}, &info)
+	request := map[string]string{"subjects_filter": g.ballastFilter(g.queue)}
+	err := g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, request, &info)
 	if errors.Is(err, context.DeadlineExceeded) { // a server of the cluster may have died with the request
-		err = g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, struct{}{}, &info)
+		err = g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, request, &info)
 	}
 	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, nats.ErrNoResponders) {
 		return wire.ErrNobody
@@ -115,6 +124,7 @@ func (g *gate) measure() error {
 	if !info.Config.AllowMsgSchedules { // an old server ignores the setting, and the header
 		return ErrUnsupported
 	}
+	g.ballast.pieces = info.State.Subjects
 	g.room = capacity{
 		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
 		messages: quota{limit: info.Config.MaxMsgs, used: int64(info.State.Msgs)},

@@ -2,106 +2,101 @@ package delays
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"fmt"
+	"strconv"
 	"strings"
-	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
-// reportedTogether is how many ended jobs one report has.
-const reportedTogether = 64
-
-// Job describes a delayed message.
-func (d *Delays) Job(q config.Queue, s *wire.Stored) api.Job {
-	one, _ := names.ParseDelayed(strings.TrimPrefix(s.Subject, d.Names.DelayPrefix(q.Name)))
-	key, _ := names.DecodeKey(one.Token)
-	return api.Job{
-		Queue: q.Name, Delayed: one.Handle, ID: s.Header.Get(headers.ID), Key: key, Priority: levelOf(q, one),
-		State: api.JobDelayed, EnqueuedAt: s.Time.UTC(), NextAt: one.At,
+// Describe returns a delayed message as its queue's leader sees it.
+func Describe(one names.Delayed, h nats.Header) queue.DelayedJob {
+	return queue.DelayedJob{
+		Job: delayed.Job{
+			Handle: one.Handle, Line: one.Class + "." + one.Token, ID: h.Get(headers.ID), Published: headers.ParseExpiry(h.Get(headers.Published)), Due: one.Due,
+		},
+		Plan: h.Get(headers.Plan), Expires: headers.ParseExpiry(h.Get(headers.Expires)), Replaces: ReplacementOf(h),
 	}
 }
 
-// endedJob describes a delayed message that will never enter its queue.
-func (d *Delays) endedJob(q config.Queue, s *wire.Stored, state api.JobState) api.Job {
-	job := d.Job(q, s)
-	job.State, job.NextAt, job.EndedAt = state, time.Time{}, time.Now().UTC()
-	return job
+// Job describes a message of a queue's stream of delayed ones. ok is false if it is no job.
+func (d *Delays) Job(name string, s *wire.Stored) (job queue.DelayedJob, ok bool) {
+	one, ok := names.ParseDelayed(strings.TrimPrefix(s.Subject, d.Names.DelayPrefix(name)))
+	if !ok {
+		return job, false
+	}
+	job = Describe(one, s.Header)
+	if job.Published.IsZero() && !one.Due { // of an older agent
+		job.Published = s.Time
+	}
+	return job, true
 }
 
-// report frees the ids of jobs that ended in the same state, and tells the queue's leader.
-func (d *Delays) report(q config.Queue, jobs ...api.Job) {
-	if len(jobs) == 0 {
-		return
-	}
-	if jobs[0].State != api.JobReplaced {
-		d.Release(q, jobs)
-	}
-	if d.Ended != nil {
-		d.Ended(q.Name, jobs)
-	}
+// Next returns the first job from a position of the stream on; nil if there is none. token and handle are those of its subject, or "*".
+func (d *Delays) Next(ctx context.Context, name, token, handle string, from uint64) (*wire.Stored, error) {
+	return d.Wire.Read(ctx, d.Names.DelayStream(name), wire.Look{Seq: max(from, 1), Filter: d.Names.DelayPrefix(name) + "*.*." + token + "." + handle})
 }
 
-// Remove cancels a delayed message that the caller has read. It returns false if that was gone. One that is moved into its queue at
-// that moment can be there afterwards. Errors wrap [wire.ErrOutcomeUnknown].
-func (d *Delays) Remove(ctx context.Context, q config.Queue, s *wire.Stored) (bool, error) {
-	removed, err := d.delete(ctx, q.Name, s.Seq)
-	if removed {
-		d.report(q, d.endedJob(q, s, api.JobCancelled))
+// Remove deletes the original of a job, wherever JetStream has it now. After an error, asking again is safe.
+func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) error {
+	original, ok := names.ParseDelayed(names.DueToken + "." + r.Line + "." + r.Handle)
+	if !ok {
+		return nil // nothing can have this subject
 	}
-	return removed, err
-}
-
-func (d *Delays) delete(ctx context.Context, queue string, seq uint64) (bool, error) {
-	removed, err := d.Wire.Delete(ctx, d.Names.DelayStream(queue), seq)
-	if err != nil {
-		return false, fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, err)
+	stream := d.Names.DelayStream(q.Name)
+	// In the order in which it passes them, and without a wildcard: the server would search all messages for each job of a flood.
+	for _, original.Due = range []bool{false, true} {
+		s, err := d.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(q.Name) + original.Subject()})
+		if s != nil {
+			_, err = d.Wire.Delete(ctx, stream, s.Seq)
+		}
+		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
+			return err
+		}
 	}
-	if removed {
+	switch {
+	case r.Removed: // it was counted then
+	case r.Why == journal.Expired:
+		d.Counters.Expired.Add(q.Name, strconv.Itoa(levelOf(q, original)))
+	case r.Why == journal.Cancelled || r.Why == journal.Replaced:
 		d.Counters.Cancelled.Add(1)
 	}
-	return removed, nil
+	return nil
 }
 
-// CancelAll is Remove for the messages with a request's key and id, up to its Max. It returns how many it removed, also with an
-// error, after which asking again is safe. It reads every message of the tenant, so cancel an id through the queue's leader if you can.
-func (d *Delays) CancelAll(ctx context.Context, q config.Queue, r api.CancelRequest) (n int, err error) {
-	token := "*"
-	if r.Key != nil {
-		if token, err = names.EncodeKey(*r.Key); err != nil {
-			return 0, err
-		}
+// ReplacementOf returns what a message's header says of replacing others; nil if it says nothing. Anybody can have written that: the
+// leader checks it against the message's own tenant and id.
+func ReplacementOf(h nats.Header) *queue.Replacement {
+	text := h.Get(headers.Replace)
+	if text == "" {
+		return nil
 	}
-	var ended []api.Job
-	defer func() { d.report(q, ended...) }()
-	for look := (wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(q.Name) + "*.*." + token + ".*"}); r.Max == 0 || n < r.Max; look.Seq++ {
-		m, err := d.Wire.Read(ctx, d.Names.DelayStream(q.Name), look)
-		if errors.Is(err, wire.ErrStreamMissing) {
-			err = nil // then there are none
-		}
-		if m == nil {
-			return n, err
-		}
-		if look.Seq = m.Seq; r.ID != "" && m.Header.Get(headers.ID) != r.ID {
-			continue
-		}
-		removed, err := d.delete(ctx, q.Name, m.Seq)
-		if err != nil {
-			return n, err
-		}
-		if removed {
-			n++
-			ended = append(ended, d.endedJob(q, m, api.JobCancelled))
-		}
-		if len(ended) == reportedTogether {
-			d.report(q, ended...)
-			ended = nil
-		}
+	r := new(queue.Replacement)
+	if json.Unmarshal([]byte(text), r) != nil || r.ID == "" {
+		return nil // of a raw publisher
 	}
-	return n, nil
+	return r
+}
+
+// Show returns a delayed job as a lookup shows it.
+func Show(q *config.Queue, job *delayed.Job) api.Job {
+	where := queue.AddressOf(q, job.Line)
+	at, _ := names.ParseHandle(job.Handle)
+	enqueued := job.Published
+	if enqueued.IsZero() {
+		enqueued = at
+	}
+	return api.Job{
+		Queue: q.Name, Delayed: job.Handle, ID: job.ID, Key: where.Key, Priority: where.Level, State: api.JobDelayed, EnqueuedAt: enqueued.UTC(), NextAt: at,
+	}
 }

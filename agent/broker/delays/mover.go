@@ -30,15 +30,20 @@ const (
 // while another agent does so.
 //
 // A message enters the queue as one that was just published: at its level, with its key, weight, id and headers, under the queue's limits.
-// One that has expired is removed instead.
+// The queue's leader says which messages do.
 func (d *Delays) Move(ctx context.Context, queue string, definition func() (config.Queue, bool)) {
+	var stalled stall
 	for {
 		if def, ok := definition(); ok {
-			err := d.newMover(queue, def).run(ctx, definition)
+			err := d.newMover(queue, def, &stalled).run(ctx, definition)
+			if errors.Is(err, wire.ErrStoreFull) {
+				d.GiveRoom(queue)
+			}
 			if err != nil && ctx.Err() == nil && !errors.Is(err, wire.ErrUnavailable) {
 				d.Warn("delayed messages cannot be moved; trying again", "queue", queue, "error", err)
 			}
 		}
+		stalled.report(d, queue)
 		if !sleep(ctx, pause) {
 			return
 		}
@@ -68,15 +73,15 @@ type mover struct {
 	sweep    *sweep              // under way, or nil
 	sweepAt  time.Time
 
-	copies map[string]bool // handles of messages that are in the queue already
-	from   time.Time       // since when copies has them; zero while JetStream would know
-	large  map[string]bool // handles of messages that do not fit into the queue; tried again with each sweep
+	room    room
+	stalled *stall
+	large   map[string]bool // handles of messages that would not fit into an empty queue; tried again with each sweep
 }
 
-func (d *Delays) newMover(queue string, def config.Queue) *mover {
+func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover {
 	return &mover{
 		Delays: d, queue: queue, backlog: newBacklog(def), arrivals: arrivals{ofClass: map[string]time.Time{}},
-		upcoming: map[string]upcoming{}, large: map[string]bool{},
+		upcoming: map[string]upcoming{}, large: map[string]bool{}, stalled: stalled,
 	}
 }
 
@@ -101,11 +106,28 @@ func (m *mover) run(ctx context.Context, definition func() (config.Queue, bool))
 		if m.hold.active() {
 			m.backlog.wake(time.Now().Add(-pause), atATime) // a parked line may be above the awaited message
 		} else {
-			m.streak = 0
-			m.backlog.wake(time.Now(), math.MaxInt)
+			m.reopen()
 		}
 	}
 }
+
+// reopen begins a round in which every message is tried again.
+func (m *mover) reopen() {
+	m.streak = 0
+	for _, p := range slices.Backward(m.room.reopen()) {
+		m.backlog.giveBack(p)
+	}
+	m.backlog.wake(time.Now(), math.MaxInt)
+	if len(m.large) > 0 && m.stalled.why == nil {
+		m.stalled.why = errLarge
+	}
+	m.stalled.report(m.Delays, m.queue)
+}
+
+var errLarge = errors.New("some are larger than its max_bytes, or than the server takes")
+
+// skips reports whether a listed message is to stay out of the backlog.
+func (m *mover) skips(handle string) bool { return m.large[handle] || m.room.waiting[handle] }
 
 // step looks what is due and moves one batch. It returns how long to wait before the next step.
 func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, error) {
@@ -120,17 +142,20 @@ func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, erro
 	}
 	extra := time.Duration(len(m.backlog.parked)) * pauseEach
 	if m.backlog.next() == nil {
-		m.forgetCopies()
+		if len(m.room.aside) > 0 {
+			return pauseFull + extra, nil
+		}
 		return pause + extra, nil
 	}
 	batch, err := m.nextBatch(ctx)
 	if err != nil || len(batch) == 0 {
 		return 0, err
 	}
-	if err := m.findCopies(ctx, def, batch); err != nil {
+	moved, err := m.move(ctx, def, batch)
+	if err != nil {
 		return 0, err
 	}
-	full, err := m.settle(batch, m.move(ctx, def, batch))
+	full, err := m.settle(def, moved)
 	if full {
 		return pauseFull + extra, err
 	}
@@ -155,28 +180,42 @@ func (m *mover) nextBatch(ctx context.Context) (batch []pick, err error) {
 }
 
 // settle returns to the backlog what has not entered the queue, and reports whether the queue is full for everybody.
-func (m *mover) settle(batch []pick, results []error) (full bool, err error) {
+func (m *mover) settle(def config.Queue, batch []transfer) (full bool, err error) {
 	now, entered := time.Now(), 0
-	for i, p := range slices.Backward(batch) {
-		switch limit, err := new(wire.FullError), results[i]; {
-		case err == nil:
-			entered++
-		case errors.As(err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower: // those say nothing of the others
-			m.backlog.giveBack(p)
-			full = true
-		case errors.As(err, &limit), errors.Is(err, errEarly):
-			m.backlog.giveBack(p)
-			m.backlog.park(p.line, now)
-		case errors.Is(err, wire.ErrTooLarge):
-			m.large[p.Handle] = true
-			m.Warn("a delayed message is larger than the server takes; it waits", "queue", m.queue, "error", err)
-		default:
-			return false, err
+	for i := range batch {
+		if t := &batch[i]; m.tooLarge(def, t) {
+			m.large[t.Handle], t.err = true, nil
+			m.Warn("a delayed message is larger than its queue or the server takes; it waits", "queue", m.queue, "bytes", t.size)
+		} else if limit := new(wire.FullError); errors.Is(t.err, errNoRoom) || errors.As(t.err, &limit) && limit.Reason == wire.FullBytes {
+			full = !m.room.setAside(t) || full
 		}
 	}
-	for _, p := range batch {
-		m.backlog.release(p.line)
+	for _, t := range slices.Backward(batch) {
+		if t.err != nil && !errors.Is(t.err, errEarly) && !errors.Is(t.err, errNoRoom) {
+			m.stalled.why = t.err
+		}
+		switch limit := new(wire.FullError); {
+		case t.err == nil:
+			entered++
+		case m.room.waiting[t.Handle]:
+		case errors.As(t.err, &limit) && limit.Reason != wire.FullKey && limit.Reason != wire.FullLower: // those say nothing of the others
+			m.backlog.giveBack(t.pick)
+			full = true
+		case errors.As(t.err, &limit), errors.Is(t.err, errEarly):
+			m.backlog.giveBack(t.pick)
+			m.backlog.park(t.line, now)
+		default:
+			return false, t.err
+		}
+	}
+	for i := range batch {
+		m.backlog.release(batch[i].line)
 	}
 	m.backlog.wake(now.Add(-parkTime), entered) // one retry for each success: full tenants cannot crowd out the others
 	return full, nil
+}
+
+// tooLarge reports whether a message was refused, and would be by an empty queue too.
+func (m *mover) tooLarge(def config.Queue, t *transfer) bool {
+	return errors.Is(t.err, wire.ErrTooLarge) || t.err != nil && def.Limits.MaxBytes > 0 && t.size > def.Limits.MaxBytes
 }

@@ -11,7 +11,7 @@ const (
 	// overdue is how long after its time a message is overdue. JetStream takes less than a second, unless it has very many at once.
 	overdue = 10 * time.Second
 	// sweepPause is the least time between two sweeps, and sweepRest how many times as long as the last one took.
-	sweepPause = time.Minute
+	sweepPause = 10 * time.Second
 	sweepRest  = 100
 )
 

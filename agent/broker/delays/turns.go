@@ -36,7 +36,7 @@ func (b *backlog) take(l *line) pick {
 
 // giveBack undoes take, turn included: a full queue accepts only the first few of a batch. Give several back in reverse order.
 func (b *backlog) giveBack(p pick) {
-	b.add(p.Delayed)
+	b.add(p.Delayed) // this makes its line again, if that was released
 	b.setTurn(p.line, p.before)
 }
 

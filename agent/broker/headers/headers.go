@@ -17,9 +17,10 @@ const (
 	Weight      = "Fairlead-Weight"
 	Plan        = "Fairlead-Plan"
 	ID          = "Fairlead-Id"
-	Replace     = "Fairlead-Replace" // a queue.Replacement as JSON; no publisher can give it
+	Replace     = "Fairlead-Replace" // a queue.Replacement as JSON
 	Expires     = "Fairlead-Expires"
 	Delayed     = "Fairlead-Delayed"
+	Published   = "Fairlead-Published" // when a delayed message was, by its agent's clock
 	ContentType = "Content-Type"
 	// MsgID is what JetStream tells duplicates by.
 	MsgID = "Nats-Msg-Id"
@@ -128,6 +129,9 @@ func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
+// IsSourced reports whether a source has brought a message. What its headers say of other jobs is then about another stream.
+func IsSourced(h nats.Header) bool { return len(h[origin]) > 0 }
+
 // origin is the header that JetStream adds to a message that it copied from another stream: stream, sequence, filter, transform,
 // subject, and more. Nobody else can: it refuses such messages.
 const origin = "Nats-Stream-Source"
@@ -156,7 +160,7 @@ func SetExpiry(h nats.Header, at, now time.Time) {
 	h[TTL] = []string{strconv.FormatInt(int64((left+time.Second-1)/time.Second), 10)} // in whole seconds
 }
 
-// ParseExpiry reads the value of [Expires]. One that cannot be read is never.
+// ParseExpiry reads the value of [Expires] or [Published]. One that cannot be read is the zero time.
 func ParseExpiry(value string) time.Time {
 	if value == "" {
 		return time.Time{}

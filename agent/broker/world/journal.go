@@ -34,6 +34,7 @@ func (w *World) Append(last uint64, record []byte, done func(uint64, error)) {
 				err = leader.ErrBusy
 			case 10002, 10023, 10028, 10047:
 				err = leader.ErrNoRoom
+				w.Delays.GiveRoom(w.name)
 			case 10054:
 				err = leader.ErrTooLarge
 			case 10077:

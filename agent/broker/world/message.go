@@ -1,13 +1,13 @@
 package world
 
 import (
-	"encoding/json"
 	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -43,7 +43,9 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 
 // readOwnHeaders reads the Fairlead-* headers that agents store.
 func readOwnHeaders(q *queue.Message, h nats.Header) {
-	q.Replaces = replacement(q.Line, q.Seq, h)
+	if !headers.IsSourced(h) {
+		q.Replaces = delays.ReplacementOf(h)
+	}
 	for name, values := range h {
 		if len(values) == 0 {
 			continue
@@ -61,6 +63,8 @@ func readOwnHeaders(q *queue.Message, h nats.Header) {
 			q.ID = values[0]
 		case strings.EqualFold(name, headers.Delayed):
 			q.Delayed = values[0]
+		case strings.EqualFold(name, headers.Published):
+			q.Published = headers.ParseExpiry(values[0])
 		case strings.EqualFold(name, headers.Expires):
 			q.Expires = headers.ParseExpiry(values[0])
 		}
@@ -85,18 +89,4 @@ func payloadSize(s *wire.Stored) int {
 	}
 	n, _ := strconv.Atoi(lastOf(s.Header["Nats-Msg-Size"]))
 	return n
-}
-
-// replacement returns what a message is to replace; nil when it is nothing.
-func replacement(line string, seq uint64, h nats.Header) *queue.Replacement {
-	text := h.Get(headers.Replace)
-	if text == "" {
-		return nil
-	}
-	r := new(queue.Replacement)
-	if json.Unmarshal([]byte(text), r) != nil || r.ID == "" {
-		return nil // of a raw publisher
-	}
-	r.Line, r.Seq, r.Handle = line, seq, h.Get(headers.Delayed)
-	return r
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -148,6 +149,11 @@ func (w *World) remove(op journal.Op) error {
 	}
 	all.Wait()
 	return errors.Join(errs...)
+}
+
+// RemoveDelayed implements leader.World.
+func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
+	w.background(done, func(ctx context.Context) error { return w.Delays.Remove(ctx, w.def(), r) })
 }
 
 // DeadLetter implements leader.World.

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/streams"
@@ -31,6 +32,7 @@ type Parts struct {
 	Names   names.Names
 	Streams *streams.Streams
 	Dead    *deadletters.Letters
+	Delays  *delays.Delays
 	Log     *logthrottle.Log
 }
 

@@ -169,6 +169,21 @@ func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api
 	return r.Cancelled, err
 }
 
+// CancelDelayed cancels delayed jobs. The count holds also with an error. The queue's leader must be one that gives rulings.
+func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.Selection) (done api.Cancelled, err error) {
+	for q, most := (tracker.Query{Delayed: &which}), which.Most; ; {
+		r, err := f.ask(ctx, queue, q)
+		done.Waiting += r.Cancelled.Waiting
+		if err != nil || r.Next == nil || most > 0 && done.Waiting >= most {
+			return done, err
+		}
+		if err := ctx.Err(); err != nil {
+			return done, err
+		}
+		q.After, which.Most = *r.Next, max(most-done.Waiting, 0)
+	}
+}
+
 func jobsOf(r tracker.Result) []api.Job {
 	jobs := make([]api.Job, len(r.Found))
 	for i := range r.Found {

@@ -45,11 +45,15 @@ func (ws *waiters) remove(number uint64) {
 	delete(ws.all, number)
 }
 
-// addEnded adds the jobs of a waiter's notices that a result lacks, because the queue keeps no history.
-func (ws *waiters) addEnded(w *waiter, r *tracker.Result, most int) {
+// addEnded adds the jobs of a waiter's notices that a result lacks, because the queue keeps no history. first is the wait's first
+// result: a leader that ends a job without reading it does not know its id.
+func (ws *waiters) addEnded(w *waiter, r *tracker.Result, first []tracker.Found, most int) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, job := range w.ended {
+		if i := slices.IndexFunc(first, func(f tracker.Found) bool { return same(&f.Job, &job) }); i >= 0 && job.EnqueuedAt.IsZero() {
+			job.ID, job.Delayed, job.EnqueuedAt = first[i].Job.ID, first[i].Job.Delayed, first[i].Job.EnqueuedAt
+		}
 		if len(r.Found) < most && !slices.ContainsFunc(r.Found, func(f tracker.Found) bool { return same(&f.Job, &job) }) {
 			r.Found = append(r.Found, tracker.Found{Job: job})
 		}
@@ -95,6 +99,7 @@ func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait 
 	if err != nil {
 		return last, err
 	}
+	first := last.Found
 	for q.Watch.For > 0 && slices.ContainsFunc(last.Found, func(f tracker.Found) bool { return f.Open }) {
 		sleep := time.Until(until)
 		for _, found := range last.Found {
@@ -117,6 +122,6 @@ func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait 
 			last = r
 		}
 	}
-	f.waiters.addEnded(w, &last, q.Max)
+	f.waiters.addEnded(w, &last, first, q.Max)
 	return last, err
 }

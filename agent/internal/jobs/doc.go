@@ -8,7 +8,8 @@
 //	           │  v
 //	       Ready <── BackingOff
 //
-// Any job that waits can also be finished, given up or put off without running. Fresh and finished jobs have no entry.
+// Any job that waits can also be finished, given up or put off without running, and its TTL is among the due times. Fresh and
+// finished jobs have no entry; [Deadlines] has the TTLs of fresh ones.
 //
 // The durable facts about a job (attempt, token, last error) are in the [journal.State] that the table wraps. The table derives the
 // job's state from them and from the time, so a new leader builds the same table from the journal. Only [Table.Apply] and

@@ -81,6 +81,12 @@ func (x *index) from(e entry) (entry, bool) {
 	return x.pages[page][at], true
 }
 
+// last returns the last entry. There must be one.
+func (x *index) last() entry {
+	p := x.pages[len(x.pages)-1]
+	return p[len(p)-1]
+}
+
 // next returns the lowest sequence above after that has one of the tags; 0 if there is none.
 func (x *index) next(after uint64, tags ...int64) (seq uint64) {
 	for _, tag := range tags {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"iter"
 	"time"
 
@@ -20,6 +21,8 @@ type Owner interface {
 	Now() journal.Instant
 	// Instant converts a time to the owner's clock.
 	Instant(time.Time) journal.Instant
+	// FromWall converts a time of day to the owner's clock. 0 stays 0.
+	FromWall(journal.Instant) journal.Instant
 	// Moved is called when a job on a subject has entered the table, changed its state or left. It must not call the table.
 	Moved(subject string, from, to State)
 	// Loaded is called when a job has come into the table from the state, after [Table.Reset].
@@ -74,21 +77,24 @@ func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	return Job{State: Fresh}, Fresh
 }
 
-// NextDue returns when the next backoff or time limit of a level ends; 0 is never.
+// NextDue returns when the next backoff, time limit or TTL of a level ends; 0 is never.
 func (t *Table) NextDue(level int) journal.Instant {
 	e, _ := t.byDue[level].from(entry{})
 	return journal.Instant(e.tag)
 }
 
-// Advance moves on one job of a level whose time has come, from BackingOff to Ready or from Running to Revoking. It returns nil
-// if there is none.
-func (t *Table) Advance(now journal.Instant, level int) *Job {
+// Advance moves on one job of a level whose time has come, from BackingOff to Ready or from Running to Revoking. A job that waits and
+// has expired stays as it is, for the owner to finish. It returns nil if there is none.
+func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 	e, ok := t.byDue[level].from(entry{})
 	if !ok || journal.Instant(e.tag) > now {
-		return nil
+		return nil, false
+	}
+	if expires := t.factsOf(now, e.seq).expires; expires != 0 && expires <= now {
+		return t.jobs[e.seq], true
 	}
 	t.move(now, e.seq)
-	return t.jobs[e.seq]
+	return t.jobs[e.seq], false
 }
 
 // facts is what the journal and the time say about a job.
@@ -98,6 +104,7 @@ type facts struct {
 	cancelled  bool
 	line, boot string
 	since, due journal.Instant
+	expires    journal.Instant
 }
 
 func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
@@ -114,8 +121,12 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 		f := facts{state: Ready, isolation: b.Past.Isolation, line: b.Line, since: t.owner.Instant(b.Until)}
 		if b.Final != "" {
 			f.state = GivenUp
-		} else if f.since > now {
-			f.state, f.due = BackingOff, f.since
+			return f
+		}
+		f.expires = t.owner.FromWall(b.Expires)
+		f.due = f.expires
+		if f.since > now {
+			f.state, f.due = BackingOff, min(f.since, cmp.Or(f.expires, f.since))
 		}
 		return f
 	}

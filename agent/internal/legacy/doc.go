@@ -1,4 +1,7 @@
-// Package legacy takes over queues from agents that predate the journal.
+// Package legacy has the code that serves only older agents and their data.
+//
+// [Marks] and [Canceller] are for fleets with agents from before the leader decided about delayed jobs. The rest takes over queues
+// from agents that predate the journal.
 //
 // Those agents read a queue through JetStream consumers and ask no leader, so beside them a leader would run nearly every job
 // a second time. [Fleet] recognises them by their heartbeats. They keep attempts and backoffs in the coordination bucket, and

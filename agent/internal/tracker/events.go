@@ -4,9 +4,12 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/internal/history"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
 )
 
 // decided follows a decision of the queue.
@@ -22,7 +25,7 @@ func (t *Tracker) decided(c queue.Transition) {
 	case journal.Done:
 		t.ended(&c)
 	case journal.Replace:
-		t.newVersion(c.Op)
+		t.newVersion(c.Op.Line, c.Op.Newest)
 	}
 }
 
@@ -32,7 +35,7 @@ func (t *Tracker) started(c *queue.Transition) {
 	}
 	now := time.Now()
 	if c.Op.Attempt > 1 && t.stories.pasts[c.Seq].size == 0 { // the journal now forgets the last error
-		t.stories.remember(new(t.before(now, c)))
+		t.stories.remember(new(t.before(c)))
 	}
 	r := run{origin: originOf(c.Message), started: now, agent: t.stories.agents[c.Op.Boot].name}
 	t.stories.running[c.Seq] = r
@@ -41,7 +44,7 @@ func (t *Tracker) started(c *queue.Transition) {
 
 func (t *Tracker) returned(c *queue.Transition) {
 	now, op := time.Now(), c.Op
-	job := t.before(now, c)
+	job := t.before(c)
 	switch last := len(job.Attempts) - 1; {
 	case job.State != api.JobRunning:
 	case op.Attempt < job.Attempt: // snoozed, or never delivered: no attempt
@@ -70,11 +73,14 @@ func (t *Tracker) ended(c *queue.Transition) {
 	if op.Why == journal.Dead {
 		t.dead.outdate()
 	}
+	if op.Why == journal.Superfluous {
+		return
+	}
 	if t.q.Definition().History == nil && len(t.watches.all) == 0 && !journal.Withdraws(op.Why) {
 		return
 	}
 	now := time.Now()
-	job := t.before(now, c)
+	job := t.before(c)
 	if job.State == api.JobRunning {
 		t.endAttempt(now, &job, "")
 	}
@@ -86,9 +92,22 @@ func (t *Tracker) ended(c *queue.Transition) {
 	}
 	t.record(history.Entry{Job: job})
 	t.notify(&job)
-	if journal.Withdraws(op.Why) && job.Delayed != "" && job.ID != "" {
-		t.ids.releases = append(t.ids.releases, job)
-	}
+	t.markLater(&job)
+}
+
+// DelayedEnded records the end of a job that never entered the queue, and calls then when the history has it or is in trouble.
+func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
+	job := endedDelayed(t.q.Definition(), r.Handle, &r.Delayed)
+	t.record(history.Entry{Job: job, Rank: r.Rank})
+	t.notify(&job)
+	t.markLater(&job)
+	t.post(func() { t.Before(then) }) // those that end together share a write
+}
+
+func endedDelayed(def *config.Queue, handle string, d *journal.Delayed) api.Job {
+	job := delays.Show(def, &delayed.Job{Handle: handle, Line: d.Line, ID: d.ID, Published: d.Published.Time()})
+	job.State, job.NextAt, job.EndedAt = api.JobState(d.Why), time.Time{}, d.At.Time()
+	return job
 }
 
 // step records one attempt of a job that goes on.

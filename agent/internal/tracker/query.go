@@ -22,10 +22,20 @@ type Query struct {
 	Watch *Watch `json:"watch,omitempty"`
 	// Cancel, with ID, cancels the jobs instead of showing them.
 	Cancel bool `json:"cancel,omitempty"`
-	// Ended is no question: it reports jobs that ended while they were delayed, which the journal never sees.
+	// Delayed cancels delayed jobs, and leaves those in the queue alone. Older leaders do not know it.
+	Delayed *Selection `json:"delayed,omitempty"`
+	// Ended is no question: an older agent reports delayed jobs that it has deleted by itself.
 	Ended []api.Job `json:"ended,omitempty"`
 	// StoreFull is none either: it reports that JetStream had no room for a job.
 	StoreFull bool `json:"store_full,omitempty"`
+}
+
+// Selection names delayed jobs. Each field that is set narrows it.
+type Selection struct {
+	Handle string  `json:"handle,omitempty"`
+	Key    *string `json:"key,omitempty"`
+	ID     string  `json:"id,omitempty"`
+	Most   int     `json:"most,omitempty"`
 }
 
 // Result answers a query. The tracker does a bounded part of the work for each request.
@@ -42,7 +52,8 @@ type Found struct {
 	Job  api.Job `json:"job"`
 	At   Cursor  `json:"at"`             // continues behind this job
 	Open bool    `json:"open,omitempty"` // it has not ended, or its dead letter is not stored yet
-	// ExpiresIn is the rest of a waiting job's TTL; 0 is none. No timer ends the job then, but a lookup does.
+	// ExpiresIn is the rest of a waiting job's TTL; 0 is none. The leader may have no timer for a job deep in a backlog, and then
+	// has to be shown it again.
 	ExpiresIn time.Duration `json:"expires_in,omitempty"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -63,8 +64,8 @@ func (t *Tracker) record(e history.Entry) {
 
 // Before calls proceed when the journal may write all that was decided so far: when the history has it, or is in trouble.
 func (t *Tracker) Before(proceed func()) {
-	if len(t.ids.releases) > 0 {
-		proceed = t.release(proceed)
+	if len(t.unmarked) > 0 {
+		proceed = t.mark(proceed)
 	}
 	if r := &t.recorder; r.written == r.recorded || r.slow {
 		proceed()
@@ -164,12 +165,16 @@ func (t *Tracker) wrote(left []history.Entry, err error) {
 
 const unwritable = "the history cannot be written: jobs still run, but acks with an output are answered unavailable"
 
-// Warning says why the history cannot be written; "" if it can.
+// Warning says why the history cannot be written, and why due jobs cannot enter the queue; "" if both can.
 func (t *Tracker) Warning() string {
-	if t.recorder.failure == nil {
-		return ""
+	var all []string
+	if t.recorder.failure != nil {
+		all = append(all, unwritable+": "+t.recorder.failure.Error())
 	}
-	return unwritable + ": " + t.recorder.failure.Error()
+	if stalled := t.Delays.Stalled(t.name); stalled != "" {
+		all = append(all, stalled)
+	}
+	return strings.Join(all, "; ")
 }
 
 // room is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.

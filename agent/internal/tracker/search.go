@@ -60,13 +60,7 @@ func (s *search) run() Result {
 	}
 	s.Max = min(max(s.Max, 1), pageJobs)
 	s.catalogued = sync.OnceValue(func() error { return s.syncHistory(s.deadline) })
-	var r Result
-	p, err := s.page()
-	if err == nil && s.Cancel {
-		r, err = s.cancel(p)
-	} else if err == nil {
-		r, err = s.show(p)
-	}
+	r, err := s.answer()
 	switch {
 	case errors.Is(err, errAskAgain), errors.Is(err, errMoved):
 		return Result{Next: &s.After, Cancelled: r.Cancelled}
@@ -74,6 +68,20 @@ func (s *search) run() Result {
 		return Result{Error: err.Error(), Cancelled: r.Cancelled}
 	}
 	return r
+}
+
+func (s *search) answer() (Result, error) {
+	if s.Delayed != nil {
+		return s.cancelSelected()
+	}
+	switch p, err := s.page(); {
+	case err != nil:
+		return Result{}, err
+	case s.Cancel:
+		return s.cancel(p)
+	default:
+		return s.show(p)
+	}
 }
 
 func (s *search) page() (page, error) {

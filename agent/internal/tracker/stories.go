@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -110,14 +111,14 @@ func (s *stories) sweep(now time.Time, finished *journal.Set) {
 func (t *Tracker) Heard(now time.Time, boot, name string) { t.stories.agents[boot] = agent{name, now} }
 
 // before returns a job as it was before a transition.
-func (t *Tracker) before(now time.Time, c *queue.Transition) api.Job {
-	job := t.story(now, c.Seq, cmp.Or(c.Out.Line, c.Back.Line, c.Op.Line), &c.Out, &c.Back)
+func (t *Tracker) before(c *queue.Transition) api.Job {
+	job := t.story(c.Seq, c.From, cmp.Or(c.Out.Line, c.Back.Line, c.Op.Line), &c.Out, &c.Back)
 	originOf(c.Message).fill(&job)
 	return job
 }
 
 // story returns an unfinished job as memory has it. out and back are the journal's entries, or zero values.
-func (t *Tracker) story(now time.Time, seq uint64, line string, out *journal.Running, back *journal.Returned) api.Job {
+func (t *Tracker) story(seq uint64, state jobs.State, line string, out *journal.Running, back *journal.Returned) api.Job {
 	p, at := t.stories.pasts[seq], queue.AddressOf(t.q.Definition(), line)
 	job := api.Job{Seq: seq, Key: at.Key, Priority: at.Level, State: api.JobWaiting, Attempts: slices.Clone(p.attempts)}
 	p.fill(&job)
@@ -130,7 +131,7 @@ func (t *Tracker) story(now time.Time, seq uint64, line string, out *journal.Run
 		job.Attempts = append(job.Attempts, api.JobAttempt{Attempt: out.Attempt, StartedAt: r.started.UTC(), Agent: agent})
 		job.Attempts = job.Attempts[max(len(job.Attempts)-api.MaxJobAttempts, 0):]
 	case back.Line != "":
-		job.State, job.Attempt, job.Reason = stateOf(now, back), back.Attempt, back.Final
+		job.State, job.Attempt, job.Reason = shownState(state, back), back.Attempt, back.Final
 		history.MergeAttempt(&job, api.JobAttempt{Attempt: back.Attempt, Error: back.Why})
 		if job.State == api.JobRetrying {
 			job.NextAt = back.Until.UTC()
@@ -139,12 +140,12 @@ func (t *Tracker) story(now time.Time, seq uint64, line string, out *journal.Run
 	return job
 }
 
-// stateOf returns the state of a job that came back.
-func stateOf(now time.Time, back *journal.Returned) api.JobState {
+// shownState returns the API's name for the state that the job table gives a job that came back.
+func shownState(state jobs.State, back *journal.Returned) api.JobState {
 	switch {
-	case back.Final != "":
+	case state == jobs.GivenUp:
 		return api.JobDead
-	case back.Until.After(now) && !putOff(back):
+	case state == jobs.BackingOff && !putOff(back):
 		return api.JobRetrying
 	default:
 		return api.JobWaiting

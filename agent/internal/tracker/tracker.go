@@ -11,7 +11,6 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
-	"github.com/fairlead/fairlead/agent/internal/history"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -22,6 +21,8 @@ const (
 	upkeepEvery = time.Second
 	// answerWithin is how long a query waits for its turn and for indexes. Agents wait twice as long for the leader.
 	answerWithin = time.Second
+	// tidyEvery is the least time between two rounds of forgetting withdrawn ids.
+	tidyEvery = time.Minute
 	// queriesAtATime bounds the queries that read from NATS together, and with them the payloads in memory.
 	queriesAtATime = 8
 )
@@ -59,7 +60,12 @@ type Tracker struct {
 	stories  stories
 	recorder recorder
 	watches  watches
-	ids      ids
+	sweeps   sweeps
+	unmarked []api.Job // see markLater
+	tidied   struct {
+		at    time.Time
+		known uint64 // the queue's newest sequence then
+	}
 	indexes
 }
 
@@ -68,10 +74,12 @@ func New(p Parts, term leader.Term) *Tracker {
 	q := term.Queue
 	t := &Tracker{
 		Parts: p, name: q.Definition().Name, term: term, turns: make(chan struct{}, queriesAtATime),
-		q: q, ids: ids{tidied: time.Now()}, stories: newStories(), watches: newWatches(), late: map[*queue.Settlement]bool{},
+		q: q, stories: newStories(), watches: newWatches(), late: map[*queue.Settlement]bool{},
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	t.makeIndexes()
+	t.tidied.at = time.Now()
+	t.resumeSweeps()
 	q.Observe(t.decided)
 	t.after(upkeepEvery, t.upkeep)
 	return t
@@ -131,10 +139,10 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 	}
 	if s.StoreFull {
 		t.shed()
+		t.Delays.GiveRoom(t.name)
 	}
 	if len(s.Ended) > 0 || s.StoreFull {
-		t.delayedEnded(s.Ended)
-		t.whenRecorded(func(bool) { reply(Encode(Result{})) })
+		t.deletedByOlder(s.Ended, func() { reply(Encode(Result{})) })
 		return
 	}
 	t.followLevels()
@@ -149,11 +157,13 @@ func (t *Tracker) Ask(query []byte, reply func(result []byte)) {
 	}()
 }
 
-// delayedEnded records jobs that were cancelled, replaced or found expired before they entered the queue.
-func (t *Tracker) delayedEnded(jobs []api.Job) {
-	for _, job := range jobs {
-		t.record(history.Entry{Job: job, Rank: t.q.Known()})
-		t.withdrawDelayed(&job)
-		t.notify(&job)
+// tidyIDs forgets the withdrawn ids that JetStream no longer suppresses.
+func (t *Tracker) tidyIDs(now time.Time) {
+	age := t.q.Definition().DedupWindow + tidyEvery
+	if now.Sub(t.tidied.at) < age {
+		return
 	}
+	t.q.IDs(now).ForgetWithdrawn(t.tidied.known)
+	t.tidied.at, t.tidied.known = now, t.q.Known()
+	t.forgetMarks(now.Add(-age))
 }

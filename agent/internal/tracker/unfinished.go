@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -48,12 +49,35 @@ func (t *Tracker) readSide(stream string, rows *sideIndex, pos uint64) (*wire.St
 	return stored, err
 }
 
+// delayedAt reads a delayed job; see readSide.
+func (t *Tracker) delayedAt(pos uint64) (queue.DelayedJob, error) {
+	stored, err := t.readSide(t.delayed.stream, &t.delayedRows, pos)
+	if err != nil {
+		return queue.DelayedJob{}, err
+	}
+	job, _ := t.Delays.Job(t.name, stored)
+	return job, nil
+}
+
+// readDelayed returns a job that is stored among the delayed ones. The leader may have decided more, and not carried it out yet.
 func (s *search) readDelayed(pos uint64) (*Found, error) {
-	stored, err := s.readSide(s.delayed.stream, &s.delayedRows, pos)
+	job, err := s.delayedAt(pos)
 	if err != nil {
 		return nil, err
 	}
-	return &Found{Job: s.Delays.Job(s.def, stored), Open: true}, nil
+	var d journal.Delayed
+	if err := s.on(func() { d = s.q.Delayed(time.Now()).Get(job.Handle) }); err != nil {
+		return nil, err
+	}
+	switch {
+	case d.Seq != 0:
+		return s.readQueued(ref{seq: d.Seq})
+	case d.Why == journal.Superfluous:
+		return nil, nil
+	case d.Why != "":
+		return ended(new(endedDelayed(&s.def, job.Handle, &d))), s.settled()
+	}
+	return &Found{Job: delays.Show(&s.def, &job.Job), Open: true}, nil
 }
 
 // message reads a message of the queue, without its content; nil if there is none.
@@ -118,14 +142,15 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		s.watches.follow(s.watch, seq)
 		if m != nil {
 			line = m.Line
-			s.expire(now, m)
+			s.q.Admit(now, m) // the queue may not have read it yet
+			s.term.Commit(nil)
 		}
 		if s.q.State().Finished.Has(seq) {
 			return
 		}
 		out, back := s.q.State().Out[seq], s.q.State().Back[seq]
 		line = cmp.Or(out.Line, back.Line, line)
-		job := s.story(now, seq, line, &out, &back)
+		job := s.story(seq, s.q.StateOf(now, seq), line, &out, &back)
 		if progress := s.term.Progress(seq); progress != "" {
 			job.Progress = json.RawMessage(progress)
 		}
@@ -142,15 +167,4 @@ func (s *search) inspect(seq uint64, m *queue.Message) (*api.Job, error) {
 		return nil, err
 	}
 	return found, nil
-}
-
-// expire finishes a waiting job whose time is over. The queue would notice only at the job's turn, and show it as waiting until then.
-func (t *Tracker) expire(now time.Time, m *queue.Message) {
-	if m.Expires.IsZero() || m.Expires.After(now) || m.Seq > t.q.Known() {
-		return
-	}
-	t.term.Saw(m)
-	if t.q.Remove(m, journal.Expired) {
-		t.term.Commit(nil)
-	}
 }

@@ -1,6 +1,7 @@
 package tracker
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -139,7 +140,9 @@ func (t *Tracker) notify(job *api.Job) {
 	short.Queue, short.Output = t.name, nil
 	for _, w := range told {
 		delete(w.seqs, job.Seq)
-		t.tell(w, &short)
+		own := short
+		own.ID = cmp.Or(own.ID, w.id) // the leader may not have read the job
+		t.tell(w, &own)
 	}
 }
 

@@ -17,12 +17,17 @@ const (
 	reserveAfter = 16
 	// snapshotRetry is the pause after a snapshot has not fitted into an emptied journal.
 	snapshotRetry = 15 * time.Second
+	// For scarceFor after a full store has refused a record, scarceBytes of records call for a snapshot. Otherwise the journal would take
+	// all the room that finished jobs free, and leave none for delayed jobs to enter the queue.
+	scarceFor   = 10 * time.Second
+	scarceBytes = 8 << 10
 )
 
 // room is what a log has learnt about the space that it has.
 type room struct {
 	budget   int
 	refusals int       // by a full store, in a row
+	refused  time.Time // when the latest of those was
 	spill    Ticket    // the operations that the Spill under way releases
 	trimmed  uint64    // the records before it were given up for room
 	retry    time.Time // of a snapshot that did not fit; zero when the last one did
@@ -41,6 +46,9 @@ func (l *Log) partBytes() int { return l.room.budget / 4 }
 
 // StoreFull reports whether the server had no room for the latest record.
 func (l *Log) StoreFull() bool { return l.room.refusals > 0 }
+
+// scarce reports whether the store was full a moment ago.
+func (l *Log) scarce() bool { return l.now.Sub(l.room.refused) < scarceFor }
 
 // TooSmall reports whether the journal's limit is below the size of a snapshot. The log goes on, and its fence holds, but a successor
 // could recover only the latest records.
@@ -109,6 +117,7 @@ func (l *Log) salvaged() {
 // beyond the record: any of them may be the one that makes room.
 func (l *Log) spill() {
 	l.room.refusals++
+	l.room.refused = l.now
 	if b := &l.base; l.room.refusals%reserveAfter == 0 && len(b.kept) > 1 { // the journal itself may fill the store
 		b.kept = b.kept[len(b.kept)-1:]
 		l.emit(Effect{Kind: Trim, Seq: b.from})

@@ -52,7 +52,7 @@ func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.room
 func (l *Log) nextPart() *journal.Part {
 	b, size := &l.base, l.partBytes()
 	if b.encoder == nil {
-		outgrown := b.since >= b.size && (b.since >= b.every || b.records >= longRead)
+		outgrown := b.since >= b.size && (b.since >= b.every || b.records >= longRead || l.scarce() && b.since >= scarceBytes)
 		if !outgrown && !b.wanted || l.flight.upTo < l.Added() || !l.maySnapshot() {
 			return nil
 		}
@@ -101,7 +101,7 @@ func (l *Log) trim() {
 	b.kept = append(b.kept, kept{b.from, l.now})
 	synced := 0
 	for i, s := range b.kept {
-		if l.now.Sub(s.at) > 2*l.config.Sync || l.config.Broken.Trim {
+		if l.now.Sub(s.at) > 2*l.config.Sync || l.scarce() || l.config.Broken.Trim {
 			synced = i
 		}
 	}

@@ -141,7 +141,7 @@ func (r *run) until(end time.Duration, slots int) {
 				r.start(job.Message)
 			}
 		}
-		r.q.Decided()
+		r.q.Effects()
 	}
 }
 

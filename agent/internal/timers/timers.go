@@ -1,13 +1,14 @@
-package queue
+// Package timers keeps values until their times. It has no clock: the caller says what time it is.
+package timers
 
 import (
 	"container/heap"
 	"time"
 )
 
-// timers keeps values until their times. The earliest comes first; of those for the same moment, the one that was added first. The zero
+// Heap keeps values until their times. The earliest comes first; of those for the same moment, the one that was added first. The zero
 // value is empty.
-type timers[T any] struct {
+type Heap[T any] struct {
 	list  timerHeap[T]
 	added uint64
 }
@@ -18,24 +19,25 @@ type timer[T any] struct {
 	value T
 }
 
-func (t *timers[T]) len() int { return len(t.list) }
+// Len is the number of values.
+func (t *Heap[T]) Len() int { return len(t.list) }
 
-// add adds a value for a time, which may be past.
-func (t *timers[T]) add(at time.Time, value T) {
+// Add adds a value for a time, which may be past.
+func (t *Heap[T]) Add(at time.Time, value T) {
 	t.added++
 	heap.Push(&t.list, timer[T]{at, t.added, value})
 }
 
-// next is when the first one is due; the zero time is never.
-func (t *timers[T]) next() time.Time {
+// Next is when the first one is due; the zero time is never.
+func (t *Heap[T]) Next() time.Time {
 	if len(t.list) == 0 {
 		return time.Time{}
 	}
 	return t.list[0].at
 }
 
-// take takes out the first one, if it is due at now.
-func (t *timers[T]) take(now time.Time) (value T, ok bool) {
+// Take takes out the first one, if it is due at now.
+func (t *Heap[T]) Take(now time.Time) (value T, ok bool) {
 	if len(t.list) == 0 || t.list[0].at.After(now) {
 		return value, false
 	}

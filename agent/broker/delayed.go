@@ -1,0 +1,192 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/legacy"
+	"github.com/fairlead/fairlead/agent/internal/tracker"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+	"github.com/fairlead/fairlead/config"
+)
+
+// brieflyLeaderless is how long a delayed publish waits for a leader after an earlier one has waited in vain.
+const brieflyLeaderless = 100 * time.Millisecond
+
+// later is the publish of a delayed job.
+type later struct {
+	c     *Client
+	queue *config.Queue
+	msg   *nats.Msg
+	own   names.Delayed
+	job   queue.DelayedJob
+}
+
+// storeDelayed stores a message among the delayed ones. One with an id or a plan is then shown to the queue's leader.
+func (c *Client) storeDelayed(q *config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
+	c.Delays.Store(*q, m, at, now, func(own names.Delayed, ack wire.PubAck, err error) {
+		if err != nil {
+			done(Receipt{}, err)
+			return
+		}
+		l := &later{c: c, queue: q, msg: m, own: own, job: delays.Describe(own, m.Header)}
+		if l.job.ID == "" && l.job.Plan == "" { // a duplicate can only be one of itself
+			done(l.stored(), nil)
+			return
+		}
+		go func() { done(l.complete(ack)) }()
+	})
+}
+
+func (l *later) receipt(handle, line string) Receipt {
+	return Receipt{Delayed: handle, Level: queue.AddressOf(l.queue, line).Level, Duplicate: handle != l.job.Handle}
+}
+
+func (l *later) stored() Receipt { return l.receipt(l.job.Handle, l.job.Line) }
+
+// duplicateOf returns the receipt for a publish whose id another job holds.
+func (l *later) duplicateOf(r *leader.Ruling) Receipt {
+	if r.Holder != l.job.Handle && (r.Entered || r.Holder == "") {
+		return l.receipt("", l.job.Line)
+	}
+	return l.receipt(r.Holder, r.Line)
+}
+
+// complete takes JetStream's answer. Each round follows a newer job that was withdrawn.
+func (l *later) complete(ack wire.PubAck) (Receipt, error) {
+	for ack.Duplicate && l.job.ID != "" {
+		receipt, after, err := l.suppressed(ack.Sequence)
+		if err != nil {
+			return Receipt{}, fmt.Errorf("%w: the id was published before, and nobody can say whether that job was cancelled: %w", wire.ErrOutcomeUnknown, err)
+		}
+		if after == 0 && receipt.Duplicate {
+			return receipt, nil
+		}
+		if after == 0 {
+			break // of itself: the answer to the first try was lost
+		}
+		again := &nats.Msg{Subject: l.msg.Subject, Header: maps.Clone(l.msg.Header), Data: l.msg.Data}
+		again.Header[headers.MsgID] = []string{againMark + strconv.FormatUint(after, 36)}
+		ack, err = wire.Await(context.Background(), func(done func(wire.PubAck, error)) { l.c.Delays.Write(*l.queue, again, l.own.At, done) })
+		if err != nil {
+			return Receipt{}, err
+		}
+	}
+	return l.announce(), nil
+}
+
+// suppressed deals with a job that JetStream took for a duplicate of the one with a sequence. If that was withdrawn, it returns a number
+// that every publisher derives alike, for the id to store the job under. Otherwise it returns the receipt.
+func (l *later) suppressed(seq uint64) (r Receipt, after uint64, err error) {
+	ctx, name := context.Background(), l.queue.Name
+	s, err := l.c.wire.Read(ctx, l.c.names.DelayStream(name), wire.Look{Seq: seq})
+	if err != nil {
+		return r, 0, err
+	}
+	var first queue.DelayedJob
+	if s != nil {
+		first, _ = l.c.Delays.Job(name, s)
+	} else if mark, err := (legacy.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.own.Token, l.job.ID); mark > seq || err != nil {
+		return r, mark, err
+	}
+	ruling, err := l.ask(leader.Delays{Suppressed: &leader.Suppressed{ID: delayed.Key(l.job.Line, l.job.ID), First: first.Handle}})
+	switch {
+	case s != nil && (ruling == nil || ruling.Holder == first.Handle && !ruling.Entered && ruling.Taken):
+		return l.receipt(first.Handle, first.Line), 0, nil
+	case ruling == nil: // an older leader knows nothing against it
+		return l.receipt("", l.job.Line), 0, err
+	case ruling.Taken:
+		return l.duplicateOf(ruling), 0, nil
+	}
+	return r, seq, nil
+}
+
+// announce tells the leader of a job that was stored. Without a leader, JetStream's word on the id has to do, and the plan counts
+// from when the job enters.
+func (l *later) announce() Receipt {
+	if l.job.Replaces != nil && l.job.Plan == "" { // its publisher tells the leader of the version
+		return l.stored()
+	}
+	if ruling, _ := l.ask(leader.Delays{Published: &l.job}); ruling != nil && ruling.Taken {
+		return l.duplicateOf(ruling)
+	}
+	return l.stored()
+}
+
+// ask asks the leader. While nobody leads, only the first publishes wait long for that.
+func (l *later) ask(d leader.Delays) (*leader.Ruling, error) {
+	ctx, name := context.Background(), l.queue.Name
+	if _, gone := l.c.unled.Load(name); gone {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, brieflyLeaderless)
+		defer cancel()
+	}
+	ruling, err := l.c.askRuling(ctx, name, d)
+	if err != nil {
+		l.c.unled.Store(name, true)
+	}
+	return ruling, err
+}
+
+// askRuling asks a queue's leader about delayed jobs. An older leader gives no ruling.
+func (c *Client) askRuling(ctx context.Context, name string, d leader.Delays) (*leader.Ruling, error) {
+	if c.Lead == nil {
+		return nil, nil
+	}
+	answer, err := c.Lead(ctx, name, leader.Do{Delays: &d}.Optional())
+	if err != nil {
+		return nil, err
+	}
+	c.unled.Delete(name)
+	return answer.Ruling, nil
+}
+
+// NewLeader says that a queue has a new leader. It does not block.
+func (c *Client) NewLeader(name string) {
+	c.unled.Delete(name)
+	c.Jobs.Wake(name)
+}
+
+// CancelDelayed cancels the delayed job with a handle, and reports whether it did. It does not if the job has entered its queue, has
+// ended, or never was. After an error the job may be cancelled: asking again is safe.
+func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle string) (bool, error) {
+	if _, ok := names.ParseHandle(handle); !ok {
+		return false, nil
+	}
+	if _, err := c.wire.Info(ctx, c.names.DelayStream(q.Name), "", 0); err != nil {
+		return false, err
+	}
+	switch ruling, err := c.askRuling(ctx, q.Name, leader.Delays{}); {
+	case err != nil:
+		return false, err
+	case ruling == nil:
+		return c.canceller().Cancel(ctx, q, "*", handle, api.JobCancelled)
+	}
+	done, err := c.Jobs.CancelDelayed(ctx, q.Name, tracker.Selection{Handle: handle})
+	return done.Waiting > 0, err
+}
+
+// CancelAllDelayed cancels the delayed jobs with a request's key and id, up to its Max. The count holds also with an error. A job that
+// enters the queue meanwhile is left to a cancellation there.
+func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.CancelRequest) (int, error) {
+	switch ruling, err := c.askRuling(ctx, q.Name, leader.Delays{}); {
+	case err != nil:
+		return 0, err
+	case ruling == nil:
+		return c.canceller().CancelAll(ctx, q, r)
+	}
+	done, err := c.Jobs.CancelDelayed(ctx, q.Name, tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max})
+	return done.Waiting, err
+}

@@ -1,0 +1,86 @@
+package delayed
+
+import (
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// Key joins a job's tenant and its id. It is also the id that JetStream suppresses.
+func Key(line, id string) string { return line[strings.LastIndexByte(line, '.')+1:] + ":" + id }
+
+// Holder returns the latest delayed job that holds a [Key], or did until it was withdrawn. The handle is "" if none is known.
+func (t *Table) Holder(key string) (handle string, d journal.Delayed) {
+	handle = t.holders[key]
+	if d = t.state.Delayed[handle]; d.Holds <= t.owner.Now() {
+		return "", journal.Delayed{}
+	}
+	return handle, d
+}
+
+// Unsure reports whether a withdrawn job may have been forgotten while JetStream still suppresses its id.
+func (t *Table) Unsure() bool { return t.state.Unsure > t.owner.Now() }
+
+// holdsUntil returns until when a job that was published at a time can hold its id; 0 if that is over.
+func (t *Table) holdsUntil(published journal.Instant) journal.Instant {
+	now := t.owner.Now()
+	if until := min(published, now).Add(t.owner.DedupWindow()); until > now {
+		return until
+	}
+	return 0
+}
+
+// vacant reports whether a job has an id that no entry holds.
+func (t *Table) vacant(job *Job) bool {
+	holder, _ := t.Holder(Key(job.Line, job.ID))
+	return job.ID != "" && holder == ""
+}
+
+// Hold passes an id to a job that was just published. The window counts from the id's first publish. A first job needs no entry if it
+// stays stored for that long: JetStream rebuilds its window from it.
+func (t *Table) Hold(job *Job) {
+	if job.ID == "" || t.Get(job.Handle).Line != "" {
+		return
+	}
+	d := journal.Delayed{Line: job.Line, ID: job.ID, Holds: t.holdsUntil(journal.InstantOf(job.Published))}
+	due, _ := names.ParseHandle(job.Handle)
+	if before, had := t.Holder(Key(job.Line, job.ID)); before != "" {
+		d.Holds, had.Holds = had.Holds, 0
+		t.set(before, had)
+	} else if journal.InstantOf(due) >= d.Holds {
+		return
+	}
+	t.set(job.Handle, d)
+	t.spare.Add(d.Holds.Time(), job.Handle)
+}
+
+// Prolong has a holder keep its id for a whole window from now on: JetStream does, because it has stored a duplicate.
+func (t *Table) Prolong(handle string) {
+	d := t.state.Delayed[handle]
+	d.Holds = t.owner.Now().Add(t.owner.DedupWindow())
+	t.set(handle, d)
+}
+
+// index keeps holders in line with an entry. Only one entry holds an id at a time.
+func (t *Table) index(handle string, d *journal.Delayed) {
+	if d.Holds > t.owner.Now() {
+		t.holders[Key(d.Line, d.ID)] = handle
+	} else {
+		t.unindex(handle, d)
+	}
+}
+
+func (t *Table) unindex(handle string, d *journal.Delayed) {
+	if d.ID == "" {
+		return
+	}
+	if key := Key(d.Line, d.ID); t.holders[key] == handle {
+		delete(t.holders, key)
+	}
+}
+
+// Withdrawn reports whether a job has given its id back, before or after it entered the queue.
+func (t *Table) Withdrawn(d *journal.Delayed) bool {
+	return journal.Withdraws(d.Why) || d.Seq != 0 && t.state.IDs.Withdrawn.Has(d.Seq)
+}

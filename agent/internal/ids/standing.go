@@ -1,0 +1,134 @@
+package ids
+
+import (
+	"maps"
+
+	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// Holder is a message of the queue that was stored under an id.
+type Holder struct {
+	Seq uint64 `json:"seq"`
+	ID  string `json:"id"` // of the tenant and of the message, as in a Replacement
+}
+
+// Standing says what has become of a holder's claim to its id.
+type Standing struct {
+	// Withdrawn is the holder, or the version that replaced it, if that was taken out of the queue: the id is free again. Else it is 0.
+	Withdrawn uint64 `json:"withdrawn,omitempty"`
+	// Superseded is true if a newer version was published, so that the holder must not run again.
+	Superseded bool `json:"superseded,omitempty"`
+	// Turn is that of the id's newest version.
+	Turn uint64 `json:"turn,omitempty"`
+}
+
+// StandingOf returns the standing of a message.
+func (r *Registry) StandingOf(h Holder) Standing {
+	state := r.state
+	newest := state.Newest[h.ID]
+	s := Standing{Turn: newest.Turn, Superseded: newest.Seq > h.Seq || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
+	if last := max(h.Seq, newest.Seq); state.IDs.Withdrawn.Has(last) {
+		s.Withdrawn = last
+	} else if h.Seq <= newest.Freed && state.Finished.Has(h.Seq) {
+		s.Withdrawn = h.Seq
+	}
+	return s
+}
+
+// Claim says who holds an id among the delayed jobs.
+type Claim struct {
+	// Taken is true if another job does. Holder is its handle and Line its subject, if they are known.
+	Taken  bool   `json:"taken,omitempty"`
+	Holder string `json:"holder,omitempty"`
+	Line   string `json:"line,omitempty"`
+	// Entered is true if that job is not delayed any more.
+	Entered bool `json:"entered,omitempty"`
+}
+
+func takenBy(handle string, d *journal.Delayed) Claim {
+	return Claim{Taken: true, Holder: handle, Line: d.Line, Entered: d.Seq != 0 || d.Removed}
+}
+
+// ClaimOn answers a publisher whose delayed job JetStream has suppressed. first is the handle of the job that JetStream named, if that
+// is still stored.
+func (r *Registry) ClaimOn(key, first string) Claim {
+	if d := r.delayed.Get(first); first != "" && d.Why == "" && d.Seq == 0 {
+		return takenBy(first, &d)
+	}
+	handle, d := r.delayed.Holder(key)
+	if r.free(key, handle, &d) {
+		return Claim{}
+	}
+	return takenBy(handle, &d)
+}
+
+// free reports whether the delayed holder of an id was withdrawn, or the version that replaced it. Without a holder, and without a
+// reason to doubt that, the job has run or goes on.
+func (r *Registry) free(key, handle string, d *journal.Delayed) bool {
+	n := r.state.Newest[key]
+	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
+		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0
+	}
+	return r.delayed.Withdrawn(d) || handle == "" && r.delayed.Unsure()
+}
+
+// Claim has a delayed job that JetStream has stored hold its id. If another one does, which JetStream has forgotten, the job ends.
+// It can be called any number of times.
+func (r *Registry) Claim(job *delayed.Job) Claim {
+	key := delayed.Key(job.Line, job.ID)
+	handle, d := r.delayed.Holder(key)
+	switch own := r.delayed.Get(job.Handle); {
+	case own.Why == journal.Superfluous:
+	case own.Line != "" || job.ID == "":
+		return Claim{}
+	case handle == "" || r.free(key, handle, &d):
+		r.delayed.Hold(job)
+		return Claim{}
+	default:
+		r.delayed.End(job, journal.Superfluous)
+		r.delayed.Prolong(handle)
+	}
+	return takenBy(handle, &d)
+}
+
+// EndDelayed ends a delayed job for a reason that withdraws it; see [delayed.Table.End]. If it is the newest version of its id, the
+// jobs that it has replaced in the queue give up the id too.
+func (r *Registry) EndDelayed(job *delayed.Job, why string) bool {
+	if !r.delayed.End(job, why) {
+		return false
+	}
+	key := delayed.Key(job.Line, job.ID)
+	if n := r.state.Newest[key]; n.Handle == job.Handle && n.Seq == 0 && n.Freed == 0 && journal.Withdraws(why) {
+		n.Freed = max(r.owner.Known(), 1)
+		r.set(key, n)
+	}
+	return true
+}
+
+// mostFreed keeps a purge of retried dead letters from pushing the versions of other ids out of the journal.
+const mostFreed = 1 << 16
+
+// Finished frees the id of a dead letter whose retried copy ends for a reason that withdraws it. An id with versions follows its
+// newest version instead.
+func (r *Registry) Finished(job *Job, why string) {
+	if !job.Retried || job.ID == "" || !journal.Withdraws(why) || r.owner.Now().Sub(journal.InstantOf(job.Published)) > r.owner.DedupWindow() {
+		return
+	}
+	if n := r.state.Newest[job.key()]; n.Turn == 0 && n.Freed < job.Seq && len(r.state.Newest) < mostFreed {
+		r.set(job.key(), journal.Newest{Since: job.Published, Freed: job.Seq})
+	}
+}
+
+// Supersede notes that a newer version of a dead letter's message was published.
+func (r *Registry) Supersede(seq uint64) {
+	if !r.state.IDs.Superseded.Has(seq) {
+		r.owner.Decide(journal.Op{Kind: journal.Stale, Seq: seq})
+	}
+}
+
+// ForgetWithdrawn forgets which messages below a sequence were withdrawn, once JetStream has forgotten their ids.
+func (r *Registry) ForgetWithdrawn(below uint64) {
+	r.state.IDs.Withdrawn.DropBelow(below)
+	maps.DeleteFunc(r.state.Newest, func(_ string, n journal.Newest) bool { return n.Turn == 0 && n.Freed <= below })
+}

@@ -1,0 +1,205 @@
+package ids
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const (
+	// SweepPatience is how long the publisher of a version waits for its sweep.
+	SweepPatience = time.Second
+	// concurrent is how long after a version a job still counts as older. Its publisher cannot have been answered before the sweep ended,
+	// so either order is right, and the margin on both sides is for clocks that differ.
+	concurrent = SweepPatience / 2
+	// turnsAhead is by how much an earlier leader's clock may have been ahead. No agent has written a later turn.
+	turnsAhead = 365 * 24 * time.Hour
+)
+
+// Replacement is a version: a message that is to replace the jobs of its id that wait.
+type Replacement struct {
+	journal.Newest               // the message; Since is when it was published
+	ID             string        `json:"id"`               // of the tenant, and of the message
+	Within         time.Duration `json:"within,omitempty"` // the first one is not replaced after so long; 0: always
+	// First is an earlier message of the id that was published without this wish; the zero value is none. Only older leaders use it.
+	First journal.Newest `json:"first,omitzero"`
+}
+
+// Newest returns the newest version of an id. The next one's turn is Turn plus one. Since is zero when it does not wait.
+func (r *Registry) Newest(key string) journal.Newest {
+	n := r.state.Newest[key]
+	if !r.pending(&n) {
+		n.Since = time.Time{}
+	}
+	n.Turn, n.Sweep = max(n.Turn, turnAt(r.owner.Now())), nil
+	return n
+}
+
+// Published takes a version from its publisher, once or more. A version in the queue must be known to the leader.
+func (r *Registry) Published(v *Replacement) {
+	_, id, _ := strings.Cut(v.ID, ":")
+	job := &Job{Job: delayed.Job{Handle: v.Handle, Line: v.Line, ID: id, Published: v.Since}, Seq: v.Seq, Version: v}
+	if r.ended(job) {
+		return
+	}
+	r.version(job, cmp.Or(v.Seq, r.owner.Known()+1))
+	if job.Seq == 0 {
+		r.delayed.Hold(&job.Job)
+	}
+}
+
+// Judge holds a job against the newest version of its id. It may replace the job, or others. It can be called any number of times.
+func (r *Registry) Judge(job *Job) {
+	switch {
+	case job.ID == "" || r.ended(job) || r.state.Stale[job.Seq]:
+	case job.Version == nil || job.Version.ID != job.key() || job.Version.Turn > turnAt(r.owner.Now().Add(turnsAhead)):
+		r.sweep(job)
+	case job.Handle != "": // its sequence says nothing of when it was published
+		r.version(job, 0)
+	default:
+		r.version(job, job.Seq)
+	}
+}
+
+func (r *Registry) ended(job *Job) bool {
+	if job.Seq == 0 {
+		return r.delayed.Get(job.Handle).Why != ""
+	}
+	return r.state.Finished.Has(job.Seq)
+}
+
+// version makes a job the newest of its id, or replaces it when a newer one is known. Jobs in the queue below a sequence are older.
+func (r *Registry) version(job *Job, below uint64) {
+	v, key := job.Version, job.key()
+	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
+	had := r.state.Newest[key]
+	switch {
+	case m.Name() == had.Kept:
+		r.markStale(m.Seq)
+		return
+	case m.Name() == had.Name():
+		if had.Seq == 0 && m.Seq > 0 { // its time has come
+			had.Seq, had.Line, had.Freed = m.Seq, m.Line, 0
+			r.set(key, had)
+		}
+		return
+	case m.Turn < had.Turn:
+		r.replace(job)
+		return
+	}
+	m.Turn, m.Kept = max(m.Turn, had.Turn+1), had.Kept // of two that were published at once, the second one is newer
+	if !job.Retried {                                  // a dead letter is older than whatever waits
+		m.Sweep = &journal.Sweep{Below: below, Within: v.Within}
+	} else if had.Sweep != nil {
+		m.Sweep, m.Published = had.Sweep, had.Published
+	}
+	old := jobOf(&had, job.ID)
+	switch {
+	case !r.pending(&had):
+		r.markStale(had.Seq)
+	case spared(old, had.Since, v.Since, v.Within):
+		m.Kept = had.Name()
+		r.markStale(had.Seq)
+	default:
+		r.replace(old)
+		m.Since = earlier(m.Since, had.Since)
+	}
+	r.set(key, m)
+}
+
+func jobOf(n *journal.Newest, id string) *Job {
+	published := n.Since
+	if n.Published != 0 {
+		published = n.Published.Time()
+	}
+	return &Job{Job: delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Published: published}, Seq: n.Seq}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// spared reports whether a job has waited so long when a version comes that it must run all the same. One that is not due would only
+// run after the version.
+func spared(old *Job, since, now time.Time, within time.Duration) bool {
+	due, _ := names.ParseHandle(old.Handle)
+	return within > 0 && !since.IsZero() && now.Sub(since) > within && !due.After(now)
+}
+
+// sweep replaces a job that is no version, if a sweep is under way and the job is older than its version.
+func (r *Registry) sweep(job *Job) {
+	key := job.key()
+	n := r.state.Newest[key]
+	if n.Sweep == nil || !older(job, &n) {
+		return
+	}
+	if spared(job, job.Published, n.Published.Time(), n.Sweep.Within) {
+		r.markStale(job.Seq)
+		return
+	}
+	if since := earlier(n.Since, job.Published); !since.Equal(n.Since) && (job.Seq == 0 || r.owner.Pending(job.Seq)) {
+		n.Since = since
+		r.set(key, n)
+	}
+	r.replace(job)
+}
+
+// older reports whether a job was published before a version. Sequences say so where both went straight into the queue.
+func older(job *Job, n *journal.Newest) bool {
+	switch {
+	case job.Seq > 0 && job.Seq < n.Sweep.Below:
+		return true
+	case job.Handle == "" && n.Handle == "":
+		return false
+	}
+	return journal.InstantOf(job.Published) <= n.Published.Add(concurrent)
+}
+
+// Sweeping reports whether the newest version of an id has yet to replace older jobs, and returns its turn.
+func (r *Registry) Sweeping(key string) (turn uint64, sweeping bool) {
+	n := r.state.Newest[key]
+	return n.Turn, n.Sweep != nil
+}
+
+// Swept ends the sweep of a version: every job of its id that was stored when it began has been judged.
+func (r *Registry) Swept(key string, turn uint64) {
+	if n := r.state.Newest[key]; n.Turn == turn && n.Sweep != nil {
+		n.Sweep = nil
+		r.set(key, n)
+	}
+}
+
+// pending reports whether nobody has had a version yet, or it came back.
+func (r *Registry) pending(n *journal.Newest) bool {
+	if n.Seq == 0 {
+		return n.Handle != "" && n.Freed == 0
+	}
+	return r.owner.Pending(n.Seq)
+}
+
+// replace finishes a job that waits, now; and one that an app has, when the app does not finish it.
+func (r *Registry) replace(job *Job) {
+	seq := job.Seq
+	if seq == 0 && !r.delayed.End(&job.Job, journal.Replaced) {
+		seq = r.delayed.Get(job.Handle).Seq
+	}
+	if seq > 0 && r.owner.Pending(seq) {
+		r.owner.Replace(seq, job.Line)
+		return
+	}
+	r.markStale(seq)
+}
+
+// markStale prevents retries of a message: after a newer version, one would bring back what is out of date.
+func (r *Registry) markStale(seq uint64) {
+	if seq > 0 && !r.state.Finished.Has(seq) && !r.state.Stale[seq] {
+		r.owner.Decide(journal.Op{Kind: journal.Stale, Seq: seq})
+	}
+}

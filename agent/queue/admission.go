@@ -1,0 +1,49 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+// Admit shows the queue a message that somebody has read or heard of. The queue finishes it if it must never start, and otherwise notes
+// when it expires. It can be called any number of times, and the queue does the same before each start.
+func (q *Queue) Admit(now time.Time, m *Message) {
+	q.advance(now)
+	q.Saw(m.Mark())
+	if q.admit(m) {
+		q.watchExpiry(m)
+	}
+}
+
+// admit is the one gate before a start. It reports whether a message may still run: not if it is a superfluous copy of a delayed job,
+// has been replaced, or has expired.
+func (q *Queue) admit(m *Message) bool {
+	if m.Delayed == "" && m.ID == "" && m.Expires.IsZero() {
+		return true
+	}
+	if m.Delayed != "" && q.Waits(m.Seq) && !q.delayed.Admit(m.Delayed, m.Line, m.Seq) {
+		q.Remove(m, journal.Superfluous)
+	}
+	if m.ID != "" && (m.Replaces != nil || len(q.state.Newest) > 0) {
+		q.ids.Judge(m.job())
+	}
+	if q.expired(m.Expires) {
+		q.Remove(m, journal.Expired)
+	}
+	return !q.state.Finished.Has(m.Seq)
+}
+
+func (q *Queue) expired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }
+
+// watchExpiry has a fresh message end at its time, although its turn may be far off. The job table does that for all others.
+func (q *Queue) watchExpiry(m *Message) {
+	if m.Expires.IsZero() || !q.Waits(m.Seq) {
+		return
+	}
+	if at := journal.InstantOf(m.Expires); q.deadlines.Wants(m.Seq, at) {
+		headers := *m
+		headers.Content = nil
+		q.deadlines.Add(m.Seq, at, &headers)
+	}
+}
