@@ -1,0 +1,107 @@
+package integration
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/integration/internal/checker"
+)
+
+const checkerSeedsByDefault = 4
+
+// TestChecker is make check. FAIRLEAD_SEED is its first seed, FAIRLEAD_SEEDS their number, and FAIRLEAD_RELEASE a commit to test instead.
+// With -artifacts, go test keeps the whole trace of every queue.
+func TestChecker(t *testing.T) {
+	t.Parallel()
+	seeds, binary, release := checkerSeedsByDefault, fairlead, os.Getenv("FAIRLEAD_RELEASE")
+	if text := os.Getenv("FAIRLEAD_SEEDS"); text != "" {
+		var err error
+		if seeds, err = strconv.Atoi(text); err != nil || seeds < 1 {
+			t.Fatalf("FAIRLEAD_SEEDS is %q, and not a number above 0", text)
+		}
+	}
+	if release != "" {
+		binary = releasedAgent(t, release)
+	}
+	for i := range seeds {
+		n := int(seed()) + i
+		t.Run(fmt.Sprint("seed", n), func(t *testing.T) {
+			t.Parallel()
+			defer func() {
+				if t.Failed() {
+					t.Logf("repeat it with: make check SEED=%d SEEDS=1 RELEASE=%s", n, release)
+				}
+			}()
+			checkPlan(t, checker.Draw(n), binary)
+		})
+	}
+}
+
+func checkPlan(t *testing.T, plan checker.Plan, binary string) {
+	var jobs, deliveries int
+	for _, report := range plan.Run(t.Context(), startCheckedFleet(t, plan, binary)) {
+		jobs, deliveries = jobs+report.Jobs, deliveries+report.Deliveries
+		if err := os.WriteFile(filepath.Join(t.ArtifactDir(), report.Queue+".trace"), []byte(report.Trace+"\n"), 0o600); err != nil {
+			t.Error(err)
+		}
+		for _, v := range report.Violations {
+			t.Errorf("%s %s: BROKEN: %s: %s\n%s", t.Name(), report.Queue, v.Promise, v.Text, v.Trace)
+		}
+	}
+	if deliveries == 0 {
+		t.Errorf("none of %d jobs was delivered, so hardly anything was checked", jobs)
+	}
+	t.Logf("%d jobs, %d deliveries", jobs, deliveries)
+}
+
+// A checkedFleet is the processes that the checker disturbs.
+type checkedFleet struct {
+	t      *testing.T
+	server *natsServer
+	files  [checker.Agents]settings
+	agents [checker.Agents]*agent
+}
+
+func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedFleet {
+	f := &checkedFleet{t: t, server: startNATS(t)}
+	for i := range f.agents {
+		f.files[i] = settings{nats: f.server.url, dir: folder(t), binary: binary,
+			yaml: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
+		f.agents[i] = startAgent(t, f.files[i])
+	}
+	return f
+}
+
+func (f *checkedFleet) Sockets(agent int) (app, admin string) {
+	return f.agents[agent].socket, f.agents[agent].admin
+}
+
+func (f *checkedFleet) Restart(agent int, kill bool) {
+	a := f.agents[agent]
+	if !a.running() {
+		f.t.Errorf("%s has ended by itself", checker.AgentID(agent))
+	} else if kill {
+		a.kill()
+	} else {
+		a.signal(sigterm)
+		a.wait(patience) // its exit code says whether apps still held jobs
+	}
+	f.agents[agent] = startAgent(f.t, f.files[agent])
+}
+
+func (f *checkedFleet) RestartNATS() {
+	f.server.signal(sigterm)
+	f.server.wait(patience)
+	f.server.start()
+}
+
+func (f *checkedFleet) FreezeNATS(d time.Duration) {
+	f.server.signal(syscall.SIGSTOP)
+	time.Sleep(d)
+	f.server.signal(syscall.SIGCONT)
+}

@@ -1,0 +1,96 @@
+package checker
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// tenantPath returns the path of an action on the target's tenant, or on the whole queue.
+func (s *session) tenantPath(target selector, action string) string {
+	if target.key == nil {
+		return s.path("/" + action)
+	}
+	return s.path("/keys/" + *target.key + "/" + action)
+}
+
+// cancel uses the app's call if asApp says so and that call can name the target.
+func (s *session) cancel(agent int, target selector, asApp bool) *removal {
+	req := request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/cancel"),
+		body: encode(api.CancelRequest{ID: target.id, Seq: target.seq, Key: target.key})}
+	switch {
+	case target.handle != "":
+		req.method, req.path, req.body = http.MethodDelete, s.path("/delayed/"+target.handle), ""
+	case asApp && (target.seq != 0 || target.id != "" && target.key != nil):
+		req.admin, req.path = false, s.path("/jobs/cancel")
+	}
+	c, body := s.send(req)
+	r := &removal{call: c, target: target, state: api.JobCancelled, count: 1}
+	if target.handle == "" {
+		answer, _ := decode[api.Cancelled](c, body)
+		r.count = answer.Waiting + answer.Running
+	}
+	s.record(c, func(h *history) { h.removals = append(h.removals, r) })
+	return r
+}
+
+func (s *session) purge(agent int, target selector) {
+	c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.tenantPath(target, "purge")})
+	answer, _ := decode[api.Purged](c, body)
+	s.record(c, func(h *history) {
+		h.removals = append(h.removals, &removal{call: c, target: target, state: api.JobPurged, count: answer.Removed})
+	})
+}
+
+// pause tells both agents: an agent follows its own call at once, but another's only within a second.
+func (s *session) pause(target selector, paused bool) {
+	action := "resume"
+	if paused {
+		action = "pause"
+	}
+	whole := &call{text: fmt.Sprint("both agents have confirmed POST ", s.tenantPath(target, action))}
+	whole.from = s.now()
+	var last *call
+	for agent := range Agents {
+		s.insist("an agent confirms a "+action, func() bool {
+			last, _ = s.send(request{agent: agent, pinned: true, admin: true, method: http.MethodPost, path: s.tenantPath(target, action)})
+			s.record(last, func(*history) {})
+			return last.outcome == confirmed || last.code == api.CodeNeedsFairShare
+		})
+		if last.outcome != confirmed {
+			return
+		}
+	}
+	whole.to = s.now()
+	s.record(whole, func(h *history) {
+		h.pauses = append(h.pauses, &pause{call: whole, target: target, paused: paused})
+		if paused {
+			s.paused = append(s.paused, target)
+		}
+	})
+}
+
+func (s *session) resumeAll() {
+	var targets []selector
+	s.locked(func() { targets, s.paused = s.paused, nil })
+	for _, target := range targets {
+		s.pause(target, false)
+	}
+}
+
+func (s *session) retry(agent int, dead uint64) {
+	s.locked(func() { s.retried = true })
+	c, body := s.send(request{agent: agent, admin: true, method: http.MethodPost, path: s.path("/dead/retry"), body: encode(api.DeadRetry{Seqs: []uint64{dead}})})
+	r := &retry{call: c, dead: dead}
+	switch answer, ok := decode[api.DeadRetried](c, body); {
+	case !ok:
+	case len(answer.Jobs) == 1:
+		r.seq = answer.Jobs[0].Seq
+	case len(answer.Failed) == 1 && answer.Failed[0].Error != nil:
+		c.fail(answer.Failed[0].Error.Code)
+	default:
+		c.fail(api.CodeNotFound)
+	}
+	s.record(c, func(h *history) { h.retries = append(h.retries, r) })
+}

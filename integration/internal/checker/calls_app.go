@@ -1,0 +1,123 @@
+package checker
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+func (s *session) path(rest string) string { return "/v1/queues/" + s.queue.name + rest }
+
+func (s *session) publish(agent int, m message) {
+	c, body := s.send(request{agent: agent, method: http.MethodPost, path: s.path("/messages"), headers: m.headers(), body: m.payload()})
+	answer, _ := decode[api.Published](c, body)
+	s.recordPublishes(c, &publish{call: c, request: c, message: m, duplicate: answer.Duplicate, seq: answer.Seq, handle: answer.Delayed})
+}
+
+func (s *session) publishBatch(agent int, messages []message) {
+	var lines []string
+	for _, m := range messages {
+		lines = append(lines, encode(m.line()))
+	}
+	c, body := s.send(request{agent: agent, method: http.MethodPost, path: s.path("/batch"), body: strings.Join(lines, "\n")})
+	answers := decodeLines[api.BatchResult](c, body)
+	if c.outcome == confirmed && len(answers) != len(messages) {
+		c.outcome, c.status = unknown, 0
+	}
+	var publishes []*publish
+	for i, m := range messages {
+		p := &publish{call: new(*c), request: c, message: m, line: i}
+		if c.outcome == confirmed {
+			p.duplicate, p.seq, p.handle = answers[i].Duplicate, answers[i].Seq, answers[i].Delayed
+			if answers[i].Error != nil {
+				p.fail(answers[i].Error.Code)
+			}
+		}
+		publishes = append(publishes, p)
+	}
+	s.recordPublishes(c, publishes...)
+}
+
+func (s *session) recordPublishes(c *call, publishes ...*publish) {
+	s.record(c, func(h *history) {
+		h.publishes = append(h.publishes, publishes...)
+		for _, p := range publishes {
+			if p.handle != "" && p.delay < far {
+				s.lastDue = p.from + p.delay
+			}
+		}
+	})
+}
+
+// pull returns how many jobs it got.
+func (s *session) pull(agent, most int, wait, lease time.Duration) int {
+	path := fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s", s.queue.name, most, wait, lease)
+	c, body := s.send(request{agent: agent, method: http.MethodPost, path: path, wait: wait})
+	p := &pull{call: c, lease: lease}
+	var got []string
+	for _, d := range decodeLines[api.Delivery](c, body) {
+		p.deliveries = append(p.deliveries, &delivery{Delivery: d, pull: p})
+		got = append(got, fmt.Sprintf("%s %d attempt %d/%d token %s", d.Payload(), d.Seq, d.Attempt, d.MaxAttempts, d.Token))
+	}
+	c.summarise(got)
+	s.record(c, func(h *history) {
+		h.pulls = append(h.pulls, p)
+		s.held = append(s.held, p.deliveries...)
+	})
+	return len(p.deliveries)
+}
+
+// settle asks again until the answer is definite, as apps must. Every try of an ack has another output, so the job shows which one counted.
+func (s *session) settle(agent int, d *delivery, in intent) {
+	if in.outlastTTL && s.expiresSoon(d) {
+		in.delayed, in.delay = true, far
+	}
+	began := s.now()
+	s.insist("a settlement gets an answer", func() bool {
+		st := &settlement{intent: in, began: began}
+		entry := api.Settlement{Token: d.Token, Result: in.result}
+		if in.delayed {
+			entry.Delay = in.delay.String()
+		}
+		if in.wholeKey {
+			entry.Scope = api.ScopeKey
+		}
+		if in.output {
+			s.locked(func() {
+				s.outputs++
+				st.sent = fmt.Sprint(s.outputs)
+			})
+			entry.Output = api.JSON(st.sent)
+		}
+		var body []byte
+		st.call, body = s.send(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
+		if answer, _ := decode[api.SettleResponse](st.call, body); len(answer.Results) == 1 {
+			st.answer = answer.Results[0].Status
+			st.summarise([]string{string(st.answer)})
+		}
+		if st.answer == api.StatusUnavailable {
+			st.outcome = unknown
+		}
+		s.record(st.call, func(*history) { d.settlements = append(d.settlements, st) })
+		agent = 1 - agent
+		return st.outcome == confirmed
+	})
+}
+
+// expiresSoon reports whether the job's TTL ends during the run. The TTL of a retried dead letter is not promised.
+func (s *session) expiresSoon(d *delivery) (soon bool) {
+	s.locked(func() {
+		i := slices.IndexFunc(s.history.publishes, func(p *publish) bool { return p.payload() == string(d.Payload()) })
+		if i < 0 {
+			return
+		}
+		p := s.history.publishes[i]
+		ttl := s.queue.ttlOf(p.message)
+		soon = ttl > 0 && ttl < far && (p.seq == d.Seq || !s.retried)
+	})
+	return soon
+}

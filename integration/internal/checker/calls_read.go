@@ -1,0 +1,109 @@
+package checker
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// longWait outlasts every run, so a wait of this length returns only because its jobs have ended.
+const longWait = 5 * time.Minute
+
+func (s selector) query() url.Values {
+	query := url.Values{}
+	if s.key != nil {
+		query.Set("key", *s.key)
+	}
+	if s.id != "" {
+		query.Set("id", s.id)
+	}
+	return query
+}
+
+func (s *session) lookUp(agent int, target selector, wait time.Duration) *read {
+	path, query := s.path("/jobs"), target.query()
+	if target.seq != 0 {
+		path = fmt.Sprint(path, "/", target.seq)
+	}
+	if wait > 0 {
+		query.Set("wait", wait.String())
+	}
+	c, body := s.send(request{agent: agent, method: http.MethodGet, path: strings.TrimSuffix(path+"?"+query.Encode(), "?"), wait: wait})
+	r := &read{call: c, target: target, complete: true}
+	if target.seq == 0 {
+		answer, _ := decode[api.JobList](c, body)
+		r.jobs = answer.Jobs
+	} else if r.jobs = decodeLines[api.Job](c, body); c.code == api.CodeUnknownJob {
+		c.outcome = confirmed
+	}
+	return s.recordRead(r)
+}
+
+// list asks for one page, which holds all jobs of a script.
+func (s *session) list(agent int, target selector, state api.JobState) *read {
+	query := target.query()
+	query.Set("max", fmt.Sprint(api.MaxJobsPage))
+	if state != "" {
+		query.Set("state", string(state))
+	}
+	c, body := s.send(request{agent: agent, method: http.MethodGet, path: s.path("/jobs?" + query.Encode())})
+	answer, _ := decode[api.JobList](c, body)
+	return s.recordRead(&read{call: c, target: target, state: state, jobs: answer.Jobs})
+}
+
+func (s *session) listDead(agent int) *read {
+	c, body := s.send(request{agent: agent, admin: true, method: http.MethodGet, path: s.path("/dead?max=1000")})
+	answer, _ := decode[api.DeadList](c, body)
+	r := &read{call: c, state: api.JobDead}
+	for _, letter := range answer.Dead {
+		r.jobs = append(r.jobs, api.Job{Seq: letter.Seq, ID: letter.ID, Key: letter.Key, Priority: letter.Priority, State: api.JobDead})
+	}
+	return s.recordRead(r)
+}
+
+func (s *session) recordRead(r *read) *read {
+	var found []string
+	for _, j := range r.jobs {
+		found = append(found, describe(j))
+	}
+	r.summarise(found)
+	s.record(r.call, func(h *history) { h.reads = append(h.reads, r) })
+	return r
+}
+
+func describe(j api.Job) string {
+	words := []string{j.Key + "/" + j.ID, j.Delayed}
+	if j.Seq != 0 {
+		words = append(words, fmt.Sprint(j.Seq))
+	}
+	return strings.Join(strings.Fields(strings.Join(append(words, string(j.State), string(j.Output)), " ")), " ")
+}
+
+func (s *session) count(agent int) (api.QueueStatus, bool) {
+	c, body := s.send(request{agent: agent, method: http.MethodGet, path: s.path("")})
+	status, ok := decode[api.QueueStatus](c, body)
+	c.summarise([]string{describeCounts(status)})
+	s.record(c, func(*history) {})
+	return status, ok
+}
+
+func describeCounts(q api.QueueStatus) string {
+	return fmt.Sprintf("%d waiting, %d in flight, %d delayed, %d dead, led by %s", q.Waiting, q.InFlight, q.Delayed, q.Dead, q.Leader)
+}
+
+func (s *session) readPlan(agent int, key string) {
+	if !s.queue.plans {
+		return
+	}
+	c, body := s.send(request{agent: agent, admin: true, method: http.MethodGet, path: s.tenantPath(selector{key: &key}, "weight")})
+	answer, ok := decode[api.KeyWeight](c, body)
+	s.record(c, func(h *history) {
+		if ok {
+			h.planReads = append(h.planReads, &planRead{call: c, key: key, plan: strings.TrimPrefix(answer.Plan, "default")})
+		}
+	})
+}

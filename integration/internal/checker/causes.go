@@ -1,0 +1,180 @@
+package checker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// endStates are the ways in which a job can end.
+var endStates = filter(api.JobStates(), api.JobState.Ended)
+
+// mayEnd reports whether something that had begun by t can have ended the job in this way.
+func (o *oracle) mayEnd(j *job, state api.JobState, t moment) bool {
+	switch state {
+	case api.JobDone:
+		return j.maySettle(t, func(_ *delivery, result api.Result) bool { return result == api.Ack })
+	case api.JobDead:
+		return j.maySettle(t, (*delivery).fatal) || o.mayExhaust(j, t)
+	case api.JobCancelled:
+		return o.mayRemove(j, state, t)
+	}
+	if o.heldDuring(j, span{t, t}) { // the other ways spare a running job
+		return false
+	}
+	switch state {
+	case api.JobPurged:
+		return o.mayRemove(j, state, t)
+	case api.JobExpired:
+		return o.expiry(j).from <= t
+	case api.JobReplaced:
+		return len(o.replacers(j, t)) > 0
+	case api.JobEvicted:
+		return o.queue.ring && o.dueFrom(j) <= t && len(filter(o.jobs, func(other *job) bool { return other.origin.from <= t })) > o.queue.maxMessages
+	}
+	return false
+}
+
+// fates returns the ways in which the job can have ended by t, and which nothing that was seen contradicts.
+func (o *oracle) fates(j *job, t moment) []api.JobState {
+	if j.seenAliveAfter(t) {
+		return nil
+	}
+	return filter(j.agreedEnds(), func(state api.JobState) bool { return o.mayEnd(j, state, t) })
+}
+
+// unfinished reports whether the job surely had not ended by t.
+func (o *oracle) unfinished(j *job, t moment) bool {
+	return len(o.fates(j, t)) == 0 && j.overBy() > t
+}
+
+func (j *job) seenAliveAfter(t moment) bool {
+	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.from > t }) ||
+		slices.ContainsFunc(j.sightings, func(s sighting) bool { return s.from > t && !s.shown.State.Ended() })
+}
+
+func (j *job) maySettle(t moment, ending func(*delivery, api.Result) bool) bool {
+	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
+		return slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.from <= t && s.mayCount() && ending(d, s.result) })
+	})
+}
+
+// mayExhaust reports whether the job can have lost its last attempt without a settlement.
+func (o *oracle) mayExhaust(j *job, t moment) bool {
+	if o.queue.maxAttempts == 0 {
+		return false
+	}
+	attempts := 0
+	for _, d := range j.deliveries {
+		if o.hold(d).to <= t && d.pull.from <= t && !d.returned() {
+			attempts = max(attempts, d.Attempt)
+		} else if d.pull.from <= t {
+			attempts = max(attempts, d.Attempt-1)
+		}
+	}
+	return attempts+o.unseenAttempts(span{o.dueFrom(j), t}) >= o.queue.maxAttempts
+}
+
+// unseenAttempts bounds how often a job can have been handed out within s without reaching the app. An agent that asks for jobs loses
+// them in a fault, or when it gives up on the answer.
+func (o *oracle) unseenAttempts(s span) (n int) {
+	for _, f := range o.faults {
+		if f.overlaps(s) {
+			n++
+		}
+	}
+	for _, p := range o.pulls {
+		if !o.calm(p.call) && p.overlaps(s) {
+			n++
+		}
+	}
+	return n
+}
+
+func (o *oracle) mayRemove(j *job, state api.JobState, t moment) bool {
+	return slices.ContainsFunc(o.removals, func(r *removal) bool { return r.state == state && r.from <= t && o.mayHit(r, j) })
+}
+
+// mayHit reports whether the removal can have ended the job.
+func (o *oracle) mayHit(r *removal, j *job) bool {
+	if !r.target.matches(j) || r.effect().to < j.origin.from || o.calm(r.call) && (r.outcome == refused || r.count == 0) {
+		return false
+	}
+	return r.state != api.JobPurged || o.dueFrom(j) <= r.effect().to && !o.heldDuring(j, r.effect())
+}
+
+// replacers returns the versions that can have replaced the job by t.
+func (o *oracle) replacers(j *job, t moment) []*job {
+	return filter(o.namesakes(j), func(other *job) bool { return other.replace && other.origin.from <= t && !other.before(j) })
+}
+
+// expiry returns the time within which the job's TTL ends. A retried dead letter may have its old TTL, the queue's, or none.
+func (o *oracle) expiry(j *job) span {
+	ttl := o.queue.ttlOf(j.message)
+	switch {
+	case ttl == 0:
+		return span{forever, forever}
+	case j.parent != nil:
+		return span{j.origin.from, forever}
+	default:
+		return span{j.born().from + ttl - rounding, j.born().to + ttl + rounding}
+	}
+}
+
+// dueFrom returns the earliest time at which the job can enter its queue. A version that replaces others may inherit their longest wait.
+func (o *oracle) dueFrom(j *job) moment {
+	due := j.origin.from + j.delay
+	if j.replace {
+		first, shortest := j.origin.from, time.Duration(forever)
+		for _, version := range append(o.namesakes(j), j) {
+			if !j.before(version) {
+				first = min(first, version.origin.from)
+				if version.maxWait > 0 {
+					shortest = min(shortest, version.maxWait)
+				}
+			}
+		}
+		due = max(min(due, first+shortest), j.origin.from)
+	}
+	return due - rounding
+}
+
+// hold returns the time in which the app surely had the job. It is empty, with from above to, if the answer came too late to tell.
+func (o *oracle) hold(d *delivery) span {
+	hold := span{d.pull.to, o.safeUntil(d)}
+	for _, s := range d.settlements {
+		if s.result != api.Extend {
+			hold.to = min(hold.to, s.from)
+		}
+	}
+	return hold
+}
+
+// safeUntil returns the earliest time at which the delivery can expire. A busy machine can silence an agent at any time, so it
+// counts on only half of ack_wait: the agent's last sign of life may be older than the pull.
+func (o *oracle) safeUntil(d *delivery) moment {
+	limit := min(d.pull.lease, o.queue.ackWait/2)
+	if o.queue.timeout > 0 {
+		limit = min(limit, o.queue.timeout)
+	}
+	until := d.pull.from + limit - rounding
+	for _, f := range o.faults {
+		keeper := f.agent == d.pull.agent || slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.result == api.Extend && s.agent == f.agent })
+		if f.kind == agentStopped && keeper && f.to >= d.pull.from {
+			until = min(until, f.from)
+		}
+	}
+	return until
+}
+
+func (o *oracle) heldDuring(j *job, s span) bool {
+	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return o.hold(d).covers(s) })
+}
+
+// returned reports whether the delivery surely ended by a settlement that does not give the job up.
+func (d *delivery) returned() bool {
+	return slices.ContainsFunc(d.settlements, func(s *settlement) bool {
+		return s.answer == api.StatusOK && s.result != api.Extend && !d.fatal(s.result)
+	})
+}

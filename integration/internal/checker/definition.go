@@ -1,0 +1,105 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// dedupWindow outlasts every run, so an id never becomes free by age.
+const dedupWindow = far
+
+// planSlots is the in_flight of each plan, in queues that have plans. "" is a tenant without one.
+var planSlots = map[string]int{"": 2, "free": 1, "premium": 3}
+
+// A definition is a queue's settings. Zero means off, or no limit.
+type definition struct {
+	name                   string
+	levels                 int
+	fair, ordered, plans   bool
+	history                bool
+	inFlight, perKey       int
+	maxMessages, maxPerKey int
+	maxBytes               int
+	ring                   bool
+	maxAttempts            int
+	backoff                time.Duration
+	ttl, timeout, ackWait  time.Duration
+}
+
+func drawDefinition(t *rapid.T, name string) definition {
+	d := definition{
+		name:        name,
+		levels:      oneOf(t, 1, 1, 3),
+		fair:        chance(t, 2),
+		ordered:     chance(t, 3),
+		plans:       chance(t, 3),
+		history:     !chance(t, 4),
+		inFlight:    oneOf(t, 0, 0, 0, 3),
+		perKey:      oneOf(t, 0, 0, 0, 2),
+		maxAttempts: oneOf(t, 0, 1, 2, 3, 5),
+		backoff:     millis(t, 0, 50, 400),
+		ttl:         millis(t, 0, 0, 0, 0, 0, 1500),
+		timeout:     millis(t, 0, 0, 0, 0, 300, 2000),
+		ackWait:     millis(t, 3000, 3000, 3000, 10_000),
+	}
+	switch oneOf(t, "", "", "", "", "", "reject", "ring", "key", "bytes") {
+	case "reject":
+		d.maxMessages = 6
+	case "ring":
+		d.maxMessages, d.ring = 6, true
+		d.ordered, d.perKey = false, 0 // a ring takes neither
+	case "key":
+		d.maxPerKey = 3
+	case "bytes":
+		d.maxBytes = 16 << 10
+	}
+	return d
+}
+
+// bounded reports whether the queue can be full.
+func (d definition) bounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
+
+// slots returns how many jobs a tenant of this plan may run at once; 0 is any number.
+func (d definition) slots(plan string) int {
+	switch {
+	case d.ordered:
+		return 1
+	case d.plans:
+		return planSlots[plan]
+	default:
+		return d.perKey
+	}
+}
+
+// String returns the definition as YAML.
+func (d definition) String() string {
+	fields := []string{fmt.Sprintf("name: %s, priority_levels: %d, app_cancel: true, dedup_window: %s, ack_wait: %s", d.name, d.levels, dedupWindow, d.ackWait),
+		fmt.Sprintf("retry: {max_attempts: %d, backoff: [%s]}", d.maxAttempts, d.backoff)}
+	add := func(to *[]string, wanted bool, format string, args ...any) {
+		if wanted {
+			*to = append(*to, fmt.Sprintf(format, args...))
+		}
+	}
+	add(&fields, d.fair, "fair_share: true")
+	add(&fields, d.ordered, "ordered_keys: true")
+	add(&fields, d.history, "history: 24h")
+	add(&fields, d.perKey > 0 && !d.ordered, "concurrency_per_key: %d", d.perKey)
+	add(&fields, d.ttl > 0, "ttl: %s", d.ttl)
+	add(&fields, d.timeout > 0, "timeout: %s", d.timeout)
+	add(&fields, d.plans, "plans: {default: {in_flight: %d}, free: {in_flight: %d}, premium: {in_flight: %d}}", d.slots(""), d.slots("free"), d.slots("premium"))
+	var limits []string
+	add(&limits, d.inFlight > 0, "in_flight: %d", d.inFlight)
+	add(&limits, d.maxMessages > 0, "max_messages: %d", d.maxMessages)
+	add(&limits, d.maxPerKey > 0, "max_messages_per_key: %d", d.maxPerKey)
+	add(&limits, d.maxBytes > 0, "max_bytes: %d", d.maxBytes)
+	add(&limits, d.ring, "overflow: ring")
+	add(&fields, len(limits) > 0, "limits: {%s}", strings.Join(limits, ", "))
+	return "{" + strings.Join(fields, ", ") + "}"
+}
+
+// ttlOf returns how long after its publish a message expires; 0 is never.
+func (d definition) ttlOf(m message) time.Duration { return cmp.Or(m.ttl, d.ttl) }

@@ -1,0 +1,27 @@
+// Package checker runs random operations on two agents through their sockets, and judges the answers by what the manual promises.
+//
+// A seed gives a [Plan]: a few queue definitions, and for each a script of steps. The operations of a step run concurrently, and so do the
+// scripts. Some operations stop or kill a leader, or restart or freeze NATS. [Run] records every call with its start, its end and its
+// answer in a history. In the end it works each queue empty, and reads it once more. The rules then judge the history.
+//
+// The oracle knows nothing of the agent's inside. A call takes effect at some moment between its start and its end; one whose outcome is
+// unknown may take effect at any later time, or never. So each fact about a job comes in two strengths:
+//
+//   - What may have happened (causes.go) excuses an answer.
+//   - What has surely happened (ends.go) obliges later answers.
+//
+// A rule reports only what no order of the overlapping calls explains.
+//
+// To add an operation, add a row to the table in operations.go, and a call that records its answer. If it can end a job, add it to
+// causes.go. To add a promise, add a rule to the table in rules.go, and a history that breaks it to rules_test.go.
+//
+// # Guarantees
+//
+//   - A seed always gives the same plan.
+//   - A slow machine makes the rules weaker, never wrong. Only what has to happen in the end has a deadline: half a minute without progress.
+//
+// # Non-guarantees
+//
+//   - Timing is the machine's, so a seed that has found a race may need several runs to find it again.
+//   - Shares, rates, sessions, single active consumers and plain NATS publishers are not checked.
+package checker

@@ -1,0 +1,173 @@
+package checker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// An end is an answer which says that a job has ended, in one of some ways, by the end of the call.
+type end struct {
+	*call
+	states []api.JobState
+}
+
+// overBy returns the time by which the job has surely ended.
+func (j *job) overBy() moment {
+	by := forever
+	for _, e := range j.ends {
+		by = min(by, e.to)
+	}
+	return by
+}
+
+// agreedEnds returns the ways to end that no answer rules out.
+func (j *job) agreedEnds() []api.JobState {
+	states := endStates
+	for _, e := range j.ends {
+		states = filter(states, func(state api.JobState) bool { return slices.Contains(e.states, state) })
+	}
+	return states
+}
+
+func (j *job) endsBy(c *call, states ...api.JobState) { j.ends = append(j.ends, end{c, states}) }
+
+func (o *oracle) addEnds() {
+	for _, j := range o.jobs {
+		for _, d := range j.deliveries {
+			for _, s := range d.settlements {
+				j.addSettled(d, s)
+			}
+		}
+		for _, s := range j.sightings {
+			if s.shown.State.Ended() {
+				j.endsBy(s.call, s.shown.State)
+			}
+		}
+		if j.parent != nil && j.certain {
+			j.parent.endsBy(j.origin, api.JobDead)
+		}
+		if !o.queue.history {
+			o.addAbsences(j)
+		}
+	}
+	for _, r := range slices.SortedStableFunc(slices.Values(o.removals), func(a, b *removal) int { return cmp.Compare(a.to, b.to) }) {
+		if r.outcome == confirmed {
+			o.addRemoved(r)
+		}
+	}
+}
+
+func (j *job) addSettled(d *delivery, s *settlement) {
+	switch {
+	case s.answer == api.StatusCancelled:
+		j.endsBy(s.call, api.JobCancelled)
+	case s.counted() && s.result == api.Ack && !d.toldSettled(s):
+		j.endsBy(s.call, api.JobDone)
+	case s.answer == api.StatusOK && d.fatal(s.result):
+		j.endsBy(s.call, api.JobDead, api.JobReplaced) // a version that has a successor need not become a dead letter
+	}
+}
+
+// addAbsences takes a job that a lookup does not find for ended. A dead letter is found until it is retried.
+func (o *oracle) addAbsences(j *job) {
+	for _, r := range o.missedBy(j) {
+		j.endsBy(r.call, filter(endStates, func(state api.JobState) bool { return state != api.JobDead || o.mayBeRetried(j, r.to) })...)
+	}
+}
+
+func (o *oracle) mayBeRetried(j *job, t moment) bool {
+	return slices.ContainsFunc(o.retries, func(r *retry) bool { return r.dead == j.seq && r.from <= t })
+}
+
+// missedBy returns the reads that should show the job if it is known, and do not. A list has only the dead letters that still exist.
+func (o *oracle) missedBy(j *job) []*read {
+	return filter(o.reads, func(r *read) bool {
+		if !r.target.single() && o.mayBeRetried(j, r.to) {
+			return false
+		}
+		return j.certain && r.complete && r.outcome == confirmed && r.from > j.origin.to && r.target.matches(j) &&
+			!slices.ContainsFunc(j.sightings, func(s sighting) bool { return s.read == r }) &&
+			(j.seq != 0 || !slices.ContainsFunc(r.jobs, func(shown api.Job) bool { return o.mayBe(j, shown) }))
+	})
+}
+
+// mayBe reports whether a dead letter, which need not show a handle, can be this job whose sequence nobody has seen.
+func (o *oracle) mayBe(j *job, shown api.Job) bool {
+	return shown.State == api.JobDead && shown.Delayed == "" && shown.Key == j.key && shown.ID == j.id && o.bySeq(shown.Seq) == nil
+}
+
+// addRemoved notes the jobs that cannot have survived a confirmed removal. If its count leaves no choice, it also tells how they ended.
+func (o *oracle) addRemoved(r *removal) {
+	candidates := o.candidates(r)
+	for _, j := range o.jobs {
+		switch {
+		case len(candidates) == r.count && slices.Contains(candidates, j):
+			j.endsBy(r.call, r.state)
+		case r.target.matches(j) && j.born().to < r.from && (r.state == api.JobCancelled || o.waitsDuring(j, r.span)):
+			j.endsBy(r.call, endStates...)
+		}
+	}
+}
+
+// candidates returns the jobs that a removal can have counted.
+func (o *oracle) candidates(r *removal) []*job {
+	return filter(o.jobs, func(j *job) bool {
+		return o.mayHit(r, j) && j.overBy() >= r.from && slices.Contains(j.agreedEnds(), r.state)
+	})
+}
+
+// waitsDuring reports whether the job was surely in its queue and had not started, unless it had ended.
+func (o *oracle) waitsDuring(j *job, s span) bool {
+	return j.enteredBy() < s.from && o.unseenAttempts(span{j.origin.from, s.to}) == 0 &&
+		!slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.from <= s.to }) &&
+		!slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.overlaps(s) })
+}
+
+// enteredBy returns the time by which the job was surely no longer delayed.
+func (j *job) enteredBy() moment {
+	by := forever
+	if j.delay == 0 {
+		by = j.born().to
+	}
+	if len(j.deliveries) > 0 {
+		by = min(by, j.deliveries[0].pull.to)
+	}
+	for _, s := range j.sightings {
+		if s.shown.State != api.JobDelayed && !s.shown.State.Ended() {
+			by = min(by, s.to)
+		}
+	}
+	return by
+}
+
+// successor returns the version that was the first to surely replace the job, or nil.
+func (o *oracle) successor(j *job) (first *job) {
+	for _, other := range o.namesakes(j) {
+		if other.replace && other.certain && j.before(other) && (first == nil || other.origin.to < first.origin.to) {
+			first = other
+		}
+	}
+	return first
+}
+
+// owed returns the jobs that must still run, because nothing can have ended them by t.
+func (o *oracle) owed(t moment) []*job {
+	return filter(o.jobs, func(j *job) bool { return j.born().to < forever && !o.mayBeParked(j) && o.unfinished(j, t) })
+}
+
+// parked bounds how many jobs can stay in a queue that is worked empty.
+func (o *oracle) parked() int {
+	return len(filter(o.jobs, func(j *job) bool { return o.mayBeParked(j) && j.overBy() == forever }))
+}
+
+// mayBeParked reports whether the job can be unable to run while the run lasts: it is far from due, backs off for as long, or fits no queue.
+func (o *oracle) mayBeParked(j *job) bool {
+	if j.delay == far && j.maxWait == 0 && len(j.deliveries) == 0 || o.queue.maxBytes > 0 && j.padding > o.queue.maxBytes {
+		return true
+	}
+	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
+		return slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.delay == far && s.mayCount() })
+	})
+}

@@ -1,0 +1,216 @@
+package checker
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A moment is the time since the run began.
+type moment = time.Duration
+
+const (
+	forever = moment(math.MaxInt64 / 2)
+	// rounding allows for times that the agent stores in milliseconds.
+	rounding = 2 * time.Millisecond
+	// hesitation is how long a call can take, besides its wait, before the agent may have repeated a request or given up on one.
+	hesitation = 900 * time.Millisecond
+	// parking is how long an agent's request for jobs can stay at the leader.
+	parking = time.Second
+)
+
+// A span is the time within which something happened.
+type span struct{ from, to moment }
+
+func (s span) overlaps(other span) bool { return s.from <= other.to && other.from <= s.to }
+
+func (s span) covers(other span) bool { return s.from <= other.from && other.to <= s.to }
+
+// An outcome says whether a request took effect.
+type outcome int
+
+const (
+	confirmed outcome = iota
+	refused
+	unknown
+)
+
+// A call is a request and its answer.
+type call struct {
+	span
+	agent   int
+	wait    time.Duration // that the request allowed
+	status  int           // 0 without an answer
+	code    api.Code      // of an error
+	outcome outcome
+	text    string // for the trace
+}
+
+// effect returns the time within which the call took effect, if it did.
+func (c *call) effect() span {
+	if c.outcome == unknown {
+		return span{c.from, forever}
+	}
+	return c.span
+}
+
+// A publish is one message of a call. The outcome in its call is its own.
+type publish struct {
+	*call
+	message
+	request   *call // shared by the lines of a batch
+	line      int
+	duplicate bool
+	seq       uint64
+	handle    string
+}
+
+// A pull is a request for deliveries.
+type pull struct {
+	*call
+	lease      time.Duration
+	deliveries []*delivery
+}
+
+// A delivery is a job in the hands of the app.
+type delivery struct {
+	api.Delivery
+	pull        *pull
+	settlements []*settlement
+}
+
+// fatal reports whether this result gives the job up.
+func (d *delivery) fatal(result api.Result) bool {
+	return result == api.Reject || result == api.Nack && d.Attempt == d.MaxAttempts
+}
+
+// toldSettled reports whether s was answered already_settled although no other try can have settled the delivery.
+func (d *delivery) toldSettled(s *settlement) bool {
+	return s.answer == api.StatusAlreadySettled && !slices.ContainsFunc(d.settlements, func(other *settlement) bool {
+		return other.result != api.Extend && (other.answer == api.StatusOK || other.outcome == unknown)
+	})
+}
+
+// An intent is how the app wants to settle a delivery.
+type intent struct {
+	result   api.Result
+	output   bool
+	delayed  bool // delay is sent
+	delay    time.Duration
+	wholeKey bool
+	// outlastTTL makes the delay far, if the job has a TTL that ends it.
+	outlastTTL bool
+}
+
+// A settlement is one try to settle a delivery.
+type settlement struct {
+	*call
+	intent
+	began  moment // the first try
+	sent   string // the output
+	answer api.Status
+}
+
+// counted reports whether the answer says that this settlement, or an earlier try of it, has taken effect.
+func (s *settlement) counted() bool {
+	return s.answer == api.StatusOK || s.answer == api.StatusAlreadySettled
+}
+
+// mayCount reports whether the settlement can have taken effect.
+func (s *settlement) mayCount() bool { return s.counted() || s.outcome == unknown }
+
+// A selector names jobs. The zero value names all.
+type selector struct {
+	key    *string
+	id     string
+	seq    uint64
+	handle string
+}
+
+// single reports whether the selector is one that a lookup takes.
+func (s selector) single() bool { return s.id != "" || s.seq != 0 }
+
+func (s selector) hasKey(key string) bool { return s.key == nil || *s.key == key }
+
+func (s selector) matches(j *job) bool {
+	return s.hasKey(j.key) && (s.id == "" || s.id == j.id) && (s.seq == 0 || s.seq == j.seq) && (s.handle == "" || s.handle == j.handle)
+}
+
+// A removal is a cancel or a purge.
+type removal struct {
+	*call
+	target selector
+	state  api.JobState // that it gives to jobs
+	count  int
+}
+
+// A retry puts a dead letter back.
+type retry struct {
+	*call
+	dead, seq uint64
+}
+
+// A read is a lookup, a wait or a list.
+type read struct {
+	*call
+	target selector
+	state  api.JobState // the filter
+	// complete says that the answer must have every job of the target: it is a lookup, or a list while nothing changes.
+	complete bool
+	jobs     []api.Job
+}
+
+// A pause is a pause or resume that was sent to both agents, so that both follow it.
+type pause struct {
+	*call
+	target selector
+	paused bool
+}
+
+// A planRead shows a tenant's plan.
+type planRead struct {
+	*call
+	key, plan string
+}
+
+type faultKind string
+
+const (
+	agentStopped    faultKind = "stop and start"
+	agentKilled     faultKind = "kill and start"
+	brokerRestarted faultKind = "stop and start NATS"
+	brokerFrozen    faultKind = "freeze NATS"
+)
+
+// A fault lasts until its victim answers again.
+type fault struct {
+	*call
+	kind faultKind
+}
+
+// A history is everything that was asked of one queue, and the faults of the whole run.
+type history struct {
+	queue     definition
+	calls     []*call
+	publishes []*publish
+	pulls     []*pull
+	removals  []*removal
+	retries   []*retry
+	reads     []*read
+	pauses    []*pause
+	planReads []*planRead
+	faults    []fault
+}
+
+// disturbed reports whether a fault overlaps s.
+func (h *history) disturbed(s span) bool {
+	return slices.ContainsFunc(h.faults, func(f fault) bool { return f.overlaps(s) })
+}
+
+// calm reports whether the agent surely carried out the call in one go. Otherwise the answer may describe a second try, which found the
+// work of the first one done.
+func (h *history) calm(c *call) bool {
+	return c.outcome != unknown && c.to-c.from < c.wait+hesitation && !h.disturbed(c.span)
+}

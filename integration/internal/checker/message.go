@@ -1,0 +1,102 @@
+package checker
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A message is what a publisher sends. Zero values are left out.
+type message struct {
+	name    string // unique in its queue; the payload begins with it
+	padding int    // bytes that follow the name
+	key, id string
+	level   int
+	plan    string
+	replace bool
+	maxWait time.Duration // with replace
+	delay   time.Duration
+	ttl     time.Duration
+}
+
+// A style says what the messages of one script are like. Its odds are those of [chance].
+type style struct {
+	queue                  definition
+	keys, ids              []string
+	replaceOdds, delayOdds int
+	ttlOdds, anonymousOdds int
+	epoch                  int // of the ids
+	drawn                  int // messages so far
+}
+
+func drawStyle(t *rapid.T, queue definition) *style {
+	return &style{
+		queue:         queue,
+		keys:          oneOf(t, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"", "a", "b"}),
+		ids:           oneOf(t, []string{"x"}, []string{"x", "y"}, []string{"u", "v", "w", "x", "y", "z"}),
+		replaceOdds:   oneOf(t, 0, 0, 1, 2, 4),
+		delayOdds:     oneOf(t, 0, 2, 2, 4),
+		ttlOdds:       oneOf(t, 0, 0, 2, 5),
+		anonymousOdds: oneOf(t, 0, 2, 2, 5),
+	}
+}
+
+func (s *style) drawMessage(t *rapid.T) message {
+	s.drawn++
+	m := message{name: fmt.Sprint("m", s.drawn), key: oneOf(t, s.keys...), level: oneOf(t, 0, 1, 2) % s.queue.levels}
+	if !chance(t, s.anonymousOdds) {
+		// Ids change now and then, or all later publishes would be duplicates.
+		m.id = fmt.Sprint(oneOf(t, s.ids...), s.epoch)
+		m.replace = chance(t, s.replaceOdds)
+	}
+	if chance(t, s.delayOdds) {
+		m.delay = oneOf(t, 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 700*time.Millisecond, far)
+		if m.replace && chance(t, 6) {
+			m.maxWait = 500 * time.Millisecond
+		}
+	}
+	if chance(t, s.ttlOdds) {
+		m.ttl = m.delay + millis(t, 100, 400, 1000)
+	}
+	if s.queue.plans && chance(t, 3) {
+		m.plan = oneOf(t, "free", "premium")
+	}
+	if s.queue.maxBytes > 0 {
+		m.padding = s.queue.maxBytes * oneOf(t, 0, 0, 0, 0, 0, 1, 1, 1, 5) / 4
+	}
+	return m
+}
+
+func (m message) payload() string { return m.name + strings.Repeat(".", m.padding) }
+
+// line returns the message as a line of a batch.
+func (m message) line() api.BatchMessage {
+	line := api.BatchMessage{Data: json.RawMessage(strconv.Quote(m.payload())), Priority: json.RawMessage(strconv.Itoa(m.level)),
+		Key: m.key, ID: m.id, Plan: m.plan, Delay: optional(m.delay), TTL: optional(m.ttl)}
+	if m.maxWait > 0 {
+		line.Replace = json.RawMessage(strconv.Quote(m.maxWait.String()))
+	} else if m.replace {
+		line.Replace = json.RawMessage("true")
+	}
+	return line
+}
+
+// headers returns the message's headers for a single publish. Empty values are not to be sent.
+func (m message) headers() map[string]string {
+	line := m.line()
+	return map[string]string{api.HeaderKey: m.key, api.HeaderID: m.id, api.HeaderPlan: m.plan, api.HeaderPriority: string(line.Priority),
+		api.HeaderDelay: line.Delay, api.HeaderTTL: line.TTL, api.HeaderReplace: strings.Trim(string(line.Replace), `"`)}
+}
+
+func optional(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return d.String()
+}

@@ -1,0 +1,208 @@
+package checker
+
+import (
+	"fmt"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// An action is an operation with all its arguments drawn. Which jobs exist is known only when it runs, so it names a job by age: 0 is the
+// latest. An action that finds nothing to act on does nothing.
+type action func(*session)
+
+// An operation is a kind of action.
+type operation struct {
+	name   string
+	weight int
+	always bool // no script goes without it
+	draw   func(*rapid.T, *style) action
+}
+
+var operations = []operation{
+	{name: "publish", weight: 10, always: true, draw: drawPublish},
+	{name: "batch", weight: 3, draw: drawBatch},
+	{name: "pull", weight: 4, always: true, draw: drawPull},
+	{name: "settle", weight: 5, always: true, draw: drawSettle},
+	{name: "pull and settle", weight: 5, always: true, draw: drawWork},
+	{name: "ack again", weight: 2, draw: drawAckAgain},
+	{name: "cancel", weight: 3, draw: drawCancel},
+	{name: "purge", weight: 1, draw: drawPurge},
+	{name: "pause or resume", weight: 1, draw: drawPause},
+	{name: "retry a dead letter", weight: 2, draw: drawRetry},
+	{name: "look up", weight: 3, draw: drawLookup},
+	{name: "list", weight: 1, draw: drawList},
+	{name: "read a plan", weight: 1, draw: drawPlanRead},
+}
+
+// faultOperations has an entry for each share of the faults.
+var faultOperations = []operation{
+	{name: "stop an agent", draw: drawRestart(agentStopped)},
+	{name: "stop an agent", draw: drawRestart(agentStopped)},
+	{name: "stop an agent", draw: drawRestart(agentStopped)},
+	{name: "kill an agent", draw: drawRestart(agentKilled)},
+	{name: "kill an agent", draw: drawRestart(agentKilled)},
+	{name: "disturb NATS", draw: drawBrokerFault},
+}
+
+func drawAgent(t *rapid.T) int { return oneOf(t, 0, 1) }
+
+func drawAge(t *rapid.T) int { return oneOf(t, 0, 0, 0, 1, 1, 2, 3, 5, 8) }
+
+func drawPublish(t *rapid.T, st *style) action {
+	agent, m := drawAgent(t), st.drawMessage(t)
+	return func(s *session) { s.publish(agent, m) }
+}
+
+func drawBatch(t *rapid.T, st *style) action {
+	agent, messages := drawAgent(t), make([]message, oneOf(t, 1, 2, 3, 5))
+	for i := range messages {
+		messages[i] = st.drawMessage(t)
+	}
+	return func(s *session) { s.publishBatch(agent, messages) }
+}
+
+func drawPull(t *rapid.T, _ *style) action {
+	agent, most, wait := drawAgent(t), oneOf(t, 1, 1, 2, 5), millis(t, 0, 0, 0, 100)
+	lease := oneOf(t, far, far, far, far, 200*time.Millisecond)
+	return func(s *session) { s.pull(agent, most, wait, lease) }
+}
+
+func drawIntent(t *rapid.T) intent {
+	in := intent{result: oneOf(t, api.Ack, api.Ack, api.Ack, api.Ack, api.Nack, api.Nack, api.Nack, api.Reject, api.Snooze, api.Extend)}
+	switch in.result {
+	case api.Ack:
+		in.output = !chance(t, 4)
+	case api.Nack:
+		in.delayed = !chance(t, 3)
+		in.delay = millis(t, 0, 100, 500)
+		in.outlastTTL = chance(t, 2)
+	case api.Snooze:
+		in.delayed, in.delay, in.wholeKey = true, millis(t, 100, 500), chance(t, 2)
+		in.outlastTTL = !in.wholeKey && chance(t, 2)
+	}
+	return in
+}
+
+func drawSettle(t *rapid.T, _ *style) action {
+	agent, age, in := drawAgent(t), drawAge(t), drawIntent(t)
+	return func(s *session) {
+		if d := s.claim(age, in); d != nil {
+			s.settle(agent, d, in)
+		}
+	}
+}
+
+func drawWork(t *rapid.T, st *style) action {
+	pull, settle := drawPull(t, st), drawSettle(t, st)
+	return func(s *session) {
+		pull(s)
+		settle(s)
+	}
+}
+
+func drawAckAgain(t *rapid.T, _ *style) action {
+	agent, age := drawAgent(t), drawAge(t)
+	return func(s *session) {
+		if d := s.settled(age, func(_ *delivery, result api.Result) bool { return result == api.Ack }); d != nil {
+			s.settle(agent, d, intent{result: api.Ack, output: true})
+		}
+	}
+}
+
+func drawCancel(t *rapid.T, _ *style) action {
+	agent, age := drawAgent(t), drawAge(t)
+	by, asApp := oneOf(t, byID, byID, byID, byIDInAllKeys, byName, byName, byKey), chance(t, 3)
+	return func(s *session) {
+		if target, ok := s.target(age, by); ok {
+			s.cancel(agent, target, asApp)
+		}
+	}
+}
+
+func drawPurge(t *rapid.T, st *style) action {
+	agent, target := drawAgent(t), drawTenants(t, st)
+	return func(s *session) { s.purge(agent, target) }
+}
+
+func drawPause(t *rapid.T, st *style) action {
+	target, paused := drawTenants(t, st), chance(t, 2)
+	return func(s *session) {
+		s.resumeAll()
+		if paused {
+			s.pause(target, true)
+		}
+	}
+}
+
+// drawTenants selects one tenant or all.
+func drawTenants(t *rapid.T, st *style) selector {
+	if chance(t, 2) {
+		return selector{}
+	}
+	return selector{key: new(oneOf(t, st.keys...))}
+}
+
+func drawRetry(t *rapid.T, _ *style) action {
+	agent, age := drawAgent(t), drawAge(t)
+	return func(s *session) {
+		if d := s.settled(age, (*delivery).fatal); d != nil {
+			s.retry(agent, d.Seq)
+		}
+	}
+}
+
+func drawLookup(t *rapid.T, _ *style) action {
+	agent, age, by := drawAgent(t), drawAge(t), oneOf(t, byID, byIDInAllKeys, byName)
+	wait := oneOf(t, 0, 0, 0, 50*time.Millisecond, longWait)
+	return func(s *session) {
+		target, ok := s.target(age, by)
+		switch {
+		case !ok || !target.single():
+		case wait == longWait:
+			s.waiters.Go(func() { s.lookUp(agent, target, wait) })
+		default:
+			s.lookUp(agent, target, wait)
+		}
+	}
+}
+
+func drawList(t *rapid.T, st *style) action {
+	agent, target := drawAgent(t), drawTenants(t, st)
+	state, letters := oneOf(t, append(api.JobStates(), "", "", "", "")...), chance(t, 5)
+	return func(s *session) {
+		if letters {
+			s.listDead(agent)
+		} else {
+			s.list(agent, target, state)
+		}
+	}
+}
+
+func drawPlanRead(t *rapid.T, st *style) action {
+	agent, key := drawAgent(t), oneOf(t, st.keys...)
+	return func(s *session) { s.readPlan(agent, key) }
+}
+
+func drawRestart(kind faultKind) func(*rapid.T, *style) action {
+	return func(t *rapid.T, _ *style) action {
+		follower := chance(t, 5)
+		return func(s *session) {
+			victim := 0
+			if status, ok := s.count(0); ok && (status.Leader == AgentID(1)) != follower {
+				victim = 1
+			}
+			s.inject(kind, victim)
+		}
+	}
+}
+
+func drawBrokerFault(t *rapid.T, _ *style) action {
+	kind := oneOf(t, brokerRestarted, brokerFrozen)
+	return func(s *session) { s.inject(kind, 0) }
+}
+
+// AgentID returns the id that agent 0 or 1 must have.
+func AgentID(agent int) string { return fmt.Sprint("agent", agent) }

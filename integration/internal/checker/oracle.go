@@ -1,0 +1,214 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A job is one that was accepted, or may have been, with all that was seen of it.
+type job struct {
+	message
+	origin  *call    // the publish or the retry
+	publish *publish // also of a retried dead letter
+	parent  *job     // the dead letter that it was
+	// certain says that the origin's answer confirmed the job.
+	certain bool
+	seq     uint64
+	handle  string
+
+	deliveries []*delivery // by the end of their pulls
+	sightings  []sighting
+	ends       []end
+}
+
+func (j *job) String() string {
+	if j.parent != nil {
+		return j.parent.String() + "'"
+	}
+	return j.name
+}
+
+// A sighting is a job in the answer to a read.
+type sighting struct {
+	*read
+	shown api.Job
+}
+
+// A finding is a broken promise.
+type finding struct {
+	promise, text string
+	jobs          []*job // whose calls explain it; none means all calls
+	at            moment
+}
+
+// An oracle sorts a history by job, and judges it.
+type oracle struct {
+	*history
+	jobs     []*job
+	findings []finding
+}
+
+func newOracle(h *history) *oracle {
+	o := &oracle{history: h}
+	o.addPublished()
+	o.addDeliveries()
+	o.addSightings()
+	o.addEnds()
+	return o
+}
+
+func (o *oracle) report(promise string, at moment, j *job, format string, args ...any) {
+	f := finding{promise: promise, at: at, text: fmt.Sprintf(format, args...)}
+	if j != nil {
+		f.text, f.jobs = j.String()+" "+f.text, []*job{j}
+	}
+	for _, arg := range args {
+		switch other := arg.(type) {
+		case *job:
+			f.jobs = append(f.jobs, other)
+		case []*job:
+			f.jobs = append(f.jobs, other...)
+		}
+	}
+	o.findings = append(o.findings, f)
+}
+
+func (o *oracle) find(wanted func(*job) bool) *job {
+	if i := slices.IndexFunc(o.jobs, wanted); i >= 0 {
+		return o.jobs[i]
+	}
+	return nil
+}
+
+func (o *oracle) bySeq(seq uint64) *job {
+	return o.find(func(j *job) bool { return seq != 0 && j.seq == seq })
+}
+
+func (o *oracle) addPublished() {
+	for _, p := range o.publishes {
+		// An agent that repeats its own write can be told that it is a duplicate.
+		if p.outcome == refused || p.duplicate && o.calm(p.call) {
+			continue
+		}
+		j := &job{message: p.message, origin: p.call, publish: p, certain: p.outcome == confirmed && !p.duplicate}
+		if j.certain {
+			if other := o.bySeq(p.seq); other != nil {
+				o.report(promiseStored, p.to, j, "got the sequence of %v", other)
+			}
+			j.seq, j.handle = p.seq, p.handle
+		}
+		o.jobs = append(o.jobs, j)
+	}
+}
+
+// addRetried adds the jobs that a dead letter has become, or may have.
+func (o *oracle) addRetried(dead *job) {
+	for _, r := range o.retries {
+		if r.dead != dead.seq || r.outcome == refused && o.calm(r.call) || o.bySeq(r.seq) != nil {
+			continue
+		}
+		m := dead.message
+		m.delay, m.maxWait, m.replace, m.plan = 0, 0, false, ""
+		o.jobs = append(o.jobs, &job{message: m, origin: r.call, publish: dead.publish, parent: dead, certain: r.outcome == confirmed, seq: r.seq})
+	}
+}
+
+func (o *oracle) addDeliveries() {
+	pulls := slices.SortedStableFunc(slices.Values(o.pulls), func(a, b *pull) int { return cmp.Compare(a.to, b.to) })
+	for _, p := range pulls {
+		for _, d := range p.deliveries {
+			name := strings.TrimRight(string(d.Payload()), ".")
+			j := cmp.Or(o.bySeq(d.Seq), o.find(func(j *job) bool { return j.name == name && j.seq == 0 }))
+			switch {
+			case j == nil:
+				o.report(promiseStored, p.to, o.find(func(j *job) bool { return j.name == name }), "delivery %d of %s belongs to no accepted publish or retry", d.Seq, name)
+				continue
+			case string(d.Payload()) != j.payload() || d.Key != j.key || d.ID != j.id || d.Priority != j.level:
+				o.report(promiseIntact, p.to, j, "was delivered as %s with key %q, id %q and level %d", name, d.Key, d.ID, d.Priority)
+			}
+			j.seq, j.deliveries = d.Seq, append(j.deliveries, d)
+			if len(j.deliveries) == 1 { // only a job that was delivered is ever retried
+				o.addRetried(j)
+			}
+		}
+	}
+}
+
+func (o *oracle) addSightings() {
+	for _, r := range o.reads { // first, because a dead letter shows no handle
+		for _, shown := range r.jobs {
+			if j := o.byHandle(shown.Delayed); j != nil && j.seq == 0 {
+				j.seq = shown.Seq
+			}
+		}
+	}
+	for _, r := range o.reads {
+		for _, shown := range r.jobs {
+			j := cmp.Or(o.bySeq(shown.Seq), o.byHandle(shown.Delayed))
+			if j == nil {
+				o.explainStranger(r, shown)
+				continue
+			}
+			if shown.Seq != 0 && shown.Seq != j.seq {
+				o.report(promiseStored, r.to, j, "has the sequences %d and %d", j.seq, shown.Seq)
+			}
+			if shown.Key != j.key || shown.ID != j.id || shown.Priority != j.level {
+				o.report(promiseIntact, r.to, j, "is shown with key %q, id %q and level %d", shown.Key, shown.ID, shown.Priority)
+			}
+			j.sightings = append(j.sightings, sighting{r, shown})
+		}
+	}
+}
+
+func (o *oracle) byHandle(handle string) *job {
+	return o.find(func(j *job) bool { return handle != "" && j.handle == handle })
+}
+
+// explainStranger accepts a job of an unknown name if the answer that would have named it was lost.
+func (o *oracle) explainStranger(r *read, shown api.Job) {
+	nameless := func(j *job) bool {
+		return j.key == shown.Key && j.id == shown.ID && j.origin.from <= r.to && (!j.certain || j.seq == 0 && shown.Delayed == "")
+	}
+	if o.find(nameless) == nil {
+		o.report(promiseStored, r.to, nil, "a read shows %s, which belongs to no accepted publish or retry", describe(shown))
+	}
+}
+
+// born returns the time within which the job was stored, if it was.
+func (j *job) born() span {
+	if j.certain {
+		return j.origin.span
+	}
+	born := span{j.origin.from, forever}
+	if len(j.deliveries) > 0 {
+		born.to = j.deliveries[0].pull.to
+	}
+	return born
+}
+
+// before reports whether j was surely stored before other. The lines of a batch that share an id keep their order, except that one
+// which replaces can be overtaken by one that does not: the same version wins either way.
+func (j *job) before(other *job) bool {
+	published := j.certain && other.certain && j.parent == nil && other.parent == nil
+	switch {
+	case published && j.publish.request == other.publish.request && j.sharesID(other) && j.replace == other.replace:
+		return j.publish.line < other.publish.line
+	case published && j.publish.seq != 0 && other.publish.seq != 0:
+		return j.publish.seq < other.publish.seq
+	case published && j.publish.request == other.publish.request && j.sharesID(other):
+		return other.replace && j.publish.line < other.publish.line
+	default:
+		return j.born().to < other.born().from
+	}
+}
+
+func (j *job) sharesID(other *job) bool { return j.id != "" && j.id == other.id && j.key == other.key }
+
+// namesakes returns the other jobs of j's tenant and id.
+func (o *oracle) namesakes(j *job) []*job {
+	return filter(o.jobs, func(other *job) bool { return other != j && other.sharesID(j) })
+}

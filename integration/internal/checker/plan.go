@@ -1,0 +1,126 @@
+package checker
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const (
+	queuesInPlan = 4
+	// far is a delay or backoff that outlasts every run.
+	far = time.Hour
+)
+
+// A Plan is all that a seed decides.
+type Plan struct {
+	scripts []script
+	// finale restarts both agents before the last reading, so that the answers come from what was stored.
+	finale bool
+}
+
+// A script is what happens to one queue.
+type script struct {
+	queue definition
+	steps []step
+	// countEarly compares lists and counts while the queue still has jobs. Other scripts do not, because a read can hide a stall.
+	countEarly bool
+}
+
+// A step is operations that run concurrently. The next step begins when all have returned.
+type step struct {
+	rest time.Duration // before the step
+	// atDue counts the rest from the end of the latest delay, so that operations meet a job as it falls due.
+	atDue bool
+	moves []move
+}
+
+// A move is an operation within a step.
+type move struct {
+	name  string
+	after time.Duration // from the start of the step
+	run   action
+}
+
+// Draw returns the plan of a seed.
+func Draw(seed int) Plan {
+	return rapid.Custom(func(t *rapid.T) Plan {
+		p := Plan{finale: chance(t, 3)}
+		for i := range queuesInPlan {
+			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i)))
+		}
+		return p
+	}).Example(seed)
+}
+
+// Settings returns the part of an agent's file that defines the plan's queues and capsules.
+func (p Plan) Settings() string {
+	var queues, capsules strings.Builder
+	for _, s := range p.scripts {
+		fmt.Fprintf(&queues, "  - %s\n", s.queue)
+		fmt.Fprintf(&capsules, "  - {name: %s, queues: [%[1]s], concurrency: 1000, lease: %s}\n", s.queue.name, far)
+	}
+	return "queues:\n" + queues.String() + "capsules:\n" + capsules.String()
+}
+
+func drawScript(t *rapid.T, name string) script {
+	s := script{queue: drawDefinition(t, name), countEarly: chance(t, 2)}
+	style := drawStyle(t, s.queue)
+	choices := drawMix(t)
+	faults := oneOf(t, 0, 1, 1, 2)
+	length := oneOf(t, 30, 45, 60)
+	for i := range length {
+		style.epoch = i / 15
+		next := step{rest: millis(t, 0, 0, 0, 0, 0, 5, 20, 60, 150), atDue: chance(t, 10)}
+		for n := range oneOf(t, 1, 1, 1, 1, 2, 2, 3) {
+			op := oneOf(t, choices...)
+			if faults > 0 && chance(t, length/2) {
+				faults--
+				op = oneOf(t, faultOperations...)
+			}
+			m := move{name: op.name, run: op.draw(t, style)}
+			if n > 0 {
+				m.after = millis(t, 0, 0, 1, 3, 10)
+			}
+			next.moves = append(next.moves, m)
+		}
+		s.steps = append(s.steps, next)
+	}
+	return s
+}
+
+// drawMix repeats each operation by its weight. It leaves some out and triples others, because a fault that needs a run of related
+// operations hardly ever shows in an even mix.
+func drawMix(t *rapid.T) (choices []operation) {
+	for _, op := range operations {
+		factor := oneOf(t, 0, 1, 1, 3)
+		if op.always {
+			factor = max(factor, 1)
+		}
+		for range op.weight * factor {
+			choices = append(choices, op)
+		}
+	}
+	return choices
+}
+
+// oneOf draws evenly, whereas rapid.SampledFrom prefers the first values.
+func oneOf[T any](t *rapid.T, values ...T) T {
+	return rapid.Permutation(values).Draw(t, "choice")[0]
+}
+
+// chance is true once in n draws, and never if n is 0.
+func chance(t *rapid.T, n int) bool {
+	if n == 0 {
+		return false
+	}
+	lots := make([]bool, n)
+	lots[0] = true
+	return oneOf(t, lots...)
+}
+
+func millis(t *rapid.T, values ...time.Duration) time.Duration {
+	return oneOf(t, values...) * time.Millisecond
+}

@@ -1,0 +1,133 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A Report is the verdict on one queue.
+type Report struct {
+	// Queue is the queue's name, and Trace all its calls.
+	Queue, Trace string
+	// Jobs and Deliveries say how much was judged.
+	Jobs, Deliveries int
+	// Violations has the first violation of each promise, the earliest first.
+	Violations []Violation
+}
+
+// A Violation is a broken promise. Its trace has the queue's definition, the faults, and the calls about the jobs that Text names.
+type Violation struct{ Promise, Text, Trace string }
+
+func (s *session) report() (r Report) {
+	s.consult(func(o *oracle) {
+		r = Report{Queue: s.queue.name, Trace: o.trace(finding{at: forever}), Jobs: len(o.jobs)}
+		for _, j := range o.jobs {
+			r.Deliveries += len(j.deliveries)
+		}
+		findings := append(o.judge(), s.findings...)
+		slices.SortStableFunc(findings, func(a, b finding) int { return cmp.Compare(a.at, b.at) })
+		for _, f := range findings {
+			if !slices.ContainsFunc(r.Violations, func(v Violation) bool { return v.Promise == f.promise }) {
+				r.Violations = append(r.Violations, Violation{Promise: f.promise, Text: shorten(f.text), Trace: o.trace(f)})
+			}
+		}
+	})
+	return r
+}
+
+// trace lists the calls that led to a finding. Of a run of equal calls it keeps the first.
+func (o *oracle) trace(f finding) string {
+	calls := slices.Clone(o.calls)
+	if len(f.jobs) > 0 {
+		calls = o.callsAbout(f.jobs)
+	}
+	for _, fault := range o.faults {
+		calls = append(calls, fault.call)
+	}
+	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(a.from, b.from) })
+	lines := []string{o.queue.String()}
+	var recent []string
+	for _, c := range calls {
+		if c.from > f.at || slices.Contains(recent, c.text) {
+			continue
+		}
+		recent = append(recent[max(len(recent)-5, 0):], c.text)
+		if !strings.Contains(c.text, " GET ") && !strings.HasSuffix(c.text, "[]") {
+			recent = nil
+		}
+		lines = append(lines, fmt.Sprintf("%s-%s %s", clock(c.from), clock(c.to), shorten(c.text)))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// callsAbout returns the calls that name the jobs or their ids, and those about their whole tenants.
+func (o *oracle) callsAbout(jobs []*job) []*call {
+	about := map[*call]bool{}
+	for _, named := range jobs {
+		for _, p := range o.publishes {
+			about[p.request] = about[p.request] || p.name == named.name || named.sharesID(&job{message: p.message})
+		}
+		for _, j := range filter(o.jobs, func(j *job) bool { return j.name == named.name || j.sharesID(named) }) {
+			o.markCalls(j, about)
+		}
+	}
+	return filter(o.calls, func(c *call) bool { return about[c] })
+}
+
+func (o *oracle) markCalls(j *job, about map[*call]bool) {
+	mark := func(c *call, relevant bool) { about[c] = about[c] || relevant && c.to >= j.origin.from }
+	for _, d := range j.deliveries {
+		mark(d.pull.call, true)
+		for _, s := range d.settlements {
+			mark(s.call, true)
+		}
+	}
+	for _, p := range o.pulls {
+		mark(p.call, p.outcome == unknown || p.to-p.from > p.wait+hesitation)
+	}
+	for _, r := range o.removals {
+		mark(r.call, r.target.matches(j))
+	}
+	for _, r := range o.retries {
+		mark(r.call, r.dead == j.seq)
+	}
+	for _, r := range o.reads {
+		mark(r.call, r.complete && r.target.matches(j))
+	}
+	for _, s := range j.sightings {
+		mark(s.call, true)
+	}
+	for _, p := range o.pauses {
+		mark(p.call, p.target.matches(j))
+	}
+	for _, r := range o.planReads {
+		mark(r.call, r.key == j.key && j.plan != "")
+	}
+}
+
+// summarise replaces a confirmed call's answer in the trace with its gist.
+func (c *call) summarise(items []string) {
+	if asked, _, ok := strings.Cut(c.text, " -> "); ok && c.outcome == confirmed {
+		c.text = asked + " -> [" + strings.Join(items, "; ") + "]"
+	}
+}
+
+var (
+	longSequence = regexp.MustCompile(`\b\d{12}(\d{4})\b`)
+	longHandle   = regexp.MustCompile(`\b[0-9a-z]{11}-[0-9a-f]{8}([0-9a-f]{4})\b`)
+	longToken    = regexp.MustCompile(`\b[A-Z0-9]{14}([A-Z0-9]{2}-[0-9a-z]+)\.[0-9a-z.]+`)
+	padding      = regexp.MustCompile(`\.{100,}`)
+)
+
+// shorten keeps the telling part of sequences (#), handles (@) and tokens, and the size of padding.
+func shorten(text string) string {
+	text = longHandle.ReplaceAllString(longSequence.ReplaceAllString(text, "#$1"), "@$1")
+	text = longToken.ReplaceAllString(text, "$1")
+	text = padding.ReplaceAllStringFunc(text, func(dots string) string { return fmt.Sprintf("+%dB", len(dots)) })
+	return strings.ReplaceAll(text, "\n", " ")
+}
+
+func clock(t moment) string { return fmt.Sprintf("%.3f", t.Seconds()) }

@@ -1,0 +1,80 @@
+package checker
+
+// The promises, as a report names them.
+const (
+	promiseAnswers   = "a correct request gets a documented answer"
+	promiseStored    = "an accepted job is stored once, and a refused one is not"
+	promiseIntact    = "a job keeps its payload, key, id and level"
+	promiseDelivered = "a job that nothing has ended is delivered"
+	promiseOneEnd    = "a job ends in exactly one way"
+	promiseCause     = "a job ends only for a reason"
+	promiseFinal     = "an ended job stays ended"
+	promiseCancel    = "a cancel or purge counts the jobs that it ends"
+	promiseOutput    = "the output of the first ack stands"
+	promiseReplaced  = "a replaced version never starts"
+	promiseNewest    = "the newest version is never lost"
+	promiseDuplicate = "only an id that is in use is a duplicate"
+	promiseIDOnce    = "an id is stored once"
+	promiseIDDelayed = "an id means the same whether its job is delayed or not"
+	promiseRetry     = "a dead letter is retried once, unless it was replaced"
+	promiseNotEarly  = "no delay, backoff or snooze is cut short"
+	promiseTTL       = "no job is delivered after its TTL"
+	promiseOneHolder = "one app holds a job at a time"
+	promiseAttempts  = "attempts count the starts"
+	promiseInTime    = "a settlement in time counts"
+	promiseSettled   = "an ack is already_settled only if its job is done"
+	promiseSlots     = "concurrency limits hold"
+	promiseSize      = "a queue never exceeds its size"
+	promiseOrder     = "a tenant's jobs start in order"
+	promiseLevels    = "the highest level comes first"
+	promisePause     = "nothing starts during a pause"
+	promisePlan      = "a tenant has the plan of its latest publish"
+	promiseFound     = "a job can be found"
+	promiseState     = "a read shows the job's state"
+	promiseWait      = "a wait returns when its jobs have ended, or its time is up"
+	promiseCounts    = "counts agree with lists"
+	promiseRecovery  = "work resumes after a fault"
+)
+
+// jobRules judge one job each.
+var jobRules = []func(*oracle, *job){
+	(*oracle).checkEnd,
+	(*oracle).checkFinal,
+	(*oracle).checkOutput,
+	(*oracle).checkReplaced,
+	(*oracle).checkIDOnce,
+	(*oracle).checkTimes,
+	(*oracle).checkRedeliveries,
+	(*oracle).checkSettlements,
+	(*oracle).checkSlots,
+	(*oracle).checkSize,
+	(*oracle).checkOrder,
+	(*oracle).checkLevels,
+	(*oracle).checkFound,
+	(*oracle).checkStates,
+}
+
+// queueRules judge calls that are about several jobs, or none.
+var queueRules = []func(*oracle){
+	(*oracle).checkAnswers,
+	(*oracle).checkRemovals,
+	(*oracle).checkNewest,
+	(*oracle).checkDuplicates,
+	(*oracle).checkRetries,
+	(*oracle).checkPauses,
+	(*oracle).checkPlans,
+	(*oracle).checkReads,
+}
+
+// judge applies every rule.
+func (o *oracle) judge() []finding {
+	for _, j := range o.jobs {
+		for _, rule := range jobRules {
+			rule(o, j)
+		}
+	}
+	for _, rule := range queueRules {
+		rule(o)
+	}
+	return o.findings
+}

@@ -1,0 +1,126 @@
+package checker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+func (o *oracle) checkTimes(j *job) {
+	for _, d := range j.deliveries {
+		if due := o.dueFrom(j); d.pull.to < due {
+			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and is not due before %s", clock(d.pull.to), clock(due))
+		}
+		if expired := o.expiry(j).to; d.pull.from > expired {
+			o.report(promiseTTL, d.pull.to, j, "expired by %s, and was delivered at %s", clock(expired), clock(d.pull.to))
+		}
+		for _, s := range d.settlements {
+			if s.wholeKey && s.answer == api.StatusOK {
+				o.forbidStarts(promiseNotEarly, s.call, selector{key: &j.key}, o.backoff(s))
+			}
+		}
+	}
+}
+
+// backoff returns the time in which a confirmed nack or snooze surely keeps the job from starting.
+func (o *oracle) backoff(s *settlement) span {
+	delay := o.queue.backoff
+	if s.delayed {
+		delay = s.delay
+	}
+	return span{s.to, s.began + delay - rounding}
+}
+
+// forbidStarts reports the target's jobs that surely started within s, which the call forbade.
+func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) {
+	for _, j := range filter(o.jobs, target.matches) {
+		for _, d := range j.deliveries {
+			if s.covers(d.pull.span) {
+				o.report(promise, d.pull.to, j, "was delivered at %s, despite: %s", clock(d.pull.to), c.text)
+			}
+		}
+	}
+}
+
+func (o *oracle) checkPauses() {
+	for _, p := range filter(o.pauses, func(p *pause) bool { return p.paused }) {
+		until := forever
+		for _, resume := range o.pauses {
+			if !resume.paused && resume.to >= p.from {
+				until = min(until, resume.from)
+			}
+		}
+		o.forbidStarts(promisePause, p.call, p.target, span{p.to, until})
+	}
+}
+
+// checkRedeliveries compares each delivery of a job with the one before.
+func (o *oracle) checkRedeliveries(j *job) {
+	var last *delivery
+	for _, d := range j.deliveries {
+		if d.MaxAttempts > 0 && d.Attempt > d.MaxAttempts || d.MaxAttempts < o.queue.maxAttempts {
+			o.report(promiseAttempts, d.pull.to, j, "was delivered as attempt %d of %d", d.Attempt, d.MaxAttempts)
+		}
+		least, most, since := 1, 1, j.origin.from
+		if last != nil {
+			least, most, since = last.Attempt+1, last.Attempt+1, last.pull.from
+			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.mayCount() }) {
+				least--
+			}
+			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.answer == api.StatusOK }) {
+				most--
+			}
+		}
+		// The answers to concurrent pulls can arrive in any order.
+		if slices.ContainsFunc(j.deliveries, func(other *delivery) bool { return other != d && other.pull.overlaps(d.pull.span) }) {
+			least, most = 1, len(j.deliveries)
+			since = j.origin.from
+		}
+		if most += o.unseenAttempts(span{since, d.pull.to}); d.Attempt < least || d.Attempt > most {
+			o.report(promiseAttempts, d.pull.to, j, "was delivered as attempt %d at %s, and not as %d to %d", d.Attempt, clock(d.pull.to), least, most)
+		}
+		if last != nil {
+			o.checkHandover(j, last, d)
+		}
+		last = d
+	}
+}
+
+func (o *oracle) checkHandover(j *job, last, d *delivery) {
+	if d.pull.to < min(o.hold(last).to, o.hold(d).to) {
+		o.report(promiseOneHolder, d.pull.to, j, "was delivered again at %s, while the app had it", clock(d.pull.to))
+	}
+	if last.pull.to >= d.pull.from {
+		return
+	}
+	for _, s := range last.settlements {
+		switch {
+		case s.answer != api.StatusOK || s.result == api.Extend:
+		case s.result == api.Ack || s.result == api.Reject:
+			o.report(promiseOneHolder, max(s.to, d.pull.to), j, "was delivered again at %s, although the %s of the delivery before is ok", clock(d.pull.to), s.result)
+		case s.to < d.pull.to && d.pull.to < o.backoff(s).to && s.to < o.safeUntil(last):
+			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and backs off until %s", clock(d.pull.to), clock(o.backoff(s).to))
+		}
+	}
+}
+
+// checkSettlements wants every token to be good until its delivery can have expired.
+func (o *oracle) checkSettlements(j *job) {
+	for _, d := range j.deliveries {
+		for _, s := range d.settlements {
+			repeated := slices.ContainsFunc(d.settlements, func(other *settlement) bool {
+				return other != s && other.result != api.Extend && other.from <= s.to
+			})
+			switch {
+			case s.answer == api.StatusUnknown || s.answer == api.StatusLeaseLost:
+				o.report(promiseAnswers, s.to, j, "has a token that was answered %s", s.answer)
+			case s.result == api.Ack && d.toldSettled(s) && !slices.Contains(j.agreedEnds(), api.JobDone):
+				o.report(promiseSettled, max(s.to, j.overBy()), j, "has ended as %v, but its ack at %s was answered %s", j.agreedEnds(), clock(s.from), s.answer)
+			case repeated || s.to >= o.safeUntil(d):
+			case s.answer == api.StatusExpired || s.answer == api.StatusAlreadySettled && o.calm(s.call):
+				o.report(promiseInTime, s.to, j, "was settled %v after its pull began, and the answer is %s", (s.to - d.pull.from).Round(time.Millisecond), s.answer)
+			}
+		}
+	}
+}

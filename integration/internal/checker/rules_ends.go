@@ -1,0 +1,97 @@
+package checker
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// checkEnd wants all answers to agree on how the job ended, and a cause for that.
+func (o *oracle) checkEnd(j *job) {
+	agreed := j.agreedEnds()
+	if len(agreed) == 0 {
+		var told [][]api.JobState
+		var last moment
+		for _, e := range j.ends {
+			if len(e.states) < len(endStates) && !slices.ContainsFunc(told, func(states []api.JobState) bool { return slices.Equal(states, e.states) }) {
+				told, last = append(told, e.states), max(last, e.to)
+			}
+		}
+		o.report(promiseOneEnd, last, j, "has ended as each of %v", told)
+		return
+	}
+	if by := j.overBy(); by < forever && !slices.ContainsFunc(agreed, func(state api.JobState) bool { return o.mayEnd(j, state, by) }) {
+		o.report(promiseCause, by, j, "had ended by %s as one of %v, but nothing explains that", clock(by), agreed)
+	}
+}
+
+func (o *oracle) checkFinal(j *job) {
+	by := j.overBy()
+	for _, d := range j.deliveries {
+		if d.pull.from > by {
+			o.report(promiseFinal, d.pull.to, j, "had ended by %s, and was delivered at %s", clock(by), clock(d.pull.to))
+		}
+	}
+	for _, s := range j.sightings {
+		if s.from > by && !s.shown.State.Ended() {
+			o.report(promiseFinal, s.to, j, "had ended by %s, and was %s at %s", clock(by), s.shown.State, clock(s.to))
+		}
+	}
+}
+
+// checkRemovals bounds each count from above. The bound from below is that every removed job needs a removal that counted something.
+func (o *oracle) checkRemovals() {
+	for _, r := range o.removals {
+		if r.outcome != confirmed {
+			continue
+		}
+		candidates := filter(o.jobs, func(j *job) bool { return o.mayHit(r, j) && j.overBy() >= r.from })
+		// A job with two ends is reported by itself.
+		ended := filter(candidates, func(j *job) bool { return slices.Contains(j.agreedEnds(), r.state) || len(j.agreedEnds()) == 0 })
+		if r.count > len(ended) {
+			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but of %v only %v can be", clock(r.from), r.count, r.state, filter(o.jobs, r.target.matches), ended)
+		}
+		only := filter(candidates, func(j *job) bool {
+			return slices.Equal(j.agreedEnds(), []api.JobState{r.state}) &&
+				!slices.ContainsFunc(o.removals, func(other *removal) bool {
+					return other != r && other.state == r.state && other.from <= j.overBy() && o.mayHit(other, j)
+				})
+		})
+		if o.calm(r.call) && r.count < len(only) {
+			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but it ended %v", clock(r.from), r.count, r.state, only)
+		}
+	}
+}
+
+// checkOutput wants one output from the first confirmed ack on: that of an ack which began before then.
+func (o *oracle) checkOutput(j *job) {
+	var acks []*settlement
+	confirmedAt := forever
+	for _, d := range j.deliveries {
+		for _, s := range d.settlements {
+			if s.result == api.Ack && s.mayCount() {
+				acks = append(acks, s)
+				if s.counted() {
+					confirmedAt = min(confirmedAt, s.to)
+				}
+			}
+		}
+	}
+	var outputs []string
+	for _, s := range acks {
+		if s.from <= confirmedAt {
+			outputs = append(outputs, s.sent)
+		}
+	}
+	for _, s := range j.sightings {
+		if !o.queue.history || s.shown.State != api.JobDone || s.from <= confirmedAt {
+			continue
+		}
+		shown := string(s.shown.Output)
+		if !slices.Contains(outputs, shown) {
+			o.report(promiseOutput, s.to, j, "shows the output %q at %s, and not one of %q", shown, clock(s.to), outputs)
+			return
+		}
+		outputs = []string{shown}
+	}
+}

@@ -1,0 +1,122 @@
+package checker
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// withdrawals are the ends that free an id. The id of a replaced job has passed to its successor.
+var withdrawals = []api.JobState{api.JobCancelled, api.JobPurged, api.JobEvicted, api.JobExpired, api.JobReplaced}
+
+func isWithdrawal(state api.JobState) bool { return slices.Contains(withdrawals, state) }
+
+func (o *oracle) checkReplaced(j *job) {
+	next := o.successor(j)
+	if next == nil {
+		return
+	}
+	for _, d := range j.deliveries {
+		if d.pull.from > next.origin.to {
+			o.report(promiseReplaced, d.pull.to, j, "was delivered at %s, after %v had replaced it", clock(d.pull.to), next)
+			return
+		}
+	}
+	for _, s := range j.sightings {
+		if state := s.shown.State; s.from > next.origin.to && !state.Ended() && state != api.JobRunning {
+			o.report(promiseState, s.to, j, "was %s at %s, after %v had replaced it", state, clock(s.to), next)
+			return
+		}
+	}
+}
+
+// checkNewest finds concurrent versions that have replaced each other: following the replacers must lead to a job that ended otherwise.
+func (o *oracle) checkNewest() {
+	lost := filter(o.jobs, func(j *job) bool {
+		return j.certain && slices.Equal(o.fates(j, j.overBy()), []api.JobState{api.JobReplaced})
+	})
+	for shrinks := true; shrinks; {
+		rest := filter(lost, func(j *job) bool {
+			return !slices.ContainsFunc(o.replacers(j, forever), func(other *job) bool { return !slices.Contains(lost, other) })
+		})
+		lost, shrinks = rest, len(rest) < len(lost)
+	}
+	if len(lost) > 0 {
+		o.report(promiseNewest, forever, nil, "%v were all replaced, and by nothing else", lost)
+	}
+}
+
+// checkIDOnce wants an accepted id to have been free.
+func (o *oracle) checkIDOnce(j *job) {
+	if !j.certain || j.replace || j.parent != nil {
+		return
+	}
+	namesakes := o.namesakes(j)
+	for _, holder := range namesakes {
+		// A version that replaces may have come second, and a retry is no publish.
+		if !holder.certain || j.before(holder) || (holder.replace || holder.parent != nil) && !holder.before(j) {
+			continue
+		}
+		t := max(j.origin.to, holder.origin.to)
+		freed := func(other *job) bool {
+			return !other.before(holder) && other.origin.from <= t && slices.ContainsFunc(o.fates(other, t), isWithdrawal)
+		}
+		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetIDs(span{holder.origin.from, t}) {
+			continue
+		}
+		promise := promiseIDOnce
+		if (holder.publish.delay == 0) != (j.delay == 0) {
+			promise = promiseIDDelayed
+		}
+		o.report(promise, t, j, "was accepted although %v had its id", holder)
+	}
+}
+
+// mayForgetIDs reports whether NATS restarted while a limit may have needed the room of finished jobs, which remember their ids.
+func (o *oracle) mayForgetIDs(s span) bool {
+	return o.queue.bounded() && slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind == brokerRestarted && f.overlaps(s) })
+}
+
+// checkDuplicates wants a job that can have held the id of each duplicate.
+func (o *oracle) checkDuplicates() {
+	for _, p := range o.publishes {
+		if !p.duplicate || !o.calm(p.call) {
+			continue
+		}
+		second := &job{message: p.message, origin: p.call, publish: p, certain: true}
+		holds := func(j *job) bool {
+			withdrawn := j.overBy() < p.from && !slices.ContainsFunc(j.agreedEnds(), func(state api.JobState) bool {
+				return !isWithdrawal(state) && o.mayEnd(j, state, j.overBy())
+			})
+			return !second.before(j) && !withdrawn
+		}
+		if namesakes := o.namesakes(second); p.replace || !slices.ContainsFunc(namesakes, holds) {
+			o.report(promiseDuplicate, p.to, second, "was dropped as a duplicate of one of %v", namesakes)
+		}
+	}
+}
+
+func (o *oracle) checkRetries() {
+	for _, r := range o.retries {
+		dead := o.bySeq(r.dead)
+		if dead == nil {
+			continue
+		}
+		first := dead
+		for first.parent != nil {
+			first = first.parent
+		}
+		copies := filter(o.jobs, func(j *job) bool { return j.parent == dead && j.origin != r.call && j.origin.from <= r.to })
+		seenDead := slices.ContainsFunc(dead.sightings, func(s sighting) bool { return s.to < r.from && s.shown.State == api.JobDead })
+		switch next := o.successor(dead); {
+		case r.outcome == confirmed && next != nil && next.origin.to < r.from:
+			o.report(promiseRetry, r.to, dead, "was retried after %v had replaced it", next)
+		case r.outcome == confirmed && slices.ContainsFunc(copies, func(j *job) bool { return j.seq != 0 && j.seq != r.seq }):
+			o.report(promiseRetry, r.to, dead, "was retried twice")
+		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0:
+			o.report(promiseRetry, r.to, dead, "was refused as replaced, but has no newer version")
+		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.calm(r.call):
+			o.report(promiseRetry, r.to, dead, "was dead, but a retry did not find it")
+		}
+	}
+}

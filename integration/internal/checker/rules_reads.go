@@ -1,0 +1,105 @@
+package checker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// checkFound applies to queues with a history. In others, a job that is not found counts as ended.
+func (o *oracle) checkFound(j *job) {
+	if missed := o.missedBy(j); o.queue.history && len(missed) > 0 {
+		last := missed[len(missed)-1]
+		o.report(promiseFound, last.to, j, "is missing from %d answers, the first at %s and the last at %s", len(missed), clock(missed[0].to), clock(last.to))
+	}
+	for i, s := range j.sightings {
+		if i > 0 && s.complete && j.sightings[i-1].read == s.read {
+			o.report(promiseFound, s.to, j, "is in one answer twice, at %s", clock(s.to))
+			return
+		}
+	}
+}
+
+// checkStates judges the states of an unfinished job.
+func (o *oracle) checkStates(j *job) {
+	for _, s := range j.sightings {
+		if why := o.contradiction(j, s); why != "" {
+			o.report(promiseState, s.to, j, "is shown as %s at %s, but %s", s.shown.State, clock(s.to), why)
+			return
+		}
+	}
+}
+
+func (o *oracle) contradiction(j *job, s sighting) string {
+	state := s.shown.State
+	started := func(d *delivery) bool { return d.pull.from <= s.to }
+	backsOff := func(d *delivery) bool {
+		return slices.ContainsFunc(d.settlements, func(st *settlement) bool {
+			return (st.result == api.Nack || st.result == api.Snooze) && st.answer == api.StatusOK && st.to < o.safeUntil(d) && o.backoff(st).covers(s.span)
+		})
+	}
+	switch {
+	case !state.Valid():
+		return "there is no such state"
+	case state.Ended():
+		return ""
+	case state == api.JobDelayed && (j.delay == 0 || j.enteredBy() < s.from):
+		return "it had entered its queue"
+	case state != api.JobDelayed && s.to < o.dueFrom(j):
+		return "it was not due"
+	case state != api.JobRunning && o.heldDuring(j, s.span):
+		return "the app had it"
+	case state != api.JobRetrying && slices.ContainsFunc(j.deliveries, backsOff):
+		return "it was backing off"
+	case state == api.JobRunning && !slices.ContainsFunc(j.deliveries, started) && !o.mayBeTaken(j, s.span):
+		return "nobody had pulled it"
+	}
+	return ""
+}
+
+// mayBeTaken reports whether an agent can have had the job within s without delivering it. An agent's request for jobs outlives the
+// pull that caused it, and then the agent returns what it gets.
+func (o *oracle) mayBeTaken(j *job, s span) bool {
+	return slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.from <= s.to && p.to+parking >= j.origin.from }) ||
+		o.unseenAttempts(span{j.origin.from, s.to}) > 0
+}
+
+// checkReads judges filters and waits.
+func (o *oracle) checkReads() {
+	for _, r := range o.reads {
+		for _, shown := range r.jobs {
+			named := &job{message: message{key: shown.Key, id: shown.ID}, seq: shown.Seq}
+			if !r.target.matches(named) || r.state != "" && shown.State != r.state {
+				o.report(promiseState, r.to, nil, "the read at %s did not ask for %s", clock(r.from), describe(shown))
+			}
+			// An agent that stops ends its waits, and a job that was published during the wait need not be awaited.
+			j := cmp.Or(o.bySeq(shown.Seq), o.byHandle(shown.Delayed))
+			if j != nil && j.born().to < r.from && !shown.State.Ended() && r.to < r.from+r.wait-rounding && !o.disturbed(r.span) {
+				o.report(promiseWait, r.to, j, "is %s, but the wait from %s returned at %s", shown.State, clock(r.from), clock(r.to))
+			}
+		}
+	}
+}
+
+// checkAnswers finds errors that nothing explains. On a busy machine, NATS or the leader can seem unavailable at any time.
+func (o *oracle) checkAnswers() {
+	for _, c := range o.calls {
+		switch c.code {
+		case api.CodeInternal, api.CodeUnknownQueue, api.CodeUnknownCapsule, api.CodeForbidden, api.CodeMethodNotAllowed:
+			o.report(promiseAnswers, c.to, nil, "%s", c.text)
+		}
+	}
+	for _, p := range o.publishes {
+		ttl := o.queue.ttlOf(p.message)
+		switch {
+		case p.outcome == confirmed && !p.duplicate && p.seq == 0 && p.handle == "":
+		case p.outcome != refused, p.code == api.CodeBroker, p.code == api.CodeOverloaded,
+			p.code == api.CodeQueueFull && o.queue.bounded(),
+			p.code == api.CodePayloadTooLarge && p.padding > o.queue.maxBytes,
+			p.code == api.CodeBadRequest && ttl > 0 && ttl <= p.delay+p.to-p.from:
+			continue
+		}
+		o.report(promiseAnswers, p.to, nil, "%s in %s", p.name, p.text)
+	}
+}

@@ -1,0 +1,118 @@
+package checker
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// checkSlots counts what the app surely held when it got each delivery. A cancelled job keeps its slot.
+func (o *oracle) checkSlots(j *job) {
+	for _, d := range j.deliveries {
+		now := span{d.pull.to, d.pull.to}
+		all := filter(o.jobs, func(other *job) bool { return o.heldDuring(other, now) })
+		if o.queue.inFlight > 0 && len(all) > o.queue.inFlight {
+			o.report(promiseSlots, now.to, nil, "%v ran together at %s", all, clock(now.to))
+		}
+		own, started := filter(all, func(other *job) bool { return other.key == j.key }), now
+		for _, other := range own {
+			for _, held := range other.deliveries {
+				if o.hold(held).covers(now) {
+					started.from = min(started.from, held.pull.from)
+				}
+			}
+		}
+		allows := func(plan string) bool { return o.queue.slots(plan) == 0 || len(own) <= o.queue.slots(plan) }
+		if plans := o.possiblePlans(j.key, started); !slices.ContainsFunc(plans, allows) {
+			o.report(promiseSlots, now.to, nil, "%v of one tenant ran together at %s, under one of the plans %q", own, clock(now.to), plans)
+		}
+	}
+}
+
+// checkSize counts what was surely in the queue when the job had entered.
+func (o *oracle) checkSize(j *job) {
+	t := j.enteredBy()
+	if !o.queue.bounded() || t == forever {
+		return
+	}
+	all := filter(o.jobs, func(other *job) bool { return other.enteredBy() <= t && o.unfinished(other, t) })
+	line := filter(all, j.sharesLine)
+	bytes := 0
+	for _, other := range all {
+		bytes += other.padding
+	}
+	exceeds := func(n, limit int) bool { return limit > 0 && n > limit }
+	if exceeds(len(all), o.queue.maxMessages) || exceeds(len(line), o.queue.maxPerKey) || exceeds(bytes, o.queue.maxBytes) {
+		o.report(promiseSize, t, nil, "%v were in the queue at %s", all, clock(t))
+	}
+}
+
+func (j *job) sharesLine(other *job) bool { return j.key == other.key && j.level == other.level }
+
+// checkOrder finds the earlier jobs of its tenant and level that the job has overtaken.
+func (o *oracle) checkOrder(j *job) {
+	if len(j.deliveries) == 0 {
+		return
+	}
+	p := j.deliveries[0].pull
+	for _, earlier := range o.jobs {
+		if !earlier.sharesLine(j) || earlier.seq == 0 || earlier.seq >= j.seq || !o.unfinished(earlier, p.to) {
+			continue
+		}
+		if o.queue.ordered || o.passedOver(earlier, p) {
+			o.report(promiseOrder, p.to, j, "overtook %v at %s", earlier, clock(p.to))
+		}
+	}
+}
+
+// checkLevels compares jobs of one tenant, because the same limits hold both back. The leader learns of a publish a moment after its
+// answer, so the higher job must have been seen waiting, under the same leader.
+func (o *oracle) checkLevels(j *job) {
+	for _, d := range j.deliveries {
+		for _, higher := range o.jobs {
+			if higher.key != j.key || higher.level >= j.level || o.queue.ordered {
+				continue
+			}
+			seen := slices.ContainsFunc(higher.sightings, func(s sighting) bool {
+				return s.shown.State == api.JobWaiting && s.to < d.pull.from && !o.disturbed(span{s.from, d.pull.to})
+			})
+			if seen && o.unfinished(higher, d.pull.to) && o.passedOver(higher, d.pull) {
+				o.report(promiseLevels, d.pull.to, j, "was delivered at %s, while %v waited", clock(d.pull.to), higher)
+			}
+		}
+	}
+}
+
+// passedOver reports whether nobody can have had the job until p was answered, not even an agent on behalf of another pull.
+func (o *oracle) passedOver(j *job, p *pull) bool {
+	return !slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.from <= p.to }) &&
+		o.unseenAttempts(span{j.origin.from, p.to}) == 0 &&
+		!slices.ContainsFunc(o.pulls, func(other *pull) bool { return other != p && other.overlaps(p.span) })
+}
+
+// possiblePlans returns the plans that a tenant can have had within s. A publish surely counts once its job has been delivered; until
+// then the leader may not have read it.
+func (o *oracle) possiblePlans(key string, s span) (plans []string) {
+	counted := filter(o.jobs, func(j *job) bool {
+		return j.key == key && j.plan != "" && len(j.deliveries) > 0 && j.deliveries[0].pull.to < s.from
+	})
+	if len(counted) == 0 {
+		plans = append(plans, "")
+	}
+	for _, p := range o.publishes {
+		outdated := slices.ContainsFunc(counted, func(j *job) bool { return p.effect().to < j.origin.from })
+		if p.key == key && p.plan != "" && p.outcome != refused && p.from <= s.to && !outdated && !slices.Contains(plans, p.plan) {
+			plans = append(plans, p.plan)
+		}
+	}
+	return plans
+}
+
+func (o *oracle) checkPlans() {
+	for _, r := range o.planReads {
+		if plans := o.possiblePlans(r.key, r.span); !slices.Contains(plans, r.plan) {
+			named := filter(o.jobs, func(j *job) bool { return j.key == r.key && j.plan != "" })
+			o.report(promisePlan, r.to, nil, "tenant %q has the plan %q at %s, and not one of %q; plans came with %v", r.key, r.plan, clock(r.to), plans, named)
+		}
+	}
+}

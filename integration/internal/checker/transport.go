@@ -1,0 +1,149 @@
+package checker
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A request is a call before it is sent.
+type request struct {
+	agent   int
+	admin   bool
+	method  string
+	path    string
+	headers map[string]string
+	body    string
+	wait    time.Duration
+	// pinned keeps the request from going to the other agent while this one is down.
+	pinned bool
+}
+
+// errDown means that the request reached nobody.
+var errDown = errors.New("the socket does not accept connections")
+
+func socketClient(path string) *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+			if err != nil {
+				return nil, errDown
+			}
+			return conn, nil
+		},
+		MaxIdleConnsPerHost: 16,
+	}}
+}
+
+// send makes a call, and returns it with the body of its answer.
+func (r *run) send(req request) (*call, []byte) {
+	c := &call{agent: req.agent, wait: req.wait}
+	c.from = r.now()
+	status, body, err := r.exchange(req)
+	if errors.Is(err, errDown) && !req.pinned {
+		req.agent, req.pinned = 1-req.agent, true
+		return r.send(req)
+	}
+	c.to, c.status = r.now(), status
+	answer := fmt.Sprint(status, " ", string(bytes.TrimSpace(body)))
+	var failure api.ErrorBody
+	switch {
+	case errors.Is(err, errDown):
+		c.outcome, c.code, answer = refused, api.CodeBroker, errDown.Error()
+	case err != nil:
+		c.outcome, c.status, answer = unknown, 0, err.Error()
+	case status >= http.StatusBadRequest && json.Unmarshal(body, &failure) == nil && failure.Error != nil:
+		c.fail(failure.Error.Code)
+	case status >= http.StatusBadRequest:
+		c.fail(api.CodeInternal)
+	}
+	c.text = fmt.Sprintf("%s %s -> %s", AgentID(req.agent), req, answer)
+	return c, body
+}
+
+func (c *call) fail(code api.Code) {
+	c.code, c.outcome = code, refused
+	if code == api.CodeOutcomeUnknown || code == api.CodeInternal {
+		c.outcome = unknown
+	}
+}
+
+func (r *run) exchange(req request) (status int, body []byte, err error) {
+	ctx, cancel := context.WithTimeout(r.ctx, req.wait+2*patience)
+	defer cancel()
+	out, err := http.NewRequestWithContext(ctx, req.method, "http://agent"+req.path, strings.NewReader(req.body))
+	if err != nil {
+		return 0, nil, err
+	}
+	for name, value := range req.headers {
+		if value != "" {
+			out.Header.Set(name, value)
+		}
+	}
+	client := r.apps[req.agent]
+	if req.admin {
+		client = r.admins[req.agent]
+	}
+	answer, err := client.Do(out)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	body, err = io.ReadAll(answer.Body)
+	return answer.StatusCode, body, err
+}
+
+func (req request) String() string {
+	words := []string{req.method, req.path}
+	for _, name := range slices.Sorted(maps.Keys(req.headers)) {
+		if value := req.headers[name]; value != "" {
+			words = append(words, strings.TrimPrefix(name, "Fairlead-")+"="+value)
+		}
+	}
+	return strings.TrimSpace(strings.Join(append(words, req.body), " "))
+}
+
+// encode returns the JSON of a request's body.
+func encode(v any) string {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // the types of the API always encode
+	}
+	return string(text)
+}
+
+// decodeLines returns the values of a confirmed call's answer. An answer that cannot be read counts as an internal error.
+func decodeLines[T any](c *call, body []byte) (values []T) {
+	for lines := json.NewDecoder(bytes.NewReader(body)); c.outcome == confirmed && lines.More(); {
+		var v T
+		if lines.Decode(&v) != nil {
+			c.fail(api.CodeInternal)
+			return nil
+		}
+		values = append(values, v)
+	}
+	return values
+}
+
+// decode returns the one value of a confirmed call's answer.
+func decode[T any](c *call, body []byte) (v T, ok bool) {
+	values := decodeLines[T](c, body)
+	if len(values) == 1 {
+		return values[0], true
+	}
+	if c.outcome == confirmed {
+		c.fail(api.CodeInternal)
+	}
+	return v, false
+}
