@@ -94,7 +94,7 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 			entry.Output = api.JSON(st.sent)
 		}
 		var body []byte
-		st.call, body = s.send(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
+		st.call, body, st.heard = s.sendWitnessed(request{agent: agent, method: http.MethodPost, path: "/v1/settle", body: encode([]api.Settlement{entry})})
 		if answer, _ := decode[api.SettleResponse](st.call, body); len(answer.Results) == 1 {
 			st.answer = answer.Results[0].Status
 			st.summarise([]string{string(st.answer)})

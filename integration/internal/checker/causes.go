@@ -151,14 +151,19 @@ func (o *oracle) hold(d *delivery) span {
 	return hold
 }
 
-// safeUntil returns the earliest time at which the delivery can expire. A busy machine can silence an agent at any time, so it
-// counts on only half of ack_wait: the agent's last sign of life may be older than the pull.
+// safeUntil returns the earliest time at which the delivery can expire.
 func (o *oracle) safeUntil(d *delivery) moment {
-	limit := min(d.pull.lease, o.queue.ackWait/2)
+	limit := d.pull.lease
 	if o.queue.timeout > 0 {
 		limit = min(limit, o.queue.timeout)
 	}
-	until := d.pull.from + limit - rounding
+	return min(d.pull.from+limit-rounding, o.keptUntil(d))
+}
+
+// keptUntil returns the earliest time at which the delivery's agent can have stopped, or be taken for gone. A busy machine can silence an
+// agent at any time, and its last sign of life may be older than the pull, so only half of ack_wait is safe.
+func (o *oracle) keptUntil(d *delivery) moment {
+	until := d.pull.from + o.queue.ackWait/2
 	for _, f := range o.faults {
 		keeper := f.agent == d.pull.agent || slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.result == api.Extend && s.agent == f.agent })
 		if f.kind == agentStopped && keeper && f.to >= d.pull.from {

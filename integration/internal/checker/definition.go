@@ -46,6 +46,9 @@ func drawDefinition(t *rapid.T, name string) definition {
 		timeout:     millis(t, 0, 0, 0, 0, 300, 2000),
 		ackWait:     millis(t, 3000, 3000, 3000, 10_000),
 	}
+	if d.timeout > time.Second {
+		d.ackWait = 10 * time.Second // so that the agent's silence during a freeze excuses nothing
+	}
 	switch oneOf(t, "", "", "", "", "", "reject", "ring", "key", "bytes") {
 	case "reject":
 		d.maxMessages = 6

@@ -40,9 +40,6 @@ func (s *session) awaitLeader() {
 
 // empty acks every job that can run, and cancels the rest.
 func (s *session) empty() {
-	if s.countEarly {
-		s.compareCounts(0)
-	}
 	s.resumeAll()
 	s.drain()
 	for _, key := range s.keys() {

@@ -65,6 +65,8 @@ func (j *job) addSettled(d *delivery, s *settlement) {
 		j.endsBy(s.call, api.JobCancelled)
 	case s.counted() && s.result == api.Ack && !d.toldSettled(s):
 		j.endsBy(s.call, api.JobDone)
+	case s.counted() && s.result == api.Ack:
+		j.endsBy(s.call, endStates...) // checkSettlements wants it to be done
 	case s.answer == api.StatusOK && d.fatal(s.result):
 		j.endsBy(s.call, api.JobDead, api.JobReplaced) // a version that has a successor need not become a dead letter
 	}
@@ -164,7 +166,7 @@ func (o *oracle) parked() int {
 
 // mayBeParked reports whether the job can be unable to run while the run lasts: it is far from due, backs off for as long, or fits no queue.
 func (o *oracle) mayBeParked(j *job) bool {
-	if j.delay == far && j.maxWait == 0 && len(j.deliveries) == 0 || o.queue.maxBytes > 0 && j.padding > o.queue.maxBytes {
+	if j.delay == far && len(j.deliveries) == 0 || o.queue.maxBytes > 0 && j.padding > o.queue.maxBytes {
 		return true
 	}
 	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {

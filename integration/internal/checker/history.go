@@ -15,6 +15,8 @@ const (
 	forever = moment(math.MaxInt64 / 2)
 	// rounding allows for times that the agent stores in milliseconds.
 	rounding = 2 * time.Millisecond
+	// drift allows for a wall clock that is being adjusted.
+	drift = 100 * time.Millisecond
 	// hesitation is how long a call can take, besides its wait, before the agent may have repeated a request or given up on one.
 	hesitation = 900 * time.Millisecond
 	// parking is how long an agent's request for jobs can stay at the leader.
@@ -86,10 +88,10 @@ func (d *delivery) fatal(result api.Result) bool {
 	return result == api.Reject || result == api.Nack && d.Attempt == d.MaxAttempts
 }
 
-// toldSettled reports whether s was answered already_settled although no other try can have settled the delivery.
+// toldSettled reports whether s was answered already_settled although no try was answered ok.
 func (d *delivery) toldSettled(s *settlement) bool {
 	return s.answer == api.StatusAlreadySettled && !slices.ContainsFunc(d.settlements, func(other *settlement) bool {
-		return other.result != api.Extend && (other.answer == api.StatusOK || other.outcome == unknown)
+		return other.result != api.Extend && other.answer == api.StatusOK
 	})
 }
 
@@ -109,6 +111,7 @@ type settlement struct {
 	*call
 	intent
 	began  moment // the first try
+	heard  moment // by when the agent surely had it
 	sent   string // the output
 	answer api.Status
 }
@@ -175,24 +178,10 @@ type planRead struct {
 	key, plan string
 }
 
-type faultKind string
-
-const (
-	agentStopped    faultKind = "stop and start"
-	agentKilled     faultKind = "kill and start"
-	brokerRestarted faultKind = "stop and start NATS"
-	brokerFrozen    faultKind = "freeze NATS"
-)
-
-// A fault lasts until its victim answers again.
-type fault struct {
-	*call
-	kind faultKind
-}
-
 // A history is everything that was asked of one queue, and the faults of the whole run.
 type history struct {
 	queue     definition
+	began     time.Time
 	calls     []*call
 	publishes []*publish
 	pulls     []*pull

@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"fmt"
 	"time"
 
 	"pgregory.net/rapid"
@@ -34,17 +33,8 @@ var operations = []operation{
 	{name: "retry a dead letter", weight: 2, draw: drawRetry},
 	{name: "look up", weight: 3, draw: drawLookup},
 	{name: "list", weight: 1, draw: drawList},
+	{name: "count", weight: 1, draw: drawCount},
 	{name: "read a plan", weight: 1, draw: drawPlanRead},
-}
-
-// faultOperations has an entry for each share of the faults.
-var faultOperations = []operation{
-	{name: "stop an agent", draw: drawRestart(agentStopped)},
-	{name: "stop an agent", draw: drawRestart(agentStopped)},
-	{name: "stop an agent", draw: drawRestart(agentStopped)},
-	{name: "kill an agent", draw: drawRestart(agentKilled)},
-	{name: "kill an agent", draw: drawRestart(agentKilled)},
-	{name: "disturb NATS", draw: drawBrokerFault},
 }
 
 func drawAgent(t *rapid.T) int { return oneOf(t, 0, 1) }
@@ -87,10 +77,10 @@ func drawIntent(t *rapid.T) intent {
 }
 
 func drawSettle(t *rapid.T, _ *style) action {
-	agent, age, in := drawAgent(t), drawAge(t), drawIntent(t)
+	elsewhere, age, in := oneOf(t, 0, 0, 1), drawAge(t), drawIntent(t)
 	return func(s *session) {
 		if d := s.claim(age, in); d != nil {
-			s.settle(agent, d, in)
+			s.settle((d.pull.agent+elsewhere)%Agents, d, in)
 		}
 	}
 }
@@ -181,28 +171,12 @@ func drawList(t *rapid.T, st *style) action {
 	}
 }
 
+func drawCount(t *rapid.T, _ *style) action {
+	agent := drawAgent(t)
+	return func(s *session) { s.compareCounts(agent) }
+}
+
 func drawPlanRead(t *rapid.T, st *style) action {
 	agent, key := drawAgent(t), oneOf(t, st.keys...)
 	return func(s *session) { s.readPlan(agent, key) }
 }
-
-func drawRestart(kind faultKind) func(*rapid.T, *style) action {
-	return func(t *rapid.T, _ *style) action {
-		follower := chance(t, 5)
-		return func(s *session) {
-			victim := 0
-			if status, ok := s.count(0); ok && (status.Leader == AgentID(1)) != follower {
-				victim = 1
-			}
-			s.inject(kind, victim)
-		}
-	}
-}
-
-func drawBrokerFault(t *rapid.T, _ *style) action {
-	kind := oneOf(t, brokerRestarted, brokerFrozen)
-	return func(s *session) { s.inject(kind, 0) }
-}
-
-// AgentID returns the id that agent 0 or 1 must have.
-func AgentID(agent int) string { return fmt.Sprint("agent", agent) }

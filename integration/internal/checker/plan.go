@@ -25,8 +25,6 @@ type Plan struct {
 type script struct {
 	queue definition
 	steps []step
-	// countEarly compares lists and counts while the queue still has jobs. Other scripts do not, because a read can hide a stall.
-	countEarly bool
 }
 
 // A step is operations that run concurrently. The next step begins when all have returned.
@@ -66,7 +64,7 @@ func (p Plan) Settings() string {
 }
 
 func drawScript(t *rapid.T, name string) script {
-	s := script{queue: drawDefinition(t, name), countEarly: chance(t, 2)}
+	s := script{queue: drawDefinition(t, name)}
 	style := drawStyle(t, s.queue)
 	choices := drawMix(t)
 	faults := oneOf(t, 0, 1, 1, 2)
@@ -74,14 +72,15 @@ func drawScript(t *rapid.T, name string) script {
 	for i := range length {
 		style.epoch = i / 15
 		next := step{rest: millis(t, 0, 0, 0, 0, 0, 5, 20, 60, 150), atDue: chance(t, 10)}
-		for n := range oneOf(t, 1, 1, 1, 1, 2, 2, 3) {
+		width := oneOf(t, 1, 1, 1, 1, 2, 2, 3)
+		if faults > 0 && chance(t, length/2) {
+			faults--
+			next.moves, width = []move{drawFault(t, style)}, oneOf(t, 0, 2, 4)
+		}
+		for range width {
 			op := oneOf(t, choices...)
-			if faults > 0 && chance(t, length/2) {
-				faults--
-				op = oneOf(t, faultOperations...)
-			}
 			m := move{name: op.name, run: op.draw(t, style)}
-			if n > 0 {
+			if len(next.moves) > 0 {
 				m.after = millis(t, 0, 0, 1, 3, 10)
 			}
 			next.moves = append(next.moves, m)

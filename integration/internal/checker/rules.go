@@ -2,38 +2,38 @@ package checker
 
 // The promises, as a report names them.
 const (
-	promiseAnswers   = "a correct request gets a documented answer"
-	promiseStored    = "an accepted job is stored once, and a refused one is not"
-	promiseIntact    = "a job keeps its payload, key, id and level"
-	promiseDelivered = "a job that nothing has ended is delivered"
-	promiseOneEnd    = "a job ends in exactly one way"
-	promiseCause     = "a job ends only for a reason"
-	promiseFinal     = "an ended job stays ended"
-	promiseCancel    = "a cancel or purge counts the jobs that it ends"
-	promiseOutput    = "the output of the first ack stands"
-	promiseReplaced  = "a replaced version never starts"
-	promiseNewest    = "the newest version is never lost"
-	promiseDuplicate = "only an id that is in use is a duplicate"
-	promiseIDOnce    = "an id is stored once"
-	promiseIDDelayed = "an id means the same whether its job is delayed or not"
-	promiseRetry     = "a dead letter is retried once, unless it was replaced"
-	promiseNotEarly  = "no delay, backoff or snooze is cut short"
-	promiseTTL       = "no job is delivered after its TTL"
-	promiseOneHolder = "one app holds a job at a time"
-	promiseAttempts  = "attempts count the starts"
-	promiseInTime    = "a settlement in time counts"
-	promiseSettled   = "an ack is already_settled only if its job is done"
-	promiseSlots     = "concurrency limits hold"
-	promiseSize      = "a queue never exceeds its size"
-	promiseOrder     = "a tenant's jobs start in order"
-	promiseLevels    = "the highest level comes first"
-	promisePause     = "nothing starts during a pause"
-	promisePlan      = "a tenant has the plan of its latest publish"
-	promiseFound     = "a job can be found"
-	promiseState     = "a read shows the job's state"
-	promiseWait      = "a wait returns when its jobs have ended, or its time is up"
-	promiseCounts    = "counts agree with lists"
-	promiseRecovery  = "work resumes after a fault"
+	promiseAnswers     = "a correct request gets a documented answer"
+	promiseStored      = "an accepted job is stored once, and a refused one is not"
+	promiseIntact      = "a job keeps its payload, key, id and level"
+	promiseDelivered   = "a job that nothing has ended is delivered"
+	promiseOneEnd      = "a job ends in exactly one way"
+	promiseCause       = "a job ends only for a reason"
+	promiseFinal       = "an ended job stays ended"
+	promiseCancel      = "a cancel or purge counts the jobs that it ends"
+	promiseOutput      = "the output of the first ack stands"
+	promiseReplaced    = "a replaced version never starts"
+	promiseNewest      = "the newest version is never lost"
+	promiseLongestWait = "a version is due within its longest wait"
+	promiseDuplicate   = "only an id that is in use is a duplicate"
+	promiseIDOnce      = "an id is stored once"
+	promiseRetry       = "a dead letter is retried once, unless it was replaced"
+	promiseNotEarly    = "no delay, backoff or snooze is cut short"
+	promiseTTL         = "no job is delivered after its TTL"
+	promiseOneHolder   = "one app holds a job at a time"
+	promiseAttempts    = "attempts count the starts"
+	promiseInTime      = "a settlement in time counts"
+	promiseSettled     = "an ack is already_settled only if its job is done"
+	promiseSlots       = "concurrency limits hold"
+	promiseSize        = "a queue never exceeds its size"
+	promiseOrder       = "a tenant's jobs start in order"
+	promiseLevels      = "the highest level comes first"
+	promisePause       = "nothing starts during a pause"
+	promisePlan        = "a tenant has the plan of its latest publish"
+	promiseFound       = "a job can be found"
+	promiseState       = "a read shows the job's state"
+	promiseWait        = "a wait returns when its jobs have ended, or its time is up"
+	promiseCounts      = "counts agree with lists"
+	promiseRecovery    = "work resumes after a fault"
 )
 
 // jobRules judge one job each.
@@ -51,6 +51,7 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkOrder,
 	(*oracle).checkLevels,
 	(*oracle).checkFound,
+	(*oracle).checkDueTime,
 	(*oracle).checkStates,
 }
 

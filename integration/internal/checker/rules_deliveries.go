@@ -68,7 +68,9 @@ func (o *oracle) checkRedeliveries(j *job) {
 			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.mayCount() }) {
 				least--
 			}
-			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.answer == api.StatusOK }) {
+			if slices.ContainsFunc(last.settlements, func(s *settlement) bool {
+				return s.result == api.Snooze && s.answer == api.StatusOK && s.to < o.safeUntil(last)
+			}) {
 				most--
 			}
 		}
@@ -117,10 +119,17 @@ func (o *oracle) checkSettlements(j *job) {
 				o.report(promiseAnswers, s.to, j, "has a token that was answered %s", s.answer)
 			case s.result == api.Ack && d.toldSettled(s) && !slices.Contains(j.agreedEnds(), api.JobDone):
 				o.report(promiseSettled, max(s.to, j.overBy()), j, "has ended as %v, but its ack at %s was answered %s", j.agreedEnds(), clock(s.from), s.answer)
-			case repeated || s.to >= o.safeUntil(d):
-			case s.answer == api.StatusExpired || s.answer == api.StatusAlreadySettled && o.calm(s.call):
-				o.report(promiseInTime, s.to, j, "was settled %v after its pull began, and the answer is %s", (s.to - d.pull.from).Round(time.Millisecond), s.answer)
+			case s.answer == api.StatusExpired && !repeated && o.inTime(d, s):
+				o.report(promiseInTime, s.to, j, "was settled %v after its pull began, and the answer is %s", (s.heard - d.pull.from).Round(time.Millisecond), s.answer)
 			}
 		}
 	}
+}
+
+// inTime reports whether a settlement surely came before its delivery expired. The agent that holds the job decides that, however late
+// the leader hears of it.
+func (o *oracle) inTime(d *delivery, s *settlement) bool {
+	moved := slices.ContainsFunc(d.settlements, func(other *settlement) bool { return other.agent != d.pull.agent })
+	restarted := slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind != brokerFrozen && f.overlaps(span{d.pull.from, s.to}) })
+	return s.to < o.safeUntil(d) || s.result == api.Ack && !moved && !restarted && s.heard < o.safeUntil(d) && s.to < o.keptUntil(d)
 }

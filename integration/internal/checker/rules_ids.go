@@ -46,15 +46,14 @@ func (o *oracle) checkNewest() {
 	}
 }
 
-// checkIDOnce wants an accepted id to have been free.
+// checkIDOnce wants an accepted id to have been free. Ids suppress duplicates among delayed jobs and among the others, but not between the two.
 func (o *oracle) checkIDOnce(j *job) {
 	if !j.certain || j.replace || j.parent != nil {
 		return
 	}
 	namesakes := o.namesakes(j)
 	for _, holder := range namesakes {
-		// A version that replaces may have come second, and a retry is no publish.
-		if !holder.certain || j.before(holder) || (holder.replace || holder.parent != nil) && !holder.before(j) {
+		if !holder.certain || holder.parent != nil || (holder.delay == 0) != (j.delay == 0) || j.before(holder) || holder.replace && !holder.before(j) {
 			continue
 		}
 		t := max(j.origin.to, holder.origin.to)
@@ -64,11 +63,7 @@ func (o *oracle) checkIDOnce(j *job) {
 		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetIDs(span{holder.origin.from, t}) {
 			continue
 		}
-		promise := promiseIDOnce
-		if (holder.publish.delay == 0) != (j.delay == 0) {
-			promise = promiseIDDelayed
-		}
-		o.report(promise, t, j, "was accepted although %v had its id", holder)
+		o.report(promiseIDOnce, t, j, "was accepted although %v had its id", holder)
 	}
 }
 
@@ -83,7 +78,7 @@ func (o *oracle) checkDuplicates() {
 		if !p.duplicate || !o.calm(p.call) {
 			continue
 		}
-		second := &job{message: p.message, origin: p.call, publish: p, certain: true}
+		second := &job{message: p.message, origin: p.call, publish: &publish{request: p.request, line: p.line}, certain: true}
 		holds := func(j *job) bool {
 			withdrawn := j.overBy() < p.from && !slices.ContainsFunc(j.agreedEnds(), func(state api.JobState) bool {
 				return !isWithdrawal(state) && o.mayEnd(j, state, j.overBy())

@@ -21,6 +21,21 @@ func (o *oracle) checkFound(j *job) {
 	}
 }
 
+// checkDueTime wants a delayed job to be due after its delay, or after its longest wait if that is shorter.
+func (o *oracle) checkDueTime(j *job) {
+	for _, s := range j.sightings {
+		if s.shown.State != api.JobDelayed || !j.certain {
+			continue
+		}
+		switch due := s.shown.NextAt.Sub(o.began); {
+		case due < o.dueFrom(j)-drift || due > j.origin.to+j.delay+drift:
+			o.report(promiseState, s.to, j, "is shown as due at %s", clock(due))
+		case j.maxWait > 0 && due > j.origin.to+j.maxWait+drift:
+			o.report(promiseLongestWait, s.to, j, "is due at %s", clock(due))
+		}
+	}
+}
+
 // checkStates judges the states of an unfinished job.
 func (o *oracle) checkStates(j *job) {
 	for _, s := range j.sightings {

@@ -3,7 +3,6 @@ package checker
 import (
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,8 +14,6 @@ const (
 	Agents = 2
 	// patience is how long the checker waits for what has to happen in the end. It is three times the longest ack_wait.
 	patience = 30 * time.Second
-	// freeze is how long NATS stands still: longer than any timeout of a queue.
-	freeze = 3 * time.Second
 )
 
 // A Fleet is two agents on one NATS server. Its methods return when what they stopped answers again. No two run at once.
@@ -58,7 +55,7 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 	}
 	var sessions []*session
 	for _, s := range p.scripts {
-		sessions = append(sessions, &session{run: r, script: s, history: history{queue: s.queue}})
+		sessions = append(sessions, &session{run: r, script: s, history: history{queue: s.queue, began: r.began}})
 	}
 	inAll := func(phase func(*session)) {
 		var all sync.WaitGroup
@@ -86,33 +83,6 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 }
 
 func (r *run) now() moment { return time.Since(r.began) }
-
-// inject causes a fault. Only those of an agent use the argument agent.
-func (r *run) inject(kind faultKind, agent int) {
-	r.injecting.Lock()
-	defer r.injecting.Unlock()
-	c := &call{agent: agent, text: "FAULT: " + string(kind)}
-	c.from = r.now()
-	switch kind {
-	case brokerRestarted:
-		r.fleet.RestartNATS()
-	case brokerFrozen:
-		r.fleet.FreezeNATS(freeze)
-	default:
-		c.text += " " + AgentID(agent)
-		r.fleet.Restart(agent, kind == agentKilled)
-	}
-	c.to = r.now()
-	r.faultsMu.Lock()
-	defer r.faultsMu.Unlock()
-	r.faults = append(r.faults, fault{call: c, kind: kind})
-}
-
-func (r *run) faultsSoFar() []fault {
-	r.faultsMu.Lock()
-	defer r.faultsMu.Unlock()
-	return slices.Clone(r.faults)
-}
 
 // await reports whether done came true in time. It asks less and less often, and once more when the time is over.
 func (r *run) await(done func() bool) bool {

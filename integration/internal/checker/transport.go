@@ -10,8 +10,10 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -28,6 +30,8 @@ type request struct {
 	wait    time.Duration
 	// pinned keeps the request from going to the other agent while this one is down.
 	pinned bool
+	// written, if set, is called once the request is in the agent's socket.
+	written func()
 }
 
 // errDown means that the request reached nobody.
@@ -72,6 +76,39 @@ func (r *run) send(req request) (*call, []byte) {
 	return c, body
 }
 
+// sendWitnessed also returns by when the agent surely had the request. While the answer is late, an agent shows that it reads its socket by
+// answering several other requests, one after another, that need no NATS.
+func (r *run) sendWitnessed(req request) (c *call, body []byte, heard moment) {
+	const probes, gap = 4, 100 * time.Millisecond
+	written, answered, witnessed := make(chan struct{}), make(chan struct{}), make(chan moment)
+	req.written = sync.OnceFunc(func() { close(written) })
+	go func() {
+		at := forever
+		defer func() { witnessed <- at }()
+		select {
+		case <-written:
+		case <-answered:
+		}
+		for range probes {
+			select {
+			case <-answered:
+				return
+			case <-time.After(gap):
+			}
+			if _, _, err := r.exchange(request{agent: req.agent, method: http.MethodGet, path: "/v1/nothing"}); err != nil {
+				return
+			}
+		}
+		at = r.now()
+	}()
+	c, body = r.send(req)
+	close(answered)
+	if heard = <-witnessed; c.agent != req.agent {
+		heard = forever
+	}
+	return c, body, min(heard, c.to)
+}
+
 func (c *call) fail(code api.Code) {
 	c.code, c.outcome = code, refused
 	if code == api.CodeOutcomeUnknown || code == api.CodeInternal {
@@ -82,6 +119,9 @@ func (c *call) fail(code api.Code) {
 func (r *run) exchange(req request) (status int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, req.wait+2*patience)
 	defer cancel()
+	if req.written != nil {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { req.written() }})
+	}
 	out, err := http.NewRequestWithContext(ctx, req.method, "http://agent"+req.path, strings.NewReader(req.body))
 	if err != nil {
 		return 0, nil, err

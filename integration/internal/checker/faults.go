@@ -1,0 +1,75 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// freeze is how long NATS stands still: longer than any timeout of a queue.
+const freeze = 3 * time.Second
+
+type faultKind string
+
+const (
+	agentStopped    faultKind = "stop and start"
+	agentKilled     faultKind = "kill and start"
+	brokerRestarted faultKind = "stop and start NATS"
+	brokerFrozen    faultKind = "freeze NATS"
+)
+
+// A fault lasts until its victim answers again.
+type fault struct {
+	*call
+	kind faultKind
+}
+
+// AgentID returns the id that agent 0 or 1 must have.
+func AgentID(agent int) string { return fmt.Sprint("agent", agent) }
+
+// drawFault mostly hits the queue's leader. Freezes take long, so they go mainly to queues whose time limit they can overrun.
+func drawFault(t *rapid.T, st *style) move {
+	kind := oneOf(t, agentStopped, agentStopped, agentStopped, agentKilled, agentKilled, brokerRestarted)
+	if st.queue.timeout > time.Second && chance(t, 2) || chance(t, 30) {
+		kind = brokerFrozen
+	}
+	follower := chance(t, 5)
+	return move{name: string(kind), run: func(s *session) {
+		victim := 0
+		if kind == agentStopped || kind == agentKilled {
+			if status, ok := s.count(0); ok && (status.Leader == AgentID(1)) != follower {
+				victim = 1
+			}
+		}
+		s.inject(kind, victim)
+	}}
+}
+
+// inject causes a fault. Only those of an agent use the argument agent.
+func (r *run) inject(kind faultKind, agent int) {
+	r.injecting.Lock()
+	defer r.injecting.Unlock()
+	c := &call{agent: agent, text: "FAULT: " + string(kind)}
+	c.from = r.now()
+	switch kind {
+	case brokerRestarted:
+		r.fleet.RestartNATS()
+	case brokerFrozen:
+		r.fleet.FreezeNATS(freeze)
+	default:
+		c.text += " " + AgentID(agent)
+		r.fleet.Restart(agent, kind == agentKilled)
+	}
+	c.to = r.now()
+	r.faultsMu.Lock()
+	defer r.faultsMu.Unlock()
+	r.faults = append(r.faults, fault{call: c, kind: kind})
+}
+
+func (r *run) faultsSoFar() []fault {
+	r.faultsMu.Lock()
+	defer r.faultsMu.Unlock()
+	return slices.Clone(r.faults)
+}

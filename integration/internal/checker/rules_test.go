@@ -1,0 +1,266 @@
+package checker
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// Each story has a legal version, which must pass, and one that differs in a detail and must break exactly this promise.
+var stories = []struct {
+	name, promise string
+	tell          func(s *story, legal bool)
+}{
+	{"a refusal for want of room", promiseAnswers, func(s *story, legal bool) {
+		s.queue.maxMessages = either(legal, 1, 0)
+		s.publish(message{}).fail(api.CodeQueueFull)
+	}},
+	{"a job runs after an error", promiseStored, func(s *story, legal bool) {
+		p := s.publish(message{})
+		p.fail(either(legal, api.CodeOutcomeUnknown, api.CodeBroker))
+		s.deliver(p, 1)
+	}},
+	{"a delayed job enters twice", promiseStored, func(s *story, legal bool) {
+		p := s.publish(message{delay: time.Millisecond})
+		s.finish(p, api.Nack)
+		s.deliver(p, 2).Seq += either[uint64](legal, 0, 1)
+	}},
+	{"a job changes its tenant", promiseIntact, func(s *story, legal bool) {
+		s.deliver(s.publish(message{key: "a"}), 1).Key = either(legal, "a", "b")
+	}},
+	{"an acked job is dead", promiseOneEnd, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.finish(p, api.Ack)
+		s.show(p, either(legal, api.JobDone, api.JobDead))
+	}},
+	{"a purge comes before the publish", promiseCause, func(s *story, legal bool) {
+		s.remove(api.JobPurged, 0).outcome = either(legal, unknown, confirmed)
+		s.show(s.publish(message{}), api.JobPurged)
+	}},
+	{"a job vanishes without a history", promiseCause, func(s *story, legal bool) {
+		s.queue.history = false
+		p := s.publish(message{ttl: time.Second})
+		s.sleep(either(legal, time.Second, 0))
+		s.show(p, "")
+	}},
+	{"a cancelled job runs", promiseFinal, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.remove(api.JobCancelled, 1)
+		s.meanwhile(legal)
+		s.deliver(p, 1)
+	}},
+	{"a cancel counts a finished job", promiseCancel, func(s *story, legal bool) {
+		s.finish(s.publish(message{}), api.Ack)
+		s.remove(api.JobCancelled, either(legal, 0, 1))
+	}},
+	{"a purge counts too few", promiseCancel, func(s *story, legal bool) {
+		first, second := s.publish(message{}), s.publish(message{})
+		s.remove(api.JobPurged, either(legal, 2, 1))
+		s.show(first, api.JobPurged)
+		s.show(second, api.JobPurged)
+	}},
+	{"a second ack overwrites", promiseOutput, func(s *story, legal bool) {
+		p := s.publish(message{})
+		d := s.finish(p, api.Ack)
+		s.meanwhile(legal)
+		s.settle(d, intent{result: api.Ack}, api.StatusOK).sent = "2"
+		s.show(p, api.JobDone).jobs[0].Output = []byte("2")
+	}},
+	{"an old version starts", promiseReplaced, func(s *story, legal bool) {
+		old := s.publish(message{id: "x"})
+		s.publish(message{id: "x", replace: true, delay: far})
+		s.meanwhile(legal)
+		s.deliver(old, 1)
+	}},
+	{"two versions replace each other", promiseNewest, func(s *story, legal bool) {
+		first := s.publish(message{id: "x", replace: true, delay: far})
+		s.meanwhile(true)
+		second := s.publish(message{id: "x", replace: true, delay: far})
+		s.show(first, either(legal, api.JobDelayed, api.JobReplaced))
+		s.show(second, api.JobReplaced)
+	}},
+	{"a delay outlasts the longest wait", promiseLongestWait, func(s *story, legal bool) {
+		s.show(s.publish(message{id: "x", replace: true, delay: time.Minute, maxWait: either(legal, far, time.Second)}), api.JobDelayed)
+	}},
+	{"a cancelled job keeps its id", promiseDuplicate, func(s *story, legal bool) {
+		s.publish(message{id: "x"})
+		s.remove(api.JobCancelled, 1)
+		s.meanwhile(legal)
+		s.publish(message{id: "x"}).duplicate = true
+	}},
+	{"a finished job loses its id", promiseIDOnce, func(s *story, legal bool) {
+		s.finish(s.publish(message{id: "x"}), api.Ack)
+		s.publish(message{id: "x", key: either(legal, "other", "")})
+	}},
+	{"a dead letter comes back twice", promiseRetry, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.finish(p, api.Reject)
+		s.retry(p)
+		if again := s.retry(p); legal {
+			again.seq = 0
+			again.fail(api.CodeNotFound)
+		}
+	}},
+	{"a replaced dead letter comes back", promiseRetry, func(s *story, legal bool) {
+		p := s.publish(message{id: "x"})
+		s.finish(p, api.Reject)
+		s.publish(message{id: "x", replace: true, delay: far})
+		s.meanwhile(legal)
+		s.retry(p)
+	}},
+	{"a delay is cut short", promiseNotEarly, func(s *story, legal bool) {
+		p := s.publish(message{delay: time.Second})
+		s.sleep(either(legal, time.Second, time.Second/2))
+		s.deliver(p, 1)
+	}},
+	{"a backoff is cut short", promiseNotEarly, func(s *story, legal bool) {
+		s.queue.backoff = time.Second
+		p := s.publish(message{})
+		s.finish(p, api.Nack)
+		s.sleep(either(legal, time.Second, time.Second/2))
+		s.deliver(p, 2)
+	}},
+	{"a snoozed tenant runs", promiseNotEarly, func(s *story, legal bool) {
+		s.settle(s.deliver(s.publish(message{}), 1), intent{result: api.Snooze, delayed: true, delay: time.Second, wholeKey: !legal}, api.StatusOK)
+		s.deliver(s.publish(message{}), 1)
+	}},
+	{"an expired job runs", promiseTTL, func(s *story, legal bool) {
+		p := s.publish(message{ttl: time.Second})
+		s.sleep(either(legal, time.Second/2, time.Second))
+		s.deliver(p, 1)
+	}},
+	{"two apps hold a job", promiseOneHolder, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.deliver(p, 1)
+		s.fault(either(legal, agentStopped, agentKilled))
+		s.deliver(p, 2)
+	}},
+	{"an attempt is skipped", promiseAttempts, func(s *story, legal bool) {
+		p := s.publish(message{})
+		if legal {
+			s.fault(agentKilled)
+		}
+		s.deliver(p, 2)
+	}},
+	{"an ack waits for a frozen server", promiseInTime, func(s *story, legal bool) {
+		s.queue.timeout = 2 * time.Second
+		ack := s.settle(s.deliver(s.publish(message{}), 1), intent{result: api.Ack}, api.StatusExpired)
+		ack.to += freeze
+		ack.heard += either(legal, freeze, 0)
+	}},
+	{"a late ack is confirmed", promiseSettled, func(s *story, legal bool) {
+		s.queue.maxAttempts = 1
+		p := s.publish(message{})
+		d := s.deliver(p, 1)
+		s.sleep(time.Minute)
+		s.show(p, api.JobDead)
+		s.settle(d, intent{result: api.Ack}, either(legal, api.StatusExpired, api.StatusAlreadySettled))
+	}},
+	{"a tenant outruns its plan", promiseSlots, func(s *story, legal bool) {
+		s.queue.plans = true
+		s.deliver(s.publish(message{plan: either(legal, "premium", "free")}), 1)
+		for range 2 {
+			s.deliver(s.publish(message{}), 1)
+		}
+	}},
+	{"a full queue accepts a job", promiseSize, func(s *story, legal bool) {
+		s.queue.maxMessages = 1
+		if first := s.publish(message{}); legal {
+			s.finish(first, api.Ack)
+		}
+		s.publish(message{})
+	}},
+	{"a job overtakes a failed one", promiseOrder, func(s *story, legal bool) {
+		s.queue.ordered = !legal
+		s.finish(s.publish(message{}), api.Nack)
+		s.deliver(s.publish(message{}), 1)
+	}},
+	{"a job overtakes a waiting one", promiseOrder, func(s *story, legal bool) {
+		s.publish(message{key: either(legal, "other", "")})
+		s.deliver(s.publish(message{}), 1)
+	}},
+	{"a low level goes first", promiseLevels, func(s *story, legal bool) {
+		s.show(s.publish(message{level: either(legal, 2, 0)}), api.JobWaiting)
+		s.deliver(s.publish(message{level: 1}), 1)
+	}},
+	{"a paused queue delivers", promisePause, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.pauses = append(s.pauses, &pause{call: s.call(), paused: true})
+		s.meanwhile(legal)
+		s.deliver(p, 1)
+	}},
+	{"an old plan returns", promisePlan, func(s *story, legal bool) {
+		s.publish(message{plan: "free", delay: far})
+		s.finish(s.publish(message{plan: "premium"}), api.Ack)
+		s.planReads = append(s.planReads, &planRead{call: s.call(), plan: either(legal, "premium", "free")})
+	}},
+	{"a job ends without history", promiseFound, func(s *story, legal bool) {
+		s.queue.history = !legal
+		p := s.publish(message{})
+		s.remove(api.JobCancelled, 1)
+		s.show(p, "")
+	}},
+	{"a running job is shown as waiting", promiseState, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.deliver(p, 1)
+		s.meanwhile(legal)
+		s.show(p, api.JobWaiting)
+	}},
+	{"a wait returns early", promiseWait, func(s *story, legal bool) {
+		s.show(s.publish(message{}), api.JobWaiting).wait = either(legal, 10*time.Millisecond, time.Second)
+	}},
+}
+
+func TestRules(t *testing.T) {
+	for _, test := range stories {
+		t.Run(test.name, func(t *testing.T) {
+			for _, legal := range []bool{true, false} {
+				s := newStory()
+				test.tell(s, legal)
+				findings := newOracle(&s.history).judge()
+				var broken []string
+				for _, f := range findings {
+					broken = append(broken, f.promise)
+				}
+				if want := either(legal, nil, []string{test.promise}); !slices.Equal(slices.Compact(broken), want) {
+					t.Errorf("legal: %v: the findings are %v, want %q", legal, findings, want)
+				}
+			}
+		})
+	}
+}
+
+func TestAJobIsOwedUntilSomethingCanHaveEndedIt(t *testing.T) {
+	s := newStory()
+	owed := func() int { return len(newOracle(&s.history).owed(s.now)) }
+	s.publish(message{delay: far})
+	s.publish(message{}).fail(api.CodeOutcomeUnknown)
+	s.publish(message{ttl: time.Second})
+	if got := owed(); got != 1 {
+		t.Errorf("%d jobs are owed, want the one that is accepted and due", got)
+	}
+	s.sleep(time.Second)
+	if got := owed(); got != 0 {
+		t.Errorf("%d jobs are owed after the TTL", got)
+	}
+}
+
+func TestCountsMustMatchLists(t *testing.T) {
+	jobs := []api.Job{{State: api.JobWaiting}, {State: api.JobRetrying}, {State: api.JobDelayed}, {State: api.JobRunning}, {State: api.JobDone}}
+	for counts, agree := range map[[4]uint64]bool{
+		{1, 1, 2, 1}: true,
+		{1, 2, 2, 1}: true, // a revoked job keeps its slot
+		{1, 3, 2, 1}: false,
+		{1, 0, 2, 1}: false,
+		{2, 1, 2, 1}: false,
+		{1, 1, 1, 1}: false,
+		{1, 1, 2, 0}: false,
+	} {
+		status := api.QueueStatus{QueueSummary: api.QueueSummary{Waiting: counts[0], InFlight: counts[1], Delayed: counts[2], Dead: counts[3]}}
+		if why := disagreement(jobs, 1, 1, status); (why == "") != agree {
+			t.Errorf("%v: %q, want agreement: %v", counts, why, agree)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package checker
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// A story writes a history by hand. Each call takes 10 ms, and the next begins 10 ms later.
+type story struct {
+	history
+	now moment
+	seq uint64
+}
+
+func newStory() *story {
+	return &story{history: history{queue: definition{levels: 3, history: true, ackWait: time.Minute}, began: time.Now()}}
+}
+
+func (s *story) call() *call {
+	c := &call{span: span{s.now + 10*time.Millisecond, s.now + 20*time.Millisecond}}
+	s.now, s.calls = c.to, append(s.calls, c)
+	return c
+}
+
+func (s *story) sleep(d time.Duration) { s.now += d }
+
+// meanwhile makes the next call overlap the last one, if overlap says so.
+func (s *story) meanwhile(overlap bool) {
+	if overlap {
+		s.now -= 15 * time.Millisecond
+	}
+}
+
+func (s *story) publish(m message) *publish {
+	s.seq++
+	m.name = fmt.Sprint("m", s.seq)
+	c := s.call()
+	p := &publish{call: c, request: c, message: m, seq: s.seq}
+	if m.delay > 0 {
+		p.seq, p.handle = 0, m.name
+	}
+	s.publishes = append(s.publishes, p)
+	return p
+}
+
+// seqOf returns the sequence that the job has, or gets when it falls due.
+func seqOf(p *publish) (seq uint64) {
+	fmt.Sscanf(p.name, "m%d", &seq)
+	return seq
+}
+
+func (s *story) deliver(p *publish, attempt int) *delivery {
+	d := &delivery{pull: &pull{call: s.call(), lease: far}, Delivery: api.Delivery{Seq: seqOf(p), Key: p.key, ID: p.id, Priority: p.level,
+		Attempt: attempt, MaxAttempts: s.queue.maxAttempts, Content: api.Content{Data: new(p.payload())}}}
+	d.pull.deliveries = []*delivery{d}
+	s.pulls = append(s.pulls, d.pull)
+	return d
+}
+
+func (s *story) settle(d *delivery, in intent, answer api.Status) *settlement {
+	c := s.call()
+	st := &settlement{call: c, intent: in, began: c.from, heard: c.to, answer: answer}
+	d.settlements = append(d.settlements, st)
+	return st
+}
+
+// finish delivers a job for the first time, and settles it.
+func (s *story) finish(p *publish, result api.Result) *delivery {
+	d := s.deliver(p, 1)
+	s.settle(d, intent{result: result}, api.StatusOK)
+	return d
+}
+
+// show is a lookup that finds the job in this state, or finds nothing if the state is empty.
+func (s *story) show(p *publish, state api.JobState) *read {
+	r := &read{call: s.call(), target: selector{seq: p.seq, handle: p.handle}, complete: true}
+	if p.id != "" {
+		r.target, r.complete = selector{id: p.id}, false
+	}
+	if state != "" {
+		r.jobs = []api.Job{{Seq: p.seq, Delayed: p.handle, Key: p.key, ID: p.id, Priority: p.level, State: state, NextAt: s.began.Add(p.from + p.delay)}}
+	}
+	s.reads = append(s.reads, r)
+	return r
+}
+
+func (s *story) remove(state api.JobState, count int) *removal {
+	r := &removal{call: s.call(), state: state, count: count}
+	s.removals = append(s.removals, r)
+	return r
+}
+
+func (s *story) retry(p *publish) *retry {
+	s.seq++
+	r := &retry{call: s.call(), dead: seqOf(p), seq: s.seq}
+	s.retries = append(s.retries, r)
+	return r
+}
+
+func (s *story) fault(kind faultKind) { s.faults = append(s.faults, fault{s.call(), kind}) }
+
+// either returns the value of the legal or the broken version of a story.
+func either[T any](legal bool, ifLegal, ifBroken T) T {
+	if legal {
+		return ifLegal
+	}
+	return ifBroken
+}
