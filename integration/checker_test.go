@@ -43,8 +43,9 @@ func TestChecker(t *testing.T) {
 }
 
 func checkPlan(t *testing.T, plan checker.Plan, binary string) {
+	fleet := startCheckedFleet(t, plan, binary)
 	var jobs, deliveries int
-	for _, report := range plan.Run(t.Context(), startCheckedFleet(t, plan, binary)) {
+	for _, report := range plan.Run(t.Context(), fleet) {
 		jobs, deliveries = jobs+report.Jobs, deliveries+report.Deliveries
 		if err := os.WriteFile(filepath.Join(t.ArtifactDir(), report.Queue+".trace"), []byte(report.Trace+"\n"), 0o600); err != nil {
 			t.Error(err)
@@ -52,6 +53,9 @@ func checkPlan(t *testing.T, plan checker.Plan, binary string) {
 		for _, v := range report.Violations {
 			t.Errorf("%s %s: BROKEN: %s: %s\n%s", t.Name(), report.Queue, v.Promise, v.Text, v.Trace)
 		}
+	}
+	for i := range fleet.agents {
+		fleet.alive(i)
 	}
 	if deliveries == 0 {
 		t.Errorf("none of %d jobs was delivered, so hardly anything was checked", jobs)
@@ -81,11 +85,18 @@ func (f *checkedFleet) Sockets(agent int) (app, admin string) {
 	return f.agents[agent].socket, f.agents[agent].admin
 }
 
+// alive fails the test if an agent has ended without being told to.
+func (f *checkedFleet) alive(agent int) bool {
+	running := f.agents[agent].running()
+	if !running {
+		f.t.Errorf("%s has ended by itself", checker.AgentID(agent))
+	}
+	return running
+}
+
 func (f *checkedFleet) Restart(agent int, kill bool) {
 	a := f.agents[agent]
-	if !a.running() {
-		f.t.Errorf("%s has ended by itself", checker.AgentID(agent))
-	} else if kill {
+	if !f.alive(agent) || kill {
 		a.kill()
 	} else {
 		a.signal(sigterm)

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -50,7 +51,7 @@ func (o *oracle) unfinished(j *job, t moment) bool {
 }
 
 func (j *job) seenAliveAfter(t moment) bool {
-	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.from > t }) ||
+	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from > t }) ||
 		slices.ContainsFunc(j.sightings, func(s sighting) bool { return s.from > t && !s.shown.State.Ended() })
 }
 
@@ -67,9 +68,9 @@ func (o *oracle) mayExhaust(j *job, t moment) bool {
 	}
 	attempts := 0
 	for _, d := range j.deliveries {
-		if o.hold(d).to <= t && d.pull.from <= t && !d.returned() {
+		if o.hold(d).to <= t && d.pull.taken.from <= t && !d.returned() {
 			attempts = max(attempts, d.Attempt)
-		} else if d.pull.from <= t {
+		} else if d.pull.taken.from <= t {
 			attempts = max(attempts, d.Attempt-1)
 		}
 	}
@@ -77,15 +78,15 @@ func (o *oracle) mayExhaust(j *job, t moment) bool {
 }
 
 // unseenAttempts bounds how often a job can have been handed out within s without reaching the app. An agent that asks for jobs loses
-// them in a fault, or when it gives up on the answer.
+// them in a fault, or when the answer is late.
 func (o *oracle) unseenAttempts(s span) (n int) {
 	for _, f := range o.faults {
-		if f.overlaps(s) {
+		if s.overlaps(span{f.from, f.to + parking}) {
 			n++
 		}
 	}
 	for _, p := range o.pulls {
-		if !o.calm(p.call) && p.overlaps(s) {
+		if (!o.calm(p.call) || p.to-p.from >= o.timeLimit(p)) && p.reach().overlaps(s) {
 			n++
 		}
 	}
@@ -126,7 +127,7 @@ func (o *oracle) expiry(j *job) span {
 func (o *oracle) dueFrom(j *job) moment {
 	due := j.origin.from + j.delay
 	if j.replace {
-		first, shortest := j.origin.from, time.Duration(forever)
+		first, shortest := j.origin.from, forever
 		for _, version := range append(o.namesakes(j), j) {
 			if !j.before(version) {
 				first = min(first, version.origin.from)
@@ -153,20 +154,19 @@ func (o *oracle) hold(d *delivery) span {
 
 // safeUntil returns the earliest time at which the delivery can expire.
 func (o *oracle) safeUntil(d *delivery) moment {
-	limit := d.pull.lease
-	if o.queue.timeout > 0 {
-		limit = min(limit, o.queue.timeout)
-	}
-	return min(d.pull.from+limit-rounding, o.keptUntil(d))
+	return min(d.pull.taken.from+o.timeLimit(d.pull)-rounding, o.keptUntil(d))
 }
+
+// timeLimit returns how long the app surely has for a delivery of the pull.
+func (o *oracle) timeLimit(p *pull) time.Duration { return min(p.lease, cmp.Or(o.queue.timeout, far)) }
 
 // keptUntil returns the earliest time at which the delivery's agent can have stopped, or be taken for gone. A busy machine can silence an
 // agent at any time, and its last sign of life may be older than the pull, so only half of ack_wait is safe.
 func (o *oracle) keptUntil(d *delivery) moment {
-	until := d.pull.from + o.queue.ackWait/2
+	until := d.pull.taken.from + o.queue.ackWait/2
 	for _, f := range o.faults {
 		keeper := f.agent == d.pull.agent || slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.result == api.Extend && s.agent == f.agent })
-		if f.kind == agentStopped && keeper && f.to >= d.pull.from {
+		if f.kind == agentStopped && keeper && f.to >= d.pull.taken.from {
 			until = min(until, f.from)
 		}
 	}

@@ -37,7 +37,7 @@ func (o *oracle) addEnds() {
 	for _, j := range o.jobs {
 		for _, d := range j.deliveries {
 			for _, s := range d.settlements {
-				j.addSettled(d, s)
+				o.addSettled(j, d, s)
 			}
 		}
 		for _, s := range j.sightings {
@@ -59,7 +59,7 @@ func (o *oracle) addEnds() {
 	}
 }
 
-func (j *job) addSettled(d *delivery, s *settlement) {
+func (o *oracle) addSettled(j *job, d *delivery, s *settlement) {
 	switch {
 	case s.answer == api.StatusCancelled:
 		j.endsBy(s.call, api.JobCancelled)
@@ -67,7 +67,7 @@ func (j *job) addSettled(d *delivery, s *settlement) {
 		j.endsBy(s.call, api.JobDone)
 	case s.counted() && s.result == api.Ack:
 		j.endsBy(s.call, endStates...) // checkSettlements wants it to be done
-	case s.answer == api.StatusOK && d.fatal(s.result):
+	case s.answer == api.StatusOK && d.fatal(s.result) && (s.result == api.Reject || s.to < o.safeUntil(d)):
 		j.endsBy(s.call, api.JobDead, api.JobReplaced) // a version that has a successor need not become a dead letter
 	}
 }
@@ -123,8 +123,8 @@ func (o *oracle) candidates(r *removal) []*job {
 // waitsDuring reports whether the job was surely in its queue and had not started, unless it had ended.
 func (o *oracle) waitsDuring(j *job, s span) bool {
 	return j.enteredBy() < s.from && o.unseenAttempts(span{j.origin.from, s.to}) == 0 &&
-		!slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.from <= s.to }) &&
-		!slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.overlaps(s) })
+		!slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from <= s.to }) &&
+		!slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.reach().overlaps(s) })
 }
 
 // enteredBy returns the time by which the job was surely no longer delayed.

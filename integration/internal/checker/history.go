@@ -74,6 +74,17 @@ type pull struct {
 	*call
 	lease      time.Duration
 	deliveries []*delivery
+	// taken is when the leader can have handed out the deliveries: the agent may have asked for them on behalf of an earlier pull.
+	taken span
+}
+
+// reach returns when the agent can have asked for jobs on behalf of the pull. Its request can stay parked at the leader after a pull that
+// waited in vain.
+func (p *pull) reach() span {
+	if p.wait > 0 && len(p.deliveries) == 0 {
+		return span{p.from, p.to + parking}
+	}
+	return p.span
 }
 
 // A delivery is a job in the hands of the app.

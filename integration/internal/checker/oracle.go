@@ -120,6 +120,12 @@ func (o *oracle) addRetried(dead *job) {
 func (o *oracle) addDeliveries() {
 	pulls := slices.SortedStableFunc(slices.Values(o.pulls), func(a, b *pull) int { return cmp.Compare(a.to, b.to) })
 	for _, p := range pulls {
+		p.taken = p.span
+		for _, other := range pulls {
+			if other.agent == p.agent && other.reach().overlaps(p.span) {
+				p.taken.from = min(p.taken.from, other.from)
+			}
+		}
 		for _, d := range p.deliveries {
 			name := strings.TrimRight(string(d.Payload()), ".")
 			j := cmp.Or(o.bySeq(d.Seq), o.find(func(j *job) bool { return j.name == name && j.seq == 0 }))

@@ -52,6 +52,7 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkLevels,
 	(*oracle).checkFound,
 	(*oracle).checkDueTime,
+	(*oracle).checkShownAttempts,
 	(*oracle).checkStates,
 }
 

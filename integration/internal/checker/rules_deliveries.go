@@ -12,7 +12,7 @@ func (o *oracle) checkTimes(j *job) {
 		if due := o.dueFrom(j); d.pull.to < due {
 			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and is not due before %s", clock(d.pull.to), clock(due))
 		}
-		if expired := o.expiry(j).to; d.pull.from > expired {
+		if expired := o.expiry(j).to; d.pull.taken.from > expired {
 			o.report(promiseTTL, d.pull.to, j, "expired by %s, and was delivered at %s", clock(expired), clock(d.pull.to))
 		}
 		for _, s := range d.settlements {
@@ -36,7 +36,7 @@ func (o *oracle) backoff(s *settlement) span {
 func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) {
 	for _, j := range filter(o.jobs, target.matches) {
 		for _, d := range j.deliveries {
-			if s.covers(d.pull.span) {
+			if s.covers(d.pull.taken) {
 				o.report(promise, d.pull.to, j, "was delivered at %s, despite: %s", clock(d.pull.to), c.text)
 			}
 		}
@@ -64,7 +64,7 @@ func (o *oracle) checkRedeliveries(j *job) {
 		}
 		least, most, since := 1, 1, j.origin.from
 		if last != nil {
-			least, most, since = last.Attempt+1, last.Attempt+1, last.pull.from
+			least, most, since = last.Attempt+1, last.Attempt+1, last.pull.taken.from
 			if slices.ContainsFunc(last.settlements, func(s *settlement) bool { return s.result == api.Snooze && s.mayCount() }) {
 				least--
 			}
@@ -75,7 +75,7 @@ func (o *oracle) checkRedeliveries(j *job) {
 			}
 		}
 		// The answers to concurrent pulls can arrive in any order.
-		if slices.ContainsFunc(j.deliveries, func(other *delivery) bool { return other != d && other.pull.overlaps(d.pull.span) }) {
+		if slices.ContainsFunc(j.deliveries, func(other *delivery) bool { return other != d && other.pull.taken.overlaps(d.pull.taken) }) {
 			least, most = 1, len(j.deliveries)
 			since = j.origin.from
 		}
@@ -93,7 +93,7 @@ func (o *oracle) checkHandover(j *job, last, d *delivery) {
 	if d.pull.to < min(o.hold(last).to, o.hold(d).to) {
 		o.report(promiseOneHolder, d.pull.to, j, "was delivered again at %s, while the app had it", clock(d.pull.to))
 	}
-	if last.pull.to >= d.pull.from {
+	if last.pull.to >= d.pull.taken.from {
 		return
 	}
 	for _, s := range last.settlements {
@@ -130,6 +130,6 @@ func (o *oracle) checkSettlements(j *job) {
 // the leader hears of it.
 func (o *oracle) inTime(d *delivery, s *settlement) bool {
 	moved := slices.ContainsFunc(d.settlements, func(other *settlement) bool { return other.agent != d.pull.agent })
-	restarted := slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind != brokerFrozen && f.overlaps(span{d.pull.from, s.to}) })
+	restarted := slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind != brokerFrozen && f.overlaps(span{d.pull.taken.from, s.to}) })
 	return s.to < o.safeUntil(d) || s.result == api.Ack && !moved && !restarted && s.heard < o.safeUntil(d) && s.to < o.keptUntil(d)
 }

@@ -28,7 +28,7 @@ func (o *oracle) checkEnd(j *job) {
 func (o *oracle) checkFinal(j *job) {
 	by := j.overBy()
 	for _, d := range j.deliveries {
-		if d.pull.from > by {
+		if d.pull.taken.from > by {
 			o.report(promiseFinal, d.pull.to, j, "had ended by %s, and was delivered at %s", clock(by), clock(d.pull.to))
 		}
 	}

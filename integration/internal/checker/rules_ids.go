@@ -17,7 +17,7 @@ func (o *oracle) checkReplaced(j *job) {
 		return
 	}
 	for _, d := range j.deliveries {
-		if d.pull.from > next.origin.to {
+		if d.pull.taken.from > next.origin.to {
 			o.report(promiseReplaced, d.pull.to, j, "was delivered at %s, after %v had replaced it", clock(d.pull.to), next)
 			return
 		}

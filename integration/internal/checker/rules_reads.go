@@ -36,6 +36,29 @@ func (o *oracle) checkDueTime(j *job) {
 	}
 }
 
+// checkShownAttempts compares the attempt of each read with the deliveries. Whether a snoozed attempt is shown is left open.
+func (o *oracle) checkShownAttempts(j *job) {
+	for _, s := range j.sightings {
+		least, most := 0, 0
+		for _, d := range j.deliveries {
+			snoozed := slices.ContainsFunc(d.settlements, func(st *settlement) bool { return st.result == api.Snooze })
+			if d.pull.to < s.from && !snoozed {
+				least = max(least, d.Attempt)
+			}
+			if d.pull.taken.from <= s.to {
+				most = max(most, d.Attempt)
+			}
+		}
+		if o.mayBeTaken(j, s.span) {
+			most++
+		}
+		if most += o.unseenAttempts(span{j.origin.from, s.to}); s.shown.Attempt < least || s.shown.Attempt > most {
+			o.report(promiseAttempts, s.to, j, "is shown as %s after %d attempts at %s, and not %d to %d", s.shown.State, s.shown.Attempt, clock(s.to), least, most)
+			return
+		}
+	}
+}
+
 // checkStates judges the states of an unfinished job.
 func (o *oracle) checkStates(j *job) {
 	for _, s := range j.sightings {
@@ -48,7 +71,7 @@ func (o *oracle) checkStates(j *job) {
 
 func (o *oracle) contradiction(j *job, s sighting) string {
 	state := s.shown.State
-	started := func(d *delivery) bool { return d.pull.from <= s.to }
+	started := func(d *delivery) bool { return d.pull.taken.from <= s.to }
 	backsOff := func(d *delivery) bool {
 		return slices.ContainsFunc(d.settlements, func(st *settlement) bool {
 			return (st.result == api.Nack || st.result == api.Snooze) && st.answer == api.StatusOK && st.to < o.safeUntil(d) && o.backoff(st).covers(s.span)
@@ -73,10 +96,9 @@ func (o *oracle) contradiction(j *job, s sighting) string {
 	return ""
 }
 
-// mayBeTaken reports whether an agent can have had the job within s without delivering it. An agent's request for jobs outlives the
-// pull that caused it, and then the agent returns what it gets.
+// mayBeTaken reports whether an agent can have had the job within s without delivering it.
 func (o *oracle) mayBeTaken(j *job, s span) bool {
-	return slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.from <= s.to && p.to+parking >= j.origin.from }) ||
+	return slices.ContainsFunc(o.pulls, func(p *pull) bool { return p.reach().overlaps(span{j.origin.from, s.to}) }) ||
 		o.unseenAttempts(span{j.origin.from, s.to}) > 0
 }
 

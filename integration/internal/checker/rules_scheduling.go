@@ -18,7 +18,7 @@ func (o *oracle) checkSlots(j *job) {
 		for _, other := range own {
 			for _, held := range other.deliveries {
 				if o.hold(held).covers(now) {
-					started.from = min(started.from, held.pull.from)
+					started.from = min(started.from, held.pull.taken.from)
 				}
 			}
 		}
@@ -74,7 +74,7 @@ func (o *oracle) checkLevels(j *job) {
 				continue
 			}
 			seen := slices.ContainsFunc(higher.sightings, func(s sighting) bool {
-				return s.shown.State == api.JobWaiting && s.to < d.pull.from && !o.disturbed(span{s.from, d.pull.to})
+				return s.shown.State == api.JobWaiting && s.to < d.pull.taken.from && !o.disturbed(span{s.from, d.pull.to})
 			})
 			if seen && o.unfinished(higher, d.pull.to) && o.passedOver(higher, d.pull) {
 				o.report(promiseLevels, d.pull.to, j, "was delivered at %s, while %v waited", clock(d.pull.to), higher)
@@ -85,9 +85,9 @@ func (o *oracle) checkLevels(j *job) {
 
 // passedOver reports whether nobody can have had the job until p was answered, not even an agent on behalf of another pull.
 func (o *oracle) passedOver(j *job, p *pull) bool {
-	return !slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.from <= p.to }) &&
+	return !slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.taken.from <= p.to }) &&
 		o.unseenAttempts(span{j.origin.from, p.to}) == 0 &&
-		!slices.ContainsFunc(o.pulls, func(other *pull) bool { return other != p && other.overlaps(p.span) })
+		!slices.ContainsFunc(o.pulls, func(other *pull) bool { return other != p && other.reach().overlaps(p.taken) })
 }
 
 // possiblePlans returns the plans that a tenant can have had within s. A publish surely counts once its job has been delivered; until

@@ -144,6 +144,11 @@ var stories = []struct {
 		}
 		s.deliver(p, 2)
 	}},
+	{"a lookup forgets an attempt", promiseAttempts, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.finish(p, api.Ack)
+		s.show(p, api.JobDone).jobs[0].Attempt = either(legal, 1, 0)
+	}},
 	{"an ack waits for a frozen server", promiseInTime, func(s *story, legal bool) {
 		s.queue.timeout = 2 * time.Second
 		ack := s.settle(s.deliver(s.publish(message{}), 1), intent{result: api.Ack}, api.StatusExpired)

@@ -82,6 +82,11 @@ func (s *story) show(p *publish, state api.JobState) *read {
 	if state != "" {
 		r.jobs = []api.Job{{Seq: p.seq, Delayed: p.handle, Key: p.key, ID: p.id, Priority: p.level, State: state, NextAt: s.began.Add(p.from + p.delay)}}
 	}
+	for _, pulled := range s.pulls {
+		if d := pulled.deliveries[0]; d.Seq == seqOf(p) && state != "" {
+			r.jobs[0].Attempt = d.Attempt
+		}
+	}
 	s.reads = append(s.reads, r)
 	return r
 }
