@@ -200,16 +200,10 @@ func (j *job) born() span {
 // which replaces can be overtaken by one that does not: the same version wins either way.
 func (j *job) before(other *job) bool {
 	published := j.certain && other.certain && j.parent == nil && other.parent == nil
-	switch {
-	case published && j.publish.request == other.publish.request && j.sharesID(other) && j.replace == other.replace:
-		return j.publish.line < other.publish.line
-	case published && j.publish.seq != 0 && other.publish.seq != 0:
-		return j.publish.seq < other.publish.seq
-	case published && j.publish.request == other.publish.request && j.sharesID(other):
-		return other.replace && j.publish.line < other.publish.line
-	default:
-		return j.born().to < other.born().from
+	if published && j.publish.request == other.publish.request && j.sharesID(other) {
+		return j.publish.line < other.publish.line && (other.replace || !j.replace)
 	}
+	return j.born().to < other.born().from
 }
 
 func (j *job) sharesID(other *job) bool { return j.id != "" && j.id == other.id && j.key == other.key }

@@ -101,7 +101,7 @@ func (o *oracle) checkHandover(j *job, last, d *delivery) {
 		case s.answer != api.StatusOK || s.result == api.Extend:
 		case s.result == api.Ack || s.result == api.Reject:
 			o.report(promiseOneHolder, max(s.to, d.pull.to), j, "was delivered again at %s, although the %s of the delivery before is ok", clock(d.pull.to), s.result)
-		case s.to < d.pull.to && d.pull.to < o.backoff(s).to && s.to < o.safeUntil(last):
+		case s.to < d.pull.to && d.pull.to < o.backoff(s).to:
 			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and backs off until %s", clock(d.pull.to), clock(o.backoff(s).to))
 		}
 	}

@@ -78,7 +78,7 @@ func (o *oracle) checkDuplicates() {
 		if !p.duplicate || !o.calm(p.call) {
 			continue
 		}
-		second := &job{message: p.message, origin: p.call, publish: &publish{request: p.request, line: p.line}, certain: true}
+		second := &job{message: p.message, origin: p.call, publish: p, certain: true}
 		holds := func(j *job) bool {
 			withdrawn := j.overBy() < p.from && !slices.ContainsFunc(j.agreedEnds(), func(state api.JobState) bool {
 				return !isWithdrawal(state) && o.mayEnd(j, state, j.overBy())
