@@ -196,12 +196,12 @@ func (j *job) born() span {
 	return born
 }
 
-// before reports whether j was surely stored before other. The lines of a batch that share an id keep their order, except that one
-// which replaces can be overtaken by one that does not: the same version wins either way.
+// before reports whether j was surely stored before other. The lines of a batch can overtake each other, but one that replaces is newer
+// than the earlier lines of its id.
 func (j *job) before(other *job) bool {
 	published := j.certain && other.certain && j.parent == nil && other.parent == nil
 	if published && j.publish.request == other.publish.request && j.sharesID(other) {
-		return j.publish.line < other.publish.line && (other.replace || !j.replace)
+		return j.publish.line < other.publish.line && other.replace
 	}
 	return j.born().to < other.born().from
 }
