@@ -63,10 +63,10 @@ func (o *oracle) addSettled(j *job, d *delivery, s *settlement) {
 	switch {
 	case s.answer == api.StatusCancelled:
 		j.endsBy(s.call, api.JobCancelled)
-	case s.counted() && s.result == api.Ack && !d.toldSettled(s):
+	case s.answer == api.StatusOK && s.result == api.Ack:
 		j.endsBy(s.call, api.JobDone)
-	case s.counted() && s.result == api.Ack:
-		j.endsBy(s.call, endStates...) // checkSettlements wants it to be done
+	case s.answer == api.StatusAlreadySettled && (s.result == api.Ack || s.result == api.Reject):
+		j.endsBy(s.call, endStates...) // by this delivery, or in any other way
 	case s.answer == api.StatusOK && d.fatal(s.result) && (s.result == api.Reject || s.to < o.safeUntil(d)):
 		j.endsBy(s.call, api.JobDead, api.JobReplaced) // a version that has a successor need not become a dead letter
 	}

@@ -99,13 +99,6 @@ func (d *delivery) fatal(result api.Result) bool {
 	return result == api.Reject || result == api.Nack && d.Attempt == d.MaxAttempts
 }
 
-// toldSettled reports whether s was answered already_settled although no try was answered ok.
-func (d *delivery) toldSettled(s *settlement) bool {
-	return s.answer == api.StatusAlreadySettled && !slices.ContainsFunc(d.settlements, func(other *settlement) bool {
-		return other.result != api.Extend && other.answer == api.StatusOK
-	})
-}
-
 // An intent is how the app wants to settle a delivery.
 type intent struct {
 	result   api.Result
@@ -127,7 +120,7 @@ type settlement struct {
 	answer api.Status
 }
 
-// counted reports whether the answer says that this settlement, or an earlier try of it, has taken effect.
+// counted reports whether the answer says that nothing is left to do.
 func (s *settlement) counted() bool {
 	return s.answer == api.StatusOK || s.answer == api.StatusAlreadySettled
 }

@@ -22,7 +22,6 @@ const (
 	promiseOneHolder   = "one app holds a job at a time"
 	promiseAttempts    = "attempts count the starts"
 	promiseInTime      = "a settlement in time counts"
-	promiseSettled     = "an ack is already_settled only if its job is done"
 	promiseSlots       = "concurrency limits hold"
 	promiseSize        = "a queue never exceeds its size"
 	promiseOrder       = "a tenant's jobs start in order"

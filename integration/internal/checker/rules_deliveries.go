@@ -117,8 +117,6 @@ func (o *oracle) checkSettlements(j *job) {
 			switch {
 			case s.answer == api.StatusUnknown || s.answer == api.StatusLeaseLost:
 				o.report(promiseAnswers, s.to, j, "has a token that was answered %s", s.answer)
-			case s.result == api.Ack && d.toldSettled(s) && !slices.Contains(j.agreedEnds(), api.JobDone):
-				o.report(promiseSettled, max(s.to, j.overBy()), j, "has ended as %v, but its ack at %s was answered %s", j.agreedEnds(), clock(s.from), s.answer)
 			case s.answer == api.StatusExpired && !repeated && o.inTime(d, s):
 				o.report(promiseInTime, s.to, j, "was settled %v after its pull began, and the answer is %s", (s.heard - d.pull.from).Round(time.Millisecond), s.answer)
 			}

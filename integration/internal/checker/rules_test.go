@@ -155,13 +155,12 @@ var stories = []struct {
 		ack.to += freeze
 		ack.heard += either(legal, freeze, 0)
 	}},
-	{"a late ack is confirmed", promiseSettled, func(s *story, legal bool) {
-		s.queue.maxAttempts = 1
+	{"a job runs after it was reported as settled", promiseFinal, func(s *story, legal bool) {
 		p := s.publish(message{})
 		d := s.deliver(p, 1)
 		s.sleep(time.Minute)
-		s.show(p, api.JobDead)
 		s.settle(d, intent{result: api.Ack}, either(legal, api.StatusExpired, api.StatusAlreadySettled))
+		s.deliver(p, 2)
 	}},
 	{"a tenant outruns its plan", promiseSlots, func(s *story, legal bool) {
 		s.queue.plans = true
