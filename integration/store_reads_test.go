@@ -1,0 +1,152 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+const (
+	// coolDown is how long nats-server takes to drop a block that nobody reads from its cache.
+	coolDown = 23 * time.Second
+	// unreadable is how long the server cannot open files.
+	unreadable = 5 * time.Second
+)
+
+// A coldQueue has its jobs in a block that the server must open again to read them. Both of its agents may lead.
+type coldQueue struct {
+	*trackedQueue
+	stream jetstream.Stream
+	jobs   []note
+}
+
+func startColdQueue(t *testing.T, jobs int) *coldQueue {
+	t.Helper()
+	if _, err := exec.LookPath("prlimit"); err != nil {
+		unavailable(t, err.Error())
+	}
+	q := &coldQueue{jobs: notes(jobs, "job", note{Key: "acme"}), trackedQueue: &trackedQueue{
+		t: t, server: startNATS(t), yaml: "queues: [{name: q, fair_share: true, history: 1h}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n",
+	}}
+	q.startLeader()
+	q.member = startAgent(t, settings{id: "second", nats: q.server.url, yaml: q.yaml})
+	var err error
+	if q.stream, err = q.jetStream().Stream(t.Context(), "FL_Q_q"); err != nil {
+		t.Fatal(err)
+	}
+	q.member.batch("q", q.jobs...)
+	return q
+}
+
+// bury stores 10 MB behind the jobs, so that their block is no longer the one that is written. Their tenant is paused.
+func (q *coldQueue) bury() {
+	q.server.flood(100, func(int) string { return "fl.q.q.d.ballast" }, func(int) string { return strings.Repeat("x", 100_000) })
+	q.leader.must("pause", "q", "--key", "ballast")
+}
+
+// failReads keeps the server from opening files while meanwhile runs and an app pulls, and returns what the app got. JetStream
+// answers a failed read with "no message found".
+func (q *coldQueue) failReads(meanwhile func()) (got []api.Delivery) {
+	q.t.Helper()
+	prlimit := func(args ...string) string {
+		out, err := exec.Command("prlimit", append(args, "--pid", strconv.Itoa(q.server.cmd.Process.Pid))...).CombinedOutput()
+		if err != nil {
+			q.t.Fatalf("prlimit: %v: %s", err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	q.member.publish("q", "keeps the newest block open", api.HeaderKey, "ballast")
+	usual := prlimit("--nofile", "--output=SOFT", "--noheadings")
+	prlimit("--nofile=3:")
+	defer prlimit("--nofile=" + usual + ":")
+	injected(q.t, "no file descriptors", "nats-server")
+	ctx, cancel := context.WithTimeout(q.t.Context(), patience)
+	defer cancel()
+	if _, err := q.stream.GetMsg(ctx, q.stream.CachedInfo().Config.FirstSeq); !errors.Is(err, jetstream.ErrMsgNotFound) {
+		q.t.Fatalf("the fault has no effect: reading the first job gives %v", err)
+	}
+	meanwhile()
+	app := q.member.app("q")
+	for end := time.Now().Add(unreadable); time.Now().Before(end); {
+		some, _ := app.tryPull(1000, time.Second) // it may fail meanwhile
+		got = append(got, some...)
+	}
+	app.ack(got...) // only now: a removal that fails would keep the cleaner from choosing another
+	q.member.settle(app.settle...)
+	return got
+}
+
+// wantAllRun wants every job that is not among the early ones, and none purged.
+func (q *coldQueue) wantAllRun(early []api.Delivery) {
+	q.t.Helper()
+	if purged := len(q.member.listJobs("state=purged&max=1000")); purged > 0 {
+		q.t.Fatalf("%d of %d jobs ended as purged", purged, len(q.jobs))
+	}
+	q.member.wantRun(q.jobs, early...)
+}
+
+// wantRun acks jobs until each of the wanted ones has run, and returns how often the others did.
+func (a *agent) wantRun(wanted []note, early ...api.Delivery) (others map[string]int) {
+	a.t.Helper()
+	missing, others := map[string]bool{}, map[string]int{}
+	for _, n := range wanted {
+		missing[n.Data] = true
+	}
+	app := a.app("q")
+	for got := early; ; app.ack(got...) {
+		for _, text := range data(got) {
+			if !missing[text] {
+				others[text]++
+			}
+			delete(missing, text)
+		}
+		if len(missing) == 0 {
+			a.settle(app.settle...)
+			return others
+		}
+		if got = app.pull(100, patience); len(got) == 0 {
+			a.t.Fatalf("%d of %d jobs never ran", len(missing), len(wanted))
+		}
+	}
+}
+
+func TestReadErrorsOnlyDelayRetries(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	q := startColdQueue(t, 20)
+	held := q.member.app("q").hold(len(q.jobs))
+	q.bury()
+	for _, d := range held {
+		equal(t, "the nack", q.member.say(d, api.Settlement{Result: api.Nack, Delay: fmt.Sprint(coolDown + 2*time.Second)}), api.StatusOK)
+	}
+	time.Sleep(coolDown)
+	q.wantAllRun(q.failReads(func() {}))
+}
+
+func TestReadErrorsOnlyDelayANewLeader(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	q := startColdQueue(t, 1000)
+	q.bury()
+	time.Sleep(coolDown)
+	q.wantAllRun(q.failReads(q.leader.kill))
+}
+
+// The leader has read only the first jobs ahead. When it finds none behind them, its count disagrees, and the cleaner searches.
+func TestReadErrorsDoNotMisleadTheCleaner(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	q := startColdQueue(t, 12_000)
+	q.bury()
+	time.Sleep(coolDown)
+	q.wantAllRun(q.failReads(func() {}))
+}
