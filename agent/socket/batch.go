@@ -23,8 +23,7 @@ const (
 	lineOverhead = 128 << 10
 	// escapeExtra is how much longer a \u escape is than the two bytes that a line may use for each byte of payload.
 	escapeExtra = 4
-	// batchLines and batchBytes are how much of a batch is under way. One line is always let through.
-	batchLines = 1024
+	// batchBytes is how much of a batch is under way. One line is always let through.
 	batchBytes = 8 << 20
 	// batchAnswers is how many lines are read ahead of a client that does not read their answers: many first write a whole batch.
 	batchAnswers = 1 << 16
@@ -33,8 +32,9 @@ const (
 // batch is one batch being stored.
 type batch struct {
 	*exchange
-	room  *semaphore.Weighted // for bytes under way
-	lines chan *line          // written by read, read by answer
+	room   *semaphore.Weighted // for bytes under way
+	window *window             // for lines under way
+	lines  chan *line          // written by read, read by answer
 
 	begun bool // a line was read
 	array bool // the first one opened a JSON array
@@ -64,7 +64,7 @@ func (x *exchange) batch() (any, error) {
 	if x.r.ContentLength >= 0 {
 		ahead = min(ahead, x.r.ContentLength/2) // a line has two bytes
 	}
-	b := &batch{exchange: x, room: semaphore.NewWeighted(batchBytes), lines: make(chan *line, ahead)}
+	b := &batch{exchange: x, room: semaphore.NewWeighted(batchBytes), window: newWindow(), lines: make(chan *line, ahead)}
 	ctx, gone := context.WithCancel(x.base)
 	defer gone()
 	var notAnswered error
@@ -90,8 +90,7 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 			return b.broken(end)
 		}
 		if len(l.text) > 0 || l.err != nil {
-			l.size = min(max(int64(len(l.text)), batchBytes/batchLines), batchBytes)
-			if err := b.room.Acquire(ctx, l.size); err != nil {
+			if err := b.admit(ctx, l); err != nil {
 				b.bodies.Release(l.held)
 				return err
 			}
@@ -107,6 +106,15 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 	}
 }
 
+// admit waits until there is room for a line. After an error the batch is over.
+func (b *batch) admit(ctx context.Context, l *line) (err error) {
+	l.size = min(int64(len(l.text)), batchBytes)
+	if err = b.room.Acquire(ctx, l.size); err == nil {
+		l.ticket, err = b.window.enter(ctx)
+	}
+	return err
+}
+
 // publish stores one line's message.
 func (b *batch) publish(l *line) {
 	if q, ok := b.Agent.Definition(b.queue.Name); ok { // a batch can go on for days
@@ -117,6 +125,7 @@ func (b *batch) publish(l *line) {
 			l.err = b.apiError(err)
 		}
 		l.text = nil
+		b.window.leave(l.ticket, err == nil && !receipt.Duplicate)
 		b.room.Release(l.size)
 		b.bodies.Release(l.held)
 		close(l.done)
@@ -172,9 +181,10 @@ func (b *batch) answer(gone func()) (err error) {
 
 // line is one line of a batch, and its place in the answer.
 type line struct {
-	text []byte
-	held int64 // of the memory for all bodies
-	size int64 // of the room for bytes under way
+	text   []byte
+	held   int64 // of the memory for all bodies
+	size   int64 // of the room for bytes under way
+	ticket ticket
 
 	done    chan struct{} // closed when the rest is set
 	receipt broker.Receipt

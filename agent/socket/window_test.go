@@ -1,0 +1,81 @@
+package socket
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// burst fills a window with up to most lines, and answers them together after a time for each. It returns how many there were.
+func burst(t *testing.T, w *window, most int, each time.Duration, stored bool) int {
+	t.Helper()
+	var tickets []ticket
+	for len(tickets) < min(most, w.size) {
+		one, err := w.enter(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		tickets = append(tickets, one)
+	}
+	time.Sleep(time.Duration(len(tickets)) * each)
+	for _, one := range tickets {
+		w.leave(one, stored)
+	}
+	return len(tickets)
+}
+
+func TestWindowFitsASlowServer(t *testing.T) {
+	for _, each := range []time.Duration{time.Millisecond, 7 * time.Millisecond, 30 * time.Millisecond} {
+		for name, before := range map[string]func(*testing.T, *window){
+			"nothing":    func(*testing.T, *window) {},
+			"a trickle":  func(t *testing.T, w *window) { burst(t, w, 1, each, true) },
+			"duplicates": func(t *testing.T, w *window) { burst(t, w, batchLines, 0, false) },
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWindow()
+				for range batchLines {
+					before(t, w)
+				}
+				for range 100 {
+					if n := burst(t, w, batchLines, each, true); time.Duration(n)*each >= wire.AnswerWait || n < leastWindow {
+						t.Fatalf("after %s, %d lines of %v each were under way", name, n, each)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestWindowOpensForAFastServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWindow()
+		for round := range 20 {
+			if n := burst(t, w, 2*batchLines, 10*time.Microsecond, true); round >= 7 && n != batchLines {
+				t.Fatalf("%d lines were under way in round %d, want %d", n, round, batchLines)
+			}
+		}
+	})
+}
+
+func TestAFullWindowWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWindow()
+		var last ticket
+		for range firstWindow {
+			last, _ = w.enter(t.Context())
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		time.AfterFunc(time.Second, func() { w.leave(last, false) })
+		if next, err := w.enter(ctx); err != nil || next.since.Sub(last.since) != time.Second {
+			t.Errorf("a line entered after %v (%v), want it to wait for one to leave", next.since.Sub(last.since), err)
+		}
+		if _, err := w.enter(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("one line too many: %v", err)
+		}
+	})
+}
