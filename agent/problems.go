@@ -15,9 +15,12 @@ const (
 	problemInterval = 500 * time.Millisecond
 	// problemGrace is how long a queue may be out of service before that is a problem. A start or a failover takes less.
 	problemGrace = 3 * time.Second
+
+	// diskFailed is the reason for a stream that the NATS server can no longer write.
+	diskFailed = "disk_failed"
 )
 
-// watchProblems reports the problems that the agent sees from outside a queue: no NATS, no streams, no leader. Parts that know a more
+// watchProblems reports the problems that the agent sees from outside a queue: no NATS, no streams, no leader, a failed disk. Parts that know a more
 // specific cause report it to the same board.
 func (a *Agent) watchProblems() {
 	tick := time.NewTicker(problemInterval)
@@ -30,6 +33,7 @@ func (a *Agent) watchProblems() {
 			return
 		}
 		for name := range a.roster.Load().seats { // each by itself
+			a.problems.Report(name, diskFailed, a.client.Streams.DiskFailure(name))
 			found, message := a.diagnose(name)
 			if found == "" || served[name].IsZero() {
 				served[name] = time.Now()

@@ -13,9 +13,13 @@ import (
 
 // Audit looks for settings that make JetStream drop what a queue's streams have accepted, and takes them back. Limits
 // that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair, which
-// [Streams.Pending] repeats until the next audit.
+// [Streams.Pending] repeats until the next audit, and one for a failed disk, which [Streams.DiskFailure] repeats.
 func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
-	return s.audit(ctx, "queue "+q.Name, s.plans(q))
+	problems, found := s.audit(ctx, "queue "+q.Name, s.plans(q))
+	if failure := s.auditDisk(ctx, q, found); failure != "" {
+		return append(slices.Clip(problems), failure)
+	}
+	return problems
 }
 
 // AuditBucket is Audit for the coordination bucket. It also makes room for a fleet that nears the default limit of consumers.
@@ -24,16 +28,19 @@ func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []stri
 	if !s.Fixed {
 		s.admitFleet(ctx, p.name, crowdedConsumers)
 	}
-	return s.audit(ctx, "bucket", []plan{p})
+	problems, _ := s.audit(ctx, "bucket", []plan{p})
+	return problems
 }
 
-func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (problems []string) {
+// audit also returns the configurations of the streams that it has found.
+func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
 	for _, p := range plans {
 		stream, err := s.wire.Stream(ctx, p.name)
 		if err != nil {
 			continue // the users of a stream report that it cannot be reached
 		}
 		have := stream.CachedInfo().Config
+		found = append(found, have)
 		if want := p.fresh().Replicas; have.Replicas < want {
 			problems = append(problems, fmt.Sprintf("stream %s has %d of %d replicas: run setup", p.name, have.Replicas, want))
 		}
@@ -43,7 +50,7 @@ func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (proble
 		}
 		problem := fmt.Sprintf("stream %s has %s, which makes JetStream drop accepted data", p.name, lossy)
 		if s.Fixed {
-			problems = append(problems, problem+": run setup")
+			problems = append(problems, problem+": "+remedy(have))
 		} else if _, err := withinAccount(s.wire.UpdateStream)(ctx, safe); err != nil {
 			problems = append(problems, fmt.Sprintf("%s, and cannot be changed: %v", problem, err))
 		} else {
@@ -58,7 +65,20 @@ func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (proble
 		}
 	}
 	s.findings[owner] = problems
-	return problems
+	return problems, found
+}
+
+// remedy says how an operator takes back a setting that drops data. Setup leaves a stream with another retention alone, because it may
+// be somebody else's.
+func remedy(c jetstream.StreamConfig) string {
+	switch c.Retention {
+	case jetstream.InterestPolicy:
+		return "run nats stream edit " + c.Name + " --retention limits"
+	case jetstream.WorkQueuePolicy: // JetStream cannot change that one
+		return "remove the stream, and run setup"
+	default:
+		return "run setup"
+	}
 }
 
 // plans lists the streams that a queue needs.
@@ -77,6 +97,10 @@ func (s *Streams) plans(q config.Queue) []plan {
 func (p plan) lossless(c jetstream.StreamConfig) (jetstream.StreamConfig, string) {
 	want, _ := p.different(c)
 	var lossy []string
+	if c.Retention != jetstream.LimitsPolicy {
+		lossy = append(lossy, "retention: "+strings.ToLower(c.Retention.String()))
+		c.Retention = jetstream.LimitsPolicy
+	}
 	if c.MaxAge > 0 && want.MaxAge == 0 {
 		c.MaxAge = 0
 		lossy = append(lossy, "max_age")

@@ -13,7 +13,8 @@
 // # Guarantees
 //
 //   - What Fairlead does not decide, such as an operator's placement, stays as it is.
-//   - Settings that drop accepted data (max_age, discard: old) are taken back, or reported: see [Streams.Audit].
+//   - Settings that drop accepted data (max_age, discard: old, a retention other than limits) are taken back, or reported: see [Streams.Audit].
+//   - The audit finds a stream without replicas that its server can no longer write: see [Streams.DiskFailure].
 //   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes, once.
 //   - Sequences never start again, also not when a stream is deleted and made anew.
 //   - No change of a definition drops messages that were accepted.

@@ -28,15 +28,16 @@ type Streams struct {
 	names names.Names
 	log   hclog.Logger
 
-	mu       sync.Mutex
-	pending  map[string]string   // by queue, see note
-	findings map[string][]string // of the last audit, by stream owner
-	queues   []config.Queue      // see Expect
+	mu           sync.Mutex
+	pending      map[string]string   // by queue, see note
+	findings     map[string][]string // of the last audit, by stream owner
+	diskFailures map[string]string   // of the last audit, by queue
+	queues       []config.Queue      // see Expect
 }
 
 // New returns the streams that are reached by a wire.
 func New(w *wire.Wire, n names.Names, log hclog.Logger) *Streams {
-	return &Streams{wire: w, names: n, log: log, pending: map[string]string{}, findings: map[string][]string{}}
+	return &Streams{wire: w, names: n, log: log, pending: map[string]string{}, findings: map[string][]string{}, diskFailures: map[string]string{}}
 }
 
 // Ensure makes the queue's stream, its journal, and those of its delayed messages and of its dead letters, or brings them to what the
