@@ -1,0 +1,148 @@
+package backup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats-server/v2/server/archive"
+)
+
+// The files of a backup, and the first entry of its archive.
+const (
+	metaFile    = "backup.json"
+	archiveFile = "stream.arc.s2"
+	olderFile   = "stream.tar.s2" // instead of archiveFile, from a server before 2.15
+	stateEntry  = "state.json"
+)
+
+// folder is a backup on the disk.
+type folder struct {
+	dir    string
+	meta   map[string]json.RawMessage // all of metaFile, so that unknown fields are passed on
+	config server.StreamConfig
+	state  server.StreamState
+}
+
+// entry is a message, or without a sequence a consumer. The body of a message is its headers and then its payload.
+type entry struct {
+	archive.Header
+	body []byte
+}
+
+// entries calls visit for the entries of a backup, in order, until it returns an error.
+type entries func(visit func(entry) error) error
+
+func open(dir string) (*folder, error) {
+	if _, err := os.Stat(filepath.Join(dir, olderFile)); err == nil {
+		return nil, fmt.Errorf("backup: %s is from a nats-server before 2.15, and cannot be rewritten: restore it as it is", dir)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, metaFile))
+	if err != nil {
+		return nil, fmt.Errorf("backup: %s is not a folder that \"nats backup stream\" has made: %w", dir, err)
+	}
+	f := &folder{dir: dir}
+	if err = json.Unmarshal(text, &f.meta); err == nil {
+		err = errors.Join(json.Unmarshal(f.meta["config"], &f.config), json.Unmarshal(f.meta["state"], &f.state))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("backup: %s is damaged, or its backup did not finish: %w", filepath.Join(dir, metaFile), err)
+	}
+	return f, nil
+}
+
+// each implements entries. It leaves out the state and the mark at the end.
+func (f *folder) each(visit func(entry) error) error {
+	file, err := os.Open(filepath.Join(f.dir, archiveFile))
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	defer file.Close()
+	for in := archive.NewReader(s2.NewReader(file)); ; {
+		e, err := next(in)
+		switch {
+		case err != nil:
+			return fmt.Errorf("backup: %s is damaged or cut short: %w", file.Name(), err)
+		case e.Header == archive.Header{}:
+			return nil
+		case e.Sequence == 0 && e.Name == stateEntry:
+			continue
+		}
+		if err := visit(e); err != nil {
+			return err
+		}
+	}
+}
+
+func next(in *archive.Reader) (entry, error) {
+	header, err := in.Next()
+	if err != nil {
+		return entry{}, err
+	}
+	body, err := io.ReadAll(in)
+	if err == nil && int64(len(body)) != header.HeaderSize+header.PayloadSize {
+		err = io.ErrUnexpectedEOF
+	}
+	return entry{*header, body}, err
+}
+
+// write makes a backup like f in a new folder, with another state and other entries.
+func (f *folder) write(target string, state server.StreamState, all entries) (err error) {
+	if err := os.MkdirAll(filepath.Dir(filepath.Clean(target)), 0o700); err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	if err := os.Mkdir(target, 0o700); errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("backup: %s exists: name a new folder", target)
+	} else if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(target))
+		}
+	}()
+	text, _ := json.Marshal(state) // cannot fail: numbers and times
+	if err := create(filepath.Join(target, archiveFile), func(w io.Writer) error { return writeArchive(w, text, all) }); err != nil {
+		return err
+	}
+	meta := maps.Clone(f.meta)
+	meta["state"] = text
+	// It comes last, because nats takes a folder without it for unfinished.
+	return create(filepath.Join(target, metaFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(meta) })
+}
+
+// create writes a file through to the disk.
+func create(path string, fill func(io.Writer) error) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	return errors.Join(fill(file), file.Sync(), file.Close())
+}
+
+func writeArchive(w io.Writer, state []byte, all entries) error {
+	packed := s2.NewWriter(w)
+	out := archive.NewWriter(packed)
+	put := func(e entry) error {
+		if err := out.WriteHeader(&e.Header); err != nil {
+			return err
+		}
+		_, err := out.Write(e.body)
+		return err
+	}
+	err := put(entry{archive.Header{Name: stateEntry, PayloadSize: int64(len(state))}, state})
+	if err == nil {
+		err = all(put)
+	}
+	if err == nil {
+		err = put(entry{})
+	}
+	return errors.Join(err, out.Close(), packed.Close())
+}

@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+)
+
+// recordOverhead is what a file store counts for a message with headers, besides its subject and its body.
+const recordOverhead = 34
+
+// Merge writes the backup of a stream of delayed jobs into the new folder target: all of first, and the jobs of second that fell due
+// before first had read them. second must have begun after first had ended. Merge returns how many jobs it has added.
+func Merge(first, second, target string) (added int, err error) {
+	a, err := open(first)
+	if err != nil {
+		return 0, err
+	}
+	b, err := open(second)
+	if err != nil {
+		return 0, err
+	}
+	if err := mergeable(a, b); err != nil {
+		return 0, err
+	}
+	missed, err := missedBy(a, b)
+	if err != nil {
+		return 0, err
+	}
+	merged := func(visit func(entry) error) error {
+		if err := a.each(visit); err != nil {
+			return err
+		}
+		return b.each(func(e entry) error {
+			if e.Sequence <= a.state.LastSeq || !missed[scheduleOf(e)] {
+				return nil
+			}
+			return visit(e)
+		})
+	}
+	state, err := recount(a.state, merged)
+	if err != nil {
+		return 0, err
+	}
+	// The stream has discard: old, so a restore would drop the excess without a word.
+	if c := &a.config; c.MaxBytes > 0 && state.Bytes > uint64(c.MaxBytes) || c.MaxMsgs > 0 && state.Msgs > uint64(c.MaxMsgs) {
+		return 0, fmt.Errorf("backup: together, the jobs exceed the limits of stream %s: raise those, and back it up again", c.Name)
+	}
+	return len(missed), a.write(target, state, merged)
+}
+
+func mergeable(a, b *folder) error {
+	switch {
+	case a.config.Name != b.config.Name || a.config.FirstSeq != b.config.FirstSeq:
+		return fmt.Errorf("backup: %s and %s are backups of different streams", a.dir, b.dir)
+	case !a.config.AllowMsgSchedules:
+		return fmt.Errorf("backup: stream %s holds no delayed jobs, so one backup of it is enough", a.config.Name)
+	case b.state.LastSeq < a.state.LastSeq:
+		return fmt.Errorf("backup: %s is older than %s: name the earlier backup first", b.dir, a.dir)
+	}
+	return nil
+}
+
+// missedBy returns the subjects of the schedules that a lacks, and whose jobs b has as due behind the end of a.
+func missedBy(a, b *folder) (map[string]bool, error) {
+	missed := map[string]bool{}
+	err := b.each(func(e entry) error {
+		if e.Sequence <= a.state.LastSeq {
+			return nil
+		}
+		if schedule := scheduleOf(e); schedule != "" {
+			missed[schedule] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return missed, a.each(func(e entry) error {
+		delete(missed, e.Name) // it falls due again after a restore
+		return nil
+	})
+}
+
+// scheduleOf returns the subject under which a due job waited for its time; "" for other messages.
+func scheduleOf(e entry) string {
+	h, err := nats.DecodeHeadersMsg(e.body[:e.HeaderSize])
+	if err != nil {
+		return "" // it has no headers
+	}
+	return h.Get(server.JSScheduler)
+}
+
+// recount returns a state with the counts and the end of the entries.
+func recount(state server.StreamState, all entries) (server.StreamState, error) {
+	state.Msgs, state.Bytes = 0, 0
+	err := all(func(e entry) error {
+		if e.Sequence == 0 {
+			return nil
+		}
+		state.Msgs++
+		state.Bytes += uint64(len(e.Name) + len(e.body) + recordOverhead)
+		if e.Sequence > state.LastSeq {
+			state.LastSeq, state.LastTime = e.Sequence, time.Unix(0, e.Timestamp).UTC()
+		}
+		return nil
+	})
+	return state, err
+}
