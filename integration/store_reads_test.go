@@ -80,7 +80,7 @@ func (q *coldQueue) failReads(meanwhile func()) (got []api.Delivery) {
 		some, _ := app.tryPull(1000, time.Second) // it may fail meanwhile
 		got = append(got, some...)
 	}
-	app.ack(got...) // only now: a removal that fails would keep the cleaner from choosing another
+	app.ack(got...)
 	q.member.settle(app.settle...)
 	return got
 }
@@ -141,8 +141,8 @@ func TestReadErrorsOnlyDelayANewLeader(t *testing.T) {
 	q.wantAllRun(q.failReads(q.leader.kill))
 }
 
-// The leader has read only the first jobs ahead. When it finds none behind them, its count disagrees, and the cleaner searches.
-func TestReadErrorsDoNotMisleadTheCleaner(t *testing.T) {
+// The backlog is longer than what the leader has read ahead.
+func TestReadErrorsOnlyDelayARunningLeader(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	q := startColdQueue(t, 12_000)
