@@ -67,12 +67,15 @@ func (p *torturePublisher) publishOne(ctx context.Context, m client.Message) {
 	}
 }
 
-// publishVersions publishes one id three times with Replace.
+// publishVersions publishes one id three times. Each version may be delayed, and the first may be an ordinary publish.
 func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message) {
 	var older []*ledgerJob
 	var failed []string
-	m.Replace, m.Delay = "true", p.drawDelay()
 	for version := range 3 {
+		m.Delay = p.drawDelay()
+		if version > 0 || p.random.IntN(2) == 0 {
+			m.Replace = "true"
+		}
 		id := fmt.Sprint(m.ID, ".v", version)
 		accepted := p.send(ctx, m, ledgerJob{id: id, kind: "quick", rivals: failed})
 		p.ledger.amend(func() {
