@@ -34,7 +34,7 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 			return err
 		}
 		n := names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket)
-		list := rights.OfAgent(n, cfg.Queues)
+		list := append(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n)...)
 		if *leaf || cfg.NATS.Domain != "" {
 			list = append(list, rights.BehindLeaf(n, cfg.Queues)...)
 		}
