@@ -2,7 +2,9 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -89,12 +91,30 @@ func (a *Agent) askLeader(ctx context.Context, name string, d leader.Do) (*leade
 		if err == nil {
 			return answer, nil
 		}
+		if lost, ok := ctx.Value(lostAnswerKey{}).(*atomic.Bool); ok && errors.Is(err, leader.ErrAnswerLost) {
+			lost.Store(true)
+		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return nil, a.leaderSilent(name)
 		}
 	}
+}
+
+type lostAnswerKey struct{}
+
+// noteLostAnswers returns a context in which askLeader notes that it has repeated a request which a leader may have carried out. The
+// last answer does not count what the earlier request did.
+func noteLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
+	lost := new(atomic.Bool)
+	return context.WithValue(ctx, lostAnswerKey{}, lost), lost
+}
+
+// errCancelUnknown answers a cancellation that has found nothing, perhaps because its first try had worked.
+var errCancelUnknown = &api.Error{
+	Code:    api.CodeOutcomeUnknown,
+	Message: "the leader's first answer was lost, and nothing is left to cancel: the job may have been cancelled, or may have ended before",
 }
 
 // purge finishes what waits, and with Cancel what apps have, part by part. It returns what was finished, also before an error.

@@ -23,6 +23,7 @@ func (e engine) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.Jo
 func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
 	var done api.Cancelled
 	var err error
+	ctx, lost := noteLostAnswers(ctx)
 	if r.ID != "" {
 		done, err = e.client.Jobs.Cancel(ctx, queue, r.ID, r.Key)
 	}
@@ -36,6 +37,9 @@ func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (
 	log.Info("cancelled", "waiting", done.Waiting, "running", done.Running)
 	if err != nil {
 		return nil, purgeError(err, done.Waiting+done.Running)
+	}
+	if lost.Load() && done.Waiting+done.Running == 0 {
+		return nil, errCancelUnknown
 	}
 	return &done, nil
 }

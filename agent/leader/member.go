@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"time"
@@ -150,7 +151,11 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 		q.done = nil
 		if err != nil || a.State == Gone {
 			m.unanswered(q.sent)
-			done(nil)
+			if r.Do != nil && (a != nil || errors.Is(err, ErrNobody)) {
+				done(&Answer{State: Wait}) // it has certainly had no effect
+			} else {
+				done(nil)
+			}
 			m.abandon()
 			return
 		}
@@ -321,15 +326,24 @@ func (m *Member) adopt(r *Adopt, done func(queue.Status)) {
 
 // Do asks for something that operators or publishers want. done gets nil when nobody answered.
 func (m *Member) Do(d Do, done func(*Answer)) {
+	m.try(d, func(a *Answer, _ error) { done(a) })
+}
+
+// try is Do with the reason for a missing answer.
+func (m *Member) try(d Do, done func(*Answer, error)) {
 	if m.closed {
-		done(nil)
+		done(nil, ErrNoAnswer)
 		return
 	}
 	m.ask(Request{Do: &d}, func(a *Answer) {
-		if a != nil && a.State == Wait {
-			a = nil
+		switch {
+		case a == nil:
+			done(nil, ErrAnswerLost)
+		case a.State == Wait:
+			done(nil, ErrNoAnswer)
+		default:
+			done(a, nil)
 		}
-		done(a)
 	}, nil)
 }
 

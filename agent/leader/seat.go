@@ -48,18 +48,22 @@ func (s *Seat) Take(t Take, done func(TakeResult)) {
 // Unpark is [Member.Unpark].
 func (s *Seat) Unpark() { s.Post((*Member).Unpark) }
 
+// ErrAnswerLost is an [ErrNoAnswer] after which the request may have been carried out.
+var ErrAnswerLost = fmt.Errorf("%w in time", ErrNoAnswer)
+
 // Do asks the leader for something, and blocks until there is an answer, or ctx ends. Errors wrap [ErrNoAnswer].
 func (s *Seat) Do(ctx context.Context, d Do) (*Answer, error) {
-	answer := make(chan *Answer, 1)
-	if !s.Post(func(m *Member) { m.Do(d, func(a *Answer) { answer <- a }) }) {
+	type result struct {
+		answer *Answer
+		err    error
+	}
+	answered := make(chan result, 1)
+	if !s.Post(func(m *Member) { m.try(d, func(a *Answer, err error) { answered <- result{a, err} }) }) {
 		return nil, ErrNoAnswer
 	}
 	select {
-	case a := <-answer:
-		if a == nil {
-			return nil, ErrNoAnswer
-		}
-		return a, nil
+	case r := <-answered:
+		return r.answer, r.err
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
 	}
