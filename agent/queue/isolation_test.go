@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -365,5 +366,43 @@ func TestManyTenantsThatShareTimeAreReadInBulk(t *testing.T) {
 	}
 	if s.reads > all/100 {
 		t.Errorf("%d reads for %d jobs", s.reads, all)
+	}
+}
+
+// BenchmarkKeysApart reports what it costs to tell many tenants apart.
+func BenchmarkKeysApart(b *testing.B) {
+	for name, limit := range map[string]int{"no": 0, "yes": 1 << 30} {
+		b.Run(name, func(b *testing.B) {
+			s := newStream(b, config.Queue{ConcurrencyPerKey: limit})
+			for i := range 200_000 {
+				s.store(fmt.Sprint("p0.k", i%100_000))
+			}
+			var before, after runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&before)
+			for b.Loop() {
+				s.restart()
+				s.fill()
+			}
+			runtime.GC()
+			runtime.ReadMemStats(&after)
+			b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/(1<<20), "heap-MiB")
+			runtime.KeepAlive(s)
+		})
+	}
+}
+
+func TestALateDelayIsRefused(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a", "p0.a")
+	for i, m := range s.next(2) {
+		own := Settlement{Seq: m.Seq, Delivery: s.q.state.Out[m.Seq].Delivery, Result: Snooze, Delay: time.Minute}
+		first, want := own, OK
+		if i == 1 {
+			first, want = Settlement{Result: Lost, Reason: "its lease has expired", By: "b"}, Expired
+		}
+		if s.say(m, first); s.q.Settle(s.now, &own) != want {
+			t.Errorf("a snooze after %s is not answered %s", first.Result, want)
+		}
 	}
 }

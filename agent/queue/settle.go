@@ -173,7 +173,10 @@ func (q *Queue) late(s *Settlement) Status {
 		}
 		return AlreadySettled
 	}
-	if b, back := q.state.Back[s.Seq]; back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") {
+	b, back := q.state.Back[s.Seq]
+	// An agent that gives a job back states its own reason. An app's delay has then had no effect.
+	overtaken := !s.Again && s.By == "" && (s.Result == Snooze || s.Result == Nack && s.Delay > 0) && b.Why != s.Reason
+	if back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") && !overtaken {
 		return OK
 	}
 	return Expired
