@@ -27,7 +27,9 @@
 // Each call that decides something changes the [journal.State] at once, and [Queue.Effects] returns the operations. The caller
 // writes them down, and lets them take effect only when that is confirmed.
 //
-// A job that has left the backlog is in the table of package jobs until it ends. DESIGN.md explains rates, revocation and crash isolation.
+// A job that has left the backlog is in the table of package jobs until it ends. Package delayed decides about jobs that have not
+// entered the queue, and package ids about ids and versions. Every message passes [Queue.Admit] before it starts. DESIGN.md explains rates,
+// revocation and crash isolation.
 //
 // # Guarantees
 //

@@ -18,31 +18,27 @@
 //
 // # Once
 //
-// The copy is stored first, and then the original is deleted, so that nothing is lost when the agent stops in between. The next mover then
-// finds the original. Two things keep it from storing a second copy:
-//
-//   - The copy's id is made of the handle: JetStream refuses a second one inside the queue's dedup window.
-//   - Where that may be over, the mover first looks which copies are in the queue. A copy that is not there any more was finished, and its
-//     original was deleted before: see [Delays.Clear].
+// This package only carries jobs. The queue's leader decides which ones enter: see package delayed. The mover asks it before each batch,
+// stores the copies, and then deletes the originals, so that nothing is lost when the agent stops in between. A copy's id is made of
+// the handle, which spares the leader most second copies.
 //
 // # Guarantees
 //
 //   - A delayed message enters its queue once, and not before its time, also when agents or the server die in between.
 //   - A message that does not fit under the limits of the delay stream is refused, and displaces no other.
-//   - One that was cancelled does not enter it.
+//   - A store that is full of delayed messages drains: see [Delays.GiveRoom].
 //   - Due messages enter by level. Where the queue keeps tenants apart, those of a level take turns.
 //   - Once its time has come, at most two batches of lower levels enter before it, with the exceptions below.
 //   - In a full queue it waits, and holds up nobody for whom there is room.
 //
 // # Non-guarantees
 //
-//   - A mover that stands still for longer than the dedup window, just between reading a message and writing its copy, can store a second one.
 //   - A message waits for JetStream to bring the flood before it. Only lower levels are held back meanwhile, not other tenants.
 //   - Lower levels are not held back for a level with over 10,000 scheduled messages, for a message published just before its time, or
 //     for more than a ninth of the time while JetStream is idle. Such a message overtakes them once JetStream has brought it.
 //   - When bursts follow each other, a new tenant in one of them can wait for eight times as long as a list takes.
-//   - A list costs in proportion to the subjects that it matches, and the agent holds one page of it. The search for copies reads the
-//     headers of all recent messages in the queue. No message enters during either, except during the search for overdue ones.
+//   - A list costs in proportion to the subjects that it matches, and the agent holds one page of it. No message enters meanwhile,
+//     except during the search for overdue ones.
 //   - When an operator sets a limit below what the stream holds, JetStream drops the excess at once.
 //   - An id suppresses duplicates among messages for later, and among those that were published at once, not across the two.
 package delays

@@ -15,7 +15,7 @@ var groups = []struct {
 	{"Publish and work:", []string{"publish", "work", "pull"}},
 	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs"}},
 	{"Manage queues and jobs:", []string{"pause", "resume", "weight", "cancel", "purge", "dead", "delayed"}},
-	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup", "replay"}},
+	{"Configure and deploy:", []string{"validate", "schema", "permissions", "setup", "backup", "replay"}},
 	{"Probes and hooks:", []string{"health", "wait", "drain"}},
 }
 
