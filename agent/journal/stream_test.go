@@ -12,18 +12,20 @@ func TestBind(t *testing.T) {
 		found Evidence
 		cut   uint64
 	}{
-		"unchanged":                {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 200}, 0},
-		"restored whole":           {&Stream{Origin: 100}, Evidence{Origin: 100, Created: 7, First: 100, Last: 200}, 0},
-		"older backup":             {&Stream{Origin: 100}, Evidence{Origin: 100, First: 100, Last: 120}, 121},
-		"older stream":             {&Stream{Origin: 100}, Evidence{Origin: 10, First: 10, Last: 300}, 1},
-		"no identity, unchanged":   {nil, Evidence{Origin: 100, First: 150, Last: 200}, 0},
-		"no identity, older":       {nil, Evidence{Origin: 10, First: 10, Last: 20}, 1},
-		"no origin, same message":  {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 50)}, 0},
-		"no origin, other message": {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 5)}, 1},
-		"purge undone":             {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 100, Last: 200}, 110},
-		"purge stands":             {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 140, Last: 200}, 0},
-		"lost history is back":     {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 10)}, 120},
-		"new history goes on":      {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 30)}, 0},
+		"unchanged":                 {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 200}, 0},
+		"restored whole":            {&Stream{Origin: 100}, Evidence{Origin: 100, Created: 7, First: 100, Last: 200}, 0},
+		"older backup":              {&Stream{Origin: 100}, Evidence{Origin: 100, First: 100, Last: 120}, 121},
+		"older stream":              {&Stream{Origin: 100}, Evidence{Origin: 10, First: 10, Last: 300}, 1},
+		"no identity, unchanged":    {nil, Evidence{Origin: 100, First: 150, Last: 200}, 0},
+		"no identity, older":        {nil, Evidence{Origin: 10, First: 10, Last: 20}, 1},
+		"no origin, same message":   {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 50)}, 0},
+		"no origin, other message":  {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 5)}, 1},
+		"purge undone":              {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 100, Last: 200}, 110},
+		"purge stands":              {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 140, Last: 200}, 0},
+		"lost history is back":      {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 10)}, 120},
+		"clock went back, no loss":  {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 210, AtSeen: at(200, 50), Later: at(190, 60), Late: true}, 0},
+		"clock went back, lost end": {&Stream{Origin: 100}, Evidence{Origin: 100, First: 140, Last: 210, AtSeen: at(200, 40), AtKept: at(140, 5)}, 140},
+		"new history goes on":       {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 30)}, 0},
 	} {
 		s := NewState()
 		s.Stream, s.Seen = x.known, at(200, 50)
@@ -38,6 +40,16 @@ func TestBind(t *testing.T) {
 		if cut, why := s.Bind(&x.found); cut != nil {
 			t.Errorf("%s: the next leader cuts again: %s", name, why)
 		}
+	}
+}
+
+func TestBindForgetsFinishedMessagesThatTheStreamNeverHad(t *testing.T) {
+	s := NewState()
+	s.Stream, s.Seen = &Stream{Origin: 100}, Mark{200, time.Unix(50, 0)}
+	s.Finished.Raise(150)
+	s.Apply(&Op{Kind: Done, Seq: 205, Why: Replaced})
+	if _, why := s.Bind(&Evidence{Origin: 100, First: 150, Last: 200, AtSeen: s.Seen}); why != Foreign || s.Finished.Has(205) || !s.Finished.Has(149) {
+		t.Errorf("%q; 205 is finished: %t, 149: %t", why, s.Finished.Has(205), s.Finished.Has(149))
 	}
 }
 

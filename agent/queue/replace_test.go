@@ -191,3 +191,28 @@ func TestADelayedJobEndsUntilItsCopyIsAdmitted(t *testing.T) {
 	s.restart()
 	s.runs("the one that was not cancelled", seq)
 }
+
+func TestTheIDOfADelayedJobFollowsIt(t *testing.T) {
+	def := fair(1)
+	def.DedupWindow = time.Minute
+	s := newStream(t, def)
+	first := s.later(nil)
+	if s.q.Publish(s.now, first, 0).Taken {
+		t.Fatal("a new id is taken")
+	}
+	s.q.Enter(s.now, first)
+	m := s.messages[s.copyIn(first)-1]
+	s.restart()
+	second := s.later(nil) // JetStream has forgotten the id
+	if claim := s.q.Publish(s.now, second, 0); !claim.Taken || !claim.Entered || s.q.Enter(s.now, second) {
+		t.Errorf("while the first job waits: %+v", claim)
+	}
+	s.q.Cancel(m)
+	if claim := s.q.Publish(s.now, s.later(nil), 0); claim.Taken {
+		t.Errorf("after it was cancelled: %+v", claim)
+	}
+	s.now = s.now.Add(def.DedupWindow)
+	if claim := s.q.Publish(s.now, s.later(nil), 0); claim.Taken {
+		t.Errorf("after the window: %+v", claim)
+	}
+}

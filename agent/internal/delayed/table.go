@@ -48,8 +48,9 @@ type Table struct {
 	// inherited are the jobs that an earlier leader has let enter. Its mover may have copied them.
 	inherited map[string]bool
 	memory
-	// copying has the jobs that a mover is to report as removed, and spare those that are kept for an id or a doubt.
-	copying, spare timers.Heap[string]
+	// copying has the jobs whose copies are expected, copied those that a mover is to report as removed, and spare those that are kept
+	// for an id or a doubt.
+	copying, copied, spare timers.Heap[string]
 }
 
 // New returns a table over a state, and resumes what the previous leader has left undone.
@@ -139,7 +140,7 @@ func (t *Table) Admit(handle, line string, seq uint64) bool {
 	}
 	t.set(handle, d)
 	if !d.Removed {
-		t.copying.Add(t.owner.Now().Add(reportWithin).Time(), handle)
+		t.copied.Add(t.owner.Now().Add(reportWithin).Time(), handle)
 	}
 	return true
 }

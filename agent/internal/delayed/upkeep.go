@@ -71,6 +71,10 @@ func (t *Table) Upkeep(steps int) (done bool) {
 	t.age(now)
 	for range steps {
 		if handle, ok := t.copying.Take(now.Time()); ok {
+			t.uncopied(handle)
+			continue
+		}
+		if handle, ok := t.copied.Take(now.Time()); ok {
 			t.unreported(handle)
 			continue
 		}
@@ -84,14 +88,17 @@ func (t *Table) Upkeep(steps int) (done bool) {
 	return false
 }
 
-// unreported looks after a job of which the mover has not said that it is removed.
-func (t *Table) unreported(handle string) {
-	switch d, ok := t.state.Delayed[handle]; {
-	case !ok || d.Removed || d.Why != "":
-	case d.Seq != 0:
-		t.removals = append(t.removals, Removal{handle, d})
-	default: // it waits for room
+// uncopied limits how long a job stays entering that waits for room.
+func (t *Table) uncopied(handle string) {
+	if d, ok := t.state.Delayed[handle]; ok && !d.Removed && !decided(&d) {
 		t.spare.Add(t.owner.Now().Add(longestEntry).Time(), handle)
+	}
+}
+
+// unreported removes the original of a job that has entered, unless the mover has said that it did.
+func (t *Table) unreported(handle string) {
+	if d, ok := t.state.Delayed[handle]; ok && !d.Removed {
+		t.removals = append(t.removals, Removal{handle, d})
 	}
 }
 

@@ -22,7 +22,7 @@ func flooded(t *testing.T) *Tracker {
 	tracker := offline(t)
 	tracker.queued.next = 1
 	for seq := range uint64(floodRows) {
-		tracker.queued.heard(numbered[queuedRow]{seq: seq+1, row: floodRow})
+		tracker.queued.heard(numbered[queuedRow]{seq: seq + 1, row: floodRow})
 	}
 	return tracker
 }
@@ -141,7 +141,7 @@ func TestTheHistoryIsIndexedInStepsOfEntries(t *testing.T) {
 	var read []numbered[history.Contents]
 	for seq := uint64(1); seq <= pageRows; seq++ {
 		read = append(read, numbered[history.Contents]{seq: seq, row: batch})
-		f.heard(numbered[history.Contents]{seq: pageRows+seq, row: batch}) // written while the page was read
+		f.heard(numbered[history.Contents]{seq: pageRows + seq, row: batch}) // written while the page was read
 	}
 	c := &catchUp[history.Contents]{follower: f}
 	c.apply(read, pageRows+1)

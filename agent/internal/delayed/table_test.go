@@ -1,0 +1,122 @@
+package delayed
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const window = 2 * time.Minute
+
+// rig is a table and its owner.
+type rig struct {
+	*Table
+	now time.Time
+}
+
+func newRig() *rig {
+	r := &rig{now: time.Unix(1_797_500_000, 0)}
+	r.Table = New(journal.NewState(), r)
+	return r
+}
+
+func (r *rig) Decide(op journal.Op)       { r.state.Apply(&op) }
+func (r *rig) Now() journal.Instant       { return journal.InstantOf(r.now) }
+func (r *rig) Known() uint64              { return 0 }
+func (r *rig) DedupWindow() time.Duration { return window }
+
+func (r *rig) job(id string, delay time.Duration) *Job {
+	return &Job{Handle: names.NewHandle(r.now.Add(delay)), Line: "p0.a", ID: id, Published: r.now, Due: delay == 0}
+}
+
+func (r *rig) failover(t *testing.T) {
+	state, err := journal.DecodeState(r.state.Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Table = New(state, r)
+}
+
+func (r *rig) pass(d time.Duration) {
+	r.now = r.now.Add(d)
+	for !r.Upkeep(1024) {
+	}
+}
+
+func TestAJobThatEntersLeavesNoEntry(t *testing.T) {
+	r := newRig()
+	job := r.job("", 0)
+	if !r.Enter(job) || !r.Admit(job.Handle, job.Line, 7) || r.Admit(job.Handle, job.Line, 8) {
+		t.Fatal("it does not enter exactly once")
+	}
+	r.Moved(job.Handle)
+	if n := len(r.state.Delayed) + len(r.Removals()); n != 0 {
+		t.Errorf("%d entries and removals are left", n)
+	}
+	if r.End(job, journal.Cancelled) {
+		t.Error("a read from before the move has cancelled it")
+	}
+}
+
+func TestAnOriginalIsRemovedUnderAnyLeader(t *testing.T) {
+	r := newRig()
+	cancelled, entered := r.job("", time.Hour), r.job("", 0)
+	r.End(cancelled, journal.Cancelled)
+	r.Enter(entered)
+	r.Admit(entered.Handle, entered.Line, 7)
+	if r.pass(reportWithin); len(r.Removals()) != 2 {
+		t.Error("a mover's silence leaves an original")
+	}
+	r.failover(t)
+	list := r.Removals()
+	for _, one := range list {
+		r.Removed(one.Handle)
+	}
+	if r.failover(t); len(list) != 2 || len(r.Removals()) != 0 {
+		t.Errorf("the second leader removes %v, or the third one something", list)
+	}
+}
+
+func TestAHandleSpeaksOnlyOfItsOwnSubject(t *testing.T) {
+	r := newRig()
+	job := r.job("", 0)
+	r.Enter(job)
+	if !r.Admit(job.Handle, "p0.other", 7) || !r.Admit(job.Handle, job.Line, 8) {
+		t.Error("another tenant's message has taken the job's place")
+	}
+}
+
+func TestAnIDIsHeldForItsWindow(t *testing.T) {
+	r := newRig()
+	soon, late := r.job("soon", time.Second), r.job("late", time.Hour)
+	r.Hold(soon)
+	r.Hold(late) // JetStream remembers that one
+	r.failover(t)
+	if r.pass(window - time.Second); len(r.state.Delayed) != 1 {
+		t.Errorf("%d entries", len(r.state.Delayed))
+	}
+	if holder, _ := r.Holder("a:soon"); holder != soon.Handle {
+		t.Errorf("the holder is %q", holder)
+	}
+	if r.pass(time.Second); len(r.state.Delayed)+len(r.holders) != 0 {
+		t.Errorf("left: %v, %v", r.state.Delayed, r.holders)
+	}
+}
+
+func TestSpareEntriesAreBounded(t *testing.T) {
+	r := newRig()
+	for i := range mostSpare + 100 {
+		job := r.job(fmt.Sprint(i), time.Hour)
+		r.End(job, journal.Cancelled)
+		r.Removed(job.Handle)
+	}
+	if r.pass(time.Second); len(r.state.Delayed) != mostSpare || !r.Unsure() {
+		t.Errorf("%d entries; unsure of withdrawn ids: %t", len(r.state.Delayed), r.Unsure())
+	}
+	if r.pass(window); len(r.state.Delayed) != 0 || r.Unsure() {
+		t.Errorf("%d entries after the window; still unsure: %t", len(r.state.Delayed), r.Unsure())
+	}
+}
