@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
-
 	"github.com/fairlead/fairlead/agent/api"
 )
 
@@ -141,14 +139,8 @@ func TestJobsAcceptedAfterAPowerCutRunBesideADivergedReplica(t *testing.T) {
 	absent.launch()
 	forgetful.awaitWritable("FL_Q_q", "FL_J_q")
 	forgetful.publishPlain(accepted)
-	operator := forgetful.connect()
 	diverged.signal(syscall.SIGCONT)
-	eventually(t, "the third server follows the new leader", 2*patience, func() bool {
-		var info jetstream.StreamInfo
-		m, err := operator.Request("$JS.API.STREAM.INFO.FL_Q_q", nil, time.Second)
-		return err == nil && json.Unmarshal(m.Data, &info) == nil && info.Cluster != nil && info.Cluster.Leader != diverged.name &&
-			slices.ContainsFunc(info.Cluster.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == diverged.name && p.Current })
-	})
+	diverged.awaitWritable("FL_Q_q", "FL_J_q", "KV_fairlead") // it hears the others again, but may never catch up with them
 	for part := range slices.Chunk(accepted, 5) { // the server picks a replica at random for each leader's first read
 		a = startAgent(t, settings{id: "after", nats: diverged.url, yaml: yaml})
 		for i, text := range data(a.app("q").take(len(part), len(part))) {

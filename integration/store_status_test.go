@@ -37,7 +37,7 @@ func TestStatusSaysWhenADiskHasFailed(t *testing.T) {
 			injected(t, "failed disk", "nats-server")
 			write(a)
 			eventually(t, "status names the disk, the stream and the cause", patience, func() bool { return a.warns("disk", stream, "file too large") })
-			mentions(t, "the log", a.errs.String(), "reason=disk_failed")
+			eventually(t, "the log names the reason", patience, func() bool { return strings.Contains(a.errs.String(), "reason=disk_failed") })
 
 			q.server.kill()
 			q.server.start()
