@@ -141,7 +141,7 @@ func TestJobsAcceptedAfterAPowerCutRunBesideADivergedReplica(t *testing.T) {
 	forgetful.publishPlain(accepted)
 	diverged.signal(syscall.SIGCONT)
 	diverged.awaitWritable("FL_Q_q", "FL_J_q", "KV_fairlead") // it hears the others again, but may never catch up with them
-	for part := range slices.Chunk(accepted, 5) { // the server picks a replica at random for each leader's first read
+	for part := range slices.Chunk(accepted, 5) {             // the server picks a replica at random for each leader's first read
 		a = startAgent(t, settings{id: "after", nats: diverged.url, yaml: yaml})
 		for i, text := range data(a.app("q").take(len(part), len(part))) {
 			equal(t, "what runs", text, part[i].Data)
