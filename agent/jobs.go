@@ -23,6 +23,7 @@ func (e engine) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.Jo
 func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
 	var done api.Cancelled
 	var err error
+	ctx, lost := noteLostAnswers(ctx)
 	if r.ID != "" {
 		done, err = e.client.Jobs.Cancel(ctx, queue, r.ID, r.Key)
 	}
@@ -37,6 +38,9 @@ func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (
 	if err != nil {
 		return nil, purgeError(err, done.Waiting+done.Running)
 	}
+	if lost.Load() && done.Waiting+done.Running == 0 {
+		return nil, errCancelUnknown
+	}
 	return &done, nil
 }
 
@@ -46,7 +50,7 @@ func (e engine) cancelByReading(ctx context.Context, queue string, r api.CancelR
 	full := func() bool { return r.Max > 0 && done.Waiting+done.Running >= r.Max }
 	if p.Until == 0 {
 		def, _ := e.followed(queue)
-		done.Waiting, err = e.client.Delays.CancelAll(ctx, def, r)
+		done.Waiting, err = e.client.CancelAllDelayed(ctx, def, r)
 		if done.More = full(); err != nil || done.More {
 			return done, err
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -30,6 +31,8 @@ type snapshot struct {
 	Stale    []uint64            `json:"stale,omitempty"`
 	Ledger   Ledger              `json:"ledger,omitzero"`
 	IDs      IDs                 `json:"ids,omitzero"`
+	Delayed  map[string]Delayed  `json:"delayed,omitempty"`
+	Unsure   Instant             `json:"unsure,omitempty"`
 }
 
 type outBody struct {
@@ -43,6 +46,7 @@ type outBody struct {
 	ForTake uint64 `json:"for_take,omitempty"`
 	Terms
 	Past
+	Expires Instant `json:"expires,omitempty"`
 }
 
 type backBody struct {
@@ -55,6 +59,7 @@ type backBody struct {
 	Why     string    `json:"why,omitempty"`
 	Final   string    `json:"final,omitempty"`
 	Past
+	Expires Instant `json:"expires,omitempty"`
 }
 
 type byBody struct {
@@ -68,9 +73,23 @@ type byBody struct {
 // a leader.
 const latestFinishers = 512
 
-// widest is how many sequences there can be between the oldest unfinished message and the newest finished one. It bounds the memory
-// that a damaged state can take.
-const widest = 1 << 34
+// mostFinished is how many messages can be finished behind the oldest unfinished one. It bounds the memory that a damaged state can take.
+const mostFinished = 1 << 34
+
+// plausible reports whether the runs of a set can be real. The distances between them take no memory, and may have any size.
+func plausible(floor uint64, runs []uint64) bool {
+	at, finished := floor, uint64(0)
+	for i, n := range runs {
+		if n > math.MaxUint64-at {
+			return false
+		}
+		at += n
+		if i%2 == 1 {
+			finished += n
+		}
+	}
+	return finished <= mostFinished
+}
 
 // Split cuts an encoded state into parts of about this many bytes, between characters.
 func Split(state []byte, size int) (parts [][]byte) {
@@ -86,7 +105,7 @@ func Split(state []byte, size int) (parts [][]byte) {
 
 // smallFields returns the fields of a snapshot that are encoded at once.
 func (s *State) smallFields() *snapshot {
-	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
+	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Unsure: s.Unsure}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}
@@ -100,11 +119,11 @@ func (s *State) smallFields() *snapshot {
 }
 
 func outBodyOf(seq uint64, r Running) *outBody {
-	return &outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past}
+	return &outBody{seq, r.Line, r.Boot, r.Take, r.Attempt, r.Fence, r.Origin.Boot, r.Origin.Take, r.Terms, r.Past, r.Expires}
 }
 
 func backBodyOf(seq uint64, b Returned) *backBody {
-	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past}
+	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past, b.Expires}
 }
 
 // read decodes a snapshot from its parts. The list of returned messages can have tens of megabytes, so its entries go straight into
@@ -137,7 +156,7 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 		return err
 	}
 	b.Line, b.From, b.Why = shared(b.Line), shared(b.From), shared(b.Why)
-	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past}
+	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past, Expires: b.Expires}
 	return nil
 }
 
@@ -167,15 +186,12 @@ func decodeState(parts [][]byte) (*State, error) {
 	if j.Version > Version {
 		return nil, fmt.Errorf("%w: a state has version %d", ErrVersion, j.Version)
 	}
-	total := uint64(0)
-	for _, n := range j.Finished {
-		if total += n; n > widest || total > widest {
-			return nil, errors.New("journal: a state is damaged: what is finished spans more than a stream can hold")
-		}
+	if !plausible(j.Floor, j.Finished) {
+		return nil, errors.New("journal: a state is damaged: more is finished than a stream can hold")
 	}
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {
-		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past}
+		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past, Expires: o.Expires}
 	}
 	for line, seqs := range j.Remains { // each by itself
 		at := uint64(0)
@@ -188,7 +204,8 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Cleaning = Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs}
 	}
 	s.Ledger = j.Ledger
-	s.IDs = j.IDs
+	s.IDs, s.Unsure = j.IDs, j.Unsure
+	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
 	if j.Plans != nil {
 		s.Plans = j.Plans

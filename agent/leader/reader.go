@@ -14,13 +14,14 @@ import (
 type reader struct {
 	skipped time.Time // when a skipped message was last logged
 	ends    Ends
+	notices notices
 	looking bool   // at the ends of the stream
 	unheard uint64 // the last message of the stream when it was looked at, if nothing had been heard of that
 	noticed bool   // a notice has arrived since unheard was set
 	listing bool
 	listed  time.Time        // when the stream was, last
 	noted   []*queue.Message // stored meanwhile
-	newer   []replacing
+	newer   []replacing      // versions whose publishers were faster than their notices
 
 	newest  *queue.Message // that was heard of last; nil once it is read
 	reading *queue.Message // that can be handed out, but whose content is being read
@@ -37,15 +38,12 @@ const recountEvery = 5 * time.Second
 
 // Stored implements Server.
 func (l *leader) Stored(m *queue.Message) {
-	if l.reused(m) {
+	if l.q != nil && !l.m.breaks(ruleCut) && l.notices.hear(m.Mark(), l.q.State().Seen) {
 		l.stop(errReplaced.Error())
 		return
 	}
 	l.noticed = true
 	l.tracked().Stored(m)
-	if m.Replaces != nil {
-		l.replaces(m.Replaces)
-	}
 	l.stored(m)
 }
 
@@ -54,7 +52,7 @@ func (l *leader) stored(m *queue.Message) {
 		l.noted = append(l.noted, m)
 		return
 	}
-	if known := l.q.Known(); m.Seq > known+1 {
+	if l.gapBefore(m) {
 		if !l.relisting {
 			l.list() // some were not heard of
 			l.noted = append(l.noted, m)
@@ -67,10 +65,19 @@ func (l *leader) stored(m *queue.Message) {
 	}
 }
 
+// gapBefore reports whether messages before a new one may have gone unheard.
+func (l *leader) gapBefore(m *queue.Message) bool {
+	return m.Seq > l.q.Known()+1 || l.notices.doubt && m.Seq > l.q.State().Seen.Seq
+}
+
 // count tells the queue of a message that leaves no gap behind the known ones.
 func (l *leader) count(m *queue.Message) {
 	l.warnOf(m.Line)
-	l.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: m.Stored}, m.Plan)
+	if m.Seq > l.q.Known() {
+		l.notices.led = l.w.Now()
+	}
+	l.q.Stored(m.Line, m.Mark(), m.Plan)
+	l.q.Admit(l.w.Now(), m)
 	l.newest = m
 }
 
@@ -91,7 +98,6 @@ func (l *leader) warnOf(subject string) {
 // read has messages read that will be needed soon.
 func (l *leader) read() {
 	l.q.LimitReadAhead(l.share.Update(l.m.o.ReadAhead, l.q.ReadsAhead()))
-	defer l.resume()
 	for _, r := range l.q.Reads() {
 		if l.early(r) {
 			continue
@@ -100,6 +106,9 @@ func (l *leader) read() {
 		l.w.Read(r, func(messages []*queue.Message, complete bool, err error) {
 			if l.stopped() || l.q != q {
 				return
+			}
+			if heard := l.heardOf(messages); len(heard) < len(messages) {
+				messages, complete = heard, true // the read has passed all that is known
 			}
 			if err != nil || len(messages) == 0 && !complete {
 				// A replica may be behind. What is asked for again is asked for after a moment.
@@ -110,7 +119,9 @@ func (l *leader) read() {
 				return
 			}
 			for _, m := range messages {
-				l.saw(m)
+				if m.Seq > l.q.State().Seen.Seq { // the next leader catches up only on what is newer
+					l.saw(m)
+				}
 				l.warnOfSkipped(r, m)
 			}
 			l.q.Got(r, messages, complete)
@@ -119,9 +130,21 @@ func (l *leader) read() {
 	}
 }
 
-// resume pumps again, behind the events that have arrived, if the queue has stopped early.
+// heardOf leaves out the messages of a read that are newer than all known ones, unless their notices are evidently on the way.
+func (l *leader) heardOf(messages []*queue.Message) []*queue.Message {
+	if l.notices.flowing(l.w.Now()) {
+		return messages
+	}
+	newest := max(l.q.Known(), l.q.State().Seen.Seq)
+	for len(messages) > 0 && messages[len(messages)-1].Seq > newest {
+		messages = messages[:len(messages)-1]
+	}
+	return messages
+}
+
+// resume pumps again, behind the events that have arrived, after the queue has stopped early.
 func (l *leader) resume() {
-	if !l.q.Yielded() || l.resuming {
+	if l.resuming {
 		return
 	}
 	l.resuming = true
@@ -149,16 +172,8 @@ func (l *leader) warnOfSkipped(r queue.Read, m *queue.Message) {
 	}
 }
 
-// saw notes a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.
-func (l *leader) saw(m *queue.Message) {
-	if m.Seq <= l.q.State().Seen.Seq {
-		return
-	}
-	if m.Replaces != nil {
-		l.replaces(m.Replaces)
-	}
-	l.q.Saw(journal.Mark{Seq: m.Seq, At: m.Stored})
-}
+// saw shows the queue a message that was read, and that nobody may have heard of. It is to be called before anything is decided about it.
+func (l *leader) saw(m *queue.Message) { l.q.Admit(l.w.Now(), m) }
 
 // early answers a read of the message that was heard of last. Its headers say all that a decision needs, so that its content is read while
 // the journal is written. It does so for one message at a time: of many, several are read together.
@@ -181,7 +196,7 @@ func (l *leader) early(r queue.Read) bool {
 			f()
 		}
 	}
-	l.w.Read(queue.Read{From: m.Seq, Max: 1}, over)
+	l.w.Read(queue.Read{From: m.Seq, Max: 1, Stored: m.Stored}, over)
 	l.w.After(l.m.o.Patience/4, func() { over(nil, false, nil) })
 	l.q.Got(r, []*queue.Message{m}, false)
 	l.w.Soon(l.unless(l.pump))

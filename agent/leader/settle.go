@@ -21,8 +21,10 @@ func (l *leader) settle(r *Request, reply func(*Answer)) {
 	now := l.w.Now()
 	l.q.Heard(now, r.Boot)
 	v := &verdict{l: l, list: r.Settle, statuses: make([]queue.Status, len(r.Settle)), reply: reply}
+	timed := !l.fleet.lacks(r.Boot, journal.FeatureIsolation)
 	for i := range r.Settle {
 		s := &r.Settle[i]
+		s.Timed = timed && s.Boot == r.Boot
 		status := l.tracked().Settle(now, s)
 		switch {
 		case status == queue.AlreadySettled && l.m.breaks(ruleBy):
@@ -37,6 +39,9 @@ func (l *leader) settle(r *Request, reply func(*Answer)) {
 		v.statuses[i] = status
 	}
 	l.commit(l.tracked().Secure(r.Settle, v.statuses, v.committed))
+	if !l.q.HasListing() {
+		l.redefined()
+	}
 }
 
 // committed sends the answer, which the journal now backs. As a courtesy it first waits for the dead letters, so that the app finds

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,11 @@ import (
 func (s *stream) say(m Taken, how Settlement) Status {
 	r, _ := s.q.delivery(m.Seq)
 	how.Seq, how.Delivery = m.Seq, r.Token()
-	return s.q.Settle(s.now, &how)
+	status := s.q.Settle(s.now, &how)
+	if !s.q.HasListing() {
+		s.list()
+	}
+	return status
 }
 
 // expect takes all that may start, and checks how many that are and what holds the rest.
@@ -183,6 +188,21 @@ func TestASnoozedTenantLosesNoAttemptAndDelaysNobody(t *testing.T) {
 	}
 }
 
+func TestASnoozeSetsNoJobAside(t *testing.T) {
+	s := newStream(t, config.Queue{})
+	s.q.Control(api.QueueControls{PausedKeys: []api.PausedKey{{Key: "b"}}}) // left from an earlier definition
+	s.publish(append(repeat(1000, "p0.a"), "p0.b", "p0.c", "p0.b")...)
+	s.say(s.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
+	s.runs("the others, in the order of their arrival", 1001, 1002, 1003)
+	if n := len(s.q.state.Back); n != 1 {
+		t.Errorf("the journal has %d jobs that came back", n)
+	}
+	s.now = s.now.Add(time.Minute)
+	if s.restart(); s.q.keyed {
+		t.Error("the next leader tells tenants apart although none is snoozed")
+	}
+}
+
 func TestARevokedJobKeepsItsSlot(t *testing.T) {
 	ends := map[string]func(*fleet, Taken){
 		"settled":      func(f *fleet, m Taken) { f.say(m, Settlement{Result: Ack}) },
@@ -201,7 +221,7 @@ func TestARevokedJobKeepsItsSlot(t *testing.T) {
 			f.now = f.now.Add(2*time.Second + jobs.Grace)
 			f.expect(0, api.HeldByInFlight)
 			want := Holding{Seq: 1, Take: 1, Cancelled: cancel, TimedOut: !cancel, Keep: true}
-			if told := f.q.Revocations(); len(told) != 1 || told[0] != (Revocation{"b", want}) {
+			if told := taken(&f.effects().Revocations); len(told) != 1 || told[0] != (Revocation{"b", want}) {
 				t.Errorf("pushed: %+v", told)
 			}
 			f.failover()
@@ -235,7 +255,7 @@ func TestLossesEscalate(t *testing.T) {
 			f.now = f.now.Add(time.Second)
 		}
 	}
-	if story != "0s:0 0s:0 1s:1 2s:2 3s:2 " || len(f.q.GivenUp()) != 1 {
+	if story != "0s:0 0s:0 1s:1 2s:2 3s:2 " || len(taken(&f.effects().GivenUp)) != 1 {
 		t.Errorf("times and isolations: %s", story)
 	}
 }
@@ -300,7 +320,7 @@ func TestNothingNewIsJournalledForAnOlderFleet(t *testing.T) {
 	s.say(got[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
 	s.q.Cancel(got[1].Message)
 	s.say(got[1], Settlement{Result: Ack})
-	ops := s.q.Decided()
+	ops := taken(&s.effects().Ops)
 	for _, op := range ops {
 		if len(ops) != 4 || op.Kind > journal.Back || op.Terms != (journal.Terms{}) || op.Past != (journal.Past{}) {
 			t.Errorf("one of %d operations is %+v", len(ops), op)
@@ -346,5 +366,43 @@ func TestManyTenantsThatShareTimeAreReadInBulk(t *testing.T) {
 	}
 	if s.reads > all/100 {
 		t.Errorf("%d reads for %d jobs", s.reads, all)
+	}
+}
+
+// BenchmarkKeysApart reports what it costs to tell many tenants apart.
+func BenchmarkKeysApart(b *testing.B) {
+	for name, limit := range map[string]int{"no": 0, "yes": 1 << 30} {
+		b.Run(name, func(b *testing.B) {
+			s := newStream(b, config.Queue{ConcurrencyPerKey: limit})
+			for i := range 200_000 {
+				s.store(fmt.Sprint("p0.k", i%100_000))
+			}
+			var before, after runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&before)
+			for b.Loop() {
+				s.restart()
+				s.fill()
+			}
+			runtime.GC()
+			runtime.ReadMemStats(&after)
+			b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/(1<<20), "heap-MiB")
+			runtime.KeepAlive(s)
+		})
+	}
+}
+
+func TestALateDelayIsRefused(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a", "p0.a")
+	for i, m := range s.next(2) {
+		own := Settlement{Seq: m.Seq, Delivery: s.q.state.Out[m.Seq].Delivery, Result: Snooze, Delay: time.Minute}
+		first, want := own, OK
+		if i == 1 {
+			first, want = Settlement{Result: Lost, Reason: "its lease has expired", By: "b"}, Expired
+		}
+		if s.say(m, first); s.q.Settle(s.now, &own) != want {
+			t.Errorf("a snooze after %s is not answered %s", first.Result, want)
+		}
 	}
 }

@@ -1,6 +1,10 @@
 package queue
 
-import "github.com/fairlead/fairlead/agent/internal/backlog"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/backlog"
+)
 
 // turnSteps bounds how many items of one kind a call handles: expired messages, outdated turns, timers, subjects of a listing.
 const turnSteps = 1024
@@ -14,6 +18,8 @@ type Read struct {
 	Bytes  int    // no further message is wanted once so many bytes have come; 0: the reader chooses
 	Last   uint64 // who has read this sequence need not ask whether there are more; 0: unknown
 	Sure   bool   // only the stream's leader may answer; Max is 1
+	// Stored is when the one message that is wanted was stored, if that is known. It spares asking the stream's leader.
+	Stored time.Time
 
 	ahead *backlog.Read // nil: of a returned message
 }
@@ -68,14 +74,6 @@ func (q *Queue) Reads() []Read {
 	return reads
 }
 
-// Yielded reports whether a call since the last one stopped early to keep its step short. No read or timer resumes that work:
-// try the waiting takes and [Queue.Reads] again soon.
-func (q *Queue) Yielded() bool {
-	yielded := q.yielded || q.backlog.More()
-	q.yielded = false
-	return yielded
-}
-
 // Got takes the result of a read. complete is true when the stream had nothing more for it at the time when it was asked for;
 // a replica that may be behind does not know that. When nothing is known, because the read failed, it is false and there are
 // no messages: the read is asked for again.
@@ -83,7 +81,8 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	items := make([]backlog.Item, len(messages))
 	for i := len(messages) - 1; i >= 0; i-- { // the newest first, so that each tenant's plan is decided once
 		m := messages[i]
-		q.learn(m.Line, m.Seq, m.Plan)
+		q.learn(m.Line, m.Mark(), m.Plan)
+		q.watchExpiry(m)
 		items[i] = backlog.Item{Seq: m.Seq, Subject: m.Line, Size: m.Size, Value: m}
 	}
 	if r.ahead == nil {

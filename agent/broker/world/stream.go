@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -89,7 +90,10 @@ func (w *World) list(filter string, pageWait time.Duration) (*leader.Listing, er
 
 func endsOf(i *wire.StreamInfo) leader.Ends {
 	s := &i.State
-	return leader.Ends{First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes, Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro()}
+	return leader.Ends{
+		First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes,
+		Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro(), LastAt: s.LastTime, Now: i.Now,
+	}
 }
 
 // Since implements leader.World.
@@ -145,6 +149,11 @@ func (w *World) remove(op journal.Op) error {
 	}
 	all.Wait()
 	return errors.Join(errs...)
+}
+
+// RemoveDelayed implements leader.World.
+func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
+	w.background(done, func(ctx context.Context) error { return w.Delays.Remove(ctx, w.def(), r) })
 }
 
 // DeadLetter implements leader.World.

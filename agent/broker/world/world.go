@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/logthrottle"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/streams"
@@ -31,6 +32,7 @@ type Parts struct {
 	Names   names.Names
 	Streams *streams.Streams
 	Dead    *deadletters.Letters
+	Delays  *delays.Delays
 	Log     *logthrottle.Log
 }
 
@@ -305,8 +307,8 @@ func (w *World) fetchFar(a *leader.Answer, done func()) {
 			continue
 		}
 		open++
-		w.Read(queue.Read{From: t.Seq, Max: 1}, func(m []*queue.Message, _ bool, _ error) {
-			if len(m) > 0 {
+		w.Read(queue.Read{From: t.Seq, Max: 1, Stored: t.Stored}, func(m []*queue.Message, _ bool, _ error) {
+			if len(m) > 0 && m[0].Stored.Equal(t.Stored) {
 				t.Content = m[0].Content
 			}
 			over()
@@ -323,4 +325,6 @@ type reads struct {
 	// cursors are where reads of many messages go on, by filter.
 	cursors map[string]*cursor
 	vain    time.Time // when no consumer was to be had
+	// diverged is when a replica was last found to differ from the stream's leader.
+	diverged time.Time
 }

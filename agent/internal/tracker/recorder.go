@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -35,8 +37,9 @@ type recorder struct {
 	slow     bool   // somebody has given up waiting for that write
 	failure  error  // of the last write
 	waiting  []writeWaiter
-	shed     time.Time // when a publisher last had the history give up room
-	timing   bool      // a timer for waiting runs
+	shed     time.Time     // when a publisher last had the history give up room
+	spared   atomic.Uint64 // see halveHistory; written off the loop
+	timing   bool          // a timer for waiting runs
 }
 
 type writeWaiter struct {
@@ -61,8 +64,8 @@ func (t *Tracker) record(e history.Entry) {
 
 // Before calls proceed when the journal may write all that was decided so far: when the history has it, or is in trouble.
 func (t *Tracker) Before(proceed func()) {
-	if len(t.ids.releases) > 0 {
-		proceed = t.release(proceed)
+	if len(t.unmarked) > 0 {
+		proceed = t.mark(proceed)
 	}
 	if r := &t.recorder; r.written == r.recorded || r.slow {
 		proceed()
@@ -162,12 +165,16 @@ func (t *Tracker) wrote(left []history.Entry, err error) {
 
 const unwritable = "the history cannot be written: jobs still run, but acks with an output are answered unavailable"
 
-// Warning says why the history cannot be written; "" if it can.
+// Warning says why the history cannot be written, and why due jobs cannot enter the queue; "" if both can.
 func (t *Tracker) Warning() string {
-	if t.recorder.failure == nil {
-		return ""
+	var all []string
+	if t.recorder.failure != nil {
+		all = append(all, unwritable+": "+t.recorder.failure.Error())
 	}
-	return unwritable + ": " + t.recorder.failure.Error()
+	if stalled := t.Delays.Stalled(t.name); stalled != "" {
+		all = append(all, stalled)
+	}
+	return strings.Join(all, "; ")
 }
 
 // room is the most bytes of jobs in a batch, or in a result. Both travel in base64, beside other things.
@@ -188,7 +195,7 @@ func (t *Tracker) write(def *config.Queue, entries []history.Entry) (n int, err 
 		if err != nil {
 			return n, err
 		}
-		t.post(func() { t.history.heard(seq, batch.Contents) })
+		t.post(func() { t.history.written(seq, batch.Contents) })
 		n += len(batch.Summaries)
 	}
 	return n, nil
@@ -248,13 +255,20 @@ func (t *Tracker) shed() {
 	}()
 }
 
-// halveHistory makes room in a full store, which the queue needs more than its history does.
+// halveHistory makes room in a full store, which the queue needs more than its history does. The batches that the first time spares
+// set a floor for the term: if another stream takes the room, giving up more would not help.
 func (t *Tracker) halveHistory() error {
 	info, err := t.Wire.Info(t.ctx, t.history.stream, "", 0)
-	if err != nil || info.State.Messages == 0 {
+	if err != nil {
 		return err
 	}
+	have, spared := info.State.Messages, &t.recorder.spared
+	spared.CompareAndSwap(0, have/2)
+	keep := max(have/2, spared.Load())
+	if keep >= have {
+		return nil
+	}
 	t.Warn("JetStream's store is full: dropping the older half of the history", "queue", t.name)
-	_, err = t.Wire.Purge(t.ctx, t.history.stream, info.State.FirstSeq+(info.State.Messages+1)/2, "")
+	_, err = t.Wire.Purge(t.ctx, t.history.stream, info.State.FirstSeq+have-keep, "")
 	return err
 }
