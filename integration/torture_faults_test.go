@@ -119,11 +119,9 @@ func (r *torture) killWorker() {
 
 func (r *torture) killServer() {
 	n := r.anyServer()
-	killed := time.Now()
 	n.kill()
 	r.last(4 * time.Second)
 	n.again()
-	r.ledger.amend(func() { r.ledger.deaths = append(r.ledger.deaths, serverDeath{killed, time.Now()}) })
 }
 
 func (r *torture) cutServer() {

@@ -49,15 +49,11 @@ type lostRecord struct {
 	first, last uint64
 }
 
-// A serverDeath lasts from the kill until the server runs again.
-type serverDeath struct{ from, to time.Time }
-
 // A jobLedger accounts for the jobs of a torture run.
 type jobLedger struct {
 	mu       sync.Mutex
 	accepted []*ledgerJob
 	losses   []lostRecord
-	deaths   []serverDeath
 }
 
 // accept adds a job. Only amend may change it afterwards.
@@ -141,39 +137,29 @@ type jobCase struct {
 	dead       bool
 	losses     int  // how often the record of its end was destroyed while it was stored
 	outdone    bool // one of its rivals was delivered
-	doubled    bool // it entered its queue twice, because a server died as it fell due
 }
 
 func (l *jobLedger) caseOf(job *ledgerJob, deliveries []tappedDelivery) jobCase {
-	const moving = 2 * time.Second // how long before a death a job may have fallen due and still be on its way
 	c := jobCase{ledgerJob: job, deliveries: deliveries}
 	for _, loss := range l.losses {
 		if c.count(func(d tappedDelivery) bool { return d.queue == loss.queue && d.seq >= loss.first && d.seq <= loss.last }) > 0 {
 			c.losses++
 		}
 	}
-	c.doubled = c.count(func(d tappedDelivery) bool { return d.seq != deliveries[0].seq }) > 0 &&
-		slices.ContainsFunc(l.deaths, func(death serverDeath) bool {
-			return job.due.After(death.from.Add(-moving)) && job.due.Before(death.to)
-		})
 	return c
 }
 
 // verdicts says for each promise about a single job whether it is broken.
 func (c jobCase) verdicts() map[string]bool {
-	extraLives := c.losses
-	if c.doubled {
-		extraLives++
-	}
 	vanished := !c.optional && !c.outdone && !c.dead && c.successes == 0
 	acked := c.count(func(d tappedDelivery) bool { return slices.Contains(d.acks, api.StatusOK) })
 	return map[string]bool{
 		promiseKept:      vanished && c.cancellation == "",
 		promiseCounted:   vanished && c.cancellation != "",
 		promiseDead:      c.dead && c.kind != "bad",
-		promiseOnce:      c.successes > min(len(c.deliveries), 1+c.count(tappedDelivery.interrupted)+extraLives),
-		promiseAcked:     c.count(c.followedAfterAck) > extraLives,
-		promiseCancelled: c.cancelled && (c.dead || acked > 0) && extraLives == 0,
+		promiseOnce:      c.successes > min(len(c.deliveries), 1+c.count(tappedDelivery.interrupted)+c.losses),
+		promiseAcked:     c.count(c.followedAfterAck) > c.losses,
+		promiseCancelled: c.cancelled && (c.dead || acked > 0) && c.losses == 0,
 		promiseReplaced:  c.replacedInTime() && len(c.deliveries) > 0,
 		promiseNotEarly:  c.count(func(d tappedDelivery) bool { return d.seen.Before(c.due) || c.losses == 0 && c.wokenEarly(d) }) > 0,
 	}
@@ -249,8 +235,7 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 		"late from a frozen agent":   {deliveries: seen{acked(1, 2, 10), {seq: 1, round: 1, seen: at(20), revoked: true}}, successes: 2},
 		"again after a lost record":  {deliveries: seen{acked(50, 1, 10), acked(50, 1, 20)}, successes: 2},
 		"twice after a lost record":  {deliveries: seen{acked(50, 1, 10), acked(50, 1, 20), acked(50, 1, 30)}, successes: 3, want: []string{promiseAcked, promiseOnce}},
-		"doubled as a server died":   {job: ledgerJob{due: at(100)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2},
-		"doubled at another time":    {job: ledgerJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
+		"entered twice":              {job: ledgerJob{due: at(5)}, deliveries: seen{acked(1, 1, 110), acked(2, 1, 120)}, successes: 2, want: []string{promiseAcked, promiseOnce}},
 		"cancelled":                  {job: ledgerJob{optional: true, cancelled: true}},
 		"replaced by a late version": {job: ledgerJob{rivals: []string{"late"}}},
 		"lost beside a lost version": {job: ledgerJob{rivals: []string{"lost"}}, want: []string{promiseKept}},
@@ -262,7 +247,7 @@ func TestTheLedgerFindsEachKindOfViolation(t *testing.T) {
 		"before its snooze is over":  {deliveries: seen{{seq: 1, round: 1, wakes: at(11)}, acked(1, 2, 10)}, successes: 1, want: []string{promiseNotEarly}},
 		"just as its snooze is over": {deliveries: seen{{seq: 1, round: 1, wakes: at(10)}, acked(1, 2, 10)}, successes: 1},
 	} {
-		l := jobLedger{losses: []lostRecord{{"q", 40, 60}, {"other", 1, 2}}, deaths: []serverDeath{{at(99), at(103)}}}
+		l := jobLedger{losses: []lostRecord{{"q", 40, 60}, {"other", 1, 2}}}
 		c.job.id = "job"
 		l.accept(c.job)
 		found := l.audit(jobOutcomes{slices.Repeat([]string{"job"}, c.successes), map[string]bool{"job": c.dead}, map[string]seen{"job": c.deliveries, "late": {{}}}})

@@ -186,8 +186,8 @@ func TestAWaitingFloodIsNotListedAgain(t *testing.T) {
 
 // More messages than one page lists, or than the mover remembers, enter once, in turns and by time.
 func TestAFloodBeyondTheMoversWindow(t *testing.T) {
-	if os.Getenv("FAIRLEAD_SLOW") == "" {
-		t.Skip("set FAIRLEAD_SLOW=1")
+	if os.Getenv("FAIRLEAD_SLOW") == "" && os.Getenv("LONG_TESTS") == "" {
+		t.Skip("set LONG_TESTS=1")
 	}
 	const each = 52_000
 	r := newRig(t, nil)
