@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/finder"
 	"github.com/fairlead/fairlead/agent/internal/legacy"
 	"github.com/fairlead/fairlead/agent/internal/tracker"
 	"github.com/fairlead/fairlead/agent/leader"
@@ -98,7 +100,8 @@ func (l *later) suppressed(seq uint64) (r Receipt, after uint64, err error) {
 	var first queue.DelayedJob
 	if s != nil {
 		first, _ = l.c.Delays.Job(name, s)
-	} else if mark, err := (legacy.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.own.Token, l.job.ID); mark > seq || err != nil {
+	} else if mark, gone, err := (legacy.Marks{Delays: l.c.Delays}).Latest(ctx, name, l.own.Token, l.job.ID); mark > seq || err != nil {
+		l.job.Follows = gone
 		return r, mark, err
 	}
 	ruling, err := l.ask(leader.Delays{Suppressed: &leader.Suppressed{ID: delayed.Key(l.job.Line, l.job.ID), First: first.Handle}})
@@ -168,25 +171,33 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 	if _, err := c.wire.Info(ctx, c.names.DelayStream(q.Name), "", 0); err != nil {
 		return false, err
 	}
-	switch ruling, err := c.askRuling(ctx, q.Name, leader.Delays{}); {
-	case err != nil:
-		return false, err
-	case ruling == nil:
+	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Handle: handle})
+	if n == 0 && errors.Is(err, finder.ErrOldLeader) {
 		return c.canceller().Cancel(ctx, q, "*", handle, api.JobCancelled)
 	}
-	done, err := c.Jobs.CancelDelayed(ctx, q.Name, tracker.Selection{Handle: handle})
-	return done.Waiting > 0, err
+	return n > 0, err
 }
 
 // CancelAllDelayed cancels the delayed jobs with a request's key and id, up to its Max. The count holds also with an error. A job that
 // enters the queue meanwhile is left to a cancellation there.
 func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.CancelRequest) (int, error) {
-	switch ruling, err := c.askRuling(ctx, q.Name, leader.Delays{}); {
+	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max})
+	if !errors.Is(err, finder.ErrOldLeader) {
+		return n, err
+	}
+	r.Max = max(r.Max-n, 0) // it is not reached, or there would be no error
+	more, err := c.canceller().CancelAll(ctx, q, r)
+	return n + more, err
+}
+
+// cancelAtLeader asks for a ruling first, because an older leader would index the whole queue to answer the cancellation as a list.
+func (c *Client) cancelAtLeader(ctx context.Context, name string, which tracker.Selection) (int, error) {
+	switch ruling, err := c.askRuling(ctx, name, leader.Delays{}); {
 	case err != nil:
 		return 0, err
 	case ruling == nil:
-		return c.canceller().CancelAll(ctx, q, r)
+		return 0, finder.ErrOldLeader
 	}
-	done, err := c.Jobs.CancelDelayed(ctx, q.Name, tracker.Selection{Key: r.Key, ID: r.ID, Most: r.Max})
+	done, err := c.Jobs.CancelDelayed(ctx, name, which)
 	return done.Waiting, err
 }

@@ -64,7 +64,9 @@ type Op struct {
 	Past    Past      // Back
 	Usage   *Usage    // Use; Line is the tenant's key
 	Delayed *Delayed  // Delay; nil forgets the job
-	At      Instant   // Out, Back: when the message expires, if that is news. Plan: when it was published
+	// At is, for Plan, when that was published. For Out and Back it is when the message expires, if that is news. A message that only has
+	// its queue's TTL, which can change, has its stored time here, negated.
+	At Instant
 	// Plain is true when a message is known to have no id of its publisher's. It is not written: after a recovery every message
 	// may have one.
 	Plain bool

@@ -250,7 +250,7 @@ func appendAt(b []byte, op *Op) []byte {
 	if op.At == 0 {
 		return b
 	}
-	return appendNumber(b, "at", uint64(op.At))
+	return strconv.AppendInt(append(b, `,"at":`...), int64(op.At), 10)
 }
 
 func appendNumber(b []byte, name string, n uint64) []byte {

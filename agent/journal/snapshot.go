@@ -32,7 +32,6 @@ type snapshot struct {
 	Ledger   Ledger              `json:"ledger,omitzero"`
 	IDs      IDs                 `json:"ids,omitzero"`
 	Delayed  map[string]Delayed  `json:"delayed,omitempty"`
-	Unsure   Instant             `json:"unsure,omitempty"`
 }
 
 type outBody struct {
@@ -105,7 +104,7 @@ func Split(state []byte, size int) (parts [][]byte) {
 
 // smallFields returns the fields of a snapshot that are encoded at once.
 func (s *State) smallFields() *snapshot {
-	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Unsure: s.Unsure}
+	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}
@@ -204,7 +203,7 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Cleaning = Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs}
 	}
 	s.Ledger = j.Ledger
-	s.IDs, s.Unsure = j.IDs, j.Unsure
+	s.IDs = j.IDs
 	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
 	if j.Plans != nil {

@@ -24,7 +24,7 @@ type Running struct {
 	Plain    bool // see Op
 	Terms    Terms
 	Past     Past
-	Expires  Instant // 0: never, or unknown
+	Expires  Instant // see Op.At; 0: never, or unknown
 }
 
 // Token is the delivery that the message's token names.
@@ -45,7 +45,7 @@ type Returned struct {
 	Final   string // why it is given up; "" when it is not
 	Plain   bool   // see Op
 	Past    Past
-	Expires Instant // 0: never, or unknown
+	Expires Instant // see Op.At; 0: never, or unknown
 }
 
 // Mark names a message by its sequence and by when it was stored: a server that lost the end of a stream gives a sequence
@@ -101,8 +101,6 @@ type State struct {
 	Newest   map[string]Newest  // by tenant and id
 	Stale    map[uint64]bool    // unfinished messages that are not to be handed out again: a newer one of their id is there
 	Delayed  map[string]Delayed // by handle
-	// Unsure is until when an id may be free although no entry of Delayed says so, because there were too many. Only snapshots carry it.
-	Unsure Instant
 	// Cleaning is the last removal that was decided. It may not have been carried out when its leader stopped.
 	Cleaning Op
 	Ledger   Ledger

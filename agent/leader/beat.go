@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -39,7 +40,7 @@ func (m *Member) sendBeat() {
 	if !all {
 		b.Open = 0 // so that none is taken for lost
 	}
-	self := Peer{Features: abilities(), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
+	self := Peer{Features: journal.KnownFeatures(), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
 	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.failed) > keepBeats*m.o.Beat
 	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.beatAnswered, m.sendBeat)
 }

@@ -16,15 +16,8 @@ const (
 	requiredBeats = 5
 )
 
-// featureRulings is the ability to leave delayed jobs and their ids to the leader. No record names it: an agent without it skips those
-// operations, and can still lead.
-const featureRulings = "rulings"
-
-// abilities returns what this version says of itself in a beat.
-func abilities() []string { return append(journal.KnownFeatures(), featureRulings) }
-
 func understandsAll(p Peer) bool {
-	return !slices.ContainsFunc(abilities(), func(name string) bool { return !slices.Contains(p.Features, name) })
+	return !slices.ContainsFunc(journal.KnownFeatures(), func(name string) bool { return !slices.Contains(p.Features, name) })
 }
 
 // inheritFeatures goes on with the previous leader's features until a beat objects. A journal that nobody has led begins with all of

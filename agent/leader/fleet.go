@@ -10,7 +10,7 @@ import (
 
 // Peer is what a member says about its agent in each beat. Older agents say nothing, which reads as "may lead, and knows no feature".
 type Peer struct {
-	Features []string `json:"features,omitempty"` // that it understands: see abilities
+	Features []string `json:"features,omitempty"` // of the journal, that it understands
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
 	Willing  bool     `json:"willing,omitempty"`  // it would take the queue over now
 	Leads    int      `json:"leads,omitempty"`    // how many queues it leads
@@ -76,16 +76,6 @@ func (f *fleet) lacking(feature string) (n int) {
 func (f *fleet) lacks(boot, feature string) bool {
 	p := f.peers[boot]
 	return p != nil && !slices.Contains(p.Features, feature)
-}
-
-// outdated reports whether any member, also one that never leads, lacks a feature.
-func (f *fleet) outdated(feature string) bool {
-	for boot := range f.peers { // any of them
-		if f.lacks(boot, feature) {
-			return true
-		}
-	}
-	return false
 }
 
 // silentBeats is after how many missed beats a member no longer counts as part of the fleet.

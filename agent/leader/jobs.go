@@ -44,8 +44,6 @@ type Term struct {
 	// Commit writes the queue's decisions into the journal, and calls then when all so far are confirmed. If they end delayed jobs,
 	// it also waits briefly for their removal.
 	Commit func(then func())
-	// Mixed reports whether some agents may be too old to ask the leader about the ids of delayed jobs.
-	Mixed func() bool
 	// Progress returns that of a running job, or "".
 	Progress func(seq uint64) api.JSON
 }
@@ -59,8 +57,7 @@ func (l *leader) track() {
 		l.carryOut(then)
 		l.pump()
 	}
-	mixed := func() bool { return l.fleet.outdated(featureRulings) }
-	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Mixed: mixed, Progress: l.progressOf})
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Progress: l.progressOf})
 }
 
 // tracked returns the tracker, or a stand-in that keeps nothing.

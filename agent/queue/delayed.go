@@ -14,6 +14,8 @@ type DelayedJob struct {
 	Plan     string       `json:"plan,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
 	Replaces *Replacement `json:"replaces,omitempty"`
+	// Follows is from its publisher: the handle of the id's earlier job, which a mark calls withdrawn.
+	Follows string `json:"follows,omitempty"`
 }
 
 // Delayed returns the table of the delayed jobs, with its clock set. Its decisions are among the queue's [Effects].
@@ -27,7 +29,7 @@ func (q *Queue) Delayed(now time.Time) *delayed.Table {
 func (q *Queue) Publish(now time.Time, job *DelayedJob, after uint64) (claim ids.Claim) {
 	q.advance(now)
 	if job.Replaces == nil {
-		claim = q.ids.Claim(&job.Job)
+		claim = q.ids.Claim(&job.Job, job.Follows)
 	}
 	if !claim.Taken && q.namesPlan(job.Plan) {
 		q.setPlan(AddressOf(&q.def, job.Line).Key, journal.Named{Plan: job.Plan, Seq: max(after, q.Known()), At: journal.InstantOf(job.Published)})

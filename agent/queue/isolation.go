@@ -143,7 +143,7 @@ func (q *Queue) putOff(s *share, m *Message) bool {
 	}
 	a, b := q.accountOf(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
 	op := journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: m.ID == ""}
-	op.At = journal.InstantOf(m.Expires)
+	op.At = m.expiry()
 	op.Past.Isolation = max(b.Past.Isolation, q.isolationAfter(b.Attempt, b.Past))
 	// Where tenants are not told apart, nothing else keeps a whole backlog from being set aside.
 	if q.quarantines(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < returnedAhead) {

@@ -18,6 +18,7 @@ type Message struct {
 	Weight    fairshare.Weight // its own; 0: none, or none that can be used
 	Plan      string           // that it names for its tenant; "": none
 	Expires   time.Time        // not to be handed out from then on; the zero time is never
+	ByQueue   bool             // Expires follows from the queue's TTL, and changes with it
 	ID        string           // of its publisher's; "": none
 	Delayed   string           // the handle that it had while it was delayed; "": none
 	Published time.Time        // of one that was delayed; zero: unknown
@@ -33,6 +34,14 @@ type Message struct {
 
 // Mark identifies the message.
 func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.Stored} }
+
+// expiry returns when the message expires, as the journal keeps that; see [journal.Op.At].
+func (m *Message) expiry() journal.Instant {
+	if m.ByQueue {
+		return -journal.InstantOf(m.Stored)
+	}
+	return journal.InstantOf(m.Expires)
+}
 
 // DeclaredCost returns the message's cost, or the default of 1.
 func (m *Message) DeclaredCost() int64 {

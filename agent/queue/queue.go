@@ -129,6 +129,7 @@ func (q *Queue) Forget() {
 	q.waiting, q.intake = subjectCounts{bySubject: map[string]int{}}, intake{}
 	q.shares, q.tenants, q.full = map[shareKey]*share{}, map[string]*tenant{}, 0
 	q.fetched, q.missing, q.size = map[uint64]*Message{}, nil, 0
+	q.deadlines = jobs.Deadlines[*Message]{}
 	q.resetJobs()
 }
 

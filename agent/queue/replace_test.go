@@ -216,3 +216,21 @@ func TestTheIDOfADelayedJobFollowsIt(t *testing.T) {
 		t.Errorf("after the window: %+v", claim)
 	}
 }
+
+// An older leader cancels a delayed job without a word in the journal.
+func TestAMarkFreesAnID(t *testing.T) {
+	def := fair(1)
+	def.DedupWindow = time.Minute
+	s := newStream(t, def)
+	first, second := s.later(nil), s.later(nil)
+	s.q.Publish(s.now, first, 0)
+	second.Follows = first.Handle
+	if claim := s.q.Publish(s.now, second, 0); claim.Taken {
+		t.Errorf("behind the mark: %+v", claim)
+	}
+	third := s.later(nil)
+	third.Follows = first.Handle
+	if claim := s.q.Publish(s.now, third, 0); claim.Holder != second.Handle {
+		t.Errorf("behind the same mark again: %+v", claim)
+	}
+}

@@ -106,7 +106,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	q.remove(s, m)
 	q.decideOn(m, journal.Op{
 		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
-		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: journal.InstantOf(m.Expires),
+		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: m.expiry(),
 	})
 	if ticket != (fairshare.Ticket{}) {
 		q.jobs.Get(m.Seq).Ticket = ticket

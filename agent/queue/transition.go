@@ -97,10 +97,19 @@ func (q *Queue) resetJobs() {
 	q.loadJobs()
 }
 
-func (h host) GroupOf(subject string) *jobs.Group         { return &shareOfLine(h.lineOf(subject)).jobs }
-func (h host) Now() journal.Instant                       { return h.at }
-func (h host) FromWall(i journal.Instant) journal.Instant { return h.fromWall(i) }
-func (h host) Instant(t time.Time) journal.Instant        { return h.instant(t) }
+func (h host) GroupOf(subject string) *jobs.Group  { return &shareOfLine(h.lineOf(subject)).jobs }
+func (h host) Now() journal.Instant                { return h.at }
+func (h host) Instant(t time.Time) journal.Instant { return h.instant(t) }
+
+func (h host) Expiry(kept journal.Instant) journal.Instant {
+	switch {
+	case kept >= 0:
+		return h.fromWall(kept)
+	case h.def.TTL > 0:
+		return h.fromWall((-kept).Add(h.def.TTL))
+	}
+	return 0
+}
 
 func (h host) Moved(subject string, from, to jobs.State) {
 	if h.keyed {

@@ -53,11 +53,12 @@ func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) 
 	if !ok {
 		return nil // nothing can have this subject
 	}
-	stream := d.Names.DelayStream(q.Name)
+	stream, found := d.Names.DelayStream(q.Name), false
 	// In the order in which it passes them, and without a wildcard: the server would search all messages for each job of a flood.
 	for _, original.Due = range []bool{false, true} {
 		s, err := d.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(q.Name) + original.Subject()})
 		if s != nil {
+			found = true
 			_, err = d.Wire.Delete(ctx, stream, s.Seq)
 		}
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
@@ -65,7 +66,7 @@ func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) 
 		}
 	}
 	switch {
-	case r.Removed: // it was counted then
+	case r.Removed || !found && !r.Entering: // whoever removed it has counted it
 	case r.Why == journal.Expired:
 		d.Counters.Expired.Add(q.Name, strconv.Itoa(levelOf(q, original)))
 	case r.Why == journal.Cancelled || r.Why == journal.Replaced:

@@ -36,7 +36,7 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	}
 	w.warnOfKeyFrom(&def, q, s.Header)
 	if ttl := def.TTL; ttl > 0 && q.Expires.IsZero() {
-		q.Expires = s.Time.Add(ttl) // of a raw publisher, or from before the queue had a TTL
+		q.Expires, q.ByQueue = s.Time.Add(ttl), true // of a raw publisher, or from before the queue had a TTL
 	}
 	return q
 }

@@ -19,9 +19,6 @@ func (t *Table) Holder(key string) (handle string, d journal.Delayed) {
 	return handle, d
 }
 
-// Unsure reports whether a withdrawn job may have been forgotten while JetStream still suppresses its id.
-func (t *Table) Unsure() bool { return t.state.Unsure > t.owner.Now() }
-
 // holdsUntil returns until when a job that was published at a time can hold its id; 0 if that is over.
 func (t *Table) holdsUntil(published journal.Instant) journal.Instant {
 	now := t.owner.Now()

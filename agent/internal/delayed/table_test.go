@@ -113,10 +113,10 @@ func TestSpareEntriesAreBounded(t *testing.T) {
 		r.End(job, journal.Cancelled)
 		r.Removed(job.Handle)
 	}
-	if r.pass(time.Second); len(r.state.Delayed) != mostSpare || !r.Unsure() {
-		t.Errorf("%d entries; unsure of withdrawn ids: %t", len(r.state.Delayed), r.Unsure())
+	if r.pass(time.Second); len(r.state.Delayed) != mostSpare {
+		t.Errorf("%d entries", len(r.state.Delayed))
 	}
-	if r.pass(window); len(r.state.Delayed) != 0 || r.Unsure() {
-		t.Errorf("%d entries after the window; still unsure: %t", len(r.state.Delayed), r.Unsure())
+	if r.pass(window); len(r.state.Delayed) != 0 {
+		t.Errorf("%d entries after the window", len(r.state.Delayed))
 	}
 }

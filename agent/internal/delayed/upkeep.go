@@ -115,9 +115,6 @@ func (t *Table) review(handle string, at journal.Instant, crowded bool) {
 	case unseen && !crowded:
 		t.spare.Add(now.Add(doubtFor).Time(), handle)
 	default:
-		if d.Holds > now && t.Withdrawn(&d) {
-			t.state.Unsure = max(t.state.Unsure, d.Holds)
-		}
 		if d.Doubt && decided(&d) { // JetStream may have stored it again, and the mover may not have come to it
 			t.removals = append(t.removals, Removal{handle, d})
 		}

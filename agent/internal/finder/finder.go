@@ -169,11 +169,14 @@ func (f *Finder) Cancel(ctx context.Context, queue, id string, key *string) (api
 	return r.Cancelled, err
 }
 
-// CancelDelayed cancels delayed jobs. The count holds also with an error. The queue's leader must be one that gives rulings.
+// CancelDelayed cancels delayed jobs. The count holds also with an error, which is [ErrOldLeader] under a leader that gives no rulings.
 func (f *Finder) CancelDelayed(ctx context.Context, queue string, which tracker.Selection) (done api.Cancelled, err error) {
 	for q, most := (tracker.Query{Delayed: &which}), which.Most; ; {
 		r, err := f.ask(ctx, queue, q)
 		done.Waiting += r.Cancelled.Waiting
+		if err == nil && !r.Selected && (r.Next == nil || *r.Next != q.After) { // else it only asks to wait
+			return done, ErrOldLeader
+		}
 		if err != nil || r.Next == nil || most > 0 && done.Waiting >= most {
 			return done, err
 		}

@@ -63,26 +63,27 @@ func (r *Registry) ClaimOn(key, first string) Claim {
 	return takenBy(handle, &d)
 }
 
-// free reports whether the delayed holder of an id was withdrawn, or the version that replaced it. Without a holder, and without a
-// reason to doubt that, the job has run or goes on.
+// free reports whether the delayed holder of an id was withdrawn, or the version that replaced it. Without a holder, the job has run or
+// goes on: its publisher has looked for a mark.
 func (r *Registry) free(key, handle string, d *journal.Delayed) bool {
 	n := r.state.Newest[key]
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
 		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0
 	}
-	return r.delayed.Withdrawn(d) || handle == "" && r.delayed.Unsure()
+	return r.delayed.Withdrawn(d)
 }
 
 // Claim has a delayed job that JetStream has stored hold its id. If another one does, which JetStream has forgotten, the job ends.
+// gone is the handle of a job that a mark calls withdrawn, which an older agent may not have told the journal; "" is none.
 // It can be called any number of times.
-func (r *Registry) Claim(job *delayed.Job) Claim {
+func (r *Registry) Claim(job *delayed.Job, gone string) Claim {
 	key := delayed.Key(job.Line, job.ID)
 	handle, d := r.delayed.Holder(key)
 	switch own := r.delayed.Get(job.Handle); {
 	case own.Why == journal.Superfluous:
 	case own.Line != "" || job.ID == "":
 		return Claim{}
-	case handle == "" || r.free(key, handle, &d):
+	case handle == "" || handle == gone || r.free(key, handle, &d):
 		r.delayed.Hold(job)
 		return Claim{}
 	default:

@@ -21,8 +21,8 @@ type Owner interface {
 	Now() journal.Instant
 	// Instant converts a time to the owner's clock.
 	Instant(time.Time) journal.Instant
-	// FromWall converts a time of day to the owner's clock. 0 stays 0.
-	FromWall(journal.Instant) journal.Instant
+	// Expiry converts an expiry that the journal keeps to the owner's clock. 0 is never.
+	Expiry(journal.Instant) journal.Instant
 	// Moved is called when a job on a subject has entered the table, changed its state or left. It must not call the table.
 	Moved(subject string, from, to State)
 	// Loaded is called when a job has come into the table from the state, after [Table.Reset].
@@ -123,7 +123,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 			f.state = GivenUp
 			return f
 		}
-		f.expires = t.owner.FromWall(b.Expires)
+		f.expires = t.owner.Expiry(b.Expires)
 		f.due = f.expires
 		if f.since > now {
 			f.state, f.due = BackingOff, min(f.since, cmp.Or(f.expires, f.since))

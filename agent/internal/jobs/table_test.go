@@ -109,7 +109,7 @@ func (o *owner) Instant(t time.Time) journal.Instant { return journal.InstantOf(
 func (o *owner) Now() journal.Instant                { return *o.now }
 func (o *owner) Loaded(*Job)                         {}
 
-func (o *owner) FromWall(t journal.Instant) journal.Instant { return t }
+func (o *owner) Expiry(t journal.Instant) journal.Instant { return t }
 
 func (o *owner) Moved(_ string, from, to State) {
 	o.counts[from]--

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,14 +19,15 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Marks free the ids of withdrawn delayed jobs for agents that do not ask the leader about them.
+// Marks free the ids of withdrawn delayed jobs for agents that do not ask the leader about them, and when the leader has forgotten a job.
 //
-// JetStream suppresses an id for the dedup window, also when its message was deleted. So those agents leave a mark: an empty message
+// JetStream suppresses an id for the dedup window, also when its message was deleted. So a withdrawal leaves a mark: an empty message
 // on gone.<hash of tenant and id>. A publisher that is told "duplicate", and finds a mark newer than the first message, stores its
 // message under an id made of the mark's sequence. All publishers find the same mark, so they still suppress each other.
 type Marks struct{ *delays.Delays }
 
-const goneToken = "gone"
+// goneToken begins the subject of a mark, and goneID its id.
+const goneToken, goneID = "gone", "=gone:"
 
 func (d Marks) subject(queue, token, id string) string {
 	sum := sha256.Sum256([]byte(token + ":" + id))
@@ -42,7 +44,7 @@ func (d Marks) Release(q config.Queue, jobs []api.Job) {
 			continue
 		}
 		marks.Add(1)
-		mark := &nats.Msg{Subject: d.subject(q.Name, token, job.ID), Header: nats.Header{headers.MsgID: {"=gone:" + job.Delayed}}}
+		mark := &nats.Msg{Subject: d.subject(q.Name, token, job.ID), Header: nats.Header{headers.MsgID: {goneID + job.Delayed}}}
 		d.Write(q, mark, time.Now(), func(_ wire.PubAck, err error) {
 			if err != nil {
 				d.Warn("the id of a cancelled delayed job stays taken until the dedup window ends", "queue", q.Name, "error", err)
@@ -53,13 +55,13 @@ func (d Marks) Release(q config.Queue, jobs []api.Job) {
 	marks.Wait()
 }
 
-// Latest returns the sequence of an id's latest mark; 0 if it has none.
-func (d Marks) Latest(ctx context.Context, queue, token, id string) (uint64, error) {
+// Latest returns the sequence of an id's latest mark, and the handle of its job; 0 if it has none.
+func (d Marks) Latest(ctx context.Context, queue, token, id string) (seq uint64, handle string, err error) {
 	mark, err := d.Wire.Read(ctx, d.Names.DelayStream(queue), wire.Look{Last: d.subject(queue, token, id)})
 	if mark == nil {
-		return 0, err
+		return 0, "", err
 	}
-	return mark.Seq, nil
+	return mark.Seq, strings.TrimPrefix(mark.Header.Get(headers.MsgID), goneID), nil
 }
 
 // Forget removes the marks that were stored before a time.

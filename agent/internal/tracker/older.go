@@ -11,11 +11,11 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// This file serves agents that do not ask the leader about delayed jobs: see [legacy.Marks].
+// This file serves agents that do not ask the leader about delayed jobs: see [legacy.Marks]. A rollback can bring them back at any time.
 
-// markLater notes a job that was delayed and has ended, if older agents need a mark to publish its id again.
+// markLater notes a job that was delayed and has ended, if its id is free again.
 func (t *Tracker) markLater(job *api.Job) {
-	if journal.Withdraws(string(job.State)) && job.Delayed != "" && job.ID != "" && t.term.Mixed() {
+	if journal.Withdraws(string(job.State)) && job.Delayed != "" && job.ID != "" {
 		t.unmarked = append(t.unmarked, *job)
 	}
 }

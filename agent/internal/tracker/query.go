@@ -45,6 +45,8 @@ type Result struct {
 	Next      *Cursor       `json:"next,omitempty"`
 	Cancelled api.Cancelled `json:"cancelled,omitzero"`
 	Error     string        `json:"error,omitempty"`
+	// Selected answers Query.Delayed. An older leader takes that query for a list.
+	Selected bool `json:"selected,omitempty"`
 }
 
 // Found is a job in a result.

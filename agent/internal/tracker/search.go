@@ -72,7 +72,9 @@ func (s *search) run() Result {
 
 func (s *search) answer() (Result, error) {
 	if s.Delayed != nil {
-		return s.cancelSelected()
+		r, err := s.cancelSelected()
+		r.Selected = true
+		return r, err
 	}
 	switch p, err := s.page(); {
 	case err != nil:
