@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 )
 
@@ -29,8 +30,16 @@ var (
 // end with it: it ends when the message was revoked, and ErrRevoked is its cause.
 type Handler func(ctx context.Context, m *Message) error
 
+// Middleware wraps a Handler: it runs around each job, may change its context, and sees and may replace its result.
+type Middleware func(next Handler) Handler
+
 // An Option changes what Work does.
 type Option func(*worker)
+
+// Use puts middleware around the handler. The first is the outermost, also over several calls of Use.
+func Use(middleware ...Middleware) Option {
+	return func(w *worker) { w.middleware = append(w.middleware, middleware...) }
+}
 
 // Lease has the agent give each message back after d without a word from this worker. The worker extends leases by itself, so
 // d says how soon others get the work of one that hangs; one that dies gives its work back at once. Defaults to the capsule's.
@@ -72,6 +81,9 @@ func (c *Client) Work(ctx context.Context, capsule string, concurrency int, hand
 	w := newWorker(ctx, c, capsule, concurrency, handler)
 	for _, o := range options {
 		o(w)
+	}
+	for _, wrap := range slices.Backward(w.middleware) {
+		w.handler = wrap(w.handler)
 	}
 	return w.run(ctx)
 }

@@ -63,6 +63,7 @@ type worker struct {
 	capsule      string
 	concurrency  int
 	handler      Handler
+	middleware   []Middleware
 	lease        time.Duration // as asked for; 0 is the capsule's
 	left         int           // messages that it may still take
 	untilEmpty   bool

@@ -18,6 +18,8 @@
 //	{"hang":true}                  never return, whatever the handler is told
 //	{"cleanup_ms":200}             go on for so long after a revocation
 //	{"report":true}                set progress "half", the cost 1000, and as output the declared cost
+//	{"remember":true}              keep the key in the language's context; "end" has the key, what it found there, and what is there then
+//	{"around":true}                have two middlewares print the events "outer", "inner", "/inner" and "/outer"
 //	{"quiet":true}                 print nothing about this message
 //
 // It prints lines of JSON, each at once:

@@ -38,7 +38,7 @@ func goworker(args []string) error {
 			handled.Add(1)
 		}
 		return err
-	}, client.AbandonAfter(time.Second))
+	}, client.AbandonAfter(time.Second), client.Use(around("outer"), around("inner"), remember))
 	say(event{Event: "stopped", Handled: int(handled.Load())})
 	return err
 }
@@ -62,6 +62,37 @@ type order struct {
 	Quiet     bool
 	Hang      bool
 	Report    bool
+	Remember  bool
+	Around    bool
+}
+
+func orderOf(m *client.Message) (o order) {
+	_ = json.Unmarshal(m.Data, &o) // other payloads ask for nothing
+	return o
+}
+
+func around(name string) client.Middleware {
+	return func(next client.Handler) client.Handler {
+		return func(ctx context.Context, m *client.Message) error {
+			if orderOf(m).Around {
+				say(event{Event: name})
+				defer say(event{Event: "/" + name})
+			}
+			return next(ctx, m)
+		}
+	}
+}
+
+type memory struct{}
+
+func remember(next client.Handler) client.Handler {
+	return func(ctx context.Context, m *client.Message) error {
+		if orderOf(m).Remember {
+			found, _ := ctx.Value(memory{}).(event)
+			ctx = context.WithValue(ctx, memory{}, event{Inherited: found.Remembered, Remembered: m.Key})
+		}
+		return next(ctx, m)
+	}
 }
 
 var oddities = []func() error{
@@ -86,8 +117,7 @@ func (o order) prelude(m *client.Message) error {
 }
 
 func handle(ctx context.Context, m *client.Message) error {
-	var job order
-	_ = json.Unmarshal(m.Data, &job) // other payloads ask for nothing
+	job := orderOf(m)
 	level, err := strconv.Atoi(m.Priority)
 	if err != nil {
 		return err
@@ -120,7 +150,9 @@ func handle(ctx context.Context, m *client.Message) error {
 		return client.RetryAfter(time.Duration(job.AfterMS)*time.Millisecond, errors.New("later"))
 	}
 	if !job.Quiet {
-		say(event{Event: "end", Seq: m.Seq, Revoked: revoked})
+		end, _ := ctx.Value(memory{}).(event)
+		end.Event, end.Seq, end.Key, end.Revoked = "end", m.Seq, m.Key, revoked
+		say(end)
 	}
 	return nil
 }

@@ -78,10 +78,8 @@ func (p program) missing() error {
 // check skips a client whose language is not on this machine. Where it counts, that is a failure.
 func (p program) check(t *testing.T) {
 	t.Helper()
-	if err := p.missing(); err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
+	if err := p.missing(); err != nil {
+		unavailable(t, err)
 	}
 }
 

@@ -46,6 +46,8 @@ type event struct {
 	Data        []byte            `json:"data_base64,omitempty"`
 	Revoked     bool              `json:"revoked,omitempty"`
 	Handled     int               `json:"handled,omitempty"`
+	Inherited   string            `json:"inherited,omitempty"`
+	Remembered  string            `json:"remembered,omitempty"`
 }
 
 // A worker is a program that works.

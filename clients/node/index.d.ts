@@ -58,7 +58,12 @@ export interface Context {
  */
 export type Handler = (message: Message, context: Context) => unknown;
 
+/** Runs around each job. `next` runs the rest, and rejects with what the handler threw; what the middleware throws counts as the handler's. */
+export type Middleware = (message: Message, next: () => Promise<unknown>, context: Context) => unknown;
+
 export interface WorkOptions {
+  /** Runs around each job, the first outermost. */
+  middleware?: Middleware[];
   /** How many messages are handled at once, 1 to 10000. Default: 10. The capsule's own `concurrency` counts, too. */
   concurrency?: number;
   /**

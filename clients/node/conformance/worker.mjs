@@ -1,10 +1,12 @@
 // The client as clients/conformance tries it: worker.mjs work CAPSULE CONCURRENCY, or publish QUEUE.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cancel, job, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
+const tenant = new AsyncLocalStorage();
 
 const raise = (value) => { throw value; };
 const oddities = [
@@ -27,9 +29,17 @@ function order(data) {
   }
 }
 
+const around = (name) => async (message, next) => {
+  if (!order(message.data).around) return next();
+  say({ event: name });
+  return next().finally(() => say({ event: `/${name}` }));
+};
+
 async function handle(message, { signal }) {
   const { seq, attempt, key, priority, queue, id, fence, headers, contentType, data } = message;
-  const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report } = order(data);
+  const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report, remember } = order(data);
+  const inherited = tenant.getStore();
+  if (remember) tenant.enterWith(key);
   if (!quiet) {
     say({ event: 'start', seq, attempt, key, priority, queue, id, fence, headers, content_type: contentType, data_base64: data.toString('base64') });
   }
@@ -46,12 +56,12 @@ async function handle(message, { signal }) {
   if (fail === 'later') throw new RetryAfter(after);
   if (fail === 'error' || (fail === 'once' && attempt === 1)) throw new Error('as asked');
   handled++;
-  if (!quiet) say({ event: 'end', seq, revoked: signal.aborted || undefined });
+  if (!quiet) say({ event: 'end', seq, revoked: signal.aborted, key, inherited, remembered: tenant.getStore() });
 }
 
 const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
-  await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000 });
+  await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] });
   say({ event: 'stopped', handled });
 } else if (command === 'follow') {
   const [first, second] = [{ id: 'first', key: 'a&b' }, { id: 'second', key: 'a&b' }];

@@ -1,7 +1,7 @@
 'use strict';
 // The half of a worker that runs in the program's thread: it calls the handler. The other half, which talks to the agent, is in
 // worker.js. They call each other's methods by posting [name, ...arguments] to a port.
-const { types } = require('node:util');
+const { AsyncResource } = require('node:async_hooks');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Message, encode } = require('./message.js');
@@ -15,7 +15,7 @@ const STALE_SHARE = 0.1;
 /** @typedef {import('../index.js').Handler} Handler */
 /** @typedef {import('./verdict.js').Verdict} Verdict */
 /** @typedef {{ code: string, message: string, status?: number, reason?: string }} Problem */
-/** @typedef {{ token: string, message: Message, revoked: AbortController, received: number, canSnooze: boolean }} Task */
+/** @typedef {{ token: string, message: Message, revoked: AbortController, scope: AsyncResource, received: number, canSnooze: boolean }} Task */
 
 class Runner {
   /** @type {Map<string, Task>} from delivery until the handler has ended */
@@ -28,6 +28,8 @@ class Runner {
   #stopped = false;
   /** @type {(problem?: Problem) => void} */
   #finish = () => {};
+  /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
+  #home = new AsyncResource('fairlead.Worker');
   #port;
   #handler;
   #onError;
@@ -67,7 +69,8 @@ class Runner {
     for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
       if (!delivery.token) continue;
       const message = new Message(delivery, data, onProgress);
-      const task = { token: delivery.token, message, revoked: new AbortController(), received, canSnooze: 'snoozes' in delivery };
+      const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
+      const task = { token: delivery.token, message, revoked: new AbortController(), scope, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
       this.#unstarted.push(task);
     }
@@ -77,7 +80,7 @@ class Runner {
   /** @type {(token: string, code: string) => void} */
   revoke(token, code) {
     const task = this.#tasks.get(token);
-    task?.revoked.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`));
+    task?.scope.runInAsyncScope(() => task.revoked.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`)));
   }
 
   /** Answers after the next turn, in which revoked jobs that never started are settled. */
@@ -112,7 +115,8 @@ class Runner {
     const end = performance.now() + SLICE;
     do {
       this.#started++;
-      this.#handle(/** @type {Task} */ (this.#unstarted.shift()));
+      const task = /** @type {Task} */ (this.#unstarted.shift());
+      task.scope.runInAsyncScope(() => this.#handle(task));
       await undefined; // a handler that is done already is settled before the next one can block
     } while (this.#unstarted.length > 0 && performance.now() < end);
     setImmediate(() => this.#turn());
@@ -125,7 +129,6 @@ class Runner {
     const skipped = this.#skipped(task);
     if (skipped) return this.#end(task, skipped);
     try {
-      if (types.isGeneratorFunction(/** @type {unknown} */ (handler))) throw new TypeError('the handler is a generator, so its body never runs');
       await handler(message, { signal });
       return this.#end(task, { result: 'ack', output: encode('output', message.output) });
     } catch (problem) {

@@ -2,6 +2,7 @@
 const { setMaxListeners } = require('node:events');
 const { MessageChannel } = require('node:worker_threads');
 const { connect } = require('./helper.js');
+const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
 const { duration, pathOf } = require('./socket.js');
 const { milliseconds, refuseOptions } = require('./values.js');
@@ -11,12 +12,13 @@ const SIGNALS = ['SIGTERM', 'SIGINT'];
 const ECHO = 500;
 const heeding = new Set(); // workers that stop at these signals
 
-async function work(capsule, handler, { signal, onError, ...options } = {}) {
+async function work(capsule, handler, { signal, onError, middleware = [], ...options } = {}) {
   if (typeof handler !== 'function') throw new TypeError('work needs a function that handles a message');
   const settings = checked(capsule, options);
+  const wrapped = around(middleware, handler);
   if (signal?.aborted) return;
   const { port1, port2 } = new MessageChannel();
-  const worker = new Runner(port1, handler, onError);
+  const worker = new Runner(port1, wrapped, onError);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it

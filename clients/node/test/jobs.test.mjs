@@ -47,6 +47,16 @@ test('a bad line of a batch fails alone', async () => {
   assert.deepEqual(agent.waiting.map(({ priority }) => priority), [0]);
 });
 
+test('a middleware that does not await next() cannot ack a failed job', async () => {
+  const published = await publish('q', '');
+  const middleware = [(_, next) => { next(); }];
+  await agent.work('q', () => Promise.reject(new Error('late')), { middleware, onError: () => {} });
+  assert.equal((await job('q', published)).state, 'dead');
+  const forgiven = await publish('q', '');
+  await agent.work('q', () => Promise.reject(new Error('late')), { middleware: [async (_, next) => { try { await next(); } catch { /* done */ } }] });
+  assert.equal((await job('q', forgiven)).state, 'done');
+});
+
 test('a handler that returns at its time limit has failed', async () => {
   const published = await publish('q', '', { timeout: 20 });
   await agent.work('q', (_, { signal }) => once(signal, 'abort'));

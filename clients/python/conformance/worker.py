@@ -6,7 +6,9 @@ import json
 import sys
 import time
 from base64 import b64decode, b64encode
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from functools import partial
 from itertools import count
 from pathlib import Path
 from threading import Lock
@@ -18,6 +20,7 @@ from fairlead_client import FairleadError, Reject, RetryAfter, Snooze, Worker, p
 
 handled = count()  # one step, whichever thread takes it
 printing = Lock()
+tenant = ContextVar("tenant", default="")
 
 
 class Unprintable(Exception):
@@ -34,13 +37,32 @@ def say(**line):
         sys.stdout.flush()
 
 
-def begin(message):
+def order_of(message):
     """Return what the payload asks for."""
     try:
         order = json.loads(message.data)
     except ValueError:
         order = {}
-    order = order if isinstance(order, dict) else {}
+    return order if isinstance(order, dict) else {}
+
+
+@contextmanager
+def around(name, message):
+    loud = order_of(message).get("around")
+    if loud:
+        say(event=name)
+    try:
+        yield
+    finally:
+        if loud:
+            say(event=f"/{name}")
+
+
+def begin(message):
+    order = order_of(message)
+    if order.get("remember"):
+        order["inherited"] = tenant.get()
+        tenant.set(message.key)
     if not order.get("quiet"):
         fields = ("seq", "attempt", "key", "priority", "queue", "id", "fence", "headers", "content_type")
         say(event="start", data_base64=b64encode(message.data).decode(), **{name: getattr(message, name) for name in fields})
@@ -65,7 +87,8 @@ def end(message, order):
         raise RuntimeError("as asked")
     next(handled)
     if not order.get("quiet"):
-        say(event="end", seq=message.seq, **({"revoked": True} if message.revoked.is_set() else {}))
+        context = {"key": message.key, "inherited": order.get("inherited"), "remembered": tenant.get()}
+        say(event="end", seq=message.seq, revoked=message.revoked.is_set(), **context)
 
 
 def handle(message):
@@ -119,5 +142,6 @@ if __name__ == "__main__":
         asyncio.run(follow(name))
     else:
         handler = handle_async if command == "work-async" else handle
-        run(Worker(name, handler, concurrency=int(rest[0]), processes=command == "work-pool", abandon_after=1))
+        middleware = [partial(around, "outer"), partial(around, "inner")]
+        run(Worker(name, handler, concurrency=int(rest[0]), processes=command == "work-pool", abandon_after=1, middleware=middleware))
         say(event="stopped", handled=next(handled))

@@ -33,8 +33,9 @@ def publish_batch(queue: str, messages: Iterable[Mapping[str, Any]], *, socket: 
     while len(results) < len(lines):
         end = min(len(results) + LINES_PER_REQUEST, len(lines))
         try:
-            for answer in shared(socket).lines(f"{queue_path(queue)}/batch", b"".join(lines[len(results) : end])):
-                results.append(_result(answer))
+            with shared(socket).borrow() as connection:
+                for answer in connection.lines(f"{queue_path(queue)}/batch", b"".join(lines[len(results) : end])):
+                    results.append(_result(answer))
             if len(results) < end:
                 raise FairleadError("outcome_unknown", "the agent's answer ended early")
         except FairleadError as error:

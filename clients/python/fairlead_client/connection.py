@@ -13,7 +13,8 @@ import select
 import socket
 import threading
 import weakref
-from typing import Any, BinaryIO, Dict, Iterator, Mapping, Optional, Tuple
+from contextlib import contextmanager
+from typing import Any, BinaryIO, Dict, Iterator, List, Mapping, Optional, Tuple
 from urllib.parse import quote
 
 from .discovery import DEFAULT_SOCKET as DEFAULT_SOCKET
@@ -24,6 +25,9 @@ CONTROL = re.compile("[\0-\x1f\x7f]")
 
 PATIENCE = 60.0
 """Seconds until an agent that says nothing counts as gone. It pings every 15 s, and answers each call within 30 s."""
+
+MAX_CALLS = 64
+"""Short calls of a process that are under way at once. More wait for their turn: an agent takes 1,024 connections from all its apps."""
 
 
 def socket_path(address: Optional[str] = None) -> str:
@@ -45,7 +49,7 @@ def configured(address: Optional[str]) -> str:
 
 
 class Connection:
-    """A keep-alive connection, for one thread at a time. It opens itself, also again when it was closed or broke.
+    """A keep-alive connection, for one call at a time. It opens itself, also again when it was closed or broke.
 
     Its methods raise FairleadError: what the agent has against a call, ``no_agent`` when there is none, and
     ``outcome_unknown`` when the whole answer did not come.
@@ -200,20 +204,54 @@ def refusal(status: int, body: bytes) -> FairleadError:
         return FairleadError("bad_answer", f"{status} {body[:200]!r}", status=status)
 
 
-class _Own(threading.local):
-    """The connections of a thread, by process: a forked one must not share those of its parent."""
+class Pool:
+    """The connections of this process to one agent. A call owns its connection until it has read the answer."""
 
-    def __init__(self) -> None:
-        self.connections: Dict[Tuple[int, str], Connection] = {}
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self._turns = threading.Semaphore(MAX_CALLS)
+        self._idle: List[Connection] = []
+
+    @contextmanager
+    def borrow(self) -> Iterator[Connection]:
+        """Lend a connection for a short call, once fewer than ``MAX_CALLS`` are under way."""
+        with self._turns, self.borrow_for_long() as connection:
+            yield connection
+
+    @contextmanager
+    def borrow_for_long(self) -> Iterator[Connection]:
+        """Lend a connection at once, for a call that others must not queue behind."""
+        try:
+            connection = self._idle.pop()
+        except IndexError:
+            connection = Connection(self.path)
+        try:
+            yield connection
+        except BaseException as raised:
+            if not isinstance(raised, FairleadError):  # such as a greenlet's timeout: the answer may still come
+                connection.close()
+            raise
+        finally:
+            if len(self._idle) < MAX_CALLS:
+                self._idle.append(connection)
+
+    def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
+        """Send a request, and return the body of the answer."""
+        with self.borrow() as connection:
+            return connection.call(method, path, body, headers)
 
 
-_own = _Own()
-atexit.register(_own.connections.clear)  # closes them
+_pools: Dict[Tuple[object, ...], Pool] = {}
+atexit.register(_pools.clear)  # closes their connections
 
 
-def shared(address: Optional[str]) -> Connection:
-    """Return this thread's connection to an agent."""
-    place = os.getpid(), configured(address)
-    if place not in _own.connections:
-        _own.connections[place] = Connection(place[1])
-    return _own.connections[place]
+def shared(address: Optional[str]) -> Pool:
+    """Return the pool for an agent.
+
+    A forked process gets a new one. So does a process that gevent or eventlet has patched since, and each of its real threads: their
+    sockets and locks belong to one thread's event loop.
+    """
+    path = configured(address)
+    green = socket.socket.__module__ != "socket"
+    place = os.getpid(), path, threading.get_native_id() if green else None
+    return _pools.get(place) or _pools.setdefault(place, Pool(path))

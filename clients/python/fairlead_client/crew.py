@@ -10,6 +10,7 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
@@ -80,13 +81,18 @@ def skipped(message: Message, received: float) -> Optional[Settlement]:
     return None
 
 
+def checked(handler: Callable[[Any], Any], message: Message) -> None:
+    """Call a plain function, and raise if that has not run its body."""
+    if inspect.isawaitable(handler(message)):
+        raise TypeError("the handler returned something to await, and nobody does: make it an async def")
+    if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+        raise TypeError("the handler is a generator, so its body never runs: remove the yield")
+
+
 def call(handler: Callable[[Any], Any], message: Message) -> Settlement:
-    """Run a plain function, and return its settlement whatever it does."""
+    """Run a plain function in an empty context, and return its settlement whatever it does."""
     try:
-        if inspect.isawaitable(handler(message)):
-            raise TypeError("the handler returned something to await, and nobody does: make it an async def")
-        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
-            raise TypeError("the handler is a generator, so its body never runs: remove the yield")
+        Context().run(handler, message)
     except BaseException as raised:
         return settlement(message, raised)
     return settlement(message, None)
@@ -156,7 +162,7 @@ class Tasks(Crew):
 
     def _begin(self, messages: List[Message], received: float) -> None:
         for message in messages:
-            task = self._tasks[message.token] = self._loop.create_task(self._work(message, received))
+            task = self._tasks[message.token] = Context().run(self._loop.create_task, self._work(message, received))
             task.add_done_callback(partial(self._done, message))
 
     def _done(self, message: Message, _: object) -> None:

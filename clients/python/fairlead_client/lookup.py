@@ -97,7 +97,8 @@ def wait(
     waiting = Waiting(job(queue, seq, id=id, key=key, socket=socket), timeout)
     while not waiting.over():
         try:
-            waiting.answered(shared(socket).call("GET", waiting.request()))
+            with shared(socket).borrow_for_long() as connection:
+                waiting.answered(connection.call("GET", waiting.request()))
         except FairleadError as error:
             waiting.failed(error)
         time.sleep(waiting.pause())

@@ -9,16 +9,17 @@ import signal
 import threading
 import time
 from contextlib import contextmanager
-from functools import update_wrapper
-from typing import Any, Awaitable, Callable, Iterator, List, Optional, Union
+from functools import partial, update_wrapper
+from typing import Any, Awaitable, Callable, Iterator, List, Optional, Sequence, Union
 
 from . import engine
 from .connection import configured
-from .crew import Crew, Tasks, Threads
+from .crew import Crew, Tasks, Threads, checked
 from .driver import Driver
 from .errors import Duration, seconds
 from .held import Settings
 from .messages import AsyncMessage, Message
+from .middleware import Middleware, around, around_async
 from .pool import Processes
 
 ECHO = 0.5
@@ -42,6 +43,8 @@ class Worker:
 
     ``processes=True`` runs a plain function in forked processes, for CPU-bound work. A handler that still runs ``abandon_after``
     past its job's time limit is abandoned. Leases are extended by a helper process; with ``helper=False``, by threads of this one.
+
+    Each of ``middleware`` takes the message and returns a context manager, which is entered around the handler, the first outermost.
     """
 
     def __init__(
@@ -55,6 +58,7 @@ class Worker:
         processes: bool = False,
         abandon_after: Duration = 5,
         helper: bool = True,
+        middleware: Sequence[Middleware] = (),
     ) -> None:
         if concurrency < 1:
             raise ValueError(f"concurrency {concurrency}: use 1 or more")
@@ -68,6 +72,7 @@ class Worker:
         self.processes = processes
         self.abandon_after = seconds(abandon_after)
         self.helper = helper
+        self.middleware = list(middleware)
         if not self.abandon_after >= 0:
             raise ValueError(f"abandon_after {abandon_after!r}: use 0 seconds or more")
         if processes and self.is_async:
@@ -82,10 +87,11 @@ class Worker:
 
     def _crew(self) -> Crew:
         if self.is_async:
-            return Tasks(self.handler)
+            return Tasks(around_async(self.middleware, self.handler))
+        handler = around(self.middleware, partial(checked, self.handler))
         if self.processes:
-            return Processes(self.handler, self.concurrency, KILL_SHARE * self.abandon_after)
-        return Threads(self.handler, self.concurrency)
+            return Processes(handler, self.concurrency, KILL_SHARE * self.abandon_after)
+        return Threads(handler, self.concurrency)
 
     def _driver(self, stop: threading.Event) -> Driver:
         path = configured(self.socket)
@@ -102,6 +108,7 @@ def work(
     processes: bool = False,
     abandon_after: Duration = 5,
     helper: bool = True,
+    middleware: Sequence[Middleware] = (),
 ) -> Callable[[Handler], Worker]:
     """Make the decorated function a :class:`Worker`. In the script that is run, it starts to work here and now.
 
@@ -111,8 +118,9 @@ def work(
 
     def decorate(handler: Handler) -> Worker:
         worker = Worker(
-            capsule, handler, concurrency=concurrency, lease=lease, socket=socket, processes=processes, abandon_after=abandon_after, helper=helper
-        )
+            capsule, handler, concurrency=concurrency, lease=lease, socket=socket, processes=processes, abandon_after=abandon_after,
+            helper=helper, middleware=middleware,
+        )  # fmt: skip
         if handler.__module__ == "__main__" and not _terminated:
             run(worker)
         return worker

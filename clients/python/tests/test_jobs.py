@@ -5,6 +5,7 @@ import os
 import tempfile
 import threading
 import unittest
+from contextlib import asynccontextmanager
 from unittest import mock
 from uuid import UUID
 
@@ -72,6 +73,22 @@ class TestJobs(Case):
             return job
 
         self.assertEqual(asyncio.run(main()).output, "ok")
+
+    def test_middleware_of_the_wrong_kind_says_so(self):
+        @asynccontextmanager
+        async def timed(message):
+            yield
+            message.output = "timed"
+
+        async def handle(message): ...
+
+        fl.publish("q")
+        self.agent.work(fl.Worker("q", handle, middleware=[timed]))
+        self.assertEqual(fl.job("q", 1).output, "timed")
+        fl.publish("q")
+        with self.assertLogs("fairlead_client", "ERROR"):
+            self.agent.work(fl.Worker("q", id, middleware=[timed]))
+        self.assertIn("make the handler an async def", fl.job("q", 2).attempts[0].error)
 
     def test_values_as_people_write_them(self):
         published = fl.publish("q", "x", key=0, id=UUID(int=1), priority=2.0, replace=None, delay="1d", headers={"N": 1, "None": None})

@@ -1,0 +1,172 @@
+package conformance
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+// These tests run the clients inside the programs that people run them in. .ci/hosts installs those.
+
+// unavailable skips a test that lacks a tool. CI must have everything, so there it fails.
+func unavailable(t *testing.T, why any) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatal(why)
+	}
+	t.Skip(why)
+}
+
+// pythonWith returns an interpreter that has these modules. The system's packages are not for every python3.
+func pythonWith(t *testing.T, modules string) string {
+	t.Helper()
+	for _, python := range []string{"python3", "/usr/bin/python3"} {
+		if exec.Command(python, "-c", "import "+modules).Run() == nil {
+			return python
+		}
+	}
+	unavailable(t, "no Python has "+modules+": run .ci/hosts")
+	return ""
+}
+
+// host runs a program with the Python client and a way to the agent, until the test ends or stop is called.
+func (a *agent) host(t *testing.T, cmd *exec.Cmd, stopSignal syscall.Signal) (stop func()) {
+	t.Helper()
+	var said output
+	cmd.Env = append(environ(a.socket), "PYTHONPATH=../python:testdata", "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &said, &said, patience
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	stop = sync.OnceFunc(func() {
+		_ = cmd.Process.Signal(stopSignal)
+		_ = cmd.Wait()
+	})
+	t.Cleanup(func() {
+		stop()
+		if t.Failed() {
+			t.Logf("%s said:\n%.4000s", cmd, said.String())
+		}
+	})
+	return stop
+}
+
+// ended waits for the end of a job.
+func (a *agent) ended(t *testing.T, queue string, seq uint64) (job *api.Job) {
+	t.Helper()
+	await(t, fmt.Sprintf("job %d of %s ends", seq, queue), func() bool {
+		var err error
+		job, err = a.app.Job(t.Context(), queue, client.JobRef{Seq: seq})
+		return err == nil && job.State.Ended()
+	})
+	return job
+}
+
+// result publishes a job, and waits for its end.
+func (a *agent) result(t *testing.T, queue, payload string) *api.Job {
+	t.Helper()
+	published, err := a.app.Publish(t.Context(), queue, client.Message{Data: []byte(payload)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a.ended(t, queue, published.Seq)
+}
+
+// With --preload the client is imported before gevent patches threading, so all greenlets are one thread to it.
+func TestEachCallerUnderGeventGetsItsOwnOutput(t *testing.T) {
+	t.Parallel()
+	python := pythonWith(t, "gunicorn, gevent")
+	a := newAgent(t, "", map[string][2]string{"web": {", fair_share: true, history: 1h"}})
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := listener.File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	gunicorn := exec.Command(python, "-m", "gunicorn", "-k", "gevent", "--preload", "--backlog", "512", "--bind", "fd://3", "web:app")
+	gunicorn.ExtraFiles = []*os.File{file}
+	a.host(t, gunicorn, syscall.SIGINT)
+	_, _ = file.Close(), listener.Close()
+
+	const callers = 200
+	var all sync.WaitGroup
+	defer all.Wait()
+	for i := range callers {
+		all.Go(func() {
+			answer, err := (&http.Client{Timeout: 2 * patience}).Get(fmt.Sprintf("http://%s/t%d", listener.Addr(), i))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer answer.Body.Close()
+			if got, _ := io.ReadAll(answer.Body); string(got) != fmt.Sprintf(`["t%d", "for t%[1]d"]`, i) {
+				t.Errorf("tenant t%d got %.60q", i, got)
+			}
+		})
+	}
+	a.holds(t, "web", callers) // so all of them wait at once
+	a.serve(t, "web", callers, func(m *client.Message) any { return "for " + m.Key })
+}
+
+// postgres returns the folder of a new server's socket, and a function that starts the server.
+func postgres(t *testing.T, a *agent) (dir string, start func() (stop func())) {
+	t.Helper()
+	initdb, err := exec.LookPath("initdb")
+	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
+		initdb = found[0]
+	} else if err != nil {
+		unavailable(t, "PostgreSQL is missing: run .ci/hosts")
+	}
+	if dir, err = os.MkdirTemp("", "pg"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	var user syscall.SysProcAttr
+	if os.Geteuid() == 0 { // PostgreSQL refuses root
+		const nobody = 65534
+		user.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
+		if err := os.Chown(dir, nobody, nobody); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tool := func(name string, args ...string) *exec.Cmd {
+		cmd := exec.Command(filepath.Join(filepath.Dir(initdb), name), args...)
+		cmd.Dir, cmd.SysProcAttr = dir, &user
+		return cmd
+	}
+	if out, err := tool("initdb", "-D", "data", "-U", "app", "-A", "trust", "--no-sync", "--no-locale", "-E", "UTF8").CombinedOutput(); err != nil {
+		t.Fatalf("initdb: %v\n%s", err, out)
+	}
+	return dir, func() func() {
+		stop := a.host(t, tool("postgres", "-D", "data", "-k", dir, "-h", "", "-F"), syscall.SIGINT)
+		await(t, "PostgreSQL is ready", func() bool { return tool("pg_isready", "-h", dir, "-U", "app", "-d", "postgres").Run() == nil })
+		return stop
+	}
+}
+
+func TestADjangoWorkerOutlivesARestartOfItsDatabase(t *testing.T) {
+	t.Parallel()
+	python := pythonWith(t, "django, psycopg2")
+	a := newAgent(t, "", map[string][2]string{"orm": {", history: 1h" + oneAttempt}})
+	dir, start := postgres(t, a)
+	a.host(t, exec.Command(python, "testdata/orm.py", dir), syscall.SIGTERM)
+	for round := range 2 {
+		stop := start()
+		if job := a.result(t, "orm", quick); string(job.Output) != "17" {
+			t.Errorf("after %d restarts: %+v", round, job)
+		}
+		stop()
+	}
+}
