@@ -21,7 +21,7 @@
 //
 // # Guarantees
 //
-//   - Without a session, nothing that is asked here changes anything or shows a payload, an output or a job's progress.
+//   - Without a session, nothing that is asked here changes anything or shows a payload, an output, a job's progress or its errors.
 //   - The page loads nothing from elsewhere and runs no code but its own: its Content-Security-Policy says so to the browser.
 //   - Keys, reasons and whatever else comes from messages and files reaches the page as text, never as HTML.
 //   - All who look are shown the same overviews. While nobody looks, none is taken.
@@ -30,7 +30,7 @@
 //
 // # Non-guarantees
 //
-//   - There is no TLS and no sign-in: whoever reaches the address sees tenants' keys, job ids, what apps said of failed messages, and
+//   - There is no TLS and no sign-in: whoever reaches the address sees tenants' keys, job ids, and
 //     how much work there is. It is loopback unless the file says otherwise.
 //   - Browsers send a cookie to all ports of a host. Another server on the same host name that the operator visits could take the session over.
 package dashboard

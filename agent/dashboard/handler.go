@@ -67,6 +67,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		if h.mayAct(r) {
 			header.Set(mayActHeader, "yes")
+		} else {
+			o = withoutAppData(o)
 		}
 		writeJSON(w, o)
 		return

@@ -57,8 +57,8 @@ func (h *handler) tenant(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, row)
 }
 
-// jobs answers /jobs?queue= with seq, or with any of id, key, state and after. Output and progress are the app's data, like a payload:
-// only a browser with a session gets them, and only for one job at a time.
+// jobs answers /jobs?queue= with seq, or with any of id, key, state and after. Errors, output and progress are the app's data, like a
+// payload: only a browser with a session gets them, and the last two only for one job at a time.
 func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTime)
 	defer cancel()
@@ -72,9 +72,13 @@ func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 	if query.Has("seq") && len(list.Jobs) == 1 {
 		page.LetterGone = h.letterGone(ctx, query.Get("queue"), &list.Jobs[0])
 	}
-	if !h.mayAct(r) || !query.Has("seq") {
-		for i := range list.Jobs {
-			job := &list.Jobs[i]
+	operator := h.mayAct(r)
+	for i := range list.Jobs {
+		job := &list.Jobs[i]
+		if !operator {
+			hideErrors(job)
+		}
+		if !operator || !query.Has("seq") {
 			page.Withheld = page.Withheld || len(job.Output)+len(job.Progress) > 0
 			job.Output, job.Progress = nil, nil
 		}

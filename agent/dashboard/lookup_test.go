@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,7 @@ func (fakeJobs) Job(_ context.Context, _ string, seq uint64, _ time.Duration) (*
 	if seq != 17 {
 		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "set history"}
 	}
-	return &api.Job{Seq: seq, ID: "order-17", Output: []byte(`"secret"`), Progress: []byte(`"secret"`)}, nil
+	return &api.Job{Seq: seq, ID: "order-17", Output: []byte(`"secret"`), Progress: []byte(`"secret"`), Attempts: []api.JobAttempt{{Error: "secret"}}}, nil
 }
 
 func (f fakeJobs) Jobs(ctx context.Context, queue string, _ api.JobQuery) (*api.JobList, error) {
@@ -40,7 +41,9 @@ func TestJobLookups(t *testing.T) {
 		query, says     string
 		status, secrets int
 	}{
-		{operator, "queue=orders&seq=17", "order-17", 200, 2},
+		{operator, "queue=orders&seq=17", "order-17", 200, 3},
+		{operator, "queue=orders&id=order-17", "order-17", 200, 1},
+		{viewer, "queue=orders&seq=17", hiddenError, 200, 0},
 		{viewer, "queue=orders&seq=17", `"withheld":true`, 200, 0},
 		{viewer, "queue=orders&id=order-17", "order-17", 200, 0},
 		{viewer, "queue=orders&seq=18", "set history", 200, 0},
@@ -56,6 +59,30 @@ func TestJobLookups(t *testing.T) {
 		answer.Body.Close()
 		if answer.StatusCode != c.status || !strings.Contains(string(body), c.says) || strings.Count(string(body), "secret") != c.secrets {
 			t.Errorf("%s: %d %s", c.query, answer.StatusCode, body)
+		}
+	}
+}
+
+// failingOverviews shows all viewers the same overview, which has a dead letter.
+type failingOverviews struct {
+	fakeOverviews
+	shared *api.Overview
+}
+
+func (f failingOverviews) Overview(context.Context) (*api.Overview, error) { return f.shared, nil }
+
+func TestOnlyOperatorsSeeTheErrorsOfDeadLetters(t *testing.T) {
+	letter := api.DeadLetter{ID: "order-17", LastError: "secret", Content: api.Content{Headers: map[string]string{"user": "secret"}}}
+	h := &handler{Options: Options{Overviews: failingOverviews{shared: &api.Overview{Queues: []api.QueueOverview{{Latest: []api.DeadLetter{letter}}}}}}}
+	for _, c := range []struct {
+		session string
+		secrets int
+	}{{"none", 0}, {h.sessions.issue(time.Hour), 2}} {
+		request, answer := httptest.NewRequest("GET", "http://localhost/overview", nil), httptest.NewRecorder()
+		request.AddCookie(&http.Cookie{Name: cookie(request), Value: c.session})
+		h.ServeHTTP(answer, request)
+		if body := answer.Body.String(); !strings.Contains(body, "order-17") || strings.Count(body, "secret") != c.secrets {
+			t.Errorf("want %d secrets: %s", c.secrets, body)
 		}
 	}
 }
