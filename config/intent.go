@@ -122,3 +122,24 @@ func (d *decoder) warnOfNames(c *Config) {
 		}
 	}
 }
+
+// warnOfOpenResults finds capsules that keep users from pulling while those users may publish, and so look up the same jobs.
+func (d *decoder) warnOfOpenResults(c *Config) {
+	l := &c.Listen
+	if d.dev || len(l.PublishUIDs)+len(l.PublishGIDs) > 0 {
+		return
+	}
+	within := func(some, all []uint32) bool {
+		return !slices.ContainsFunc(some, func(id uint32) bool { return !slices.Contains(all, id) })
+	}
+	for i, capsule := range c.Capsules {
+		setting := ".allow_uids"
+		if len(capsule.AllowUIDs) == 0 {
+			setting = ".allow_gids"
+		}
+		restricted := len(capsule.AllowUIDs)+len(capsule.AllowGIDs) > 0
+		allMayPull := len(l.AllowUIDs)+len(l.AllowGIDs) > 0 && within(l.AllowUIDs, capsule.AllowUIDs) && within(l.AllowGIDs, capsule.AllowGIDs)
+		d.warn(restricted && !allMayPull, index("capsules", i)+setting, "does not protect results: every user who may connect may publish, "+
+			"and so read the outputs and errors of jobs; set listen.publish_uids or listen.publish_gids")
+	}
+}

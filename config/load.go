@@ -74,6 +74,7 @@ func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 		c.Agent.ID = agentID(c.Agent.ID)
 		d.validate(c)
 		d.warnOfNames(c)
+		d.warnOfOpenResults(c)
 	}
 	for _, list := range [][]Problem{d.problems, d.warnings} { // into the order of the file
 		slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })

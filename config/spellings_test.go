@@ -73,6 +73,18 @@ func TestDoubtfulFilesLoadWithAWarning(t *testing.T) {
 	}
 }
 
+func TestResultsOpenToEveryPublisherAreAWarning(t *testing.T) {
+	for listen, want := range map[string]int{
+		"{}": 1, "{allow_uids: [7, 8]}": 1, "{allow_uids: [7], allow_gids: [7]}": 1, "{allow_uids: [7]}": 0, "{publish_uids: [8]}": 0, "{publish_gids: [8]}": 0,
+	} {
+		text := "nats: {embedded: {}}\nqueues: [{name: q}]\ncapsules: [{name: c, queues: [q], allow_uids: [7]}]\nlisten: " + listen
+		_, warnings, err := Parse("f", []byte(text), nil)
+		if err != nil || len(warnings) != want || want == 1 && !strings.Contains(warnings[0].String(), "listen.publish_uids") {
+			t.Errorf("listen: %s: %v, %v", listen, warnings, err)
+		}
+	}
+}
+
 func TestRefusalsNameTheCause(t *testing.T) {
 	const schedule = "schedules:\n      - name: s\n        "
 	for setting, want := range map[string]string{
