@@ -2,9 +2,11 @@ package client
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -12,11 +14,16 @@ import (
 // progressInterval is how long new progress waits for more, so that a handler may report in a tight loop.
 const progressInterval = 250 * time.Millisecond
 
+// maxOutput is how many bytes of output fit into the 4 MiB of a settle request.
+const maxOutput = 4<<20 - 1<<10
+
 // Report is what a handler has set on its message.
 type Report struct {
 	Progress api.JSON // "" if none was set
 	Output   api.JSON // "" if none was set
 	Cost     *int64   // nil if the declared cost stands
+
+	OutputDropped bool // the last output could not be sent
 }
 
 // report passes a Report from a handler's goroutines to the worker's.
@@ -25,21 +32,22 @@ type report struct {
 
 	mu     sync.Mutex
 	set    Report
-	unsent bool // the worker knows that there is new progress
+	unsent bool            // the worker knows that there is new progress
+	warned map[string]bool // what was ignored, so that a loop logs it once
 }
 
 // SetProgress publishes how far the job is: any value of at most 1 KiB as JSON. Readers of the job see the latest one within two
 // seconds. It does not wait for the agent. Like SetOutput and SetCost, it is safe for several goroutines of a handler.
+//
+// No report fails a job. Under Work, the three methods log a value that they cannot use, and return nil. They return the error only on a
+// message that a test made.
 func (m *Message) SetProgress(v any) error {
-	text, err := json.Marshal(v)
+	text, err := encodeReport(v, api.MaxProgress)
 	if err != nil {
-		return fmt.Errorf("client: progress: %w", err)
-	}
-	if len(text) > api.MaxProgress {
-		return fmt.Errorf("client: progress has %d bytes as JSON, and the limit is %d", len(text), api.MaxProgress)
+		return m.ignore("progress", err)
 	}
 	r := m.lockReport()
-	r.set.Progress = api.JSON(text)
+	r.set.Progress = text
 	known := r.unsent
 	r.unsent = true
 	r.mu.Unlock()
@@ -49,22 +57,23 @@ func (m *Message) SetProgress(v any) error {
 	return nil
 }
 
-// SetOutput sets the job's result to v as JSON. It is stored when the handler returns nil, if the queue has a history.
+// SetOutput sets the job's result to v as JSON. It is stored when the handler returns nil, if the queue has a history. If v is not JSON
+// of at most 4 MiB, the job is done all the same, and says that its output was dropped.
 func (m *Message) SetOutput(v any) error {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("client: output: %w", err)
-	}
+	text, err := encodeReport(v, maxOutput)
 	r := m.lockReport()
-	defer r.mu.Unlock()
-	r.set.Output = api.JSON(text)
+	r.set.Output, r.set.OutputDropped = text, err != nil
+	r.mu.Unlock()
+	if err != nil {
+		return m.ignore("output", err)
+	}
 	return nil
 }
 
 // SetCost corrects the declared cost to what this attempt has used, from 0 to 10⁹. It counts however the handler ends.
 func (m *Message) SetCost(cost int64) error {
 	if cost < 0 || cost > api.MaxCost {
-		return fmt.Errorf("client: cost %d: use a number from 0 to %d", cost, api.MaxCost)
+		return m.ignore("cost", fmt.Errorf("%d is not a number from 0 to %d", cost, api.MaxCost))
 	}
 	r := m.lockReport()
 	defer r.mu.Unlock()
@@ -77,6 +86,43 @@ func (m *Message) Report() Report {
 	r := m.lockReport()
 	defer r.mu.Unlock()
 	return r.set
+}
+
+// encodeReport returns v as JSON of at most limit bytes.
+func encodeReport(v any, limit int) (_ api.JSON, err error) {
+	defer func() {
+		if p := recover(); p != nil { // in a MarshalJSON
+			err = fmt.Errorf("encoding it panicked: %v", p)
+		}
+	}()
+	text, err := json.Marshal(v)
+	switch {
+	case err != nil:
+		return "", err
+	case len(text) > limit:
+		return "", fmt.Errorf("it has %d bytes as JSON, and the limit is %d", len(text), limit)
+	case !utf8.Valid(text):
+		return "", errors.New("it is not UTF-8")
+	}
+	return api.JSON(text), nil
+}
+
+// ignore logs a value that cannot be reported. Without a worker, it returns the error instead.
+func (m *Message) ignore(what string, err error) error {
+	r := m.lockReport()
+	first := !r.warned[what]
+	if r.warned == nil {
+		r.warned = map[string]bool{}
+	}
+	r.warned[what] = true
+	r.mu.Unlock()
+	if r.worker == nil {
+		return fmt.Errorf("client: %s: %w", what, err)
+	}
+	if first {
+		r.worker.log.Warn("client: a job's "+what+" is dropped", "queue", m.Queue, "seq", m.Seq, "error", err)
+	}
+	return nil
 }
 
 func (m *Message) lockReport() *report {
@@ -100,6 +146,6 @@ func (r *report) addTo(s *api.Settlement) {
 	defer r.mu.Unlock()
 	s.Cost = r.set.Cost
 	if s.Result == api.Ack {
-		s.Output = r.set.Output
+		s.Output, s.OutputDropped = r.set.Output, r.set.OutputDropped
 	}
 }

@@ -234,6 +234,10 @@ func (w *worker) pull(ctx context.Context, n int) {
 				}
 				return
 			}
+			if w.taking.Err() != nil { // the agent refuses a pull that was hung up on, whatever it carried
+				w.tellAgain(told)
+				return
+			}
 			if w.resend(told, err) {
 				return
 			}

@@ -829,6 +829,7 @@ components:
         scope: {description: "of snooze. key holds back all jobs of the tenant", enum: [job, key]}
         cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
         output: {description: "of ack: any JSON value, kept if the queue has a history"}
+        output_dropped: {type: boolean, description: "of an ack without output: the job had one that could not be sent"}
         progress: {description: "of extend: any JSON value of up to 1 KiB"}
     SettleResult:
       type: object
@@ -1179,7 +1180,7 @@ components:
         attempts: {type: array, maxItems: 10, description: "the latest, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
         progress: {description: "running: the JSON value of the latest extend"}
         output: {description: "done: the JSON value of the ack"}
-        output_dropped: {type: boolean, description: the output was too large to keep}
+        output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
     JobAttempt:
       type: object
       required: [attempt]

@@ -82,6 +82,8 @@ type Settlement struct {
 	Cost *int64 `json:"cost,omitempty"`
 	// Output is the job's result. It goes with ack, and is kept if the queue has a history.
 	Output JSON `json:"output,omitempty"`
+	// OutputDropped goes with ack instead of Output: the job had a result that its app could not send.
+	OutputDropped bool `json:"output_dropped,omitempty"`
 	// Progress says how far the job is, in at most MaxProgress bytes. It goes with extend.
 	Progress JSON `json:"progress,omitempty"`
 }

@@ -70,7 +70,7 @@ type Job struct {
 	Attempts []JobAttempt `json:"attempts"` // the latest MaxJobAttempts, oldest first
 	// Progress is the latest value that the running attempt sent with an extend.
 	Progress json.RawMessage `json:"progress,omitempty"`
-	// Output is the value that came with the ack. OutputDropped says that it was too large to keep.
+	// Output is the value that came with the ack. OutputDropped says that it could not be kept, or not be sent.
 	Output        json.RawMessage `json:"output,omitempty"`
 	OutputDropped bool            `json:"output_dropped,omitempty"`
 }

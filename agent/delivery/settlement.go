@@ -33,12 +33,15 @@ type Settlement struct {
 	wholeKey bool     // snooze
 	cost     *int64   // nil: as declared
 	output   api.JSON // ack
+	dropped  bool     // ack: the app could not send its output
 	progress api.JSON // extend
 }
 
 // back returns the settlement in the leader's words, but for which message it is.
 func (s *Settlement) back() queue.Settlement {
-	return queue.Settlement{Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, Cost: s.cost, Output: s.output}
+	return queue.Settlement{
+		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, Cost: s.cost, Output: s.output, OutputDropped: s.dropped,
+	}
 }
 
 // Read reads a list of settlements. The error is an *api.Error that names the first bad one. Tokens are not looked up.
@@ -119,6 +122,10 @@ func (s *Settlement) readReport(a *api.Settlement) (err error) {
 		return fmt.Errorf("cost %d: use a whole number from 0 to %d", *a.Cost, api.MaxCost)
 	}
 	s.cost = a.Cost
+	if a.OutputDropped && (a.Result != api.Ack || a.Output != "") {
+		return errors.New("output_dropped goes with an ack that has no output: remove it")
+	}
+	s.dropped = a.OutputDropped
 	if len(a.Progress) > api.MaxProgress {
 		return fmt.Errorf("progress has %d bytes of JSON, and %d is the most", len(a.Progress), api.MaxProgress)
 	}

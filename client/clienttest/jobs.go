@@ -26,6 +26,7 @@ type history struct {
 	attempts []api.JobAttempt
 	progress api.JSON
 	output   api.JSON
+	dropped  bool // its app could not send the output
 }
 
 // declare reads the cost and the time limit of a publish; "" is not given.
@@ -89,7 +90,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 	last.Error = s.Reason
 	switch s.Result {
 	case api.Ack:
-		m.output = s.Output
+		m.output, m.dropped = s.Output, s.OutputDropped
 		m.end(api.JobDone)
 	case api.Reject:
 		m.end(api.JobDead)
@@ -125,7 +126,7 @@ func (a *Agent) snapshot() []api.Job {
 		j := api.Job{
 			Queue: a.Queue, Seq: m.Seq, ID: m.ID, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
-			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output),
+			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
 		}
 		switch {
 		case m.finished:

@@ -18,6 +18,8 @@
 //	{"hang":true}                  never return, whatever the handler is told
 //	{"cleanup_ms":200}             go on for so long after a revocation
 //	{"report":true}                set progress "half", the cost 1000, and as output the declared cost
+//	{"reports":"ordinary"}         set a cost of 12.5 and an output with "at", a time, and "big", 20 digits, in the language's own types
+//	{"reports":"impossible"}       set an output, a progress and a cost that cannot be sent; "huge": an output of 5 MiB
 //	{"remember":true}              keep the key in the language's context; "end" has the key, what it found there, and what is there then
 //	{"around":true}                have two middlewares print the events "outer", "inner", "/inner" and "/outer"
 //	{"quiet":true}                 print nothing about this message
@@ -34,6 +36,8 @@
 //
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed
 // by an hour). It cancels the second, waits for the first, and prints both states and the output.
+//
+// "list QUEUE" prints the state of each job.
 //
 // "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, delay_ms, headers and
 // content_type, publishes each, and prints {"seq":17,"duplicate":false} or {"error":"code"} for it.

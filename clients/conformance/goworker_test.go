@@ -9,11 +9,13 @@ import (
 	"os/signal"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 )
 
@@ -21,6 +23,9 @@ import (
 func goworker(args []string) error {
 	if args[0] == "publish" {
 		return publishLines(args[1])
+	}
+	if args[0] == "list" {
+		return list(args[1])
 	}
 	if args[0] == "follow" {
 		return follow(context.Background(), args[1])
@@ -62,6 +67,7 @@ type order struct {
 	Quiet     bool
 	Hang      bool
 	Report    bool
+	Reports   string
 	Remember  bool
 	Around    bool
 }
@@ -110,6 +116,12 @@ func (o order) prelude(m *client.Message) error {
 		select {}
 	case o.Odd != nil:
 		return oddities[*o.Odd%len(oddities)]()
+	case o.Reports == "ordinary":
+		return m.SetOutput(map[string]any{"at": time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), "big": "12345678901234567890"})
+	case o.Reports == "impossible":
+		return errors.Join(m.SetOutput(func() {}), m.SetProgress(strings.Repeat("x", 2000)), m.SetCost(-1))
+	case o.Reports == "huge":
+		return m.SetOutput(strings.Repeat("x", 5<<20))
 	case o.Report:
 		return errors.Join(m.SetProgress("half"), m.SetOutput(m.Cost), m.SetCost(1000))
 	}
@@ -198,5 +210,16 @@ func follow(ctx context.Context, queue string) error {
 		return err
 	}
 	fmt.Println(first.State, second.State, string(first.Output))
+	return nil
+}
+
+func list(queue string) error {
+	page, err := client.Jobs(context.Background(), queue, api.JobQuery{})
+	if err != nil {
+		return err
+	}
+	for _, job := range page.Jobs {
+		fmt.Println(job.State)
+	}
 	return nil
 }

@@ -34,11 +34,11 @@ export interface Message {
   snoozes: number;
   /** When this attempt is revoked, if it has a time limit. */
   timeoutAt?: Date;
-  /** What the publisher declared that the job would use. Assign what this attempt has really used: a whole number from 0 to 10⁹. */
+  /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
   cost: number;
   /** Assign any value of at most 1 KiB as JSON, and readers of the job see it within two seconds. */
   progress?: unknown;
-  /** Assign the job's result, any JSON value. It is stored when the handler returns, if the queue has a history. */
+  /** Assign the job's result. It is stored when the handler returns, if the queue has a history. A value that cannot be sent is dropped. */
   output?: unknown;
   /** Decodes the payload as JSON. */
   json<T = any>(): T;
@@ -195,7 +195,7 @@ export interface Job {
   heldBack?: { because: string; says: string; limit: number; waiting: number };
   progress?: any;
   output?: any;
-  /** The output was larger than the history keeps. */
+  /** The output was larger than the history keeps, or its worker could not send it. */
   outputDropped?: boolean;
 }
 

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cancel, job, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
+import { cancel, job, jobs, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
@@ -17,8 +17,14 @@ const oddities = [
   () => raise(Object.defineProperties(new Error(), { stack: { get: raise }, message: { get: raise } })),
   () => raise(Object.assign(new Reject(), { message: Symbol('odd') })),
   () => ({ get then() { return raise(1n); } }),
-  (message) => { message.output = { big: 1n }; },
+  (message) => { message.output = new Promise(() => {}); },
 ];
+
+const reports = {
+  ordinary: () => ({ output: { at: new Date('2026-01-02T03:04:05Z'), big: 12345678901234567890n }, cost: 12.5 }),
+  impossible: () => ({ output: globalThis, progress: 'x'.repeat(2000), cost: -1 }),
+  huge: () => ({ output: 'x'.repeat(5 << 20) }),
+};
 
 // order returns what the payload asks for.
 function order(data) {
@@ -46,6 +52,7 @@ async function handle(message, { signal }) {
   if (busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busy);
   if (odd !== undefined) return oddities[odd % oddities.length](message);
   if (hang) await new Promise(() => {});
+  Object.assign(message, reports[order(data).reports]?.());
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
@@ -63,6 +70,8 @@ const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
   await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] });
   say({ event: 'stopped', handled });
+} else if (command === 'list') {
+  for await (const { state } of jobs(name)) console.log(state);
 } else if (command === 'follow') {
   const [first, second] = [{ id: 'first', key: 'a&b' }, { id: 'second', key: 'a&b' }];
   await publishBatch(name, [{ ...first, data: { report: true, ms: 300 }, cost: 7, timeout: '1m' }, { ...second, data: '', delay: '1h' }]);

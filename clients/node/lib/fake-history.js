@@ -6,7 +6,7 @@ const { ENDED } = require('./lookup.js');
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
 /** @typedef {import('../index.js').Message} Message */
-/** @typedef {{ message: Message, state: string, attempts: object[], timeout?: number, progress?: unknown, output?: unknown }} Entry */
+/** @typedef {{ message: Message, state: string, attempts: object[], timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
 /** @typedef {{ seq?: number | string, id?: string, key?: string, state?: string }} Query */
 
 class History {
@@ -27,9 +27,9 @@ class History {
     entry.attempts.push({ attempt: message.attempt, started_at: new Date(), agent: 'fake' });
   }
 
-  /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown }, state: string) => void} */
-  settled(message, { result, reason, output }, state) {
-    const { attempts } = Object.assign(this.of(message), { state, output, progress: undefined });
+  /** @type {(message: Message, settlement: { result: string, reason?: string, output?: unknown, output_dropped?: boolean }, state: string) => void} */
+  settled(message, { result, reason, output, output_dropped: dropped }, state) {
+    const { attempts } = Object.assign(this.of(message), { state, output, dropped, progress: undefined });
     const last = attempts.pop();
     if (result !== 'snooze') attempts.push({ ...last, ended_at: new Date(), error: reason });
   }
@@ -52,8 +52,8 @@ class History {
    * Returns a job as an agent writes it.
    * @param {Entry} entry
    */
-  view({ message: { queue, seq, id, key, priority, enqueuedAt }, state, attempts, progress, output }) {
-    const job = { queue, seq, id, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output };
+  view({ message: { queue, seq, id, key, priority, enqueuedAt }, state, attempts, progress, output, dropped }) {
+    const job = { queue, seq, id, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output, output_dropped: dropped };
     if (state !== 'waiting') return job;
     return { ...job, ahead: this.find(queue, { key, state }).filter(({ message }) => message.priority === priority && message.seq < seq).length };
   }

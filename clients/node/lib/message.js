@@ -1,13 +1,19 @@
 'use strict';
+const { inspect, types } = require('node:util');
 
 const MAX_COST = 1e9;
 const MAX_PROGRESS = 1024; // bytes of JSON
+const MAX_OUTPUT = (4 << 20) - 1024; // bytes of JSON that fit into a settle request
+
+/** @typedef {{ progress: (token: string, json: string) => void, warn: (text: string) => void }} Reporter the worker that runs a job */
 
 /** The argument of a handler. Its own members are plain data, so that it can be spread, or posted to another thread. */
 class Message {
   #cost;
   #corrected = false;
-  #onProgress;
+  #reporter;
+  /** @type {Set<string> | undefined} */
+  #warned;
   /** @type {unknown} */
   #progress;
   /** @type {unknown} */
@@ -16,9 +22,9 @@ class Message {
   /**
    * @param {Record<string, any>} delivery as the agent writes it
    * @param {Buffer} data
-   * @param {(token: string, json: string) => void} [onProgress]
+   * @param {Reporter} [reporter]
    */
-  constructor(delivery, data, onProgress) {
+  constructor(delivery, data, reporter) {
     this.data = data;
     this.key = delivery.key;
     this.priority = delivery.priority;
@@ -35,7 +41,7 @@ class Message {
     this.snoozes = delivery.snoozes ?? 0;
     if (delivery.timeout_at) this.timeoutAt = new Date(delivery.timeout_at);
     this.#cost = delivery.cost ?? 1;
-    this.#onProgress = onProgress;
+    this.#reporter = reporter;
   }
 
   /** @returns {any} */
@@ -45,39 +51,85 @@ class Message {
   get cost() { return this.#cost; }
 
   set cost(used) {
-    if (!(Number.isInteger(used) && used >= 0 && used <= MAX_COST)) throw new RangeError(`cost is ${used}: write a whole number from 0 to ${MAX_COST}`);
-    this.#cost = used;
-    this.#corrected = true;
+    this.#attempt('cost', () => {
+      const valid = ['number', 'bigint'].includes(typeof used) && used >= 0 && used <= MAX_COST;
+      if (!valid) throw new RangeError(`cost is ${inspect(used)}: write a number from 0 to ${MAX_COST}`);
+      this.#cost = Math.ceil(Number(used));
+      this.#corrected = true;
+    });
   }
 
   get progress() { return this.#progress; }
 
   set progress(value) {
-    const json = encode('progress', value) ?? 'null';
-    const size = Buffer.byteLength(json);
-    if (size > MAX_PROGRESS) throw new RangeError(`progress has ${size} bytes as JSON, and the limit is ${MAX_PROGRESS}`);
-    this.#progress = value;
-    this.#onProgress?.(this.token, json);
+    this.#attempt('progress', () => {
+      const json = encode('progress', value, MAX_PROGRESS);
+      this.#progress = value;
+      this.#reporter?.progress(this.token, json);
+    });
   }
 
   get output() { return this.#output; }
 
   set output(value) {
-    if (value instanceof Promise) throw new TypeError('output is a promise: await it first');
+    if (types.isPromise(value)) throw new TypeError('output is a promise: await it first'); // its work may not be done
     this.#output = value;
+  }
+
+  /**
+   * Warns once if a value cannot be reported, because no report may fail a job. A message that a test made throws instead.
+   * @type {<T>(name: string, report: () => T) => T | undefined}
+   */
+  #attempt(name, report) {
+    try {
+      return report();
+    } catch (problem) {
+      if (!this.#reporter) throw problem;
+      this.#warned ??= new Set();
+      if (!this.#warned.has(name)) this.#reporter.warn(`job ${this.seq} of ${this.queue}: ${/** @type {Error} */ (problem).message}; it is dropped`);
+      this.#warned.add(name);
+      return undefined;
+    }
+  }
+
+  /** @type {(message: Message) => import('./verdict.js').Verdict} */
+  static ack(message) {
+    if (message.#output === undefined) return { result: 'ack' };
+    const output = message.#attempt('output', () => encode('output', message.#output, MAX_OUTPUT));
+    return output === undefined ? { result: 'ack', output_dropped: true } : { result: 'ack', output };
   }
 
   /** @type {(message: Message) => number | undefined} */
   static correctedCost(message) { return message.#corrected ? message.#cost : undefined; }
 }
 
-/** @type {(name: string, value: unknown) => string | undefined} */
-function encode(name, value) {
+/**
+ * Returns a value as JSON of at most so many bytes, or throws an error that names it.
+ * @type {(name: string, value: unknown, limit: number) => string}
+ */
+function encode(name, value, limit) {
+  let json;
   try {
-    return JSON.stringify(value);
+    json = JSON.stringify(value ?? null, plain);
   } catch (cause) {
-    throw new TypeError(`${name} cannot be written as JSON: ${cause}`, { cause });
+    throw new TypeError(`${name} cannot be written as JSON: ${inspect(cause).split('\n')[0]}`, { cause });
   }
+  if (json === undefined) throw new TypeError(`${name} cannot be written as JSON: it is a ${typeof value}`);
+  const size = Buffer.byteLength(json);
+  if (size > limit) throw new RangeError(`${name} has ${size} bytes as JSON, and the limit is ${limit}`);
+  return json;
 }
 
-module.exports = { MAX_COST, Message, encode };
+/**
+ * Replaces the ordinary values that JSON.stringify refuses, or turns into {}.
+ * @type {(key: string, value: unknown) => unknown}
+ */
+function plain(_, value) {
+  if (typeof value === 'bigint') return `${value}`; // a number would lose digits in most readers
+  if (typeof value !== 'object') return value;
+  if (types.isMap(value)) return Object.fromEntries(value);
+  if (types.isSet(value)) return [...value];
+  return types.isNativeError(value) ? { ...value, name: value.name, message: value.message } : value;
+}
+
+module.exports = { MAX_COST, Message };

@@ -4,7 +4,7 @@
 const { AsyncResource } = require('node:async_hooks');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
-const { Message, encode } = require('./message.js');
+const { Message } = require('./message.js');
 const { verdict } = require('./verdict.js');
 
 const SLICE = 5; // ms of starting handlers, after which the event loop gets a turn for signals and revocations
@@ -64,11 +64,11 @@ class Runner {
 
   /** @type {(answer: Uint8Array, received: number) => void} */
   begin(answer, received) {
-    /** @type {(token: string, json: string) => void} */
-    const onProgress = (token, json) => this.#port.postMessage(['progress', token, json]);
+    /** @type {import('./message.js').Reporter} */
+    const reporter = { progress: (token, json) => this.#port.postMessage(['progress', token, json]), warn: this.warn };
     for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
       if (!delivery.token) continue;
-      const message = new Message(delivery, data, onProgress);
+      const message = new Message(delivery, data, reporter);
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
       const task = { token: delivery.token, message, revoked: new AbortController(), scope, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
@@ -130,7 +130,7 @@ class Runner {
     if (skipped) return this.#end(task, skipped);
     try {
       await handler(message, { signal });
-      return this.#end(task, { result: 'ack', output: encode('output', message.output) });
+      return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);
       this.#end(task, outcome);
@@ -152,7 +152,7 @@ class Runner {
   #end({ token, message }, outcome) {
     this.#tasks.delete(token);
     const cost = Message.correctedCost(message);
-    const plainAck = outcome.result === 'ack' && outcome.output === undefined && cost === undefined;
+    const plainAck = outcome.result === 'ack' && !outcome.output && !outcome.output_dropped && cost === undefined;
     this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }]); // a string is much cheaper to post
     this.#freed++;
     this.#schedule();

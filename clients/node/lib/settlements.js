@@ -46,7 +46,7 @@ function encode(list) {
  */
 function reduce(list, { status }) {
   if (status !== 400 && status !== 413) return false;
-  const suspects = list.filter(([, { result, cost, output, progress }]) => result === 'snooze' || (cost ?? output ?? progress) !== undefined);
+  const suspects = list.filter(([, one]) => one.result === 'snooze' || (one.cost ?? one.output ?? one.output_dropped ?? one.progress) !== undefined);
   for (const [job, { token, result, delay, reason }] of suspects) {
     if (result === 'extend') job.noProgress = true;
     else if (list.length > 1) job.alone = true;

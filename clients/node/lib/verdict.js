@@ -7,7 +7,7 @@ const { duration } = require('./socket.js');
 const MAX_REASON = 1000; // bytes: every agent keeps 1 KiB
 const MAX_SUMMARY = 500; // bytes of it for the error's text, if there is a stack
 
-/** @typedef {{ result: string, reason?: string, delay?: string, scope?: string, cost?: number, output?: string }} Verdict */
+/** @typedef {{ result: string, reason?: string, delay?: string, scope?: string, cost?: number, output?: string, output_dropped?: boolean }} Verdict */
 
 /**
  * Never throws, although an error's getters and methods are the handler's code too.

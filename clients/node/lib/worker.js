@@ -193,7 +193,7 @@ class Worker {
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
       this.answered(list, () => 'unavailable');
-      if (!this.refused(list, problem) && !this.stopped) { // else this pull was given up
+      if (!this.stopped && !this.refused(list, problem)) { // the agent refuses a pull that was given up, whatever it carried
         this.suffer(problem);
         await sleep(PAUSE);
       }

@@ -63,10 +63,16 @@ test('a handler that returns at its time limit has failed', async () => {
   assert.deepEqual((await job('q', published)).attempts.map(({ error }) => error), ['timeout', 'timeout']);
 });
 
+test('ordinary values are outputs', async () => {
+  const published = await publish('q', '');
+  await agent.work('q', (got) => Object.assign(got, { cost: 12.5, output: new Map([['all', new Set([1n, new RangeError('no')])]]) }));
+  assert.deepEqual([(await job('q', published)).output, agent.settled[0].cost], [{ all: ['1', { name: 'RangeError', message: 'no' }] }, 13]);
+});
+
 test('what a handler reports is checked', () => {
   const made = message({ a: 1 }, { priority: 'low' });
   assert.deepEqual([made.json(), structuredClone(made).priority], [{ a: 1 }, 2]);
-  for (const [name, wrong] of [['cost', -1], ['cost', 1.5], ['progress', 'x'.repeat(1024)], ['progress', 1n], ['output', Promise.resolve()]]) {
+  for (const [name, wrong] of [['cost', -1], ['cost', NaN], ['progress', 'x'.repeat(1024)], ['progress', globalThis], ['output', Promise.resolve()]]) {
     assert.throws(() => { made[name] = wrong; }, new RegExp(name));
   }
   assert.throws(() => new Snooze('30'), /add a unit/);

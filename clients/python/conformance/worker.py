@@ -8,6 +8,8 @@ import time
 from base64 import b64decode, b64encode
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
+from datetime import datetime
+from decimal import Decimal
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -70,6 +72,12 @@ def begin(message):
         ctypes.PyDLL(None).poll(None, 0, order["busy_ms"])  # C code that keeps the GIL
     if "odd" in order:
         raise ODDITIES[order["odd"] % len(ODDITIES)]
+    if order.get("reports") == "ordinary":
+        message.output, message.cost = {"at": datetime(2026, 1, 2, 3, 4, 5), "big": Decimal("12345678901234567890")}, 12.5
+    if order.get("reports") == "impossible":
+        message.output, message.progress, message.cost = Lock(), "x" * 2000, -1
+    if order.get("reports") == "huge":
+        message.output = "x" * (5 << 20)
     if order.get("report"):
         message.progress, message.output, message.cost = "half", message.cost, 1000
     return order
@@ -138,6 +146,8 @@ if __name__ == "__main__":
     command, name, *rest = sys.argv[1:]
     if command == "publish":
         send(name)
+    elif command == "list":
+        print(*(job.state for job in fairlead_client.jobs(name)), sep="\n")
     elif command == "follow":
         asyncio.run(follow(name))
     else:

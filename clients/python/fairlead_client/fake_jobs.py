@@ -28,6 +28,7 @@ class Record:
     attempts: list[dict[str, Any]] = field(default_factory=list)
     progress: Any = None
     output: Any = None
+    output_dropped: bool = False
 
     def started(self) -> None:
         self.state = "running"
@@ -37,6 +38,7 @@ class Record:
         self.state = state
         self.progress = None
         self.output = settlement.get("output")
+        self.output_dropped = settlement.get("output_dropped", False)
         if settlement["result"] == "snooze":
             del self.attempts[-1:]
         elif self.attempts:
@@ -74,7 +76,7 @@ class History:
         message = record.message
         job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "priority")}
         job.update(state=record.state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
-        job.update(progress=record.progress, output=record.output)
+        job.update(progress=record.progress, output=record.output, output_dropped=record.output_dropped)
         if record.state == "waiting":
             others = self.find(message.queue, {"key": message.key, "state": "waiting"})
             job["ahead"] = sum(other.message.priority == message.priority and other.message.seq < message.seq for other in others)

@@ -12,6 +12,7 @@ from datetime import datetime
 from typing import Any
 from urllib.parse import urlencode
 
+from .answers import parse
 from .connection import queue_path, shared
 from .errors import Duration, FairleadError, seconds, spelled
 from .messages import moment
@@ -77,7 +78,7 @@ def jobs(queue: str, *, state: str | None = None, key: Name | None = None, id: N
     """Yield a queue's jobs, fetching pages as needed."""
     query = _given(state=state, key=key, id=id)
     while True:
-        page = json.loads(shared(socket).call("GET", _path(queue, query)))
+        page = parse(shared(socket).call("GET", _path(queue, query)))
         yield from map(_job, page["jobs"])
         if not page.get("next"):
             return
@@ -171,7 +172,7 @@ def _path(queue: str, query: dict[str, Any]) -> str:
 
 
 def _one(body: bytes, reference: dict[str, Any]) -> Job:
-    answer = json.loads(body)
+    answer = parse(body)
     if "seq" in reference:
         return _job(answer)
     if not answer["jobs"]:

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import json
+import logging
 import struct
 import threading
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterator, Optional, Tuple
 
+from .reports import MAX_COST as MAX_COST
+from .reports import MAX_PROGRESS, encode, whole_cost
+
 if TYPE_CHECKING:
     import asyncio
 
+log = logging.getLogger("fairlead_client")
+
 FRAMES = "application/vnd.fairlead.frames"
-MAX_COST = 10**9
-MAX_PROGRESS = 1024  # bytes of JSON
 
 
 class Message:
@@ -22,7 +26,7 @@ class Message:
     __slots__ = (
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
         "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
-        "_cost", "_corrected", "_progress", "_on_progress", "_delivery",
+        "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -40,7 +44,7 @@ class Message:
     max_attempts: int  #: the job is given up when this attempt fails; 0 is never
     snoozes: int  #: how often it was snoozed
     timeout_at: Optional[datetime]  #: when this attempt is revoked; None without a time limit
-    output: Any  #: set it to the job's result, any JSON value; it is stored when the handler returns, if the queue has a history
+    output: Any  #: set it to the job's result; it is stored when the handler returns, if the queue has a history
     revoked_reason: str  #: timeout, cancelled, expired or lease_lost; "" until it is revoked
 
     revoked: threading.Event
@@ -70,6 +74,7 @@ class Message:
         self._progress: Any = None
         self._on_progress: Optional[Callable[[str, str], None]] = None
         self._delivery = delivery
+        self._warned: Tuple[str, ...] = ()
 
     def json(self) -> Any:
         """Return the payload, decoded as JSON."""
@@ -77,14 +82,15 @@ class Message:
 
     @property
     def cost(self) -> int:
-        """What the publisher declared that the job would use. Set it to what this attempt has really used."""
+        """What the publisher declared that the job would use. Set it to what this attempt has really used; a fraction is rounded up."""
         return self._cost
 
     @cost.setter
     def cost(self, used: int) -> None:
-        if not hasattr(used, "__int__") or not 0 <= used <= MAX_COST or used != int(used):
-            raise ValueError(f"cost {used!r}: use a whole number from 0 to {MAX_COST}")
-        self._cost = int(used)
+        try:
+            self._cost = whole_cost(used)
+        except ValueError as problem:
+            return self._ignore("cost", problem)
         self._corrected = True
 
     @property
@@ -94,12 +100,21 @@ class Message:
 
     @progress.setter
     def progress(self, value: Any) -> None:
-        text = encode("progress", value)
-        if (size := len(text.encode())) > MAX_PROGRESS:
-            raise ValueError(f"progress has {size} bytes as JSON, and the limit is {MAX_PROGRESS}")
+        try:
+            text = encode("progress", value, MAX_PROGRESS)
+        except ValueError as problem:
+            return self._ignore("progress", problem)
         self._progress = value
         if self._on_progress is not None:
             self._on_progress(self.token, text)
+
+    def _ignore(self, name: str, problem: ValueError) -> None:
+        """Warn once of a value that cannot be reported, because no report may fail a job. A message that a test made raises instead."""
+        if self._on_progress is None:
+            raise problem
+        if name not in self._warned:
+            self._warned += (name,)
+            log.warning("%r: %s; it is ignored", self, problem)
 
     def _event(self) -> Any:
         return threading.Event()
@@ -119,14 +134,6 @@ class AsyncMessage(Message):
         import asyncio  # not at the top: the helper process does without it
 
         return asyncio.Event()
-
-
-def encode(name: str, value: Any) -> str:
-    """Return a value as strict JSON, or raise a ValueError that names it."""
-    try:
-        return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace").decode()
-    except (TypeError, ValueError, RecursionError) as problem:
-        raise ValueError(f"{name} cannot be written as JSON: {problem}") from None
 
 
 def moment(text: str) -> datetime:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
 import os
 import traceback
 
 from .errors import Reject, RetryAfter, Snooze, spelled
-from .messages import Message, encode
+from .messages import Message
+from .reports import MAX_OUTPUT, encode
 from .settling import Settlement
 
 log = logging.getLogger("fairlead_client")
@@ -33,10 +35,9 @@ def settlement(message: Message, problem: BaseException | None) -> Settlement:
 
 def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if problem is None:
-        try:
-            return {"result": "ack"} if message.output is None else {"result": "ack", "output": encode("output", message.output)}
-        except ValueError as error:
-            problem = error
+        if message.output is None or not inspect.isawaitable(message.output):
+            return _ack(message)
+        problem = TypeError("output is something to await, so its work may not be done: await it first")
     reason = _cut(str(problem), MAX_REASON)
     if isinstance(problem, Reject):
         return {"result": "reject", "reason": reason}
@@ -50,6 +51,16 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if not message.revoked_reason:
         log.error("%r failed", message, exc_info=problem)
     return {"result": "nack", "reason": _with_traceback(f"{type(problem).__name__}: {reason}", problem)}
+
+
+def _ack(message: Message) -> Settlement:
+    if message.output is None:
+        return {"result": "ack"}
+    try:
+        return {"result": "ack", "output": encode("output", message.output, MAX_OUTPUT)}
+    except ValueError as problem:
+        log.warning("%r is done, but its output is dropped: %s", message, problem)
+        return {"result": "ack", "output_dropped": True}
 
 
 def _with_traceback(summary: str, problem: BaseException) -> str:

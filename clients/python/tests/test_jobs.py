@@ -6,6 +6,10 @@ import tempfile
 import threading
 import unittest
 from contextlib import asynccontextmanager
+from dataclasses import make_dataclass
+from datetime import date, timedelta
+from decimal import Decimal
+from pathlib import Path
 from unittest import mock
 from uuid import UUID
 
@@ -74,6 +78,17 @@ class TestJobs(Case):
 
         self.assertEqual(asyncio.run(main()).output, "ok")
 
+    def test_ordinary_values_are_outputs(self):
+        def handle(message):
+            row = make_dataclass("Row", ["path", "tags"])(Path("/a"), {"x"})
+            message.output = {date(2026, 1, 2): [Decimal("0.10"), float("nan"), timedelta(minutes=1), UUID(int=1), b"ok", row]}
+            message.cost = 12.5
+
+        fl.publish("q")
+        self.agent.work(fl.Worker("q", handle))
+        values = ["0.10", None, 60, str(UUID(int=1)), "ok", {"path": "/a", "tags": ["x"]}]
+        self.assertEqual((fl.job("q", 1).output, self.agent.settled[0].cost), ({"2026-01-02": values}, 13))
+
     def test_middleware_of_the_wrong_kind_says_so(self):
         @asynccontextmanager
         async def timed(message):
@@ -97,7 +112,7 @@ class TestJobs(Case):
         for option, wrong in (("key", object()), ("id", True), ("cost", float("nan")), ("ttl", [])):
             with self.subTest(option), self.assertRaisesRegex(TypeError, option):
                 fl.publish("q", **{option: wrong})
-        for name, wrong in (("cost", -1), ("cost", "1"), ("progress", "x" * 1024), ("progress", float("nan"))):
+        for name, wrong in (("cost", -1), ("cost", "1"), ("progress", "x" * 1024), ("progress", object())):
             with self.subTest(name), self.assertRaisesRegex(ValueError, name):
                 setattr(message(), name, wrong)
 

@@ -129,7 +129,7 @@ func printJob(w io.Writer, j *api.Job) {
 	line("ended", moment(j.EndedAt))
 	line("output", string(j.Output))
 	if j.OutputDropped {
-		line("output", "dropped: larger than history.max_output, or than NATS takes")
+		line("output", "dropped: larger than history.max_output, or than NATS takes, or its worker could not send it")
 	}
 }
 

@@ -33,12 +33,14 @@ of its message is extended. Metadata is in the environment:
 
 COMMAND reports on its job by writing lines to file descriptor 3, as in: echo "snooze 30s" >&3
 
-  progress JSON    how far the job is
-  output JSON      its result, kept if the queue has a history
-  cost 4100        what it really used
+  progress VALUE   how far the job is, as JSON or text
+  output VALUE     its result, kept if the queue has a history; it may span lines
+  cost 4100        what it really used; a fraction is rounded up
   snooze 30s       run it again later without using an attempt, whatever the exit code
   snooze 30s key   the same, and start no job of its tenant until then
   reject REASON    send it to the dead letters, whatever the exit code
+
+A reason may follow a snooze too. Any other line is ignored with a warning.
 
 When a job is cancelled or reaches its time limit, COMMAND's process group gets SIGTERM, and SIGKILL 10 seconds later.
 

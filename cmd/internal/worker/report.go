@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -15,92 +17,156 @@ import (
 )
 
 const (
-	// maxReportLine bounds one line, and so an output. The agent takes no longer settlement.
+	// maxReportLine bounds one line, and an output. The agent takes no longer settlement, so an output that was cut here is dropped.
 	maxReportLine = 4 << 20
+	// maxDurationWords is enough for "1 day 2 hours 3 minutes 4 seconds".
+	maxDurationWords = 8
 	// endOfReport is written by the worker once the command has exited. The end of the pipe would not do: a background process may hold it open.
 	endOfReport = "\x00"
 )
 
-// report reads the lines that a command writes to file descriptor 3.
-type report struct {
-	message *client.Message
-	pipe    *os.File      // the command's end
-	done    chan struct{} // closed when the fields below are final
+var errSnooze = errors.New(`write "snooze 30s", or "snooze 30s key" for the whole tenant; a reason may follow`)
 
-	verdict func(error) error // nil: the exit code decides
-	snoozed bool
-	err     error // the first line that made no sense
+// report reads the lines that a command writes to file descriptor 3. No line fails a job, but for a snooze that cannot be read: its
+// command has said that the work is not done.
+type report struct {
+	message  *client.Message
+	warnings io.Writer
+	pipe     *os.File      // the command's end
+	done     chan struct{} // closed when the fields below are final
+
+	output    []byte            // nil: none
+	continues bool              // the output is not JSON yet, and a line without a keyword belongs to it
+	verdict   func(error) error // nil: the exit code decides
+	snoozed   bool
+	warned    bool
 }
 
-func openReport(m *client.Message) (*report, error) {
+func openReport(m *client.Message, warnings io.Writer) (*report, error) {
 	in, out, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	r := &report{message: m, pipe: out, done: make(chan struct{})}
+	r := &report{message: m, warnings: warnings, pipe: out, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
-		r.read(in)
+		r.read(bufio.NewReader(in))
 		_ = in.Close()
 	}()
 	return r, nil
 }
 
-func (r *report) read(in io.Reader) {
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxReportLine)
-	for lines.Scan() && lines.Text() != endOfReport {
-		if err := r.apply(lines.Text()); err != nil && r.err == nil {
-			r.err = fmt.Errorf("%.80q: %w", lines.Text(), err)
+func (r *report) read(in *bufio.Reader) {
+	for {
+		line, err := readLine(in)
+		if err != nil || line == endOfReport {
+			break
+		}
+		r.warn(line, r.apply(line))
+	}
+	if r.output != nil {
+		r.warn("output", r.message.SetOutput(jsonOrText(strings.TrimSpace(string(r.output)))))
+	}
+}
+
+// readLine returns the next line, cut at maxReportLine.
+func readLine(in *bufio.Reader) (string, error) {
+	var line []byte
+	for {
+		part, more, err := in.ReadLine()
+		line = appendBounded(line, part)
+		if !more {
+			return string(line), err
 		}
 	}
-	r.err = errors.Join(r.err, lines.Err())
+}
+
+func appendBounded(text, more []byte) []byte {
+	return append(text, more[:min(len(more), maxReportLine-len(text))]...)
+}
+
+// warn names the first line of a job that is ignored.
+func (r *report) warn(line string, err error) {
+	if err != nil && !r.warned {
+		r.warned = true
+		fmt.Fprintf(r.warnings, "fairlead: job %d of %s: ignoring %.80q on file descriptor 3: %v\n", r.message.Seq, r.message.Queue, line, err)
+	}
+}
+
+// jsonOrText returns what is JSON as it is, and anything else as a string.
+func jsonOrText(text string) any {
+	if json.Valid([]byte(text)) {
+		return json.RawMessage(text)
+	}
+	return text
 }
 
 func (r *report) apply(line string) error {
 	word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 	rest = strings.TrimSpace(rest)
+	continues := r.continues
+	r.continues = false
 	switch word {
-	case "":
-		return nil
 	case "progress":
-		return r.message.SetProgress(json.RawMessage(rest))
+		return r.message.SetProgress(jsonOrText(rest))
 	case "output":
-		return r.message.SetOutput(json.RawMessage(rest))
+		r.output = append([]byte{}, rest...)
+		r.continues = !json.Valid(r.output)
 	case "cost":
-		cost, err := parse.Int(rest)
-		if err != nil {
-			return errors.New("write a whole number")
-		}
-		return r.message.SetCost(cost)
+		return r.cost(rest)
 	case "reject":
 		r.snoozed = false
-		r.verdict = func(exit error) error {
-			if rest != "" {
-				exit = errors.New(rest)
-			}
-			return client.Reject(exit)
-		}
-		return nil
+		r.verdict = func(exit error) error { return client.Reject(reasonOr(rest, exit)) }
 	case "snooze":
-		return r.snooze(rest)
+		r.snooze(line, strings.Fields(rest))
+	default:
+		r.continues = continues
+		if continues {
+			r.output = appendBounded(r.output, []byte("\n"+line))
+		} else if word != "" {
+			return errors.New("begin the line with progress, output, cost, snooze or reject")
+		}
 	}
-	return errors.New("begin the line with progress, output, cost, snooze or reject")
+	return nil
 }
 
-func (r *report) snooze(text string) error {
-	text, wholeKey := strings.CutSuffix(text, " "+api.ScopeKey)
-	delay, err := parse.Duration(strings.TrimSpace(text))
-	if err != nil || delay < 0 {
-		return errors.New(`write "snooze 30s", or "snooze 30s key" for the whole tenant`)
+// cost rounds a fraction up.
+func (r *report) cost(text string) error {
+	if cost, err := parse.Int(text); err == nil {
+		return r.message.SetCost(cost)
 	}
-	snooze := client.Snooze
-	if wholeKey {
-		snooze = client.SnoozeKey
+	if cost, err := strconv.ParseFloat(text, 64); err == nil && cost >= 0 && cost <= api.MaxCost {
+		return r.message.SetCost(int64(math.Ceil(cost)))
 	}
-	r.snoozed = true
-	r.verdict = func(exit error) error { return snooze(delay, exit) }
-	return nil
+	return fmt.Errorf("write a number from 0 to %d", api.MaxCost)
+}
+
+// snooze takes the longest run of words that is a duration. The scope and a reason may follow.
+func (r *report) snooze(line string, words []string) {
+	for n := min(len(words), maxDurationWords); n > 0; n-- {
+		delay, err := parse.Duration(strings.Join(words[:n], " "))
+		if err != nil || delay < 0 {
+			continue
+		}
+		snooze, reason := client.Snooze, words[n:]
+		if len(reason) > 0 && reason[0] == api.ScopeKey {
+			snooze, reason = client.SnoozeKey, reason[1:]
+		}
+		r.snoozed = true
+		r.verdict = func(exit error) error { return snooze(delay, reasonOr(strings.Join(reason, " "), exit)) }
+		return
+	}
+	r.snoozed = false
+	r.verdict = func(exit error) error {
+		return errors.Join(exit, fmt.Errorf("file descriptor 3: %.80q: %w", line, errSnooze))
+	}
+}
+
+func reasonOr(reason string, exit error) error {
+	if reason == "" {
+		return exit
+	}
+	return errors.New(reason)
 }
 
 // close reads the rest, and returns the job's result given how its command exited.
@@ -108,11 +174,7 @@ func (r *report) close(exit error) error {
 	_, _ = r.pipe.WriteString("\n" + endOfReport + "\n") // fails only if the reader has ended already
 	_ = r.pipe.Close()
 	<-r.done
-	switch {
-	case r.err != nil:
-		r.snoozed = false
-		return errors.Join(exit, fmt.Errorf("file descriptor 3: %w", r.err))
-	case r.verdict != nil:
+	if r.verdict != nil {
 		return r.verdict(exit)
 	}
 	return exit

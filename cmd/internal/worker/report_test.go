@@ -16,11 +16,17 @@ import (
 
 func TestACommandReportsOnDescriptor3(t *testing.T) {
 	for script, want := range map[string]api.Settlement{
-		`echo 'output {"a": 1}' >&3; printf 'cost 0' >&3`: {Result: api.Ack, Output: `{"a":1}`, Cost: new(int64(0))},
-		`echo snooze 30s >&3; exit 1`:                     {Result: api.Snooze, Delay: "30s", Reason: "exit status 1"},
-		`echo snooze 30s key >&3`:                         {Result: api.Snooze, Delay: "30s", Scope: api.ScopeKey, Reason: "to be tried again after 30s"},
-		`echo reject no such user >&3`:                    {Result: api.Reject, Reason: "no such user"},
-		`echo snore >&3`:                                  {Result: api.Nack, Reason: `file descriptor 3: "snore": begin the line with progress, output, cost, snooze or reject`},
+		`echo 'output {"a": 1}' >&3; printf 'cost 0' >&3`:  {Result: api.Ack, Output: `{"a":1}`, Cost: new(int64(0))},
+		`echo snooze 30s >&3; exit 1`:                      {Result: api.Snooze, Delay: "30s", Reason: "exit status 1"},
+		`echo snooze 30s key >&3`:                          {Result: api.Snooze, Delay: "30s", Scope: api.ScopeKey, Reason: "to be tried again after 30s"},
+		`echo reject no such user >&3`:                     {Result: api.Reject, Reason: "no such user"},
+		`echo snore >&3; echo cost much >&3`:               {Result: api.Ack},
+		`echo snooze soon >&3`:                             {Result: api.Nack, Reason: `file descriptor 3: "snooze soon": ` + errSnooze.Error()},
+		`echo snooze 1m 30s key over the quota >&3`:        {Result: api.Snooze, Delay: "1m30s", Scope: api.ScopeKey, Reason: "over the quota"},
+		`printf 'progress 50%%\ncost 12.5\noutput ok' >&3`: {Result: api.Ack, Output: `"ok"`, Cost: new(int64(13))},
+		`printf 'output {\n "a": 1\n}\ncost 2\n' >&3`:      {Result: api.Ack, Output: `{"a":1}`, Cost: new(int64(2))},
+		`printf 'output "\377"' >&3`:                       {Result: api.Ack, OutputDropped: true},
+		`printf 'output %05000000d\ncost 2' 1 >&3`:         {Result: api.Ack, OutputDropped: true, Cost: new(int64(2))},
 	} {
 		agent := clienttest.New(t)
 		agent.Put(0, "k", "x")

@@ -61,7 +61,7 @@ func New(killed context.Context, command []string, stdout, stderr io.Writer) (*R
 
 // Handle runs the command for m.
 func (r *Runner) Handle(ctx context.Context, m *client.Message) error {
-	report, err := openReport(m)
+	report, err := openReport(m, r.stderr)
 	if err != nil {
 		return fmt.Errorf("it could not be started: %w", err)
 	}

@@ -50,7 +50,7 @@ function actions(job, page) {
 const results = (job, page) => [
   job.progress !== undefined && card('Progress', '', block(JSON.stringify(job.progress, null, 2))),
   job.output !== undefined && card('Output', '', block(JSON.stringify(job.output, null, 2))),
-  job.output_dropped && card('Output', '', empty("The output was larger than the queue's history.max_output, and was not kept.")),
+  job.output_dropped && card('Output', '', empty("The output was larger than the queue's history.max_output, or its worker could not send it.")),
   Boolean(job.seq) && page.withheld && card(hasEnded(job) ? 'Output' : 'Progress', '',
     h('p.empty', {}, 'Hidden, like payloads. To see it, open the link that ', h('code', {}, 'fairlead dashboard'), ' prints.')),
 ];

@@ -1,0 +1,72 @@
+package conformance
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+const remembered = ", history: 1h" + oneAttempt
+
+func TestReports(t *testing.T) {
+	t.Parallel()
+	runCases(t, []testCase{
+		{name: "no report fails a job", queue: remembered, run: oddReports, pool: true},
+		{name: "no output breaks a reader", queue: remembered, run: oddOutputs},
+	})
+}
+
+// run runs one of the program's short commands, and returns what it printed.
+func (s *scene) run(args ...string) string {
+	s.Helper()
+	var errs output
+	cmd := exec.CommandContext(s.Context(), s.command[0], slices.Concat(s.command[1:], args)...)
+	cmd.Env, cmd.Stderr = environ(s.socket), &errs
+	out, err := cmd.Output()
+	if err != nil {
+		s.Fatalf("%.200q: %v\n%.2000s", args, err, errs.String())
+	}
+	return string(out)
+}
+
+func oddReports(s *scene) {
+	w := s.worker(1)
+	job := s.result(s.T, s.queue, `{"reports":"ordinary"}`)
+	var output struct{ At, Big string }
+	if err := json.Unmarshal(job.Output, &output); err != nil || !strings.HasPrefix(output.At, "2026-01-02T03:04:05") || output.Big != "12345678901234567890" {
+		s.Errorf("ordinary values: %+v", job)
+	}
+	for _, kind := range []string{"impossible", "huge"} {
+		if job := s.result(s.T, s.queue, `{"reports":"`+kind+`"}`); job.State != api.JobDone || !job.OutputDropped {
+			s.Errorf("%s values: %+v", kind, job)
+		}
+	}
+	w.stop()
+	said := w.errs.String()
+	if !strings.Contains(said, "output") || !strings.Contains(said, "progress") || !strings.Contains(said, "cost") || strings.Contains(said, "upgrade") {
+		s.Error("want a warning about each of output, progress and cost, and none about the agent")
+	}
+}
+
+func oddOutputs(s *scene) {
+	outputs := []string{strings.Repeat("[", 1000) + strings.Repeat("]", 1000), strings.Repeat("9", 5000), `"\ud800\u0000"`, "1e999"}
+	for i, output := range outputs {
+		published, err := s.app.Publish(s.Context(), s.queue, client.Message{ID: fmt.Sprint(i)})
+		if err != nil {
+			s.Fatal(err)
+		}
+		s.serve(s.T, s.queue, 1, func(*client.Message) any { return json.RawMessage(output) })
+		if job := s.ended(s.T, s.queue, published.Seq); string(job.Output) != output {
+			s.Fatalf("the agent did not keep output %d: %.200v", i, job)
+		}
+	}
+	if got := s.run("list", s.queue); got != strings.Repeat("done\n", len(outputs)) {
+		s.Errorf("it read %q", got)
+	}
+}

@@ -1,0 +1,81 @@
+"""What handlers report, as the agent takes it: JSON for ordinary Python values, and whole costs."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import math
+from collections import deque
+from collections.abc import Mapping, MappingView, Set
+from datetime import date, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from numbers import Integral, Real
+from os import PathLike, fsdecode
+from typing import Any
+from uuid import UUID
+
+MAX_COST = 10**9
+MAX_PROGRESS = 1024  # bytes of JSON
+MAX_OUTPUT = (4 << 20) - 1024  # bytes of JSON that fit into a settle request
+
+
+def encode(name: str, value: Any, limit: int) -> str:
+    """Return a value as strict JSON of at most ``limit`` bytes, or raise a ValueError that names it."""
+    try:
+        try:
+            data = _dumps(value)
+        except (TypeError, ValueError):
+            data = _dumps(_plain(value))
+    except Exception as problem:  # a value's methods may raise anything
+        raise ValueError(f"{name} cannot be written as JSON: {type(problem).__name__}: {problem}") from None
+    if len(data) > limit:
+        raise ValueError(f"{name} has {len(data)} bytes as JSON, and the limit is {limit}")
+    return data.decode()
+
+
+def _dumps(value: Any) -> bytes:
+    return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
+
+
+def _plain(value: Any) -> Any:
+    """Return a value in the types of JSON."""
+    if isinstance(value, Enum):
+        return _plain(value.value)
+    if value is None or isinstance(value, (str, int)):
+        return value
+    if isinstance(value, Integral):
+        return int(value)
+    if isinstance(value, (Decimal, UUID)):  # a float would round money
+        return str(value)
+    if isinstance(value, Real):
+        return float(value) if math.isfinite(value) else None
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, timedelta):
+        return value.total_seconds()
+    if isinstance(value, PathLike):
+        return fsdecode(value)
+    if isinstance(value, (bytes, bytearray)):
+        return value.decode()
+    if isinstance(value, Mapping):
+        return {_plain(key): _plain(member) for key, member in value.items()}
+    if isinstance(value, (list, tuple, Set, MappingView, deque, range)):
+        return [_plain(member) for member in value]
+    if dataclasses.is_dataclass(value):
+        return {field.name: _plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
+    if hasattr(value, "model_dump"):  # pydantic
+        return _plain(value.model_dump(mode="json"))
+    if hasattr(value, "tolist"):  # NumPy and array
+        return _plain(value.tolist())
+    raise TypeError(f"it has a value of type {type(value).__name__}")
+
+
+def whole_cost(used: Any) -> int:
+    """Return a cost rounded up, or raise a ValueError."""
+    try:
+        if 0 <= used <= MAX_COST:
+            return int(math.ceil(used))
+    except (TypeError, ValueError, ArithmeticError):
+        pass
+    raise ValueError(f"cost {used!r}: use a number from 0 to {MAX_COST}")
