@@ -69,7 +69,7 @@ func (x *exchange) deadRetry() (any, error) {
 	case r.Max < 0:
 		return nil, badRequest(`"max" has to be 1 or more, or 0 for all`)
 	}
-	if err := checkFilter(r.ID, r.Key); err != nil {
+	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
 	}
 	text, err := scalar("priority", r.Priority)

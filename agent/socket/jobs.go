@@ -3,6 +3,7 @@ package socket
 import (
 	"context"
 	"fmt"
+	"net/textproto"
 	"strconv"
 	"strings"
 	"time"
@@ -77,8 +78,8 @@ func (x *exchange) cancelJob() (any, error) {
 		return nil, err
 	}
 	var body struct {
-		ID  string `json:"id"`
-		Key string `json:"key"`
+		ID  name   `json:"id"`
+		Key name   `json:"key"`
 		Seq uint64 `json:"seq"`
 	}
 	if err := x.command(&body, hint); err != nil {
@@ -87,21 +88,36 @@ func (x *exchange) cancelJob() (any, error) {
 	if (body.ID == "") == (body.Seq == 0) || body.Seq > 0 && body.Key != "" {
 		return nil, badRequest("name one job: %s", hint)
 	}
-	if err := checkFilter(body.ID, &body.Key); err != nil {
-		return nil, err
-	}
-	r := api.CancelRequest{ID: body.ID, Seq: body.Seq}
+	r := api.CancelRequest{ID: string(body.ID), Seq: body.Seq}
 	if r.ID != "" {
-		r.Key = &body.Key
+		r.Key = new(string(body.Key))
+	}
+	if err := checkFilter(&r.ID, r.Key); err != nil {
+		return nil, err
 	}
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
-// checkFilter checks an id and a key that select jobs; "" and nil are none.
-func checkFilter(id string, key *string) error {
-	if len(id) > maxQueryID {
-		return badRequest("the id has %d bytes: no job has one of more than %d", len(id), maxQueryID)
+// name is an id or a key in JSON. As in a line of a batch, a number stands for its text.
+type name string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *name) UnmarshalJSON(raw []byte) error {
+	text, err := scalar("an id or a key", raw)
+	*n = name(text)
+	return err
+}
+
+// checkFilter checks an id and a key that select jobs; "" and nil are none. It trims the id as a publish does, where it is a header.
+func checkFilter(id, key *string) error {
+	trimmed := textproto.TrimString(*id)
+	switch {
+	case len(*id) > maxQueryID:
+		return badRequest("the id has %d bytes: no job has one of more than %d", len(*id), maxQueryID)
+	case trimmed == "" && *id != "":
+		return badRequest("the id is blank: a job that was published with it has no id, so use its seq")
 	}
+	*id = trimmed
 	if key == nil {
 		return nil
 	}
@@ -115,7 +131,7 @@ func (p *parameters) id() string {
 		p.wrong = badRequest("id is empty: give the id that the job was published with, or leave the parameter out")
 	}
 	if p.wrong == nil {
-		p.wrong = checkFilter(id, nil)
+		p.wrong = checkFilter(&id, nil)
 	}
 	return id
 }

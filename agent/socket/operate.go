@@ -124,7 +124,7 @@ func (x *exchange) cancel() (any, error) {
 	case r.Max < 0 || (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
 		return nil, badRequest(`"max" and "until" go with "key" alone, and "max" has to be 1 or more`)
 	}
-	if err := checkFilter(r.ID, r.Key); err != nil {
+	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
 	}
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)

@@ -37,7 +37,7 @@
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed
 // by an hour). It cancels the second, waits for the first, and prints both states and the output.
 //
-// "list QUEUE" prints the state of each job.
+// "list QUEUE" prints the state of each job. "withdraw QUEUE ID…" publishes a job for each id, cancels it by that id, and prints its state.
 //
 // "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, delay_ms, headers and
 // content_type, publishes each, and prints {"seq":17,"duplicate":false} or {"error":"code"} for it.

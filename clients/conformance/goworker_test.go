@@ -27,6 +27,9 @@ func goworker(args []string) error {
 	if args[0] == "list" {
 		return list(args[1])
 	}
+	if args[0] == "withdraw" {
+		return withdraw(context.Background(), args[1], args[2:])
+	}
 	if args[0] == "follow" {
 		return follow(context.Background(), args[1])
 	}
@@ -219,6 +222,19 @@ func list(queue string) error {
 		return err
 	}
 	for _, job := range page.Jobs {
+		fmt.Println(job.State)
+	}
+	return nil
+}
+
+func withdraw(ctx context.Context, queue string, ids []string) error {
+	for _, id := range ids {
+		_, publishErr := client.Publish(ctx, queue, client.Message{ID: id})
+		_, cancelErr := client.CancelJob(ctx, queue, client.JobRef{ID: id})
+		job, err := client.Job(ctx, queue, client.JobRef{ID: id})
+		if err := errors.Join(publishErr, cancelErr, err); err != nil {
+			return err
+		}
 		fmt.Println(job.State)
 	}
 	return nil

@@ -19,6 +19,7 @@ func TestReports(t *testing.T) {
 	runCases(t, []testCase{
 		{name: "no report fails a job", queue: remembered, run: oddReports, pool: true},
 		{name: "no output breaks a reader", queue: remembered, run: oddOutputs},
+		{name: "an id finds and cancels its job", queue: ", history: 1h, app_cancel: true", run: oddIDs},
 	})
 }
 
@@ -68,5 +69,12 @@ func oddOutputs(s *scene) {
 	}
 	if got := s.run("list", s.queue); got != strings.Repeat("done\n", len(outputs)) {
 		s.Errorf("it read %q", got)
+	}
+}
+
+func oddIDs(s *scene) {
+	ids := []string{" padded ", "a+b%2F;&=#?", "é😀\u00a0", "*", "0", strings.Repeat("x", 256)}
+	if got := s.run(append([]string{"withdraw", s.queue}, ids...)...); got != strings.Repeat("cancelled\n", len(ids)) {
+		s.Errorf("the jobs are %q", got)
 	}
 }

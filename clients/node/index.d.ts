@@ -28,18 +28,25 @@ export interface Message {
   token: string;
   /** When it was stored. */
   enqueuedAt: Date;
-  /** The job is given up when this attempt fails; 0 is never. */
-  maxAttempts: number;
-  /** How often it was snoozed. */
-  snoozes: number;
   /** When this attempt is revoked, if it has a time limit. */
   timeoutAt?: Date;
-  /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
-  cost: number;
   /** Assign any value of at most 1 KiB as JSON, and readers of the job see it within two seconds. */
   progress?: unknown;
   /** Assign the job's result. It is stored when the handler returns, if the queue has a history. A value that cannot be sent is dropped. */
   output?: unknown;
+  // Patterns, so that a literal in a test may leave these out and a handler can still use them. Delivery describes them.
+  [member: `cost${string}` | `maxAttempts${string}` | `snoozes${string}`]: number;
+  [member: `json${string}`]: <T = any>() => T;
+}
+
+/** A message from a worker, which has every member. */
+export interface Delivery extends Message {
+  /** The job is given up when this attempt fails; 0 is never. */
+  maxAttempts: number;
+  /** How often it was snoozed. */
+  snoozes: number;
+  /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
+  cost: number;
   /** Decodes the payload as JSON. */
   json<T = any>(): T;
 }
@@ -59,7 +66,7 @@ export interface Context {
 export type Handler = (message: Message, context: Context) => unknown;
 
 /** Runs around each job. `next` runs the rest, and rejects with what the handler threw; what the middleware throws counts as the handler's. */
-export type Middleware = (message: Message, next: () => Promise<unknown>, context: Context) => unknown;
+export type Middleware = (message: Delivery, next: () => Promise<unknown>, context: Context) => unknown;
 
 export interface WorkOptions {
   /** Runs around each job, the first outermost. */
@@ -85,7 +92,7 @@ export interface WorkOptions {
   /**
    * Is told what a handler threw, with its message; and, without one, that the agent is away or has trouble. Default: prints to stderr.
    */
-  onError?: (error: unknown, message?: Message) => void;
+  onError?: (error: unknown, message?: Delivery) => void;
 }
 
 /**
@@ -93,7 +100,7 @@ export interface WorkOptions {
  * what runs, and resolves. It goes on by itself when the agent or NATS was away, and rejects only for what no waiting mends, such as an unknown
  * capsule.
  */
-export function work(capsule: string, handler: Handler, options?: WorkOptions): Promise<void>;
+export function work(capsule: string, handler: (message: Delivery, context: Context) => unknown, options?: WorkOptions): Promise<void>;
 
 export interface PublishOptions {
   /** A level's number, 0 is the highest, or its name. Default: the queue's. */

@@ -72,6 +72,12 @@ if (command === 'work') {
   say({ event: 'stopped', handled });
 } else if (command === 'list') {
   for await (const { state } of jobs(name)) console.log(state);
+} else if (command === 'withdraw') {
+  for (const id of process.argv.slice(4)) {
+    await publish(name, '', { id });
+    await cancel(name, { id });
+    console.log((await job(name, { id })).state);
+  }
 } else if (command === 'follow') {
   const [first, second] = [{ id: 'first', key: 'a&b' }, { id: 'second', key: 'a&b' }];
   await publishBatch(name, [{ ...first, data: { report: true, ms: 300 }, cost: 7, timeout: '1m' }, { ...second, data: '', delay: '1h' }]);

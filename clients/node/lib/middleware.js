@@ -2,7 +2,7 @@
 // Middleware: functions that a worker calls around each job.
 const { types } = require('node:util');
 
-/** @typedef {import('../index.js').Handler} Handler */
+/** @typedef {Parameters<typeof import('../index.js').work>[1]} Handler */
 /** @typedef {import('../index.js').Middleware} Middleware */
 
 /**

@@ -12,10 +12,11 @@ const SLICE = 5; // ms of starting handlers, after which the event loop gets a t
 const STALE_AFTER = 1000;
 const STALE_SHARE = 0.1;
 
-/** @typedef {import('../index.js').Handler} Handler */
+/** @typedef {import('./middleware.js').Handler} Handler */
+/** @typedef {Message & import('../index.js').Delivery} Delivery */
 /** @typedef {import('./verdict.js').Verdict} Verdict */
 /** @typedef {{ code: string, message: string, status?: number, reason?: string }} Problem */
-/** @typedef {{ token: string, message: Message, revoked: AbortController, scope: AsyncResource, received: number, canSnooze: boolean }} Task */
+/** @typedef {{ token: string, message: Delivery, revoked: AbortController, scope: AsyncResource, received: number, canSnooze: boolean }} Task */
 
 class Runner {
   /** @type {Map<string, Task>} from delivery until the handler has ended */
@@ -68,7 +69,7 @@ class Runner {
     const reporter = { progress: (token, json) => this.#port.postMessage(['progress', token, json]), warn: this.warn };
     for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
       if (!delivery.token) continue;
-      const message = new Message(delivery, data, reporter);
+      const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
       const task = { token: delivery.token, message, revoked: new AbortController(), scope, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
@@ -90,7 +91,7 @@ class Runner {
   warn(text) { log('fairlead:', text); }
 
   /** @type {(problem: Problem, delivery?: object, data?: Uint8Array) => void} */
-  trouble(problem, delivery, data) { this.#tell(revive(problem), delivery && new Message(delivery, Buffer.from(data ?? []))); }
+  trouble(problem, delivery, data) { this.#tell(revive(problem), delivery && /** @type {Delivery} */ (new Message(delivery, Buffer.from(data ?? [])))); }
 
   /** @param {Problem} [problem] */
   over(problem) { this.#finish(problem); }
@@ -160,7 +161,7 @@ class Runner {
 
   /**
    * Hands a problem to the program. A mistake in its onError is no reason to end the worker.
-   * @type {(problem: unknown, message?: Message) => Promise<void>}
+   * @type {(problem: unknown, message?: Delivery) => Promise<void>}
    */
   async #tell(problem, message) {
     try {

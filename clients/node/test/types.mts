@@ -1,5 +1,5 @@
 // What programs write, for the compiler alone: npm run types.
-import { FairleadError, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work, type Message } from 'fairlead';
+import { FairleadError, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work, type Handler, type Message } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 await work('orders', async ({ data }: Message, { signal }) => {
@@ -21,6 +21,18 @@ const agent = await new FakeAgent({ levels: ['only'] }).start();
 await agent.work('orders', () => { throw new Reject(); });
 agent.revoke(message('17', { key: 'acme' }));
 console.log(agent.settled[0]?.result === 'reject');
+
+// A literal needs only the members that messages have always had, and a Message still offers the others.
+const literal: Message = {
+  data: Buffer.from('17'), key: '', priority: 0, queue: 'q', seq: 1, attempt: 1, id: '', headers: {}, contentType: '', fence: 0, token: 't', enqueuedAt: new Date(),
+};
+const priced = (got: Message): number => got.json<{ price: number }>().price * got.cost + got.snoozes + got.maxAttempts;
+const handler: Handler = (got) => { got.cost = priced(got); };
+handler(literal, { signal: AbortSignal.abort() });
+await work('orders', handler, { middleware: [(got, next) => priced(got) > 0 && next()] });
+priced(message('17', { cost: 2 }));
+// @ts-expect-error: a cost is a number
+literal.cost = 'high';
 
 // @ts-expect-error: there is no such option
 await work('orders', () => {}, { concurency: 1 });

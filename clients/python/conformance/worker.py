@@ -148,6 +148,11 @@ if __name__ == "__main__":
         send(name)
     elif command == "list":
         print(*(job.state for job in fairlead_client.jobs(name)), sep="\n")
+    elif command == "withdraw":
+        for id in rest:
+            publish(name, id=id)
+            fairlead_client.cancel(name, id=id)
+            print(fairlead_client.job(name, id=id).state)
     elif command == "follow":
         asyncio.run(follow(name))
     else:

@@ -162,7 +162,7 @@ class Tasks(Crew):
 
     def _begin(self, messages: List[Message], received: float) -> None:
         for message in messages:
-            task = self._tasks[message.token] = Context().run(self._loop.create_task, self._work(message, received))
+            task = self._tasks[message.token] = self._loop.create_task(self._work(message, received))
             task.add_done_callback(partial(self._done, message))
 
     def _done(self, message: Message, _: object) -> None:

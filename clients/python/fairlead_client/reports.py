@@ -6,7 +6,7 @@ import dataclasses
 import json
 import math
 from collections import deque
-from collections.abc import Mapping, MappingView, Set
+from collections.abc import Mapping, Set, ValuesView
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -60,7 +60,7 @@ def _plain(value: Any) -> Any:
         return value.decode()
     if isinstance(value, Mapping):
         return {_plain(key): _plain(member) for key, member in value.items()}
-    if isinstance(value, (list, tuple, Set, MappingView, deque, range)):
+    if isinstance(value, (list, tuple, Set, ValuesView, deque, range)):
         return [_plain(member) for member in value]
     if dataclasses.is_dataclass(value):
         return {field.name: _plain(getattr(value, field.name)) for field in dataclasses.fields(value)}

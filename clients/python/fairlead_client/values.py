@@ -6,17 +6,18 @@ import json
 import math
 import re
 from collections.abc import Mapping
-from datetime import datetime
+from datetime import date, datetime
 from decimal import Decimal
 from enum import Enum
 from numbers import Real
+from pathlib import PurePath
 from typing import Any, Callable, Union
 from uuid import UUID
 
 from .errors import spelled
 
-Name = Union[str, int, UUID]
-"""A key or an id. Numbers and UUIDs stand for their text."""
+Name = Union[str, int, UUID, date, PurePath]
+"""A key or an id. What is not a string stands for its text."""
 
 Payload = Union[bytes, str, Mapping[str, Any], list[Any]]
 
@@ -29,11 +30,18 @@ def text(option: str, value: Any) -> str:
         value = value.value
     if isinstance(value, bytes):
         return value.decode()
-    if isinstance(value, (str, UUID)):
+    if isinstance(value, (str, UUID, date, PurePath)):
         return str(value)
+    if option != "key" and not isinstance(value, (Real, Decimal)) and f"{value}" != object.__repr__(value):  # which is only an address
+        return f"{value}"
     if isinstance(value, bool) or not isinstance(value, (Real, Decimal)) or not math.isfinite(value):
         raise TypeError(f"{option} is {value!r}: use a str or a number")
     return str(math.floor(value) if value == math.floor(value) else value)
+
+
+def _optional(option: str, value: Any) -> str:
+    """False is "not given", as in ``id=unique and name``."""
+    return "" if value is False else text(option, value)
 
 
 def _duration(option: str, value: Any) -> str:
@@ -64,11 +72,11 @@ def _compress(option: str, value: Any) -> str:
 _WRITERS: dict[str, Callable[[str, Any], str]] = {
     "key": text,
     "priority": text,
-    "id": text,
-    "plan": text,
+    "id": _optional,
+    "plan": _optional,
     "weight": text,
     "cost": text,
-    "content_type": text,
+    "content_type": _optional,
     "delay": _duration,
     "ttl": _duration,
     "timeout": _duration,

@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 from dataclasses import make_dataclass
 from datetime import date, timedelta
 from decimal import Decimal
+from ipaddress import IPv4Address
 from pathlib import Path
 from unittest import mock
 from uuid import UUID
@@ -77,6 +78,15 @@ class TestJobs(Case):
             return job
 
         self.assertEqual(asyncio.run(main()).output, "ok")
+
+    def test_whatever_has_a_text_is_an_id(self):
+        for id in (date(2026, 1, 2), Path("/in/a b.csv"), ("report", 17), IPv4Address(1)):
+            with self.subTest(id):
+                fl.publish("q", id=id)
+                self.assertEqual((fl.job("q", id=id).id, fl.cancel("q", id=id)), (str(id), True))
+        self.assertEqual(fl.job("q", fl.publish("q", id=False).seq).id, "")
+        with self.assertRaisesRegex(TypeError, "id"):
+            fl.publish("q", id=object())
 
     def test_ordinary_values_are_outputs(self):
         def handle(message):
