@@ -9,10 +9,10 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Bounds of one list of results. With reasons of maxReason bytes, all of them escaped, it stays below the 4 MiB that an agent takes.
+// Bounds of one list of results. Even if every byte of its reasons is escaped, it stays below the 4 MiB that an agent takes.
 const (
-	maxTold       = 512
-	maxToldOutput = 512 << 10 // bytes; a larger output travels by itself
+	maxTold     = 512
+	maxToldText = 512 << 10 // bytes of outputs and reasons; a larger output travels by itself
 )
 
 // finished notes the result of a handler.
@@ -66,8 +66,8 @@ func (w *worker) tellAgain(jobs []*job) {
 func (w *worker) takeOpen() []*job {
 	n, size := 0, 0
 	for _, j := range w.open[:min(len(w.open), maxTold)] {
-		size += len(j.result.Output)
-		if n > 0 && (size > maxToldOutput || j.alone || w.open[0].alone) {
+		size += len(j.result.Output) + len(j.result.Reason)
+		if n > 0 && (size > maxToldText || j.alone || w.open[0].alone) {
 			break
 		}
 		n++

@@ -3,6 +3,8 @@ package client
 import (
 	"errors"
 	"fmt"
+	"reflect"
+	"runtime"
 	"strings"
 	"time"
 
@@ -58,7 +60,26 @@ func (v *verdict) Error() string {
 }
 
 // maxReason is how much of a reason the agent keeps, in bytes.
-const maxReason = 1 << 10
+const maxReason = 4 << 10
+
+// panicError describes a panic with the frames that led to it. Call it from the deferred function that recovered.
+func panicError(value any) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "panic: %.*s", maxReason*3/4, fmt.Sprint(value))
+	callers := make([]uintptr, 64)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if !strings.HasPrefix(frame.Function, "runtime.") && !strings.HasPrefix(frame.Function, ownFunctions) {
+			fmt.Fprintf(&text, "\n    at %s (%s:%d)", frame.Function, frame.File, frame.Line)
+		}
+	}
+	return errors.New(text.String())
+}
+
+// ownFunctions begins the name of every function of this package.
+var ownFunctions = reflect.TypeFor[verdict]().PkgPath() + "."
 
 // settlementOf returns the settlement of a message whose handler returned err.
 func settlementOf(token string, err error) (s api.Settlement) {

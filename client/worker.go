@@ -322,7 +322,7 @@ func (w *worker) handle(j *job) {
 	err := errExited
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
+			err = panicError(p)
 			w.log.Error("client: a handler panicked", "queue", j.Queue, "seq", j.Seq, "panic", p, "stack", string(debug.Stack()))
 		}
 		j.result = settlementOf(j.Token, err)

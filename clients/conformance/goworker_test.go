@@ -71,6 +71,7 @@ type order struct {
 	Hang      bool
 	Report    bool
 	Reports   string
+	Wrap      bool
 	Remember  bool
 	Around    bool
 }
@@ -157,10 +158,12 @@ func handle(ctx context.Context, m *client.Message) error {
 	switch {
 	case job.Fail == "error", job.Fail == "once" && m.Attempt == 1:
 		return errors.New("as asked")
+	case job.Fail == "deep":
+		invoice_step()
 	case job.Fail == "reject":
-		return client.Reject(errors.New("bad"))
+		return job.wrapped(client.Reject(errors.New("bad")))
 	case job.Fail == "snooze" && m.Attempt+m.Snoozes == 1:
-		return client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, nil)
+		return job.wrapped(client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, nil))
 	case job.Fail == "later":
 		return client.RetryAfter(time.Duration(job.AfterMS)*time.Millisecond, errors.New("later"))
 	}
@@ -170,6 +173,18 @@ func handle(ctx context.Context, m *client.Message) error {
 		say(end)
 	}
 	return nil
+}
+
+func (o order) wrapped(err error) error {
+	if o.Wrap {
+		return errors.Join(fmt.Errorf("a step failed: %w", err))
+	}
+	return err
+}
+
+// invoice_step is spelled as in the other programs.
+func invoice_step() {
+	panic(fmt.Errorf("no invoice %s: %w", strings.Repeat("x", 2000), errors.New("the root cause")))
 }
 
 func publishLines(queue string) error {

@@ -19,6 +19,8 @@ func TestReports(t *testing.T) {
 	runCases(t, []testCase{
 		{name: "no report fails a job", queue: remembered, run: oddReports, pool: true},
 		{name: "no output breaks a reader", queue: remembered, run: oddOutputs},
+		{name: "wrapped verdicts", queue: remembered, run: wrappedVerdicts, pool: true},
+		{name: "an error keeps frames and causes", queue: remembered, run: deepError, pool: true},
 		{name: "an id finds and cancels its job", queue: ", history: 1h, app_cancel: true", run: oddIDs},
 	})
 }
@@ -76,5 +78,25 @@ func oddIDs(s *scene) {
 	ids := []string{" padded ", "a+b%2F;&=#?", "é😀\u00a0", "*", "0", strings.Repeat("x", 256)}
 	if got := s.run(append([]string{"withdraw", s.queue}, ids...)...); got != strings.Repeat("cancelled\n", len(ids)) {
 		s.Errorf("the jobs are %q", got)
+	}
+}
+
+func wrappedVerdicts(s *scene) {
+	s.worker(1)
+	if job := s.result(s.T, s.queue, `{"fail":"snooze","after_ms":1,"wrap":true}`); job.State != api.JobDone {
+		s.Errorf("a wrapped snooze: %+v", job)
+	}
+	s.result(s.T, s.queue, `{"fail":"reject","wrap":true}`)
+	if letter := s.dead(1)[0]; letter.Reason != "rejected" || !strings.Contains(letter.LastError, "bad") {
+		s.Errorf("a wrapped rejection: %+v", letter)
+	}
+}
+
+func deepError(s *scene) {
+	s.worker(1)
+	text := s.result(s.T, s.queue, `{"fail":"deep"}`).Attempts[0].Error
+	first, _, _ := strings.Cut(text, "\n")
+	if !strings.Contains(first, "no invoice") || !strings.Contains(text, "the root cause") || !strings.Contains(text, "invoice_step") {
+		s.Errorf("the error lacks its text, its cause or the handler's frame:\n%s", text)
 	}
 }

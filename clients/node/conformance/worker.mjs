@@ -26,6 +26,10 @@ const reports = {
   huge: () => ({ output: 'x'.repeat(5 << 20) }),
 };
 
+class Runner { // the client has a class of this name too
+  static invoice_step() { throw new Error(`no invoice ${'x'.repeat(2000)}`, { cause: new Error('the root cause') }); }
+}
+
 // order returns what the payload asks for.
 function order(data) {
   try {
@@ -58,8 +62,10 @@ async function handle(message, { signal }) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);
   }
-  if (fail === 'reject') throw new Reject('bad');
-  if (fail === 'snooze' && attempt + message.snoozes === 1) throw new Snooze(after, { scope: 'key' });
+  const wrapped = (cause) => (order(data).wrap ? new AggregateError([new Error('a step failed', { cause })]) : cause);
+  if (fail === 'deep') Runner.invoice_step();
+  if (fail === 'reject') throw wrapped(new Reject('bad'));
+  if (fail === 'snooze' && attempt + message.snoozes === 1) throw wrapped(new Snooze(after, { scope: 'key' }));
   if (fail === 'later') throw new RetryAfter(after);
   if (fail === 'error' || (fail === 'once' && attempt === 1)) throw new Error('as asked');
   handled++;

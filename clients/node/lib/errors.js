@@ -49,4 +49,8 @@ class Snooze extends Error {
   }
 }
 
-module.exports = { FairleadError, Reject, RetryAfter, Snooze };
+// A worker knows these by the symbol, which is the same in every copy of the package.
+const VERDICT = Symbol.for('fairlead.verdict');
+for (const [name, kind] of Object.entries({ Reject, RetryAfter, Snooze })) Object.defineProperty(kind.prototype, VERDICT, { value: name });
+
+module.exports = { FairleadError, Reject, RetryAfter, Snooze, VERDICT };

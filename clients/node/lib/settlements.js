@@ -5,9 +5,9 @@
 /** @typedef {Record<string, any>} Settlement its output and progress are JSON text already */
 /** @typedef {[Job, Settlement][]} List */
 
-// With the longest reasons, all of them escaped, a list stays below the 4 MiB that the agent takes.
+// Even if every byte of its reasons is escaped, a list stays below the 4 MiB that the agent takes.
 const MAX_ENTRIES = 512;
-const MAX_OUTPUT = 512 << 10; // bytes; a larger output travels by itself
+const MAX_TEXT = 512 << 10; // bytes of outputs and reasons; a larger output travels by itself
 
 /**
  * Removes as many jobs from a set as fit into a request, and pairs each with its settlement.
@@ -19,8 +19,8 @@ function first(jobs, settlementOf) {
   let size = 0;
   for (const job of jobs) {
     const settlement = settlementOf(job);
-    size += Buffer.byteLength(settlement.output ?? '');
-    if (list.length > 0 && (list.length === MAX_ENTRIES || size > MAX_OUTPUT || job.alone || list[0][0].alone)) break;
+    size += Buffer.byteLength(settlement.output ?? settlement.reason ?? '');
+    if (list.length > 0 && (list.length === MAX_ENTRIES || size > MAX_TEXT || job.alone || list[0][0].alone)) break;
     list.push([job, settlement]);
     jobs.delete(job);
   }

@@ -1,11 +1,11 @@
 'use strict';
 // What a handler's error means for its job.
-const { inspect, types } = require('node:util');
-const { Reject, RetryAfter, Snooze } = require('./errors.js');
+const { VERDICT } = require('./errors.js');
+const { cut, describe, members } = require('./failure.js');
 const { duration } = require('./socket.js');
 
-const MAX_REASON = 1000; // bytes: every agent keeps 1 KiB
-const MAX_SUMMARY = 500; // bytes of it for the error's text, if there is a stack
+const VERDICTS = ['Snooze', 'RetryAfter', 'Reject']; // the weakest first
+const MAX_WRAPPERS = 16; // causes can form a ring
 
 /** @typedef {{ result: string, reason?: string, delay?: string, scope?: string, cost?: number, output?: string, output_dropped?: boolean }} Verdict */
 
@@ -16,32 +16,37 @@ const MAX_SUMMARY = 500; // bytes of it for the error's text, if there is a stac
  */
 function verdict(problem) {
   try {
-    if (problem instanceof Reject) return { result: 'reject', reason: cut(problem.message) };
-    if (problem instanceof Snooze) return { result: 'snooze', reason: cut(problem.message), delay: duration(problem.delay), scope: `${problem.scope}` };
-    if (problem instanceof RetryAfter) return { result: 'nack', reason: cut(problem.message), delay: duration(problem.delay) };
-    if (problem instanceof Error || types.isNativeError(problem)) return { result: 'nack', reason: withStack(problem) };
-    return { result: 'nack', reason: cut(typeof problem === 'string' ? problem : inspect(problem)) };
+    const found = unwrap(problem);
+    if (!found) return { result: 'nack', reason: describe(problem) };
+    const reason = cut(found.message);
+    if (kind(found) === 'Reject') return { result: 'reject', reason };
+    const delay = duration(found.delay);
+    return kind(found) === 'Snooze' ? { result: 'snooze', reason, delay, scope: `${found.scope}` } : { result: 'nack', reason, delay };
   } catch {
     return { result: 'nack', reason: 'the handler threw something that cannot be described' };
   }
 }
 
 /**
- * Appends as many of the innermost frames as fit, without those of Node and of this package.
- * @type {(error: Error) => string}
+ * Returns the name of the verdict that an error is. An older copy of the package has no symbol, but its delays are unmistakable.
+ * @type {(problem: any) => string | undefined}
  */
-function withStack(error) {
-  const frames = `${error.stack}`.split('\n').filter((line) => line.startsWith('    at ') && !/node:internal|\bRunner\.|lib.runner\.js/.test(line));
-  if (frames.length === 0) return cut(`${error}`);
-  const lines = [cut(`${error}`, MAX_SUMMARY), ...frames];
-  while (lines.length > 2 && Buffer.byteLength(lines.join('\n')) > MAX_REASON) lines.pop();
-  return cut(lines.join('\n'));
-}
+const kind = (problem) => problem?.[VERDICT] ?? (typeof problem?.delay === 'number' ? VERDICTS.find((name) => name === problem.name) : undefined);
 
-/** @type {(text: string, size?: number) => string} */
-function cut(text, size = MAX_REASON) {
-  const bytes = Buffer.allocUnsafe(size);
-  return bytes.toString('utf8', 0, bytes.write(`${text}`)); // write leaves out a character that does not fit whole
+/**
+ * Returns the verdict that an error is, was caused by, or holds as an AggregateError.
+ *
+ * Among several errors a rejection wins. A delay counts only if none is a real failure, which would otherwise never use an attempt.
+ * @type {(problem: any, depth?: number) => any}
+ */
+function unwrap(problem, depth = 0) {
+  if (!problem || depth > MAX_WRAPPERS) return undefined;
+  if (kind(problem)) return problem;
+  const found = (members(problem).length > 0 ? members(problem) : [problem.cause]).map((inner) => unwrap(inner, depth + 1));
+  /** @type {(one: any) => number} */
+  const strength = (one) => 2 * VERDICTS.indexOf(`${kind(one)}`) + Number(one.scope === 'key');
+  const [strongest] = found.filter(Boolean).sort((a, b) => strength(b) - strength(a) || b.delay - a.delay);
+  return found.every(Boolean) || kind(strongest) === 'Reject' ? strongest : undefined;
 }
 
 module.exports = { verdict };

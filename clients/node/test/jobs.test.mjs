@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { afterEach, beforeEach, test } from 'node:test';
 import { cancel, job, jobs, publish, publishBatch, Snooze, wait } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
@@ -22,7 +24,7 @@ test('a job tells its story', async () => {
   const { state, attempt, output, attempts: [{ error, startedAt }] } = await ended;
   assert.deepEqual([state, attempt, output], ['done', 2, { summed_at: 1201 }]);
   assert.match(error, /^Error: é+\n +at .*jobs.test.mjs/);
-  assert.ok(Buffer.byteLength(error) <= 1024 && startedAt instanceof Date);
+  assert.ok(Buffer.byteLength(error) <= 4096 && startedAt instanceof Date);
   const [snoozed, , done] = agent.settled;
   assert.deepEqual([snoozed.delay, snoozed.scope, done.cost], ['90000ms', 'key', 0]);
 });
@@ -61,6 +63,17 @@ test('a handler that returns at its time limit has failed', async () => {
   const published = await publish('q', '', { timeout: 20 });
   await agent.work('q', (_, { signal }) => once(signal, 'abort'));
   assert.deepEqual((await job('q', published)).attempts.map(({ error }) => error), ['timeout', 'timeout']);
+});
+
+test('verdicts count from another copy of the package, but do not hide a failure', async () => {
+  const other = { exports: {} };
+  const file = new URL('../lib/errors.js', import.meta.url);
+  new Function('module', 'require', readFileSync(file, 'utf8'))(other, createRequire(file));
+  const thrown = [new other.exports.Snooze(9, 'busy'), new AggregateError([new Snooze(9), new Error('a bug')]), new other.exports.Reject('bad')];
+  await publish('q', '');
+  await agent.work('q', () => { throw thrown.shift(); }, { onError: () => {} });
+  assert.deepEqual(agent.settled.map(({ result, reason }) => `${result} ${reason}`), ['snooze busy', 'nack AggregateError', 'reject bad']);
+  assert.match(agent.settled[1].stack, /Contains Error: a bug/);
 });
 
 test('ordinary values are outputs', async () => {

@@ -83,8 +83,25 @@ def begin(message):
     return order
 
 
+def invoice_step():
+    def refuse(_):
+        raise KeyError("the root cause")
+
+    try:
+        json.dumps([[[[[[[[[[[[[[[object()]]]]]]]]]]]]]]], indent=1, default=refuse)  # with many frames of a library
+    except KeyError as cause:
+        raise RuntimeError("no invoice " + 2000 * "x") from cause
+
+
 def end(message, order):
     fail = order.get("fail")
+    if order.pop("wrap", False):
+        try:
+            return end(message, order)
+        except Exception as verdict:
+            raise RuntimeError("a step failed") from verdict
+    if fail == "deep":
+        invoice_step()
     if fail == "reject":
         raise Reject("bad")
     if fail == "snooze" and message.attempt + message.snoozes == 1:

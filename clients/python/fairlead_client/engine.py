@@ -30,7 +30,7 @@ from .watchdog import LIMIT_SLACK, Watchdog
 
 log = logging.getLogger("fairlead_client")
 
-LIST = 300
+LIST = 160
 """Settlements in a request: with the longest reasons, all of them escaped, it stays below the 4 MiB that the agent takes."""
 
 MAX_PULL = 10_000

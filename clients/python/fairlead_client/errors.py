@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from datetime import timedelta
-from typing import Literal, Union
+from typing import Any, Literal, Union
 
 Duration = Union[float, timedelta, str]
 """Seconds, a timedelta, or text such as ``"1h30m"``."""
@@ -37,7 +37,18 @@ def spelled(duration: Duration) -> str:
     return f"{seconds(duration):.6f}s"
 
 
-class FairleadError(Exception):
+class _Portable(Exception):
+    """An exception that survives pickling, as on its way out of a process pool, although its constructor does not take its ``args``."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _revive, (type(self), self.args), vars(self)
+
+
+def _revive(kind: type[Exception], args: tuple[Any, ...]) -> Exception:
+    return Exception.__new__(kind, *args)
+
+
+class FairleadError(_Portable):
     """The agent refused a call, or could not be asked.
 
     ``code`` is for programs: one of the agent's (``queue_full``, ``unknown_queue``, …), or
@@ -59,12 +70,16 @@ class FairleadError(Exception):
 class Reject(Exception):
     """Raise it in a handler to give up on the message: it goes to the dead letters now, with this reason."""
 
+    _is_verdict = True  # for workers of another copy of this package
 
-class RetryAfter(Exception):
+
+class RetryAfter(_Portable):
     """Raise it in a handler to have the message again after this long, instead of after the queue's backoff.
 
     It uses an attempt, so the job is a dead letter after ``max_attempts``. To wait out a rate limit, raise :class:`Snooze`.
     """
+
+    _is_verdict = True
 
     def __init__(self, delay: Duration, reason: str = "") -> None:
         super().__init__(reason or f"again after {seconds(delay):g} s")
@@ -73,11 +88,13 @@ class RetryAfter(Exception):
             raise ValueError(f"delay {delay!r}: use 0 seconds to 365 days")
 
 
-class Snooze(Exception):
+class Snooze(_Portable):
     """Raise it in a handler to have the job again after this long, without using an attempt.
 
     With ``scope="key"``, no job of its tenant starts in this queue until then: the answer to a provider's 429.
     """
+
+    _is_verdict = True
 
     def __init__(self, delay: Duration, reason: str = "", *, scope: Literal["job", "key"] = "job") -> None:
         retry = RetryAfter(delay, reason)

@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import inspect
 import logging
-import os
-import traceback
+from typing import Any
 
-from .errors import Reject, RetryAfter, Snooze, spelled
+from .errors import spelled
+from .failure import MAX_REASON, cut, describe, members
 from .messages import Message
 from .reports import MAX_OUTPUT, encode
 from .settling import Settlement
 
 log = logging.getLogger("fairlead_client")
 
-MAX_REASON = 1000  # bytes: every agent keeps 1 KiB
-MAX_SUMMARY = 500  # bytes of it for the exception's text, if there is a traceback
-MAX_FRAMES = 12
-TRACEBACK = "\nTraceback (most recent call last):\n"
+VERDICTS = ("Snooze", "RetryAfter", "Reject")  # the weakest first
+MAX_WRAPPERS = 16  # causes can form a ring
 
 
 def settlement(message: Message, problem: BaseException | None) -> Settlement:
@@ -38,19 +36,20 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
         if message.output is None or not inspect.isawaitable(message.output):
             return _ack(message)
         problem = TypeError("output is something to await, so its work may not be done: await it first")
-    reason = _cut(str(problem), MAX_REASON)
-    if isinstance(problem, Reject):
+    verdict = _unwrap(problem)
+    if verdict is None:
+        if not message.revoked_reason:
+            log.error("%r failed", message, exc_info=problem)
+        return {"result": "nack", "reason": describe(problem)}
+    reason = cut(str(verdict), MAX_REASON)
+    if _kind(verdict) == "Reject":
         return {"result": "reject", "reason": reason}
-    if isinstance(problem, Snooze):
+    if _kind(verdict) == "Snooze":
         log.info("%r is snoozed: %s", message, reason)
-        return {"result": "snooze", "delay": spelled(problem.delay), "reason": reason, "scope": problem.scope}
-    if isinstance(problem, RetryAfter):
-        if message.attempt == message.max_attempts:
-            log.warning("%r has used its last attempt on RetryAfter; Snooze waits without using one", message)
-        return {"result": "nack", "delay": spelled(problem.delay), "reason": reason}
-    if not message.revoked_reason:
-        log.error("%r failed", message, exc_info=problem)
-    return {"result": "nack", "reason": _with_traceback(f"{type(problem).__name__}: {reason}", problem)}
+        return {"result": "snooze", "delay": spelled(verdict.delay), "reason": reason, "scope": verdict.scope}
+    if message.attempt == message.max_attempts:
+        log.warning("%r has used its last attempt on RetryAfter; Snooze waits without using one", message)
+    return {"result": "nack", "delay": spelled(verdict.delay), "reason": reason}
 
 
 def _ack(message: Message) -> Settlement:
@@ -63,18 +62,25 @@ def _ack(message: Message) -> Settlement:
         return {"result": "ack", "output_dropped": True}
 
 
-def _with_traceback(summary: str, problem: BaseException) -> str:
-    """Append as many of the innermost frames as fit, without this package's own."""
-    here = os.path.dirname(__file__)
-    frames = [frame for frame in traceback.extract_tb(problem.__traceback__, -MAX_FRAMES) if os.path.dirname(frame.filename) != here]
-    if not frames:
-        return _cut(summary, MAX_REASON)
-    head = _cut(summary, MAX_SUMMARY) + TRACEBACK
-    lines = [f'  File "{frame.filename}", line {frame.lineno}, in {frame.name}\n    {frame.line}'.rstrip() for frame in frames]
-    while len(lines) > 1 and len((head + "\n".join(lines)).encode(errors="replace")) > MAX_REASON:
-        del lines[0]
-    return _cut(head + "\n".join(lines), MAX_REASON)
+def _kind(problem: BaseException) -> str:
+    """Return the name of the verdict that an exception is, or "". Its class may come from another copy of this package."""
+    for kind in type(problem).__mro__:
+        ours = "_is_verdict" in vars(kind) or kind.__module__.endswith("fairlead_client.errors")  # older copies have no mark
+        if ours and kind.__name__ in VERDICTS:
+            return kind.__name__
+    return ""
 
 
-def _cut(text: str, size: int) -> str:
-    return text[:size].encode(errors="replace")[:size].decode(errors="ignore")
+def _unwrap(problem: BaseException | None, depth: int = 0) -> Any:
+    """Return the verdict that an exception is, was raised from, or holds as a group; else None.
+
+    In a group a rejection wins. A delay counts only if no member is a real failure, which would otherwise never use an attempt.
+    """
+    if problem is None or depth > MAX_WRAPPERS:
+        return None
+    if _kind(problem):
+        return problem
+    found = [_unwrap(member, depth + 1) for member in members(problem)] or [_unwrap(problem.__cause__, depth + 1)]
+    verdicts = [one for one in found if one is not None]
+    strongest = max(verdicts, key=lambda one: (VERDICTS.index(_kind(one)), getattr(one, "scope", "") == "key", getattr(one, "delay", 0)), default=None)
+    return strongest if len(verdicts) == len(found) or strongest is not None and _kind(strongest) == "Reject" else None

@@ -23,11 +23,11 @@ from typing import Any, Dict, List, Mapping, NamedTuple, Optional, Sequence, Set
 from urllib.parse import unquote
 
 from .errors import Duration, FairleadError, seconds
+from .failure import TRACEBACK
 from .fake_jobs import History
 from .fake_server import Exchange, Server, written
 from .lookup import ENDED
 from .messages import MAX_COST, AsyncMessage, Message
-from .outcome import TRACEBACK
 from .values import Payload, draft
 from .worker import Worker, run
 

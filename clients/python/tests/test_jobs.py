@@ -2,6 +2,9 @@
 
 import asyncio
 import os
+import pickle
+import runpy
+import sys
 import tempfile
 import threading
 import unittest
@@ -15,6 +18,7 @@ from unittest import mock
 from uuid import UUID
 
 import fairlead_client as fl
+from fairlead_client.crew import call, settlement
 from fairlead_client.discovery import dev_socket
 from fairlead_client.testing import FakeAgent, message
 
@@ -42,7 +46,7 @@ class TestJobs(Case):
         job = fl.wait("q", id="17", key=42.0)
         self.assertEqual((job.state, job.attempt, job.output), ("done", 2, {"sum": 1201}))
         self.assertRegex(job.attempts[0].error, r"(?s)^KeyError: 'é+\nTraceback.*test_jobs.py.*in handle")
-        self.assertLessEqual(len(job.attempts[0].error.encode()), 1024)
+        self.assertLessEqual(len(job.attempts[0].error.encode()), 4096)
         snoozed, _, done = self.agent.settled
         self.assertEqual((snoozed.delay, snoozed.scope, done.cost), ("90.000000s", "key", 0))
 
@@ -78,6 +82,49 @@ class TestJobs(Case):
             return job
 
         self.assertEqual(asyncio.run(main()).output, "ok")
+
+    @unittest.skipIf(sys.version_info < (3, 11), "no TaskGroup")
+    def test_verdicts_count_in_a_task_group(self):
+        async def fail(problem):
+            raise problem
+
+        async def handle(message):
+            if message.attempt + message.snoozes == 1:
+                async with asyncio.TaskGroup() as group:
+                    for problem in problems:
+                        group.create_task(fail(problem))
+
+        for problems, want in (  # noqa: B007
+            ([fl.Snooze(1, "short"), fl.Snooze(9, "long")], ("snooze", "long")),
+            ([fl.Snooze(9), fl.Reject("bad")], ("reject", "bad")),
+            ([fl.Snooze(9), KeyError("a bug")], ("nack", "ExceptionGroup: unhandled errors in a TaskGroup (2 sub-exceptions)")),
+        ):
+            self.agent.settled.clear()
+            fl.publish("q")
+            with mock.patch("fairlead_client.outcome.log"):
+                self.agent.work(fl.Worker("q", handle))
+            self.assertEqual(self.agent.settled[0][1:3], want)
+        self.assertIn("KeyError: 'a bug'", self.agent.settled[0].traceback)
+
+    def test_verdicts_count_from_another_copy_or_process(self):
+        other = runpy.run_path(fl.errors.__file__)
+        for problem, result in ((other["Reject"]("bad"), "reject"), (other["Snooze"](9, scope="key"), "snooze")):
+            self.assertEqual(settlement(message(), problem)["result"], result)
+        for problem in (fl.Snooze(9, "busy", scope="key"), fl.RetryAfter(9), fl.FairleadError("queue_full", "full", status=429)):
+            sent = pickle.loads(pickle.dumps(problem))
+            self.assertEqual((type(sent), str(sent), vars(sent)), (type(problem), str(problem), vars(problem)))
+
+    def test_an_error_keeps_the_frames_of_the_app(self):
+        def own_step():
+            library = {}
+            steps = "".join(f"def step{n}(): step{n + 1}()\n" for n in range(200))
+            exec(compile(steps, "/lib/site-packages/orm.py", "exec"), library)
+            library["step0"]()
+
+        with self.assertLogs("fairlead_client", "ERROR"):
+            reason = call(lambda _: own_step(), message())["reason"]
+        self.assertRegex(reason, r"(?s)^NameError.*in own_step.*frames left out.*in step199$")
+        self.assertLessEqual(len(reason.encode()), 4096)
 
     def test_whatever_has_a_text_is_an_id(self):
         for id in (date(2026, 1, 2), Path("/in/a b.csv"), ("report", 17), IPv4Address(1)):

@@ -24,8 +24,8 @@ func (a *app) workCommand() *cobra.Command {
 		Use:   "work CAPSULE [--concurrency N] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command for each message",
 		Long: `Run COMMAND for each message of CAPSULE, with the payload on its stdin. Exit code 0 acknowledges the message; with anything
-else it is tried again later, and the code and the last line of stderr are kept as the reason. While COMMAND runs, the lease
-of its message is extended. Metadata is in the environment:
+else it is tried again later, and the code and the last line of stderr are kept as the reason, with a stack trace before it.
+While COMMAND runs, the lease of its message is extended. Metadata is in the environment:
 
   FAIRLEAD_TOKEN FAIRLEAD_QUEUE FAIRLEAD_PRIORITY FAIRLEAD_KEY FAIRLEAD_SEQ FAIRLEAD_ATTEMPT FAIRLEAD_ID FAIRLEAD_FENCE
   FAIRLEAD_MAX_ATTEMPTS FAIRLEAD_SNOOZES FAIRLEAD_COST FAIRLEAD_CONTENT_TYPE FAIRLEAD_ENQUEUED_AT,

@@ -1,5 +1,6 @@
 // Package worker runs a command for each message of a worker of package client: the payload is on its stdin, and the metadata in
 // FAIRLEAD_* variables. Exit code 0 is an ack, anything else a nack with the code and the last line of stderr as the reason.
+// If stderr ends with a stack trace, the reason has that too.
 // Lines on file descriptor 3 report progress, output and cost, or snooze or reject the job.
 //
 // # Guarantees

@@ -21,6 +21,7 @@ func TestACommandReportsOnDescriptor3(t *testing.T) {
 		`echo snooze 30s key >&3`:                          {Result: api.Snooze, Delay: "30s", Scope: api.ScopeKey, Reason: "to be tried again after 30s"},
 		`echo reject no such user >&3`:                     {Result: api.Reject, Reason: "no such user"},
 		`echo snore >&3; echo cost much >&3`:               {Result: api.Ack},
+		`printf 'Error: no\n  at step\nBye\n' >&2; exit 1`: {Result: api.Nack, Reason: "exit status 1: Bye\nError: no\n  at step\nBye"},
 		`echo snooze soon >&3`:                             {Result: api.Nack, Reason: `file descriptor 3: "snooze soon": ` + errSnooze.Error()},
 		`echo snooze 1m 30s key over the quota >&3`:        {Result: api.Snooze, Delay: "1m30s", Scope: api.ScopeKey, Reason: "over the quota"},
 		`printf 'progress 50%%\ncost 12.5\noutput ok' >&3`: {Result: api.Ack, Output: `"ok"`, Cost: new(int64(13))},

@@ -1,0 +1,73 @@
+'use strict';
+// Describes an error within the size of a reason, keeping what helps most to find its cause.
+const { inspect, types } = require('node:util');
+
+const MAX_REASON = 4096; // bytes that an agent keeps
+const MAX_SUMMARY = 1000; // bytes of it for the error's text, if there is more to tell
+const MAX_PART = 300; // bytes for a cause's text, or for a frame
+const MAX_CAUSES = 6;
+const MAX_VISITED = 100; // a getter can make up causes for ever
+
+// What is kept first when not everything fits.
+const [TITLE, INNERMOST, APP, LIBRARY] = [0, 1, 2, 3];
+
+// The folder of this file as stacks spell it. A bundle has none: its frames cannot be told from the app's.
+const OWN_FOLDER = /([^\s(]+\/lib\/)failure\.js:/.exec(`${new Error().stack}`)?.[1];
+
+/** @typedef {{ rank: number, depth: number, text: string }} Line */
+
+/** @type {(value: unknown) => value is Error} */
+const isError = (value) => value instanceof Error || types.isNativeError(value);
+
+/** @type {(problem: unknown) => string} */
+const title = (problem) => (isError(problem) || typeof problem === 'string' ? `${problem}` : inspect(problem));
+
+/** Returns what an AggregateError holds. @type {(problem: any) => unknown[]} */
+const members = (problem) => (problem?.name === 'AggregateError' && Array.isArray(problem.errors) ? problem.errors : []);
+
+/**
+ * Returns an error's text and frames, followed by those of its causes.
+ * @type {(problem: unknown) => string}
+ */
+function describe(problem) {
+  const lines = frames(problem);
+  for (const [cause, relation] of causes(problem)) {
+    lines.push({ rank: TITLE, depth: 0, text: cut(`${relation} ${title(cause)}`, MAX_PART) }, ...frames(cause));
+  }
+  if (lines.length === 0) return cut(title(problem));
+  const head = cut(title(problem), MAX_SUMMARY);
+  let room = MAX_REASON - Buffer.byteLength(head);
+  const kept = new Set(lines.toSorted((a, b) => a.rank - b.rank || a.depth - b.depth).filter(({ text }) => (room -= Buffer.byteLength(text) + 1) >= 0));
+  return [head, ...lines.filter((line) => kept.has(line)).map(({ text }) => text)].join('\n');
+}
+
+/** Returns the first causes and the last, which is the root. @type {(problem: unknown) => [unknown, string][]} */
+function causes(problem) {
+  const found = new Map([[problem, '']]);
+  for (const one of found.keys()) { // it grows meanwhile
+    if (!isError(one) || found.size > MAX_VISITED) continue;
+    for (const member of members(one)) if (!found.has(member)) found.set(member, 'Contains');
+    if (one.cause !== undefined && !found.has(one.cause)) found.set(one.cause, 'Caused by');
+  }
+  return [...found].slice(1).filter((_, index, all) => index < MAX_CAUSES - 1 || index === all.length - 1);
+}
+
+/** Returns the frames outside Node and this package, the innermost first. @type {(problem: unknown) => Line[]} */
+function frames(problem) {
+  if (!isError(problem)) return [];
+  const all = `${problem.stack}`.split('\n')
+    .filter((line) => line.startsWith('    at ') && !/node:(internal|async_hooks)/.test(line) && !(OWN_FOLDER && line.includes(OWN_FOLDER)));
+  const firstOfApp = all.findIndex((line) => !line.includes('node_modules'));
+  return all.map((line, depth) => {
+    const rank = line.includes('node_modules') ? LIBRARY : APP;
+    return { rank: depth === 0 || depth === firstOfApp ? INNERMOST : rank, depth, text: cut(line, MAX_PART) };
+  });
+}
+
+/** @type {(text: string, size?: number) => string} */
+function cut(text, size = MAX_REASON) {
+  const bytes = Buffer.allocUnsafe(size);
+  return bytes.toString('utf8', 0, bytes.write(`${text}`)); // write leaves out a character that does not fit whole
+}
+
+module.exports = { cut, describe, members };

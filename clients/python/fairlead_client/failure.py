@@ -1,0 +1,100 @@
+"""Describes an exception within the size of a reason, keeping what helps most to find its cause."""
+
+from __future__ import annotations
+
+import os
+import sysconfig
+import traceback
+from itertools import groupby
+from typing import NamedTuple
+
+MAX_REASON = 4096  # bytes that an agent keeps
+MAX_SUMMARY = 1000  # bytes of it for the exception's text, if there is more to tell
+MAX_PART = 300  # bytes for a cause's text, or for a frame
+MAX_CAUSES = 6
+TRACEBACK = "\nTraceback (most recent call last):\n"
+
+# What is kept first when not everything fits.
+_TITLE, _INNERMOST, _APP, _LIBRARY = range(4)
+_GAP = "  ... {} frames left out"
+
+
+class _Line(NamedTuple):
+    rank: int
+    depth: int  #: frames between it and the raise
+    text: str
+
+
+def describe(problem: BaseException) -> str:
+    """Return an exception's text and frames, followed by those of its causes and of a group's members."""
+    lines = _frames(problem)
+    causes = _causes(problem)
+    if len(causes) > MAX_CAUSES:
+        causes[MAX_CAUSES - 1 : -1] = []  # the last is the root
+    for relation, cause in causes:
+        lines += [_Line(_TITLE, 0, cut(f"{relation} {_title(cause)}", MAX_PART)), *_frames(cause)]
+    if not lines:
+        return cut(_title(problem), MAX_REASON)
+    head = cut(_title(problem), MAX_SUMMARY) + TRACEBACK
+    return head + _fit(lines, MAX_REASON - len(head.encode()))
+
+
+def cut(text: str, size: int) -> str:
+    """Return at most so many bytes of a text, as valid UTF-8."""
+    return text[:size].encode(errors="replace")[:size].decode(errors="ignore")
+
+
+def members(problem: BaseException) -> list[BaseException]:
+    """Return what an exception group holds, also one of the backport for Python before 3.11."""
+    is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(problem).__mro__)
+    return list(getattr(problem, "exceptions", ())) if is_group else []
+
+
+def _title(problem: BaseException) -> str:
+    return f"{type(problem).__name__}: {problem}"
+
+
+def _causes(problem: BaseException) -> list[tuple[str, BaseException]]:
+    found = [("", problem)]
+    seen = {id(problem)}
+    for _, one in found:  # it grows meanwhile
+        linked: list[tuple[str, BaseException | None]] = [("Contains", member) for member in members(one)]
+        linked.append(("Caused by", one.__cause__) if one.__suppress_context__ else ("While handling", one.__context__))
+        for relation, other in linked:
+            if other is not None and id(other) not in seen:
+                seen.add(id(other))
+                found.append((relation, other))
+    return found[1:]
+
+
+def _frames(problem: BaseException) -> list[_Line]:
+    """Return the frames outside this package, the innermost last."""
+    here = os.path.dirname(__file__)
+    frames = [frame for frame in traceback.extract_tb(problem.__traceback__) if os.path.dirname(frame.filename) != here]
+    standard = sysconfig.get_path("stdlib") + os.sep
+    lines = []
+    app_seen = False
+    for depth, frame in enumerate(reversed(frames)):
+        library = frame.filename.startswith(standard) or "-packages/" in frame.filename
+        innermost = depth == 0 or not library and not app_seen
+        app_seen = app_seen or not library
+        text = f'  File "{frame.filename}", line {frame.lineno}, in {frame.name}\n    {frame.line}'.rstrip()
+        lines.append(_Line(_INNERMOST if innermost else _LIBRARY if library else _APP, depth, cut(text, MAX_PART)))
+    return lines[::-1]
+
+
+def _fit(lines: list[_Line], room: int) -> str:
+    """Join the most useful lines that fit, in their order, and count the frames between them."""
+    kept: set[int] = set()
+    fitting = ""
+    for index in sorted(range(len(lines)), key=lambda i: lines[i][:2]):
+        kept.add(index)
+        parts = []
+        for shown, group in groupby(range(len(lines)), kept.__contains__):
+            texts = [lines[i].text for i in group]
+            parts += texts if shown else [_GAP.format(len(texts))]
+        text = "\n".join(parts)
+        if len(text.encode()) > room:
+            break
+        fitting = text
+    return fitting
