@@ -14,6 +14,7 @@ from contextvars import Context
 from functools import partial
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
+from . import offload
 from .held import Delivery, Listener
 from .messages import AsyncMessage, Message
 from .outcome import settlement
@@ -22,6 +23,8 @@ from .settling import Settlement
 # A job that has waited behind busy handlers for this many seconds, and this share of its time limit, is fetched again with a fresh limit.
 STALE_AFTER = 1.0
 STALE_SHARE = 0.1
+
+THREAD_POLL = 0.05  # seconds between looks at the threads that a revoked task has left
 
 
 class Crew:
@@ -130,12 +133,21 @@ class Threads(Crew):
 
 
 class Tasks(Crew):
-    """Run an ``async def``, each message in a task of the loop in which this is made."""
+    """Run an ``async def``, each message in a task of the loop in which this is made.
 
-    def __init__(self, handler: Callable[[Any], Any]) -> None:
+    A task is cancelled at its time limit, or ``cancel_grace`` seconds after its job was cancelled.
+    """
+
+    def __init__(self, handler: Callable[[Any], Any], cancel_grace: float) -> None:
         super().__init__(handler)
+        self._cancel_grace = cancel_grace
         self._loop = asyncio.get_running_loop()
+        offload.install(self._loop)
+        self._ended = False
         self._tasks: Dict[str, asyncio.Task[None]] = {}  # the loop itself would forget them
+
+    def end(self) -> None:
+        self._ended = True
 
     def probe(self) -> None:
         self._in_loop(self._listener.alive)
@@ -157,8 +169,14 @@ class Tasks(Crew):
 
     def _cancel(self, message: Message) -> None:
         message.revoked.set()
-        if message.revoked_reason == "timeout" and message.token in self._tasks:
-            self._tasks[message.token].cancel()
+        if message.revoked_reason == "timeout":
+            self._cancel_task(message.token)
+        elif message.revoked_reason == "cancelled":
+            self._loop.call_later(self._cancel_grace, self._cancel_task, message.token)
+
+    def _cancel_task(self, token: str) -> None:
+        if token in self._tasks:
+            self._tasks[token].cancel()
 
     def _begin(self, messages: List[Message], received: float) -> None:
         for message in messages:
@@ -174,14 +192,24 @@ class Tasks(Crew):
         """Settle within the task: the next one may block the loop before any callback runs."""
         if result := skipped(message, received):
             return self._finish(result)
+        offloads = offload.Offloads()
+        offload.current.set(offloads)
         try:
             await self._handler(message)
         except BaseException as raised:
-            self._finish(settlement(message, raised))
+            result = settlement(message, raised)
             if isinstance(raised, KeyboardInterrupt) and _ctrl_c_raises():
+                self._finish(result)
                 raise
         else:
-            self._finish(settlement(message, None))
+            result = settlement(message, None)
+        while message.revoked_reason and offloads.running():  # the job still runs: it keeps its slot, and may be abandoned
+            try:
+                await asyncio.sleep(THREAD_POLL)
+            except asyncio.CancelledError:
+                if self._ended:
+                    break
+        self._finish(result)
 
 
 def _ctrl_c_raises() -> bool:

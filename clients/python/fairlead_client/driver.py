@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any
 
 from .channel import Channel
@@ -67,6 +67,7 @@ class Driver:
         channel = self._channel = Channel(ours)
         process = None
         try:
+            _allow_kill()
             with theirs:
                 process = _spawn(theirs.fileno())
             channel.send(*self._settings)
@@ -150,6 +151,16 @@ class _RemoteEngine:
 
     def alive(self) -> None:
         self._channel.send("alive")
+
+
+def _allow_kill() -> None:
+    """Let the helper end a container's first process, which only gets signals that it handles. A handler in C needs no GIL."""
+    if os.getpid() == 1:
+        with suppress(ImportError, OSError):
+            import ctypes
+
+            libc = ctypes.CDLL(None)
+            libc.signal(signal.SIGRTMAX, libc._exit)
 
 
 def _spawn(descriptor: int) -> subprocess.Popen[bytes]:

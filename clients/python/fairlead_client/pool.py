@@ -5,6 +5,9 @@ Each running job has a process to itself, and a thread that waits for it. So a c
 
 from __future__ import annotations
 
+import fcntl
+import io
+import logging
 import os
 import queue
 import signal
@@ -22,15 +25,13 @@ from .messages import Message
 from .outcome import settlement
 from .settling import Settlement
 
-_PR_SET_PDEATHSIG = 1
-
 _forking = threading.Lock()  # no sibling may inherit a child's end of its channel
 
 
 class Processes(Threads):
-    """Run a plain function, each message in a process. A process is killed ``kill_after`` seconds past its job's time limit."""
+    """Run a plain function, each message in a process. ``kill_after`` has the seconds from a revocation to a kill, by reason."""
 
-    def __init__(self, handler: Callable[[Any], Any], size: int, kill_after: float) -> None:
+    def __init__(self, handler: Callable[[Any], Any], size: int, kill_after: dict[str, float]) -> None:
         super().__init__(handler, size)
         self._kill_after = kill_after
         self._lock = threading.Lock()  # guards what follows
@@ -51,8 +52,8 @@ class Processes(Threads):
         if child is None:
             return
         child.channel.send("revoke", message.token, message.revoked_reason)
-        if message.revoked_reason == "timeout":
-            timer = threading.Timer(self._kill_after, self._kill, [message.token])
+        if message.revoked_reason in self._kill_after:
+            timer = threading.Timer(self._kill_after[message.revoked_reason], self._kill, [message.token])
             timer.daemon = True
             timer.start()
 
@@ -90,21 +91,24 @@ class Processes(Threads):
 
 
 class _Child:
-    """One process of the pool, in a process group of its own."""
+    """One process of the pool, in a session of its own."""
 
     def __init__(self, handler: Callable[[Any], Any]) -> None:
         self._killed = False
         with _forking, warnings.catch_warnings():
-            warnings.simplefilter("ignore", DeprecationWarning)  # about forking beside threads: the child shares no lock with the worker's
+            warnings.simplefilter("ignore", DeprecationWarning)  # about forking beside threads: see _reset_streams
             ours, theirs = socket.socketpair()
-            self.channel = Channel(ours)
+            held, lifeline = socket.socketpair()
+            self.channel, self._lifeline = Channel(ours), Channel(held)
             _flush()
             self._pid = os.fork()
             if self._pid:
                 theirs.close()
+                lifeline.close()
         if self._pid == 0:
             try:
-                _detach()
+                _reset_streams()
+                _detach(lifeline)
                 _serve(handler, Channel(theirs))
             finally:
                 os._exit(1)
@@ -130,24 +134,41 @@ class _Child:
         """End the process, and return how it ended."""
         self.kill()
         self.channel.close()
+        self._lifeline.close()
         try:
             code = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
         except ChildProcessError:  # the program reaps its children itself
             return "has ended"
+        with suppress(ChildProcessError):  # as a container's first process, the worker inherits what the job had started
+            while True:
+                os.waitpid(-self._pid, 0)
         return f"exited with code {code}" if code >= 0 else f"died of signal {-code} ({signal.strsignal(-code)})"
 
 
-def _detach() -> None:
-    """Leave stop signals to the worker, which drains, and die with the worker."""
-    os.setpgid(0, 0)
+def _reset_streams() -> None:
+    """Renew the locks of the standard streams and of log files: a thread that was writing at the fork would hold them for ever."""
+    handlers = [reference() for reference in getattr(logging, "_handlerList", [])]
+    for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__, *(getattr(handler, "stream", None) for handler in handlers)):
+        buffer = getattr(stream, "buffer", None)
+        if isinstance(buffer, io.BufferedWriter):
+            with suppress(OSError, ValueError):
+                io.BufferedWriter.__init__(buffer, buffer.raw)  # in place, for all who refer to it; the worker's unwritten bytes go too
+
+
+def _detach(lifeline: socket.socket) -> None:
+    """Leave the terminal and stop signals to the worker, which drains, and die with the worker."""
+    os.setsid()
+    if os.isatty(0):  # a program that reads it, such as ffmpeg, would wait for keys
+        with open(os.devnull, "rb") as nothing:
+            os.dup2(nothing.fileno(), 0)
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: None)  # unlike SIG_IGN, programs that the handler starts do not inherit this
     if sys.platform == "linux":
-        with suppress(ImportError, OSError):
-            import ctypes
-
-            ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+        # When the worker's end closes, the kernel kills the whole group, even if the handler holds the GIL.
+        fcntl.fcntl(lifeline, fcntl.F_SETOWN, -os.getpid())
+        fcntl.fcntl(lifeline, fcntl.F_SETSIG, signal.SIGKILL)
+        fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
 
 
 def _serve(handler: Callable[[Any], Any], channel: Channel) -> None:

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from functools import partial, update_wrapper
 from typing import Any, Awaitable, Callable, Iterator, List, Optional, Sequence, Union
 
-from . import engine
+from . import engine, offload
 from .connection import configured
 from .crew import Crew, Tasks, Threads, checked
 from .driver import Driver
@@ -30,6 +30,9 @@ LEFTOVER = 2.0
 
 KILL_SHARE = 0.2
 """The share of abandon_after that a process of the pool has to clean up."""
+
+MIN_CANCEL_GRACE = 3.0
+"""The least seconds that the task or process of a cancelled job has to end by itself."""
 
 Handler = Union[Callable[[Message], object], Callable[[AsyncMessage], Awaitable[object]]]
 
@@ -86,11 +89,12 @@ class Worker:
         return inspect.iscoroutinefunction(self.handler) or inspect.iscoroutinefunction(getattr(self.handler, "__call__", None))
 
     def _crew(self) -> Crew:
+        cancel_grace = max(self.abandon_after, MIN_CANCEL_GRACE)
         if self.is_async:
-            return Tasks(around_async(self.middleware, self.handler))
+            return Tasks(around_async(self.middleware, self.handler), cancel_grace)
         handler = around(self.middleware, partial(checked, self.handler))
         if self.processes:
-            return Processes(handler, self.concurrency, KILL_SHARE * self.abandon_after)
+            return Processes(handler, self.concurrency, {"timeout": KILL_SHARE * self.abandon_after, "cancelled": cancel_grace})
         return Threads(handler, self.concurrency)
 
     def _driver(self, stop: threading.Event) -> Driver:
@@ -140,6 +144,7 @@ def run(*workers: Worker, stop: Optional[threading.Event] = None) -> None:
     if asyncio._get_running_loop() is not None:
         raise RuntimeError("run() cannot be called from a running event loop: await run_async() instead")
     loop = asyncio.new_event_loop()
+    loop.set_default_executor(offload.Executor())
     with _signals(stop):
         try:
             asyncio.set_event_loop(loop)

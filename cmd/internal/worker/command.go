@@ -53,6 +53,7 @@ func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File
 	}
 	// Signals go to the whole group: a shell's children are meant as well.
 	processes := group(command.Process.Pid)
+	defer processes.tie()()
 	ended := make(chan struct{})
 	stopTerm := context.AfterFunc(ctx, func() {
 		defer close(ended)
@@ -64,6 +65,7 @@ func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File
 		<-ended
 	}
 	stopKill()
+	go processes.reap()
 	last := errs.finish()
 	switch {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay) && command.ProcessState.Success():

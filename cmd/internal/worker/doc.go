@@ -8,7 +8,8 @@
 //   - A message is acknowledged only after its command exited with 0.
 //   - When a message is revoked, its command's process group gets SIGTERM, and SIGKILL ten seconds later. The exit code counts for
 //     nothing, and the job is settled only when the whole group is gone.
-//   - On Linux the commands of a worker that is killed get SIGTERM: their messages are somebody else's then.
+//   - On Linux the process groups of a killed worker's commands get SIGTERM: their messages are somebody else's then.
+//   - A command has no terminal, so none can stop it. As a container's first process, the worker reaps what its commands leave behind.
 //
 // # Non-guarantees
 //

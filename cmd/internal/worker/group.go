@@ -2,6 +2,7 @@ package worker
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -25,6 +26,16 @@ func (g group) end(grace time.Duration) {
 		time.Sleep(groupPoll)
 	}
 	g.signal(syscall.SIGKILL)
+}
+
+// reap collects what the command has left behind, and returns when all of that has ended. It returns at once unless this process inherits
+// orphans, as a container's first process does. Call it after the command was waited for.
+func (g group) reap() {
+	for {
+		if _, err := syscall.Wait4(-int(g), nil, 0, nil); err != nil && !errors.Is(err, syscall.EINTR) {
+			return
+		}
+	}
 }
 
 // runs reports whether a process of the group is alive. Zombies do not count: in a container without an init, nobody reaps orphans.

@@ -4,7 +4,10 @@ package worker
 
 import "syscall"
 
-// ProcAttr gives a command its own process group, so that Ctrl-C reaches the worker alone, which lets it finish.
+// ProcAttr gives a command its own session, so that Ctrl-C reaches the worker alone, which lets it finish, and the terminal cannot stop it.
 func ProcAttr() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true}
+	return &syscall.SysProcAttr{Setsid: true}
 }
+
+// tie does nothing: only Linux can signal a group when this process dies.
+func (group) tie() (untie func()) { return func() {} }

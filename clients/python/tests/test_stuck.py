@@ -1,0 +1,143 @@
+"""Workers whose jobs do not end by themselves, in processes of their own."""
+
+import os
+import signal
+import subprocess
+import sys
+import unittest
+
+import fairlead_client as fl
+from fairlead_client.testing import FakeAgent
+
+PATIENCE = 30
+
+HANGS_IN_THREADS = """
+import asyncio, os, time
+from fairlead_client import work
+
+os.cpu_count = os.process_cpu_count = lambda: 1  # so asyncio has five threads
+
+@work("q", concurrency=20, abandon_after=0.1)
+async def handle(message):
+    await asyncio.to_thread(time.sleep, 600 if message.data else 0)
+"""
+
+STUCK = """
+import asyncio, sys, time
+from fairlead_client import Worker, run
+
+async def task(message):
+    await asyncio.sleep(600 if message.data else 0)
+
+def plain(message):
+    time.sleep(600 if message.data else 0)
+
+pool = sys.argv[1] == "pool"
+run(Worker("q", plain if pool else task, concurrency=1, processes=pool, abandon_after=0))
+"""
+
+FORKS_BESIDE_A_LOG = """
+import io, logging, os, sys, threading
+from fairlead_client import work
+
+class Slow(io.RawIOBase):
+    def writable(self):
+        return True
+
+    def write(self, data):
+        if os.getpid() == worker:
+            writing.set()
+            threading.Event().wait()
+        return len(data)
+
+worker, writing, log = os.getpid(), threading.Event(), logging.getLogger("app")
+log.addHandler(logging.StreamHandler(io.TextIOWrapper(io.BufferedWriter(Slow()))))
+threading.Thread(target=log.error, args=["the fork comes in the middle of this"], daemon=True).start()
+writing.wait()
+
+@work("q", processes=True)
+def handle(message):
+    log.error("and the child logs too")
+"""
+
+STARTS_A_PROGRAM = """
+import subprocess
+from fairlead_client import work
+
+@work("q", processes=True)
+def handle(message):
+    subprocess.run(["sh", "-c", "trap '' TERM; echo started; exec sleep 60"])
+"""
+
+READS_ITS_TERMINAL = """
+import os, subprocess, sys, termios
+from fairlead_client import work
+
+os.close(os.open(os.ttyname(0), os.O_RDWR))  # which makes it the controlling terminal
+mode = termios.tcgetattr(0)
+mode[3] |= termios.TOSTOP
+termios.tcsetattr(0, termios.TCSANOW, mode)
+
+@work("q", processes=True)
+def handle(message):
+    subprocess.run(["sh", "-c", "echo hello >&0; read line; read line </dev/tty"], stderr=subprocess.DEVNULL)
+"""
+
+
+class TestStuck(unittest.TestCase):
+    def setUp(self):
+        self.agent = FakeAgent(max_attempts=1).__enter__()
+        self.addCleanup(self.agent.__exit__)
+
+    def start(self, source, *arguments, **options):
+        script = subprocess.Popen([sys.executable, "-c", source, *arguments], stderr=subprocess.DEVNULL, **options)
+        self.addCleanup(script.__exit__, None, None, None)
+        self.addCleanup(script.kill)
+        return script
+
+    def assert_works(self):
+        self.assertEqual(fl.wait("q", fl.publish("q").seq, timeout=PATIENCE).state, "done")
+
+    def until_running(self, count):
+        with self.agent.changed:
+            while len(self.agent.running) < count:  # a pull notifies nobody
+                self.agent.changed.wait(0.01)
+
+    def test_jobs_that_hang_in_threads_hold_up_neither_others_nor_a_stop(self):
+        for _ in range(6):
+            fl.publish("q", "hang", timeout=1)
+        script = self.start(HANGS_IN_THREADS)
+        self.until_running(6)
+        self.assert_works()
+        script.send_signal(signal.SIGTERM)
+        self.assertEqual(script.wait(PATIENCE), 0)
+
+    def test_a_cancel_ends_a_stuck_task_or_process(self):
+        for kind in ("task", "pool"):
+            with self.subTest(kind):
+                stuck = fl.publish("q", "hang")
+                script = self.start(STUCK, kind)
+                self.until_running(1)
+                fl.cancel("q", stuck.seq)
+                self.assert_works()
+                script.terminate()
+                self.assertEqual(script.wait(PATIENCE), 0)
+
+    def test_the_pool_forks_while_a_thread_logs(self):
+        self.start(FORKS_BESIDE_A_LOG)
+        self.assert_works()
+
+    @unittest.skipUnless(sys.platform == "linux", "Linux only")
+    def test_a_program_of_a_job_ends_with_a_killed_worker(self):
+        fl.publish("q")
+        script = self.start(STARTS_A_PROGRAM, stdout=subprocess.PIPE)
+        self.assertEqual(script.stdout.readline(), b"started\n")
+        script.kill()
+        self.assertEqual(script.communicate(timeout=PATIENCE)[0], b"")  # the pipe ends with its last writer
+
+    def test_a_terminal_does_not_stop_a_job(self):
+        ours, theirs = os.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        self.start(READS_ITS_TERMINAL, stdin=theirs, start_new_session=True)
+        self.assert_works()
