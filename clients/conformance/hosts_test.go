@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -169,4 +171,39 @@ func TestADjangoWorkerOutlivesARestartOfItsDatabase(t *testing.T) {
 		}
 		stop()
 	}
+}
+
+// A bundle has no files of the package beside it, and as an ES module no require.
+func TestANodeWorkerRunsFromABundle(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("esbuild"); err != nil {
+		unavailable(t, "esbuild is missing: run .ci/hosts")
+	}
+	a := newAgent(t, "", map[string][2]string{"esm": {remembered}, "cjs": {remembered}})
+	for format, extension := range map[string]string{"esm": ".mjs", "cjs": ".cjs"} {
+		bundle := filepath.Join(t.TempDir(), "worker"+extension)
+		build := exec.Command("esbuild", "--bundle", "--minify", "--platform=node", "--format="+format, "--outfile="+bundle)
+		build.Stdin = strings.NewReader(`import { Reject, work } from '../node/index.js'; import '../node/testing.js';
+			work(process.argv[2], (m) => { if (m.data.length) throw new Reject('bad'); m.output = 17; });`)
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("esbuild: %v\n%s", err, out)
+		}
+		a.host(t, exec.Command("node", bundle, format), syscall.SIGTERM)
+		if done, dead := a.result(t, format, ""), a.result(t, format, "x"); string(done.Output) != "17" || dead.Reason != "rejected" {
+			t.Errorf("%s: %+v and %+v", format, done, dead)
+		}
+	}
+}
+
+// The kernel keeps every signal from a container's first process unless it has a handler, even SIGKILL.
+func TestAsTheFirstProcess(t *testing.T) {
+	t.Parallel()
+	unshare := []string{"unshare", "--map-root-user", "--pid", "--mount-proc", "--kill-child"}
+	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
+		t.Skipf("this machine allows no process namespace: %v: %s", err, out)
+	}
+	runCases(t, []testCase{{name: "process 1 blocks for ever", queue: oneAttempt + ", timeout: 1s", run: func(s *scene) {
+		s.command = slices.Concat(unshare, s.command)
+		abandoned(`{"busy_ms":600000}`)(s)
+	}}})
 }

@@ -1,8 +1,9 @@
 'use strict';
-const { randomBytes } = require('node:crypto');
-const http = require('node:http');
-const { tmpdir } = require('node:os');
-const { join } = require('node:path');
+const { builtin } = require('./lib/builtin.js');
+const { randomBytes } = builtin('node:crypto');
+const http = builtin('node:http');
+const { tmpdir } = builtin('node:os');
+const { join } = builtin('node:path');
 const { FairleadError } = require('./lib/errors.js');
 const { History } = require('./lib/fake-history.js');
 const { frame } = require('./lib/frames.js');

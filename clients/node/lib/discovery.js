@@ -1,6 +1,7 @@
 'use strict';
-const { existsSync, lstatSync, readlinkSync, statSync } = require('node:fs');
-const { isAbsolute, join } = require('node:path');
+const { builtin } = require('./builtin.js');
+const { existsSync, lstatSync, readlinkSync, statSync } = builtin('node:fs');
+const { isAbsolute, join } = builtin('node:path');
 
 const DEFAULT_SOCKET = '/run/fairlead/agent.sock';
 let seenDefault = false;

@@ -1,6 +1,7 @@
 'use strict';
 // Describes an error within the size of a reason, keeping what helps most to find its cause.
-const { inspect, types } = require('node:util');
+const { builtin } = require('./builtin.js');
+const { inspect, types } = builtin('node:util');
 
 const MAX_REASON = 4096; // bytes that an agent keeps
 const MAX_SUMMARY = 1000; // bytes of it for the error's text, if there is more to tell

@@ -1,9 +1,10 @@
 'use strict';
 // The helper thread talks to the agent for all workers of a process. It extends leases however busy the handlers are, and stops with
 // the process: a frozen process still loses its jobs.
-const { once } = require('node:events');
-const { join } = require('node:path');
-const { SHARE_ENV, Worker: Thread } = require('node:worker_threads');
+const { builtin } = require('./builtin.js');
+const { once } = builtin('node:events');
+const { join } = builtin('node:path');
+const { SHARE_ENV, Worker: Thread } = builtin('node:worker_threads');
 const { Worker } = require('./worker.js');
 
 /** @type {Promise<Thread> | undefined} */

@@ -1,6 +1,7 @@
 'use strict';
 // Finding, awaiting and cancelling jobs.
-const { setTimeout: sleep } = require('node:timers/promises');
+const { builtin } = require('./builtin.js');
+const { setTimeout: sleep } = builtin('node:timers/promises');
 const { FairleadError } = require('./errors.js');
 const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
 const { milliseconds, refuseOptions, text } = require('./values.js');

@@ -1,5 +1,6 @@
 'use strict';
-const { inspect, types } = require('node:util');
+const { builtin } = require('./builtin.js');
+const { inspect, types } = builtin('node:util');
 
 const MAX_COST = 1e9;
 const MAX_PROGRESS = 1024; // bytes of JSON

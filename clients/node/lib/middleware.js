@@ -1,6 +1,7 @@
 'use strict';
 // Middleware: functions that a worker calls around each job.
-const { types } = require('node:util');
+const { builtin } = require('./builtin.js');
+const { types } = builtin('node:util');
 
 /** @typedef {Parameters<typeof import('../index.js').work>[1]} Handler */
 /** @typedef {import('../index.js').Middleware} Middleware */

@@ -1,7 +1,8 @@
 'use strict';
 // The half of a worker that runs in the program's thread: it calls the handler. The other half, which talks to the agent, is in
 // worker.js. They call each other's methods by posting [name, ...arguments] to a port.
-const { AsyncResource } = require('node:async_hooks');
+const { builtin } = require('./builtin.js');
+const { AsyncResource } = builtin('node:async_hooks');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Message } = require('./message.js');

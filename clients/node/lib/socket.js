@@ -1,5 +1,6 @@
 'use strict';
-const http = require('node:http');
+const { builtin } = require('./builtin.js');
+const http = builtin('node:http');
 const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
 

@@ -1,6 +1,7 @@
 'use strict';
 // JavaScript values as the agent reads them. Text passes through, so that the agent's parsers decide what it means.
-const { inspect } = require('node:util');
+const { builtin } = require('./builtin.js');
+const { inspect } = builtin('node:util');
 
 /** @type {[RegExp, number][]} */
 const UNITS = [

@@ -1,6 +1,8 @@
 'use strict';
-const { setMaxListeners } = require('node:events');
-const { MessageChannel } = require('node:worker_threads');
+const { builtin } = require('./builtin.js');
+const { setMaxListeners } = builtin('node:events');
+const { constants } = builtin('node:os');
+const { MessageChannel } = builtin('node:worker_threads');
 const { connect } = require('./helper.js');
 const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
@@ -60,7 +62,11 @@ function stopAll() {
   const ignore = () => {};
   for (const name of SIGNALS) {
     process.on(name, ignore);
-    setTimeout(() => process.off(name, ignore), ECHO).unref();
+    setTimeout(() => {
+      process.off(name, ignore);
+      // The first process of a container gets only the signals that it handles.
+      if (process.pid === 1 && process.listenerCount(name) === 0) process.once(name, () => process.exit(128 + constants.signals[name]));
+    }, ECHO).unref();
   }
   for (const worker of heeding) {
     unheed(worker);

@@ -1,7 +1,8 @@
 'use strict';
-const { setMaxListeners } = require('node:events');
-const { writeSync } = require('node:fs');
-const { setTimeout: sleep } = require('node:timers/promises');
+const { builtin } = require('./builtin.js');
+const { setMaxListeners } = builtin('node:events');
+const { writeSync } = builtin('node:fs');
+const { setTimeout: sleep } = builtin('node:timers/promises');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
@@ -41,7 +42,7 @@ class Worker {
     const finished = new Promise((resolve) => { this.finish = resolve; });
     this.port.on('message', (said) => (typeof said === 'string' ? this.end({ token: said, result: 'ack' }) : this[said[0]](said[1], said[2])));
     const ticks = setInterval(() => this.watch(performance.now()), TICK);
-    this.keepSession();
+    const session = this.keepSession();
     await finished;
     clearInterval(ticks);
     clearTimeout(this.patience);
@@ -50,6 +51,9 @@ class Worker {
       job.forget();
       if (job.settlement) this.tell(new FairleadError('unavailable', 'the agent did not confirm this in time: it may be delivered again'), job);
     }
+    // The program may exit as soon as it hears this, and Node aborts if that ends a thread which is still closing a request.
+    await session;
+    await sleep(0);
     this.port.postMessage(['over', this.problem && plain(this.problem)]);
   }
 
@@ -129,7 +133,8 @@ class Worker {
       // No error can be thrown in a thread that never returns to its event loop.
       writeSync(2, `fairlead: killing the worker, which abandoned handlers block past their timeout: ${this.watchdog.names()}\n`);
       process.kill(process.pid, 'SIGKILL');
-      this.stop(this.watchdog.error()); // process 1 of a container survives that
+      exitMainThread(); // process 1 of a container survives that signal
+      this.stop(this.watchdog.error());
       this.finish();
     }
   }
@@ -292,6 +297,14 @@ class Worker {
     if (!this.warned.has(code)) this.port.postMessage(['warn', text]);
     this.warned.add(code);
   }
+}
+
+// exitMainThread interrupts the JavaScript that blocks the main thread, and has it exit. Node can be built without the inspector.
+function exitMainThread() {
+  if (!process.features.inspector) return;
+  const session = new (builtin('node:inspector').Session)();
+  session.connectToMainThread();
+  session.post('Runtime.evaluate', { expression: 'process.reallyExit(137)' });
 }
 
 // plain keeps of an error what a port would drop.

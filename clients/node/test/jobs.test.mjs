@@ -76,6 +76,14 @@ test('verdicts count from another copy of the package, but do not hide a failure
   assert.match(agent.settled[1].stack, /Contains Error: a bug/);
 });
 
+// Node aborts if the program exits while the helper thread closes a request.
+test('no request is open when work resolves', async () => {
+  const { pools } = createRequire(import.meta.url)('../lib/socket.js');
+  await publish('q', '');
+  await agent.work('q', () => {});
+  assert.deepEqual(Object.values(pools.work.sockets).flat().filter((socket) => socket.parser), []);
+});
+
 test('ordinary values are outputs', async () => {
   const published = await publish('q', '');
   await agent.work('q', (got) => Object.assign(got, { cost: 12.5, output: new Map([['all', new Set([1n, new RangeError('no')])]]) }));
