@@ -39,6 +39,8 @@ type Client struct {
 
 	publishing chan struct{} // has a place for each Publish that may go on
 
+	waits waits
+
 	mu   sync.Mutex
 	kept []*conn // that no call uses, the last used one at the end
 }
@@ -47,6 +49,7 @@ type Client struct {
 // With an empty path, the client looks for the agent each time it connects: see Socket.
 func New(path string) *Client {
 	c := &Client{socket: path, publishing: make(chan struct{}, maxPublishing)}
+	c.waits.streams = map[string]*waitStream{}
 	c.streams = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return c.dialer.DialContext(ctx, "unix", c.Socket())

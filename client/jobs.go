@@ -39,8 +39,16 @@ func (c *Client) Job(ctx context.Context, queue string, ref JobRef) (*api.Job, e
 
 // Wait blocks until a job has ended, in whatever state, or ctx ends. It does not poll, and once it has found the job it waits through
 // an outage of the agent or of NATS. Give the queue a history: without one, a job that ended before the call is unknown_job.
+// Any number of goroutines may wait: beyond the first few, they share a connection.
 func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
-	job, err := c.Job(ctx, queue, ref)
+	if err := ref.check(); err != nil {
+		return nil, err
+	}
+	job, err := c.await(ctx, queue, ref, 0)
+	for isOverloaded(err) {
+		sleep(ctx, jitter(pauseMost))
+		job, err = c.await(ctx, queue, ref, 0)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +56,7 @@ func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, 
 		ref.Key = &job.Key
 	}
 	for failing := false; !job.State.Ended(); {
-		next, err := c.lookUp(ctx, queue, ref, jobWait)
+		next, err := c.await(ctx, queue, ref, jobWait)
 		switch {
 		case err == nil:
 			job = next
@@ -63,6 +71,11 @@ func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, 
 		}
 	}
 	return job, nil
+}
+
+func isOverloaded(err error) bool {
+	refusal, ok := errors.AsType[*api.Error](err)
+	return ok && refusal.Code == api.CodeOverloaded
 }
 
 func (c *Client) lookUp(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {

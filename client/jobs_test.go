@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -132,4 +133,31 @@ func TestPullsGrowWithFreeHandlers(t *testing.T) {
 			t.Fatal("fewer than four pulls are under way")
 		}
 	}
+}
+
+func TestManyWaitAtAnAgentWithoutSharedWaits(t *testing.T) {
+	a := clienttest.New(t)
+	c, _ := connect(t, a)
+	const callers = 40
+	for range callers {
+		a.Put(0, "acme", "x")
+	}
+	page, err := c.Jobs(t.Context(), a.Queue, api.JobQuery{})
+	if err != nil || len(page.Jobs) != callers {
+		t.Fatal(page, err)
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	before := a.Requests()
+	for _, job := range page.Jobs {
+		all.Go(func() {
+			if job, err := c.Wait(t.Context(), a.Queue, client.JobRef{Seq: job.Seq}); err != nil || job.State != api.JobDone {
+				t.Error(job, err)
+			}
+		})
+	}
+	for a.Requests() < before+2*callers+1 && !t.Failed() { // two lookups each, and a refused stream
+		time.Sleep(time.Millisecond)
+	}
+	work(t, c, 1, func(context.Context, *client.Message) error { return nil })
 }

@@ -351,6 +351,20 @@ paths:
         "404": {$ref: "#/components/responses/UnknownJob"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs/wait:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: waitForJobs
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "Wait for many jobs on one connection. NDJSON in, a wait a line; NDJSON out, in the order in which the waits end"
+      requestBody: {required: true, description: "it may stay open", content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/JobWait"}}}}
+      responses:
+        "200": {description: "a line for each wait that was not cancelled; one bad line fails alone", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/JobWaited"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/queues/{queue}/jobs/cancel:
     parameters: [{$ref: "#/components/parameters/Queue"}]
     post:
@@ -1181,6 +1195,25 @@ components:
         progress: {description: "running: the JSON value of the latest extend"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
+    JobWait:
+      type: object
+      additionalProperties: false
+      required: [ref]
+      properties:
+        ref: {type: integer, minimum: 0, description: "your number for this wait, which its answer repeats"}
+        seq: {type: integer, minimum: 1}
+        id: {type: string, description: "instead of seq: the newest job with this id"}
+        key: {type: string, description: "with id. Default: every tenant"}
+        wait: {$ref: "#/components/schemas/Duration", description: "at most 5m. Default: answer at once"}
+        cancel: {type: boolean, description: end the wait of this ref without an answer}
+    JobWaited:
+      type: object
+      required: [ref]
+      properties:
+        ref: {type: integer}
+        job: {$ref: "#/components/schemas/Job"}
+        error: {$ref: "#/components/schemas/Error"}
+        status: {type: integer, description: the HTTP status that goes with the error}
     JobAttempt:
       type: object
       required: [attempt]

@@ -100,3 +100,21 @@ type JobQuery struct {
 	After string        // the Next of the page before
 	Wait  time.Duration // with ID: answer when the jobs have ended, or after this long; at most 5 minutes
 }
+
+// JobWait is one line of the body of POST /v1/queues/{queue}/jobs/wait. It names a job by Seq, or the newest of an ID.
+type JobWait struct {
+	Ref    uint64  `json:"ref"` // the client's number for this wait, which its answer repeats
+	Seq    uint64  `json:"seq,omitempty"`
+	ID     string  `json:"id,omitempty"`
+	Key    *string `json:"key,omitempty"`    // with ID; nil: every tenant's
+	Wait   string  `json:"wait,omitempty"`   // a duration of at most 5 minutes; absent = answer at once
+	Cancel bool    `json:"cancel,omitempty"` // end the wait of this Ref without an answer
+}
+
+// JobWaited is one line of that call's answer: either a job or an error.
+type JobWaited struct {
+	Ref    uint64 `json:"ref"`
+	Job    *Job   `json:"job,omitempty"`
+	Error  *Error `json:"error,omitempty"`
+	Status int    `json:"status,omitempty"` // the HTTP status that goes with Error
+}

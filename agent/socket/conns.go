@@ -26,6 +26,8 @@ type conn struct {
 	peer    peer
 	refusal *api.Error // what every request on it is answered; nil: it is served
 
+	reads bool // it is among the readers; only its requests use this
+
 	// Guarded by the lock of the server.
 	idle    time.Time // since when no request is in work; zero: one is
 	session *delivery.Session
@@ -64,6 +66,7 @@ func (s *Server) setState(nc net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		c.idle = time.Now()
 	case http.StateClosed:
+		delete(s.readers, c)
 		if delete(s.conns, c); c.refusal != nil {
 			s.refused--
 		}
@@ -74,21 +77,21 @@ func (s *Server) setState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// Connections returns how many connections are served.
+// Connections returns how many connections are served, apart from those that read jobs.
 func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
 }
 
-// closeIdle closes the connection that has been idle for longest, if that is at least this long. It reports whether there was one. A
+// closeIdle closes the connection of a set that has been idle for longest, if that is at least this long. It reports whether there was one. A
 // connection whose own session holds messages stays: they would go to somebody else.
-func (s *Server) closeIdle(idle time.Duration) bool {
+func (s *Server) closeIdle(set map[*conn]struct{}, idle time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	latest := time.Now().Add(-idle)
 	var oldest *conn
-	for c := range s.conns { // the minimum does not depend on the order
+	for c := range set { // the minimum does not depend on the order
 		if !c.idle.IsZero() && !c.idle.After(latest) && (oldest == nil || c.idle.Before(oldest.idle)) && (c.session == nil || !s.Book.Busy(c.session)) {
 			oldest = c
 		}
@@ -96,7 +99,7 @@ func (s *Server) closeIdle(idle time.Duration) bool {
 	if oldest == nil {
 		return false
 	}
-	delete(s.conns, oldest)
+	delete(set, oldest)
 	_ = oldest.Close()
 	return true
 }
@@ -127,7 +130,7 @@ func (s *Server) admit(inner net.Conn) *conn {
 	c := &conn{Conn: inner, server: s, peer: credentials(inner), idle: time.Now()}
 	if c.refusal = s.Allow.check(c.peer); c.refusal != nil {
 		s.Logger.Warn("a connection was refused", "error", c.refusal)
-	} else if s.Connections() >= s.limits.connections && !s.closeIdle(s.limits.reclaim) {
+	} else if s.Connections() >= s.limits.connections && !s.closeIdle(s.conns, s.limits.reclaim) {
 		c.refusal = &api.Error{
 			Code:    api.CodeOverloaded,
 			Message: "too many connections to this agent: close some, or use keep-alive and pull several messages at a time",

@@ -26,6 +26,7 @@
 //     session=connection on it.
 //   - A client that sends or reads too slowly loses its connection, and harms no other. Waiting for a message, an open
 //     session, and a silent connection are not slow. A silent one is closed only when there is no room for a new one.
+//   - Callers that read or wait for jobs leave half of the connections to workers and publishers, however many they are.
 //   - Every answer carries Fairlead-State; every error that a handler answers is {"error":{"code","message"}}.
 //   - The socket file has its mode before anybody can connect, is taken over only from a dead owner, and is removed at the
 //     end only if it is still ours.

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"bytes"
 	"compress/gzip"
 	"compress/zlib"
 	"errors"
@@ -9,7 +10,12 @@ import (
 	"net/http"
 	"os"
 	"strings"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
+
+// packingShare allows for data that compression makes larger: by an eighth at most.
+const packingShare = 8
 
 // unpackBody makes a compressed body read as the original, so that all limits apply to what it expands to.
 // It returns whether it did, or else the name of an encoding that the agent cannot undo.
@@ -68,4 +74,41 @@ func (x *exchange) readEncoding(d *draft) error {
 	d.keep("content-encoding", foreign)
 	x.throttled.Warn("a message has a Content-Encoding other than gzip or deflate: its worker gets the encoded bytes and the header", "queue", x.queue.Name, "encoding", foreign)
 	return nil
+}
+
+// publishedBody reads the body of a publish, as body does. It measures a compressed one before it takes memory for what that expands to.
+func (x *exchange) publishedBody(limit int64, tooLarge func() *api.Error) ([]byte, error) {
+	packed, ok := x.r.Body.(*packedBody)
+	if !ok {
+		return x.body(limit, tooLarge)
+	}
+	x.r.Body = packed.ReadCloser
+	raw, err := x.body(limit+limit/packingShare+bodyPiece, tooLarge)
+	if err != nil {
+		return nil, err
+	}
+	open := func() io.Reader {
+		return io.LimitReader(&packedBody{ReadCloser: io.NopCloser(bytes.NewReader(raw)), encoding: packed.encoding}, limit+1)
+	}
+	plain := open()
+	start, err := io.ReadAll(io.LimitReader(plain, bodyPiece))
+	rest := int64(0)
+	if err == nil {
+		rest, err = io.Copy(io.Discard, plain)
+	}
+	size := int64(len(start)) + rest
+	switch {
+	case size > limit:
+		return nil, tooLarge()
+	case err != nil:
+		return nil, x.broken(err)
+	case rest == 0:
+		return start, nil
+	}
+	if err := x.reserve(x.expanded, size); err != nil {
+		return nil, err
+	}
+	data := make([]byte, size)
+	_, err = io.ReadFull(open(), data)
+	return data, err
 }

@@ -25,6 +25,9 @@ type exchange struct {
 	begun bool  // the answer's head was written
 	heard bool  // no more of the body will come
 
+	guest     bool   // it counts among the guests
+	unreserve func() // returns its part of a budget; nil: it has none
+
 	compress bool // the publisher asks for compression
 }
 
@@ -34,7 +37,7 @@ var errPassedOn = errors.New("the request was passed on by the agent itself")
 // ServeHTTP answers one request. Those that do not come over the socket are answered too: who passes them on has looked at who asks.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{Server: s, w: w, r: r, rc: http.NewResponseController(w)}
-	defer x.release()
+	defer x.finish()
 	defer x.recoverPanic()
 	if c := x.conn(); c.refusal != nil {
 		w.Header()["Connection"] = []string{"close"}
@@ -47,6 +50,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.fail(err)
 	case answer != nil:
 		x.json(http.StatusOK, answer)
+	}
+}
+
+// finish returns what the request has held.
+func (x *exchange) finish() {
+	x.release()
+	if x.guest {
+		x.guests.Release(1)
+	}
+	if x.unreserve != nil {
+		x.unreserve()
 	}
 }
 

@@ -1,9 +1,11 @@
 package socket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/textproto"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +32,16 @@ func (x *exchange) job() (any, error) {
 		return nil, badRequest("%.64q is not a sequence: use the seq that publish answered, or look an id up with /jobs?id=", x.names[1])
 	}
 	wait := x.query.duration("wait", 0, maxWait, 0)
-	return x.findJobs(func(ctx context.Context) (any, error) { return x.Agent.Job(ctx, x.queue.Name, seq, wait) })
+	return x.findJobs(func(ctx context.Context, guest bool) (any, error) {
+		if !guest || wait == 0 {
+			return x.Agent.Job(ctx, x.queue.Name, seq, wait)
+		}
+		job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
+		if err == nil && isOpen(*job) {
+			return nil, errTooManyReaders
+		}
+		return job, err
+	})
 }
 
 // jobs answers with the jobs of an id, or with a page of a list.
@@ -51,21 +62,57 @@ func (x *exchange) jobs() (any, error) {
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("wait needs an id and no state: it waits until the jobs with that id have ended")
 	}
-	return x.findJobs(func(ctx context.Context) (any, error) { return x.Agent.Jobs(ctx, x.queue.Name, q) })
+	return x.findJobs(func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
+}
+
+// list answers a query. A guest does not wait.
+func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
+	if q.Wait == 0 && (q.ID == "" || q.Max > 0) { // an id has few jobs as a rule, and its callers must not queue behind lists
+		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
+			return err
+		}
+	}
+	cutShort := guest && q.Wait > 0
+	if cutShort {
+		q.Wait = 0
+	}
+	list, err := x.Agent.Jobs(ctx, x.queue.Name, q)
+	if err != nil {
+		return err
+	}
+	if cutShort && slices.ContainsFunc(list.Jobs, isOpen) {
+		return errTooManyReaders
+	}
+	x.writePage(list)
+	return nil
+}
+
+func isOpen(job api.Job) bool { return !job.State.Ended() }
+
+// mayFind refuses a peer that may neither publish nor pull.
+func (x *exchange) mayFind() error {
+	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
+		return refusal
+	}
+	return nil
 }
 
 // findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops.
-func (x *exchange) findJobs(find func(context.Context) (any, error)) (any, error) {
+func (x *exchange) findJobs(find func(ctx context.Context, guest bool) (any, error)) (any, error) {
 	if x.query.wrong != nil {
 		return nil, x.query.wrong
 	}
-	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
-		return nil, refusal
+	if err := x.mayFind(); err != nil {
+		return nil, err
+	}
+	guest, err := x.seatReader()
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	defer context.AfterFunc(x.stopping, cancel)()
-	return find(ctx)
+	return find(ctx, guest)
 }
 
 // cancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.

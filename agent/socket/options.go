@@ -41,6 +41,11 @@ type Options struct {
 // limits bound the resources that clients can use.
 type limits struct {
 	connections   int           // open at the same time; each has at most one request in work
+	readers       int           // further connections, whose last request read jobs
+	guests        int           // requests for jobs that found no room among the readers
+	waits         int           // in all calls of jobs/wait
+	unreadBytes   int64         // of the jobs that those calls have yet to write
+	pageBytes     int64         // of all lists of jobs in memory
 	reclaim       time.Duration // a connection that is idle for this long makes room for a new one: most clients that go on at all go on sooner
 	headerBytes   int           // of a request's head
 	bodyBytes     int64         // of one published payload, when the queue has no lower limit
@@ -55,6 +60,11 @@ type limits struct {
 
 var standard = limits{
 	connections:   1024,
+	readers:       1024,
+	guests:        512,
+	waits:         12_000,
+	unreadBytes:   8 << 20,
+	pageBytes:     2 * pageCost,
 	reclaim:       time.Second,
 	headerBytes:   32 << 10,
 	bodyBytes:     64 << 20,

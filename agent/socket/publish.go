@@ -45,7 +45,7 @@ func (x *exchange) publish() (any, error) {
 	}
 	x.compress = d.Compress
 	limit := x.payloadLimit()
-	data, err := x.body(limit, func() *api.Error { return payloadTooLarge(x.queue, limit) })
+	data, err := x.publishedBody(limit, func() *api.Error { return payloadTooLarge(x.queue, limit) })
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ type route struct {
 	faces  []Face
 	takes  []string                     // its parameters
 	body   bool                         // it takes a body
+	reads  bool                         // it reads jobs, and may wait for them
 	serve  func(*exchange) (any, error) // the answer with status 200; nil: it has answered by itself
 }
 
@@ -43,8 +44,9 @@ var table = []route{
 	{method: "GET", path: "/v1/queues", faces: onBoth, serve: (*exchange).queues},
 	{method: "GET", path: "/v1/queues/{}", faces: onBoth, takes: []string{"keys"}, serve: (*exchange).show},
 	{method: "GET", path: "/v1/queues/{}/peek", faces: onBoth, takes: []string{"max", "priority", "key"}, serve: (*exchange).peek},
-	{method: "GET", path: "/v1/queues/{}/jobs", faces: onBoth, takes: []string{"id", "key", "state", "max", "after", "wait"}, serve: (*exchange).jobs},
-	{method: "GET", path: "/v1/queues/{}/jobs/{}", faces: onBoth, takes: []string{"wait"}, serve: (*exchange).job},
+	{method: "GET", path: "/v1/queues/{}/jobs", faces: onBoth, takes: []string{"id", "key", "state", "max", "after", "wait"}, reads: true, serve: (*exchange).jobs},
+	{method: "GET", path: "/v1/queues/{}/jobs/{}", faces: onBoth, takes: []string{"wait"}, reads: true, serve: (*exchange).job},
+	{method: "POST", path: "/v1/queues/{}/jobs/wait", faces: onBoth, body: true, reads: true, serve: (*exchange).waitForJobs},
 	{method: "POST", path: "/v1/queues/{}/jobs/cancel", faces: onBoth, body: true, serve: (*exchange).cancelJob},
 
 	{method: "GET", path: "/v1/queues/{}/delayed", faces: onAdmin, takes: []string{"max"}, serve: (*exchange).delayed},
@@ -76,6 +78,9 @@ func (x *exchange) call() (any, error) {
 	route, err := x.find()
 	if err != nil {
 		return nil, err
+	}
+	if !route.reads {
+		x.unseatReader()
 	}
 	if x.Create != nil && slices.Contains(firstUses, route.path) {
 		if err := x.Create(x.r.Context(), x.names[0]); err != nil {

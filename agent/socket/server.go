@@ -23,6 +23,10 @@ type Server struct {
 	bodies   *semaphore.Weighted // bytes of bodies in memory
 	work     sync.WaitGroup      // connections, and whatever else was started
 
+	expanded              *budget             // bytes that compressed payloads have expanded to
+	pages                 *budget             // bytes of lists of jobs
+	guests, waits, unread *semaphore.Weighted // see limits
+
 	throttled *logthrottle.Log // for what can happen with every message
 
 	stopping  context.Context // ends when Stop begins: for those who wait
@@ -33,8 +37,9 @@ type Server struct {
 	stopErr   error
 
 	mu      sync.Mutex
-	conns   map[*conn]struct{} // that are served
-	refused int                // connections that are being told why they are not
+	conns   map[*conn]struct{} // that are served, but for the readers
+	readers map[*conn]struct{}
+	refused int // connections that are being told why they are not
 }
 
 // New returns a server on l, which it closes in Stop.
@@ -43,6 +48,10 @@ func New(l *Listener, o Options) *Server {
 		o.limits = &standard
 	}
 	s := &Server{Options: o, listener: l, bodies: semaphore.NewWeighted(o.limits.allBodyBytes), conns: make(map[*conn]struct{})}
+	s.readers = make(map[*conn]struct{})
+	s.expanded, s.pages = newBudget(o.limits.bodyBytes), newBudget(o.limits.pageBytes)
+	s.guests, s.waits = semaphore.NewWeighted(int64(o.limits.guests)), semaphore.NewWeighted(int64(o.limits.waits))
+	s.unread = semaphore.NewWeighted(o.limits.unreadBytes)
 	s.throttled = logthrottle.New(o.Logger)
 	s.stopping, s.beginStop = context.WithCancel(context.Background())
 	s.base, s.abandon = context.WithCancel(context.Background())
@@ -75,7 +84,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.stop.Do(func() {
 		s.stopErr = s.listener.Close()
 		s.beginStop()
-		for s.closeIdle(0) { // net/http waits for seconds for those who have not said a word yet
+		for s.closeIdle(s.conns, 0) || s.closeIdle(s.readers, 0) { // net/http waits for seconds for those who have not said a word yet
 		}
 		if err := s.http.Shutdown(ctx); err != nil {
 			s.abandon()

@@ -78,6 +78,11 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", api.TypeJSON)
 	answer := a.calls()[r.Method+" "+strings.Join(words, "/")]
 	var out any
+	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // the client then gives each wait a connection
+		answer = nil
+		w.Header().Set("Connection", "close")
+		_ = http.NewResponseController(w).EnableFullDuplex() // or the server would first read a body that may never end
+	}
 	switch {
 	case fault != nil:
 	case answer == nil:

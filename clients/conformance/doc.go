@@ -39,6 +39,9 @@
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed
 // by an hour). It cancels the second, waits for the first, and prints both states and the output.
 //
+// "crowd QUEUE:FIRST N", and "crowd-async", have N callers wait at once, each for one of the ids from FIRST on. It prints the event "waiting"
+// once a later wait has timed out, and "stopped" with how many callers got their id as the output.
+//
 // "list QUEUE" prints the state of each job. "withdraw QUEUE ID…" publishes a job for each id, cancels it by that id, and prints its state.
 //
 // "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, delay_ms, headers and

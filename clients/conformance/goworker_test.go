@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 )
@@ -36,6 +38,9 @@ func goworker(args []string) error {
 	concurrency, err := strconv.Atoi(args[2])
 	if err != nil {
 		return err
+	}
+	if args[0] == "crowd" {
+		return crowd(args[1], concurrency)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -253,4 +258,32 @@ func withdraw(ctx context.Context, queue string, ids []string) error {
 		fmt.Println(job.State)
 	}
 	return nil
+}
+
+func crowd(where string, callers int) error {
+	queue, from, _ := strings.Cut(where, ":")
+	first, err := strconv.Atoi(from)
+	if err != nil {
+		return err
+	}
+	var right atomic.Int64
+	var all errgroup.Group
+	for id := first; id < first+callers; id++ {
+		all.Go(func() error {
+			job, err := client.Wait(context.Background(), queue, client.JobRef{ID: strconv.Itoa(id)})
+			if err == nil && string(job.Output) == fmt.Sprintf(`"%d"`, id) {
+				right.Add(1)
+			}
+			return err
+		})
+	}
+	brief, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	if _, err := client.Wait(brief, queue, client.JobRef{ID: from}); !errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("a brief wait: %w", err)
+	}
+	say(event{Event: "waiting"})
+	err = all.Wait()
+	say(event{Event: "stopped", Handled: int(right.Load())})
+	return err
 }

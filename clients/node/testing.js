@@ -223,6 +223,8 @@ class FakeAgent {
   async #answer(request, answer) {
     const { pathname, searchParams } = new URL(request.url, 'http://agent');
     const [, , , name, call, detail] = pathname.split('/').map(decodeURIComponent);
+    // The client then gives each wait a connection.
+    if (detail === 'wait') throw new FairleadError('not_found', 'this agent has no such call', { status: 404 });
     const body = Buffer.concat(await request.toArray());
     const headers = Object.fromEntries(Object.entries(request.headers).map(([name, value]) => [name, Buffer.from(value, 'latin1').toString()]));
     if (pathname === '/v1/session') {

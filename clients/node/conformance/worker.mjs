@@ -84,6 +84,12 @@ if (command === 'work') {
     await cancel(name, { id });
     console.log((await job(name, { id })).state);
   }
+} else if (command === 'crowd') {
+  const [queue, first] = name.split(':');
+  const waits = Array.from({ length: Number(concurrency) }, async (_, n) => (await wait(queue, { id: Number(first) + n })).output === `${Number(first) + n}`);
+  await wait(queue, { id: first }, { timeout: 2000 });
+  say({ event: 'waiting' });
+  say({ event: 'stopped', handled: (await Promise.all(waits)).filter(Boolean).length });
 } else if (command === 'follow') {
   const [first, second] = [{ id: 'first', key: 'a&b' }, { id: 'second', key: 'a&b' }];
   await publishBatch(name, [{ ...first, data: { report: true, ms: 300 }, cost: 7, timeout: '1m' }, { ...second, data: '', delay: '1h' }]);

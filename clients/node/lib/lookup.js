@@ -5,6 +5,7 @@ const { setTimeout: sleep } = builtin('node:timers/promises');
 const { FairleadError } = require('./errors.js');
 const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
 const { milliseconds, refuseOptions, text } = require('./values.js');
+const { ask } = require('./waits.js');
 
 /** @typedef {import('../index.js').Job} Job */
 /** @typedef {Record<string, string>} Query */
@@ -16,7 +17,7 @@ const SHORTEST_ROUND = 500; // ms between requests that come back early
 /** @type {typeof import('../index.js').job} */
 async function job(queue, ref, { socket, ...unknown } = {}) {
   refuseOptions('job', unknown);
-  return lookUp(queue, reference(ref), socket);
+  return readJob(await lookUp(queue, reference(ref), socket));
 }
 
 /** @type {typeof import('../index.js').jobs} */
@@ -35,22 +36,29 @@ async function wait(queue, ref, { timeout, signal, socket, ...unknown } = {}) {
   refuseOptions('wait', unknown);
   const end = performance.now() + milliseconds(timeout ?? Infinity);
   if (Number.isNaN(end)) throw new TypeError(`timeout is ${timeout}: write milliseconds, or text such as '5m'`);
-  let found = await lookUp(queue, reference(ref), socket, signal);
-  const query = reference(found);
+  let query = reference(ref);
+  /** @type {Job | undefined} */
+  let found;
   let failure;
-  while (!found.ended && performance.now() < end) {
+  do {
     const asked = performance.now();
+    // The first round only finds the job, so that later ones stay with it.
+    const first = !found;
+    const round = first ? query : { ...query, wait: duration(Math.max(Math.min(end - asked, LONGEST_REQUEST), 0)) };
     try {
-      found = await lookUp(queue, { ...query, wait: duration(Math.min(end - asked, LONGEST_REQUEST)) }, socket, signal);
+      found = readJob(await ask(queue, round, { socket, signal }, () => lookUp(queue, round, socket, signal)));
+      if (first) query = reference(found);
       failure = undefined;
     } catch (error) {
       if (!(error instanceof FairleadError) || signal?.aborted || error.code === 'forbidden' || Number(error.status) < 500) throw error;
-      if (!failure) console.error(`fairlead: ${error.message}; still waiting for job ${found.seq ?? found.id} of ${queue}`);
+      if (first && error.code !== 'overloaded') throw error;
+      if (!failure) console.error(`fairlead: ${error.message}; still waiting for job ${query.seq ?? query.id} of ${queue}`);
       failure = error;
     }
-    if (!found.ended) await sleep(Math.max(Math.min(asked + SHORTEST_ROUND, end) - performance.now(), 0), undefined, { signal });
-  }
-  if (failure) throw failure; // the job in hand may be stale
+    if (found?.ended) break;
+    if (!first || failure) await sleep(Math.max(Math.min(asked + SHORTEST_ROUND, end) - performance.now(), 0), undefined, { signal });
+  } while (performance.now() < end);
+  if (failure || !found) throw failure; // the job in hand may be stale
   return found;
 }
 
@@ -87,11 +95,11 @@ async function get(queue, { seq, ...query }, socket, signal) {
   }
 }
 
-/** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<Job>} */
+/** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<any>} */
 async function lookUp(queue, query, socket, signal) {
   const answer = await get(queue, query, socket, signal);
   const found = query.seq ? answer : answer.jobs[0];
-  if (found) return readJob(found);
+  if (found) return found;
   throw new FairleadError('unknown_job', `no job has the id ${JSON.stringify(query.id)}: ${answer.note ?? 'check the id and the key'}`, { status: 404 });
 }
 

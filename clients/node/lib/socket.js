@@ -23,8 +23,8 @@ const duration = (ms) => {
   return `${Math.round(ms)}ms`;
 };
 
-// open sends a request and resolves with the answer as soon as that begins. `sent` gets the request.
-async function open(configured, { pool = pools.work, body, sent, ...options }) {
+// open sends a request and resolves with the answer as soon as that begins. `sent` gets the request, and writes the body of an endless one.
+async function open(configured, { pool = pools.work, body, sent, endless = false, ...options }) {
   const socketPath = configured || discover();
   const answer = await new Promise((resolve, reject) => {
     const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options });
@@ -35,7 +35,7 @@ async function open(configured, { pool = pools.work, body, sent, ...options }) {
       if (pool === pools.publish && request.reusedSocket && problem.code === 'EPIPE') resolve(open(socketPath, { pool, body, ...options }));
       else reject(lost(socketPath, problem));
     });
-    request.end(body);
+    if (!endless) request.end(body);
     sent?.(request);
   });
   if (answer.statusCode < 400) return answer;
@@ -46,6 +46,16 @@ async function open(configured, { pool = pools.work, body, sent, ...options }) {
 async function call(configured, options) {
   const socketPath = configured || discover();
   return read(socketPath, await open(socketPath, options));
+}
+
+// lines yields each line of JSON of an answer when it comes.
+async function* lines(answer) {
+  let rest = '';
+  for await (const part of answer.setEncoding('utf8')) {
+    const whole = (rest + part).split('\n');
+    rest = whole.pop();
+    for (const line of whole) yield JSON.parse(line);
+  }
 }
 
 const queuePath = (queue) => `/v1/queues/${encodeURIComponent(queue)}`;
@@ -76,4 +86,4 @@ function lost(socketPath, cause) {
   return new FairleadError(code, `${socketPath}: ${what}`, { cause });
 }
 
-module.exports = { call, duration, open, pathOf, pools, queuePath };
+module.exports = { call, duration, lines, open, pathOf, pools, queuePath };

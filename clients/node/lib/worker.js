@@ -7,7 +7,7 @@ const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
 const { encode, first, reduce } = require('./settlements.js');
-const { call, open } = require('./socket.js');
+const { call, lines, open } = require('./socket.js');
 const { Watchdog } = require('./watchdog.js');
 
 const PAUSE = 200; // ms until the agent is asked again
@@ -157,12 +157,7 @@ class Worker {
     while (!signal.aborted) {
       try {
         const events = await open(this.socket, { path: '/v1/session', signal });
-        let rest = '';
-        for await (const part of events.setEncoding('utf8')) {
-          const lines = (rest + part).split('\n');
-          rest = lines.pop();
-          for (const line of lines) this.hear(JSON.parse(line));
-        }
+        for await (const event of lines(events)) this.hear(event);
       } catch (problem) {
         if (problem instanceof FairleadError) this.suffer(problem); // else it broke off, and the next attempt tells why
       }

@@ -84,6 +84,14 @@ test('no request is open when work resolves', async () => {
   assert.deepEqual(Object.values(pools.work.sockets).flat().filter((socket) => socket.parser), []);
 });
 
+test('many wait at an agent without shared waits', async () => {
+  const published = await publishBatch('q', Array(40).fill({ data: '' }));
+  const waits = Promise.all(published.map((one) => wait('q', one)));
+  await wait('q', published[0], { timeout: 100 });
+  await agent.work('q', () => {});
+  assert.ok((await waits).every(({ state }) => state === 'done'));
+});
+
 test('ordinary values are outputs', async () => {
   const published = await publish('q', '');
   await agent.work('q', (got) => Object.assign(got, { cost: 12.5, output: new Map([['all', new Set([1n, new RangeError('no')])]]) }));

@@ -6,6 +6,7 @@ import json
 import sys
 import time
 from base64 import b64decode, b64encode
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import datetime
@@ -159,6 +160,23 @@ async def follow(queue):
     print(job.state, fairlead_client.wait(queue, id="second", key="a&b").state, job.output)
 
 
+async def crowd(where, callers, in_threads):
+    queue, first = where.split(":")
+    ids = [str(int(first) + n) for n in range(callers)]
+    threads = ThreadPoolExecutor(callers)
+
+    def wait(id):
+        if in_threads:
+            return asyncio.wrap_future(threads.submit(fairlead_client.wait, queue, id=id))
+        return fairlead_client.wait_async(queue, id=id)
+
+    waits = asyncio.gather(*map(wait, ids))
+    await asyncio.sleep(0)
+    await fairlead_client.wait_async(queue, id=first, timeout=2)
+    say(event="waiting")
+    say(event="stopped", handled=sum(job.output == id for job, id in zip(await waits, ids)))
+
+
 if __name__ == "__main__":
     command, name, *rest = sys.argv[1:]
     if command == "publish":
@@ -170,6 +188,8 @@ if __name__ == "__main__":
             publish(name, id=id)
             fairlead_client.cancel(name, id=id)
             print(fairlead_client.job(name, id=id).state)
+    elif command.startswith("crowd"):
+        asyncio.run(crowd(name, int(rest[0]), command == "crowd"))
     elif command == "follow":
         asyncio.run(follow(name))
     else:

@@ -1,6 +1,6 @@
 """The calls for asyncio programs.
 
-Short calls run in the loop's executor, which bounds and reuses connections. A wait is long, so it holds a connection but no thread.
+Short calls run in the loop's executor, which bounds and reuses connections. A wait is long, so it holds no thread.
 """
 
 from __future__ import annotations
@@ -11,11 +11,12 @@ from functools import wraps
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
 from .batch import publish_batch
-from .connection import PATIENCE, refusal, socket_path
+from .connection import PATIENCE, refusal, shared, socket_path
 from .errors import Duration, FairleadError
 from .lookup import Job, Waiting, cancel, job
 from .publishing import publish
 from .values import Name
+from .waits import waits_of
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -49,14 +50,18 @@ async def wait_async(
     socket: str | None = None,
 ) -> Job:
     """Like :func:`wait`. Cancelling it ends the wait, not the job."""
-    waiting = Waiting(await job_async(queue, seq, id=id, key=key, socket=socket), timeout)
-    while not waiting.over():
+    pool, waiting = shared(socket), Waiting(queue, seq, id, key, timeout)
+    while True:
         try:
-            waiting.answered(await _get(socket_path(socket), waiting.request()))
+            with waits_of(pool).ask(queue, waiting.query()) as answer:
+                if not waiting.answered(answer and await asyncio.wrap_future(answer)):
+                    path = waiting.path()
+                    waiting.read(await (_get(socket_path(socket), path) if waiting.job else asyncio.to_thread(pool.call, "GET", path)))
         except FairleadError as error:
             waiting.failed(error)
+        if found := waiting.result():
+            return found
         await asyncio.sleep(waiting.pause())
-    return waiting.job
 
 
 async def _get(socket: str, path: str) -> bytes:

@@ -8,15 +8,17 @@ from __future__ import annotations
 import atexit
 import json
 import os
+import queue
 import re
 import select
 import socket
 import threading
 import weakref
 from contextlib import contextmanager
-from typing import Any, BinaryIO, Dict, Iterator, List, Mapping, Optional, Tuple
+from typing import Any, BinaryIO, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple
 from urllib.parse import quote
 
+from .answers import parse
 from .discovery import DEFAULT_SOCKET as DEFAULT_SOCKET
 from .discovery import discover
 from .errors import FairleadError
@@ -85,14 +87,18 @@ class Connection:
 
     def lines(self, path: str, body: bytes = b"") -> Iterator[Any]:
         """Get an answer that goes on, or post a body, and yield each line of JSON when it comes."""
-        rest = b""
-        for piece in self._request("POST" if body else "GET", path, body, {}, duplex=bool(body)):
-            *lines, rest = (rest + piece).split(b"\n")
-            for line in lines:
-                yield json.loads(line)
+        for line in _lines(self._request("POST" if body else "GET", path, body, {}, duplex=bool(body))):
+            yield json.loads(line)
 
-    def _request(self, method: str, path: str, body: bytes, headers: Mapping[str, str], *, duplex: bool = False) -> Iterator[bytes]:
-        sent = [f"{method} {path} HTTP/1.1", "Host: agent", f"Content-Length: {len(body)}"]
+    def converse(self, path: str, unsent: queue.Queue[bytes]) -> Iterator[Any]:
+        """Post what is put into a queue, up to an empty piece, and meanwhile yield each line of JSON that comes back."""
+        for line in _lines(self._request("POST", path, b"", {}, duplex=True, unsent=unsent)):
+            yield parse(line)
+
+    def _request(
+        self, method: str, path: str, body: bytes, headers: Mapping[str, str], *, duplex: bool = False, unsent: Optional[queue.Queue[bytes]] = None
+    ) -> Iterator[bytes]:
+        sent = [f"{method} {path} HTTP/1.1", "Host: agent", f"Content-Length: {len(body)}" if unsent is None else "Transfer-Encoding: chunked"]
         sent += [f"{name}: {value}" for name, value in headers.items()]
         if any(CONTROL.search(line) for line in sent):
             raise ValueError("a header, a name or a path has a line break or another control character: leave it out")
@@ -102,7 +108,7 @@ class Connection:
         try:
             sock = self._connected()
             if duplex:  # the agent answers while it reads, and stops reading when nobody takes the answer
-                sender = threading.Thread(target=_send, args=(sock, request), daemon=True)
+                sender = threading.Thread(target=_send, args=(sock, request, unsent), daemon=True)
                 sender.start()
             else:
                 _send(sock, request)
@@ -125,6 +131,8 @@ class Connection:
             if sender is not None:
                 if not whole:
                     self.shut(socket.SHUT_RDWR)
+                if unsent is not None:
+                    unsent.put(b"")
                 sender.join()
             if not whole:
                 self.close()
@@ -174,9 +182,21 @@ class Connection:
         self._line()
 
 
-def _send(sock: socket.socket, request: bytes) -> None:
+def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    rest = b""
+    for piece in pieces:
+        *lines, rest = (rest + piece).split(b"\n")
+        yield from lines
+
+
+def _send(sock: socket.socket, request: bytes, unsent: Optional[queue.Queue[bytes]] = None) -> None:
     try:
         sock.sendall(request)
+        while unsent is not None:
+            piece = unsent.get()
+            sock.sendall(b"%x\r\n%s\r\n" % (len(piece), piece))
+            if not piece:
+                return
     except (BrokenPipeError, ConnectionResetError):
         pass  # an agent can refuse a request before it has read all of it, and its answer says why
 

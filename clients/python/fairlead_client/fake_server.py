@@ -109,6 +109,9 @@ class Exchange(BaseHTTPRequestHandler):
             self.answer(201, json.dumps(agent.publish(name, body, headers)).encode())
         elif call == "batch":
             self.answer(200, "".join(json.dumps(self.publish_line(name, json.loads(line))) + "\n" for line in body.splitlines()).encode())
+        elif detail == "wait":  # the client then gives each wait a connection
+            self.close_connection = True
+            raise FairleadError("not_found", "this agent has no such call", status=404)
         elif detail == "cancel":
             self.answer(200, json.dumps(agent.cancel(name, json.loads(body))).encode())
         elif not detail:

@@ -17,6 +17,7 @@ from .connection import queue_path, shared
 from .errors import Duration, FairleadError, seconds, spelled
 from .messages import moment
 from .values import Name, text
+from .waits import waits_of
 
 log = logging.getLogger("fairlead_client")
 
@@ -95,15 +96,18 @@ def wait(
     socket: str | None = None,
 ) -> Job:
     """Return a job once it has ended, or as it is after ``timeout``: check ``ended``. A restart of the agent does not end the wait."""
-    waiting = Waiting(job(queue, seq, id=id, key=key, socket=socket), timeout)
-    while not waiting.over():
+    pool, waiting = shared(socket), Waiting(queue, seq, id, key, timeout)
+    while True:
         try:
-            with shared(socket).borrow_for_long() as connection:
-                waiting.answered(connection.call("GET", waiting.request()))
+            with waits_of(pool).ask(queue, waiting.query()) as answer:
+                if not waiting.answered(answer and answer.result()):
+                    with pool.borrow_for_long() as connection:
+                        waiting.read(connection.call("GET", waiting.path()))
         except FairleadError as error:
             waiting.failed(error)
+        if found := waiting.result():
+            return found
         time.sleep(waiting.pause())
-    return waiting.job
 
 
 def cancel(queue: str, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, socket: str | None = None) -> bool:
@@ -119,38 +123,61 @@ def cancel(queue: str, seq: int | None = None, *, id: Name | None = None, key: N
 class Waiting:
     """The decisions of one wait, shared by its blocking and its asyncio form."""
 
-    def __init__(self, first: Job, timeout: Duration | None) -> None:
-        self.job = first
-        self._reference: dict[str, Any] = {"seq": first.seq} if first.seq else {"id": first.id, "key": first.key}
-        self._asked = time.monotonic()
-        self._end = math.inf if timeout is None else self._asked + seconds(timeout)
+    def __init__(self, queue: str, seq: int | None, id: Name | None, key: Name | None, timeout: Duration | None) -> None:
+        self.job: Job | None = None  #: as it was seen last
+        self._queue = queue
+        self._reference = _reference(seq, id, key)
+        self._query: dict[str, Any] = {}
+        self._next_round = time.monotonic()
+        self._end = math.inf if timeout is None else self._next_round + seconds(timeout)
         self._error: FairleadError | None = None
 
-    def over(self) -> bool:
-        """Report whether the wait has ended. Raise the agent's last error instead of passing off a stale job as current."""
+    def query(self) -> dict[str, Any]:
+        """Begin a round. The first one only finds the job, so that later ones stay with it."""
+        now = time.monotonic()
+        self._query = dict(self._reference)
+        if self.job is not None:
+            self._query["wait"] = spelled(min(max(self._end - now, 0), LONGEST_REQUEST))
+            self._next_round = now + SHORTEST_ROUND
+        return self._query
+
+    def path(self) -> str:
+        """Return the request for this round on a connection of its own."""
+        return _path(self._queue, self._query)
+
+    def read(self, body: bytes) -> None:
+        """Take the answer to that request."""
+        self._seen(_one(body, self._reference))
+
+    def answered(self, answer: dict[str, Any] | None) -> bool:
+        """Take the answer from a shared connection, and report whether there is one."""
+        if answer is not None:
+            self._seen(_job(answer))
+        return answer is not None
+
+    def _seen(self, found: Job) -> None:
+        if self.job is None:
+            self._reference = {"seq": found.seq} if found.seq else {"id": found.id, "key": found.key}
+        self.job, self._error = found, None
+
+    def failed(self, error: FairleadError) -> None:
+        if error.code == "forbidden" or 400 <= error.status < 500 or self.job is None and error.code != "overloaded":
+            raise error
+        if self._error is None:
+            log.warning("%s; still waiting for job %s of %s", error, self._reference.get("seq") or self._reference["id"], self._queue)
+        if self.job is None:
+            self._next_round = time.monotonic() + SHORTEST_ROUND
+        self._error = error
+
+    def result(self) -> Job | None:
+        """Return the job if the wait is over. Raise the agent's last error instead of passing off a stale job as current."""
         late = time.monotonic() >= self._end
         if late and self._error is not None:
             raise self._error
-        return late or self.job.ended
-
-    def request(self) -> str:
-        self._asked = time.monotonic()
-        span = min(max(self._end - self._asked, 0), LONGEST_REQUEST)
-        return _path(self.job.queue, {**self._reference, "wait": spelled(span)})
-
-    def answered(self, body: bytes) -> None:
-        self.job = _one(body, self._reference)
-        self._error = None
-
-    def failed(self, error: FairleadError) -> None:
-        if error.code == "forbidden" or 400 <= error.status < 500:
-            raise error
-        if self._error is None:
-            log.warning("%s; still waiting for job %s of %s", error, self.job.seq or self.job.id, self.job.queue)
-        self._error = error
+        return self.job if late or self.job is not None and self.job.ended else None
 
     def pause(self) -> float:
-        return 0 if self.job.ended else max(min(self._asked + SHORTEST_ROUND, self._end) - time.monotonic(), 0)
+        return max(min(self._next_round, self._end) - time.monotonic(), 0)
 
 
 def _given(**options: object) -> dict[str, Any]:

@@ -126,6 +126,18 @@ class TestJobs(Case):
         self.assertRegex(reason, r"(?s)^NameError.*in own_step.*frames left out.*in step199$")
         self.assertLessEqual(len(reason.encode()), 4096)
 
+    def test_many_wait_at_an_agent_without_shared_waits(self):
+        async def main():
+            waits = asyncio.gather(*(fl.wait_async("q", fl.publish("q").seq) for _ in range(40)))
+            await fl.wait_async("q", 1, timeout=0.1)
+            worker = asyncio.ensure_future(fl.run_async(fl.Worker("q", id, helper=False)))
+            states = {job.state for job in await waits}
+            worker.cancel()
+            await asyncio.wait([worker])
+            return states
+
+        self.assertEqual(asyncio.run(main()), {"done"})
+
     def test_whatever_has_a_text_is_an_id(self):
         for id in (date(2026, 1, 2), Path("/in/a b.csv"), ("report", 17), IPv4Address(1)):
             with self.subTest(id):

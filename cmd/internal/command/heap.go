@@ -26,7 +26,7 @@ func paceCollector() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var pacing sync.WaitGroup
 	pacing.Go(func() {
-		live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, mostGCPercent
+		live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}, mostGCPercent
 		for {
 			select {
 			case <-ctx.Done():
@@ -34,7 +34,8 @@ func paceCollector() (stop func()) {
 			case <-time.After(heapInterval):
 			}
 			metrics.Read(live)
-			want := int(min(max(100*heapHeadroom/max(live[0].Value.Uint64(), 1), leastGCPercent), mostGCPercent))
+			base := live[0].Value.Uint64() + live[1].Value.Uint64() // the percentage applies to stacks too
+			want := int(min(max(100*heapHeadroom/max(base, 1), leastGCPercent), mostGCPercent))
 			if want != percent {
 				percent = want
 				debug.SetGCPercent(percent)

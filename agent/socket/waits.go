@@ -1,0 +1,184 @@
+package socket
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// maxWaitLine has room for the longest id, all of it escaped.
+const maxWaitLine = 32 << 10
+
+// waitStream is one call in which a client waits for many jobs. Its request's goroutine reads the lines, and each line that is
+// accepted has a goroutine that finds the job and writes the answer.
+type waitStream struct {
+	*exchange
+	ctx   context.Context // ends when the client is gone or the server stops
+	end   context.CancelFunc
+	open  sync.WaitGroup
+	turn  sync.Mutex // to write; held across I/O, which the connection's write timeout bounds
+	guard sync.Mutex // of cancels
+	// cancels has the waits under way, by their refs.
+	cancels map[uint64]context.CancelFunc
+}
+
+// waitForJobs answers each line of the body when its job has ended, in any order, while it reads on.
+func (x *exchange) waitForJobs() (any, error) {
+	if err := x.mayFind(); err != nil {
+		return nil, err
+	}
+	if _, err := x.seatReader(); err != nil {
+		return nil, err
+	}
+	if err := x.rc.EnableFullDuplex(); err != nil {
+		return nil, err
+	}
+	// The first byte before the head, as in a batch.
+	in := bufio.NewReader(x.r.Body)
+	x.awaitBody()
+	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+		return nil, x.broken(err)
+	}
+	x.bodyDone() // silence is no fault from here on
+	x.w.Header()["Connection"] = []string{"close"}
+	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	_ = x.rc.Flush()
+
+	s := &waitStream{exchange: x, cancels: map[uint64]context.CancelFunc{}}
+	s.ctx, s.end = context.WithCancel(x.r.Context())
+	defer s.end()
+	defer context.AfterFunc(x.stopping, s.end)()
+	c := x.conn()
+	defer context.AfterFunc(s.ctx, func() {
+		if c.Conn != nil {
+			_ = c.SetReadDeadline(time.Now())
+		}
+	})()
+	s.read(in)
+	s.open.Wait()
+	return nil, nil
+}
+
+func (s *waitStream) read(in io.Reader) {
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, maxWaitLine)
+	for lines.Scan() && s.ctx.Err() == nil {
+		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
+			continue
+		}
+		var w api.JobWait
+		if err := decode(lines.Bytes(), &w); err != nil {
+			s.answer(&w, nil, badRequest(`the line cannot be read (%s): send {"ref":1,"seq":17,"wait":"30s"}`, err.Error()))
+		} else if err := s.begin(&w); err != nil {
+			s.answer(&w, nil, err)
+		}
+	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		s.answer(&api.JobWait{}, nil, badRequest("a line has more than %d bytes: nothing after it is read", maxWaitLine))
+	} else if lines.Err() != nil {
+		s.end()
+	}
+}
+
+// begin starts or cancels a wait.
+func (s *waitStream) begin(w *api.JobWait) error {
+	s.guard.Lock()
+	defer s.guard.Unlock()
+	cancel := s.cancels[w.Ref]
+	if w.Cancel {
+		if cancel != nil {
+			cancel()
+		}
+		return nil
+	}
+	wait, err := parse.Duration(cmp.Or(w.Wait, "0s"))
+	switch {
+	case err != nil || wait < 0 || wait > maxWait:
+		return badRequest("wait %.32q: %suse a duration such as 30s, up to %v", w.Wait, parse.Cause(err), maxWait)
+	case (w.ID == "") == (w.Seq == 0) || w.Seq > 0 && w.Key != nil:
+		return badRequest(`name one job: by "seq", or by "id" and "key"`)
+	case cancel != nil:
+		return badRequest("ref %d is still waiting: give each wait its own", w.Ref)
+	}
+	if err := checkFilter(&w.ID, w.Key); err != nil {
+		return err
+	}
+	if !s.waits.TryAcquire(1) {
+		return overloaded("%d callers wait for jobs at this agent already: try again", s.limits.waits)
+	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	s.cancels[w.Ref] = cancel
+	s.open.Go(func() {
+		defer s.waits.Release(1)
+		defer cancel()
+		job, err := s.find(ctx, w, wait)
+		s.guard.Lock()
+		delete(s.cancels, w.Ref)
+		s.guard.Unlock()
+		if ctx.Err() == nil || s.ctx.Err() != nil { // a cancelled wait gets no answer
+			s.answer(w, job, err)
+		}
+	})
+	return nil
+}
+
+// find returns the job of a sequence, or the newest of an id.
+func (s *waitStream) find(ctx context.Context, w *api.JobWait, wait time.Duration) (*api.Job, error) {
+	if w.Seq > 0 {
+		return s.Agent.Job(ctx, s.queue.Name, w.Seq, wait)
+	}
+	list, err := s.Agent.Jobs(ctx, s.queue.Name, api.JobQuery{ID: w.ID, Key: w.Key, Wait: wait})
+	if err != nil {
+		return nil, err
+	}
+	if len(list.Jobs) == 0 {
+		return nil, refuse(api.CodeUnknownJob, "queue %s has no job with id %q: %s", s.queue.Name, w.ID, list.Note)
+	}
+	return new(list.Jobs[0]), nil
+}
+
+// answer writes one line. While too many large jobs wait for clients to read, it lets go of its own, and finds it again in its turn.
+func (s *waitStream) answer(w *api.JobWait, job *api.Job, err error) {
+	again := false
+	if size := bulk(job); s.unread.TryAcquire(size) {
+		defer s.unread.Release(size)
+	} else if again = s.queue.History != nil || !job.State.Ended(); again { // otherwise it is gone, and has no output
+		job = nil
+	}
+	s.turn.Lock()
+	defer s.turn.Unlock()
+	if again {
+		job, err = s.find(s.ctx, w, 0)
+	}
+	waited := api.JobWaited{Ref: w.Ref, Job: job}
+	if err != nil {
+		waited.Error = s.apiError(err)
+		waited.Status = waited.Error.Code.HTTPStatus()
+	}
+	var line encoder
+	line.value("", &waited)
+	line.WriteByte('\n')
+	if _, err := s.w.Write(line.Bytes()); err != nil || s.rc.Flush() != nil {
+		s.end()
+	}
+}
+
+// bulk returns the bytes of a job's parts that can be large.
+func bulk(job *api.Job) (size int64) {
+	if job == nil {
+		return 0
+	}
+	for _, attempt := range job.Attempts {
+		size += int64(len(attempt.Error))
+	}
+	return size + int64(len(job.Output))
+}
