@@ -67,12 +67,17 @@ func (p *torturePublisher) publishOne(ctx context.Context, m client.Message) {
 	}
 }
 
-// publishVersions publishes one id three times with Replace.
+// publishVersions publishes one id three times. Each version may be delayed, and the first may be an ordinary publish.
 func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message) {
 	var older []*ledgerJob
-	m.Replace, m.Delay = "true", p.drawDelay()
+	var failed []string
 	for version := range 3 {
-		accepted := p.send(ctx, m, ledgerJob{id: fmt.Sprint(m.ID, ".v", version), kind: "quick"})
+		m.Delay = p.drawDelay()
+		if version > 0 || p.random.IntN(2) == 0 {
+			m.Replace = "true"
+		}
+		id := fmt.Sprint(m.ID, ".v", version)
+		accepted := p.send(ctx, m, ledgerJob{id: id, kind: "quick", rivals: failed})
 		p.ledger.amend(func() {
 			for _, job := range older {
 				job.optional = true // a publish that failed may have been stored
@@ -83,6 +88,8 @@ func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message
 		})
 		if accepted != nil {
 			older = append(older, accepted)
+		} else {
+			failed = append(failed, id)
 		}
 	}
 }
