@@ -139,6 +139,8 @@ func TestHostileKeysAreText(t *testing.T) {
 	}
 	b.click("#menu a", "Overview")
 	wait := a.work(ctx, 4, time.Millisecond)
+	b.reads("#dead", "Hidden")
+	b.visit(a.link())
 	b.until("the dead letter", `document.getElementById('dead')?.innerText.includes('card expired <b>in</b> March')`)
 	cancel()
 	wait()
