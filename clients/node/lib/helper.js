@@ -4,15 +4,17 @@
 const { builtin } = require('./builtin.js');
 const { once } = builtin('node:events');
 const { join } = builtin('node:path');
-const { SHARE_ENV, Worker: Thread } = builtin('node:worker_threads');
+const threads = builtin('node:worker_threads');
 const { Worker } = require('./worker.js');
+
+/** @typedef {import('node:worker_threads').Worker} Thread */
 
 /** @type {Promise<Thread> | undefined} */
 let shared;
 
 /** @returns {Promise<Thread>} */
 async function startThread() {
-  const thread = new Thread(join(__dirname, 'helper-thread.js'), { execArgv: [], env: SHARE_ENV, name: 'fairlead' });
+  const thread = new threads.Worker(join(__dirname, 'helper-thread.js'), { execArgv: [], env: threads.SHARE_ENV, name: 'fairlead' });
   thread.on('exit', () => { shared = undefined; });
   await once(thread, 'message');
   thread.on('error', (error) => console.error('fairlead: the helper thread failed:', error));

@@ -17,7 +17,7 @@ const STALE_SHARE = 0.1;
 /** @typedef {Message & import('../index.js').Delivery} Delivery */
 /** @typedef {import('./verdict.js').Verdict} Verdict */
 /** @typedef {{ code: string, message: string, status?: number, reason?: string }} Problem */
-/** @typedef {{ token: string, message: Delivery, revoked: AbortController, scope: AsyncResource, received: number, canSnooze: boolean }} Task */
+/** @typedef {{ token: string, message: Delivery, revoked: AbortController, scope: import('node:async_hooks').AsyncResource, received: number, canSnooze: boolean }} Task */
 
 class Runner {
   /** @type {Map<string, Task>} from delivery until the handler has ended */

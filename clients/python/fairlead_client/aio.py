@@ -54,7 +54,7 @@ async def wait_async(
     while True:
         try:
             with waits_of(pool).ask(queue, waiting.query()) as answer:
-                if not waiting.answered(answer and await asyncio.wrap_future(answer)):
+                if not waiting.answered(await asyncio.wrap_future(answer) if answer else None):
                     path = waiting.path()
                     waiting.read(await (_get(socket_path(socket), path) if waiting.job else asyncio.to_thread(pool.call, "GET", path)))
         except FairleadError as error:

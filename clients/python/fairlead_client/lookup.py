@@ -100,7 +100,7 @@ def wait(
     while True:
         try:
             with waits_of(pool).ask(queue, waiting.query()) as answer:
-                if not waiting.answered(answer and answer.result()):
+                if not waiting.answered(answer.result() if answer else None):
                     with pool.borrow_for_long() as connection:
                         waiting.read(connection.call("GET", waiting.path()))
         except FairleadError as error:

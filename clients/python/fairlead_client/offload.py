@@ -48,13 +48,14 @@ class Offloads:
         self._lock = threading.Lock()  # guards what follows
         self._waiting: deque[_Call] = deque()
         self._threads = 0
-        self._unfinished: set[_Call] = set()
+        self._unfinished: set[Future[Any]] = set()
 
     def submit(self, function: Callable[[], Any]) -> _Call:
         call = _Call(function)
-        for calls in (self._unfinished, _unfinished):
-            calls.add(call)
-            call.add_done_callback(calls.discard)
+        self._unfinished.add(call)
+        _unfinished.add(call)
+        call.add_done_callback(self._unfinished.discard)
+        call.add_done_callback(_forget)
         with self._lock:
             self._waiting.append(call)
             if self._threads < min(32, (os.cpu_count() or 1) + 4):
@@ -117,6 +118,10 @@ def _serve(inbox: queue.SimpleQueue[Callable[[], None]]) -> None:
         except queue.Empty:
             with suppress(ValueError):  # it has just been taken
                 return _idle.remove(inbox)
+
+
+def _forget(call: Any) -> None:
+    _unfinished.discard(call)
 
 
 def _forked() -> None:
