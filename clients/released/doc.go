@@ -1,0 +1,10 @@
+// Package released runs the test suites of released clients against today's clients and today's agent. It takes them from the git history.
+//
+// # Guarantees
+//
+//   - Every test of a release runs unchanged, but for those in corrections, each of which names the wrong result that it expected.
+//
+// # Non-guarantees
+//
+//   - A checkout without the releases' commits skips these tests, except in CI.
+package released

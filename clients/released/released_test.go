@@ -1,0 +1,213 @@
+package released
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var releases = []string{"e89be54", "7565c45"}
+
+// A correction is a released test that expects a wrong result.
+type correction struct{ release, suite, test, wrong string }
+
+const (
+	goResults  = "TestWhatAHandlerReturnsIsWhatBecomesOfItsMessage"
+	shortError = "an error is cut at 1 KiB, although the agent keeps 4"
+	barePanic  = "a panic is stored without its stack"
+)
+
+var corrections = []correction{
+	{"e89be54", "go", "TestARevokedHandlerIsTold", "a cancelled job is never settled, so its slot is free while its handler still runs"},
+	{"e89be54", "go", goResults + "/long_reason", shortError},
+	{"e89be54", "go", goResults + "/panic", barePanic},
+	{"e89be54", "node", "all that a message can have arrives", "a message lacks maxAttempts and snoozes, so a handler cannot know its last attempt"},
+	{"e89be54", "node", "text, bytes and values", "the fake agent stores duplicates of an id, which a real one drops"},
+	{"e89be54", "node", "options become headers", "a delay of '5s' is refused"},
+	{"e89be54", "node", "what a handler throws says what becomes of the message", "a RetryAfter of '5s' is refused"},
+	{"e89be54", "node", "a second SIGTERM ends the process at once", "one stop that arrives twice, as under npm start, kills running jobs"},
+	{"7565c45", "go", goResults + "/long_reason", shortError},
+	{"7565c45", "go", goResults + "/panic", barePanic},
+	{"7565c45", "python", "test_a_job_tells_its_story", shortError},
+	{"7565c45", "python", "test_values_as_people_write_them", "a progress of NaN raises, which fails the job"},
+	{"7565c45", "node", "a job tells its story", shortError},
+	{"7565c45", "node", "what a handler reports is checked", "a cost of 1.5 and a BigInt throw, which fails the job"},
+	{"7565c45", "conformance", "TestHandlers/all/whatever_a_handler_throws/node", "a BigInt in its output makes a finished job a dead letter"},
+}
+
+func TestReleasedSuites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs real programs")
+	}
+	today, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			tree := checkOut(t, today, release)
+			for name, run := range map[string]func(*suite){"python": python, "node": node, "types": types, "go": goClient, "conformance": conformance} {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					s := &suite{T: t, today: today, tree: tree}
+					for _, c := range corrections {
+						if c.release == release && c.suite == name {
+							s.excluded = append(s.excluded, c.test)
+							t.Logf("%s expects that %s", c.test, c.wrong)
+						}
+					}
+					run(s)
+				})
+			}
+		})
+	}
+}
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	_ = flag.Set("test.parallel", "4") // the suites wait most of the time
+	os.Exit(m.Run())
+}
+
+// unavailable skips a test that lacks something. CI must have everything, so there it fails.
+func unavailable(t *testing.T, why any) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatal(why)
+	}
+	t.Skip(why)
+}
+
+// checkOut returns a folder with a release's tests, and today's Python and Node clients in the place of its own.
+func checkOut(t *testing.T, today, release string) string {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", release+"^{commit}").Run() != nil {
+		unavailable(t, "commit "+release+" is not in this checkout")
+	}
+	tree, err := os.MkdirTemp("", "fl") // tracebacks have this path, and a test looks in them for "lease"
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(tree) })
+	const script = `git -C "$1" archive "$2" client clients | tar -xf -
+for part in python/fairlead_client node/lib node/index.js node/index.d.ts node/testing.js node/testing.d.ts node/package.json; do
+	rm -r "clients/$part"
+	cp -R "$1/clients/$part" "clients/$part"
+done
+ln -s "$1/clients/node/node_modules" clients/node/node_modules`
+	cmd := exec.Command("sh", "-ec", script, "sh", today, release)
+	cmd.Dir = tree
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return tree
+}
+
+// A suite is the tests of one release in one language.
+type suite struct {
+	*testing.T
+	today, tree string
+	excluded    []string
+}
+
+func (s *suite) run(dir, program string, args ...string) (string, error) {
+	s.Helper()
+	cmd := exec.CommandContext(s.Context(), program, args...)
+	if cmd.Err != nil {
+		unavailable(s.T, cmd.Err)
+	}
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1")
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// python checks that exactly the excluded tests fail: unittest cannot leave any out.
+func python(s *suite) {
+	out, _ := s.run(s.tree+"/clients/python", "python3", "-X", "dev", "-m", "unittest", "discover", "-s", "tests")
+	failed := map[string]bool{}
+	for _, match := range regexp.MustCompile(`(?m)^(?:FAIL|ERROR): (\S+)`).FindAllStringSubmatch(out, -1) {
+		failed[match[1]] = true
+	}
+	got, want := slices.Sorted(maps.Keys(failed)), slices.Sorted(slices.Values(s.excluded))
+	if !regexp.MustCompile(`(?m)^Ran [1-9]\d+ tests`).MatchString(out) || !slices.Equal(got, want) {
+		s.Errorf("failed: %q; excluded: %q\n%s", got, want, out)
+	}
+}
+
+// node marks the excluded tests in their files: the options of the test runner for that differ between its versions.
+func node(s *suite) {
+	files, _ := filepath.Glob(s.tree + "/clients/node/test/*.test.mjs")
+	for _, file := range files {
+		for _, test := range s.excluded {
+			s.rewrite(file, "test('"+test+"'", "test.skip('"+test+"'")
+		}
+	}
+	out, err := s.run(s.tree+"/clients/node", "node", append([]string{"--test", "--test-timeout=120000", "--test-reporter=tap"}, files...)...)
+	if err != nil || !regexp.MustCompile(`(?m)^# pass [1-9]\d+`).MatchString(out) || !strings.Contains(out, fmt.Sprintln("# skipped", len(s.excluded))) {
+		s.Errorf("%v\n%s", err, out)
+	}
+}
+
+func (s *suite) rewrite(file, from, to string) {
+	s.Helper()
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = os.WriteFile(file, bytes.ReplaceAll(text, []byte(from), []byte(to)), 0o600)
+	}
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func types(s *suite) {
+	tsc := s.today + "/clients/node/node_modules/.bin/tsc"
+	if _, err := os.Stat(tsc); err != nil {
+		unavailable(s.T, "run npm install in clients/node")
+	}
+	if out, err := s.run(s.tree+"/clients/node", tsc, "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "node16", "test/types.mts"); err != nil {
+		s.Errorf("%v\n%s", err, out)
+	}
+}
+
+func goClient(s *suite) { s.goTest("client") }
+
+func conformance(s *suite) { s.goTest("clients/conformance") }
+
+// goTest tests today's package with the release's test files in the place of its own.
+func (s *suite) goTest(pkg string) {
+	overlay := map[string]string{}
+	own, _ := filepath.Glob(filepath.Join(s.today, pkg, "*_test.go"))
+	for _, file := range own {
+		overlay[file] = ""
+	}
+	theirs, _ := filepath.Glob(filepath.Join(s.tree, pkg, "*_test.go"))
+	for _, file := range theirs {
+		overlay[filepath.Join(s.today, pkg, filepath.Base(file))] = file
+		for _, language := range []string{"python", "node"} { // the release's conformance programs, too
+			s.rewrite(file, `"../`+language+"/", `"`+s.tree+"/clients/"+language+"/")
+		}
+	}
+	text, _ := json.Marshal(map[string]any{"Replace": overlay})
+	file := filepath.Join(s.TempDir(), "overlay.json")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		s.Fatal(err)
+	}
+	skip := []string{"^$"}
+	for _, test := range s.excluded {
+		skip = append(skip, "^"+strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^")+"$")
+	}
+	out, err := s.run(s.today, "go", "test", "-vet=off", "-count=1", "-overlay", file, "-skip", strings.Join(skip, "|"), "./"+pkg)
+	if err != nil || strings.Contains(out, "no test") {
+		s.Errorf("%v\n%s", err, out)
+	}
+}
