@@ -63,6 +63,7 @@ type worker struct {
 	capsule      string
 	concurrency  int
 	handler      Handler
+	middleware   []Middleware
 	lease        time.Duration // as asked for; 0 is the capsule's
 	left         int           // messages that it may still take
 	untilEmpty   bool
@@ -233,6 +234,10 @@ func (w *worker) pull(ctx context.Context, n int) {
 				}
 				return
 			}
+			if w.taking.Err() != nil { // the agent refuses a pull that was hung up on, whatever it carried
+				w.tellAgain(told)
+				return
+			}
 			if w.resend(told, err) {
 				return
 			}
@@ -317,7 +322,7 @@ func (w *worker) handle(j *job) {
 	err := errExited
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
+			err = panicError(p)
 			w.log.Error("client: a handler panicked", "queue", j.Queue, "seq", j.Seq, "panic", p, "stack", string(debug.Stack()))
 		}
 		j.result = settlementOf(j.Token, err)

@@ -13,11 +13,17 @@
 //	{"fail":"reject"}              reject, with the reason "bad"
 //	{"fail":"later","after_ms":7}  fail, to be tried again after so long
 //	{"fail":"snooze","after_ms":7} snooze the tenant for so long, unless the job was delivered before
+//	{"fail":"deep"}                fail in invoice_step with "no invoice" and 2,000 more bytes, caused by "the root cause"
+//	{"wrap":true}                  wrap a rejection or a snooze in other errors
 //	{"odd":3}                      end in the language's 3rd worst way, counted round and round
 //	{"busy_ms":200}                block as much of the process as a handler can
 //	{"hang":true}                  never return, whatever the handler is told
 //	{"cleanup_ms":200}             go on for so long after a revocation
 //	{"report":true}                set progress "half", the cost 1000, and as output the declared cost
+//	{"reports":"ordinary"}         set a cost of 12.5 and an output with "at", a time, and "big", 20 digits, in the language's own types
+//	{"reports":"impossible"}       set an output, a progress and a cost that cannot be sent; "huge": an output of 5 MiB
+//	{"remember":true}              keep the key in the language's context; "end" has the key, what it found there, and what is there then
+//	{"around":true}                have two middlewares print the events "outer", "inner", "/inner" and "/outer"
 //	{"quiet":true}                 print nothing about this message
 //
 // It prints lines of JSON, each at once:
@@ -32,6 +38,11 @@
 //
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed
 // by an hour). It cancels the second, waits for the first, and prints both states and the output.
+//
+// "crowd QUEUE:FIRST N", and "crowd-async", have N callers wait at once, each for one of the ids from FIRST on. It prints the event "waiting"
+// once a later wait has timed out, and "stopped" with how many callers got their id as the output.
+//
+// "list QUEUE" prints the state of each job. "withdraw QUEUE ID…" publishes a job for each id, cancels it by that id, and prints its state.
 //
 // "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, delay_ms, headers and
 // content_type, publishes each, and prints {"seq":17,"duplicate":false} or {"error":"code"} for it.

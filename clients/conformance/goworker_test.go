@@ -9,11 +9,15 @@ import (
 	"os/signal"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 )
 
@@ -22,12 +26,21 @@ func goworker(args []string) error {
 	if args[0] == "publish" {
 		return publishLines(args[1])
 	}
+	if args[0] == "list" {
+		return list(args[1])
+	}
+	if args[0] == "withdraw" {
+		return withdraw(context.Background(), args[1], args[2:])
+	}
 	if args[0] == "follow" {
 		return follow(context.Background(), args[1])
 	}
 	concurrency, err := strconv.Atoi(args[2])
 	if err != nil {
 		return err
+	}
+	if args[0] == "crowd" {
+		return crowd(args[1], concurrency)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -38,7 +51,7 @@ func goworker(args []string) error {
 			handled.Add(1)
 		}
 		return err
-	}, client.AbandonAfter(time.Second))
+	}, client.AbandonAfter(time.Second), client.Use(around("outer"), around("inner"), remember))
 	say(event{Event: "stopped", Handled: int(handled.Load())})
 	return err
 }
@@ -62,6 +75,39 @@ type order struct {
 	Quiet     bool
 	Hang      bool
 	Report    bool
+	Reports   string
+	Wrap      bool
+	Remember  bool
+	Around    bool
+}
+
+func orderOf(m *client.Message) (o order) {
+	_ = json.Unmarshal(m.Data, &o) // other payloads ask for nothing
+	return o
+}
+
+func around(name string) client.Middleware {
+	return func(next client.Handler) client.Handler {
+		return func(ctx context.Context, m *client.Message) error {
+			if orderOf(m).Around {
+				say(event{Event: name})
+				defer say(event{Event: "/" + name})
+			}
+			return next(ctx, m)
+		}
+	}
+}
+
+type memory struct{}
+
+func remember(next client.Handler) client.Handler {
+	return func(ctx context.Context, m *client.Message) error {
+		if orderOf(m).Remember {
+			found, _ := ctx.Value(memory{}).(event)
+			ctx = context.WithValue(ctx, memory{}, event{Inherited: found.Remembered, Remembered: m.Key})
+		}
+		return next(ctx, m)
+	}
 }
 
 var oddities = []func() error{
@@ -79,6 +125,12 @@ func (o order) prelude(m *client.Message) error {
 		select {}
 	case o.Odd != nil:
 		return oddities[*o.Odd%len(oddities)]()
+	case o.Reports == "ordinary":
+		return m.SetOutput(map[string]any{"at": time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), "big": "12345678901234567890"})
+	case o.Reports == "impossible":
+		return errors.Join(m.SetOutput(func() {}), m.SetProgress(strings.Repeat("x", 2000)), m.SetCost(-1))
+	case o.Reports == "huge":
+		return m.SetOutput(strings.Repeat("x", 5<<20))
 	case o.Report:
 		return errors.Join(m.SetProgress("half"), m.SetOutput(m.Cost), m.SetCost(1000))
 	}
@@ -86,8 +138,7 @@ func (o order) prelude(m *client.Message) error {
 }
 
 func handle(ctx context.Context, m *client.Message) error {
-	var job order
-	_ = json.Unmarshal(m.Data, &job) // other payloads ask for nothing
+	job := orderOf(m)
 	level, err := strconv.Atoi(m.Priority)
 	if err != nil {
 		return err
@@ -112,17 +163,33 @@ func handle(ctx context.Context, m *client.Message) error {
 	switch {
 	case job.Fail == "error", job.Fail == "once" && m.Attempt == 1:
 		return errors.New("as asked")
+	case job.Fail == "deep":
+		invoice_step()
 	case job.Fail == "reject":
-		return client.Reject(errors.New("bad"))
+		return job.wrapped(client.Reject(errors.New("bad")))
 	case job.Fail == "snooze" && m.Attempt+m.Snoozes == 1:
-		return client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, nil)
+		return job.wrapped(client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, nil))
 	case job.Fail == "later":
 		return client.RetryAfter(time.Duration(job.AfterMS)*time.Millisecond, errors.New("later"))
 	}
 	if !job.Quiet {
-		say(event{Event: "end", Seq: m.Seq, Revoked: revoked})
+		end, _ := ctx.Value(memory{}).(event)
+		end.Event, end.Seq, end.Key, end.Revoked = "end", m.Seq, m.Key, revoked
+		say(end)
 	}
 	return nil
+}
+
+func (o order) wrapped(err error) error {
+	if o.Wrap {
+		return errors.Join(fmt.Errorf("a step failed: %w", err))
+	}
+	return err
+}
+
+// invoice_step is spelled as in the other programs.
+func invoice_step() {
+	panic(fmt.Errorf("no invoice %s: %w", strings.Repeat("x", 2000), errors.New("the root cause")))
 }
 
 func publishLines(queue string) error {
@@ -167,4 +234,56 @@ func follow(ctx context.Context, queue string) error {
 	}
 	fmt.Println(first.State, second.State, string(first.Output))
 	return nil
+}
+
+func list(queue string) error {
+	page, err := client.Jobs(context.Background(), queue, api.JobQuery{})
+	if err != nil {
+		return err
+	}
+	for _, job := range page.Jobs {
+		fmt.Println(job.State)
+	}
+	return nil
+}
+
+func withdraw(ctx context.Context, queue string, ids []string) error {
+	for _, id := range ids {
+		_, publishErr := client.Publish(ctx, queue, client.Message{ID: id})
+		_, cancelErr := client.CancelJob(ctx, queue, client.JobRef{ID: id})
+		job, err := client.Job(ctx, queue, client.JobRef{ID: id})
+		if err := errors.Join(publishErr, cancelErr, err); err != nil {
+			return err
+		}
+		fmt.Println(job.State)
+	}
+	return nil
+}
+
+func crowd(where string, callers int) error {
+	queue, from, _ := strings.Cut(where, ":")
+	first, err := strconv.Atoi(from)
+	if err != nil {
+		return err
+	}
+	var right atomic.Int64
+	var all errgroup.Group
+	for id := first; id < first+callers; id++ {
+		all.Go(func() error {
+			job, err := client.Wait(context.Background(), queue, client.JobRef{ID: strconv.Itoa(id)})
+			if err == nil && string(job.Output) == fmt.Sprintf(`"%d"`, id) {
+				right.Add(1)
+			}
+			return err
+		})
+	}
+	brief, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	if _, err := client.Wait(brief, queue, client.JobRef{ID: from}); !errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("a brief wait: %w", err)
+	}
+	say(event{Event: "waiting"})
+	err = all.Wait()
+	say(event{Event: "stopped", Handled: int(right.Load())})
+	return err
 }

@@ -1,8 +1,9 @@
 'use strict';
-const { randomBytes } = require('node:crypto');
-const http = require('node:http');
-const { tmpdir } = require('node:os');
-const { join } = require('node:path');
+const { builtin } = require('./lib/builtin.js');
+const { randomBytes } = builtin('node:crypto');
+const http = builtin('node:http');
+const { tmpdir } = builtin('node:os');
+const { join } = builtin('node:path');
 const { FairleadError } = require('./lib/errors.js');
 const { History } = require('./lib/fake-history.js');
 const { frame } = require('./lib/frames.js');
@@ -222,6 +223,8 @@ class FakeAgent {
   async #answer(request, answer) {
     const { pathname, searchParams } = new URL(request.url, 'http://agent');
     const [, , , name, call, detail] = pathname.split('/').map(decodeURIComponent);
+    // The client then gives each wait a connection.
+    if (detail === 'wait') throw new FairleadError('not_found', 'this agent has no such call', { status: 404 });
     const body = Buffer.concat(await request.toArray());
     const headers = Object.fromEntries(Object.entries(request.headers).map(([name, value]) => [name, Buffer.from(value, 'latin1').toString()]));
     if (pathname === '/v1/session') {

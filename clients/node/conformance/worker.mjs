@@ -1,10 +1,12 @@
 // The client as clients/conformance tries it: worker.mjs work CAPSULE CONCURRENCY, or publish QUEUE.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cancel, job, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
+import { cancel, job, jobs, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work } from 'fairlead';
 
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 let handled = 0;
+const tenant = new AsyncLocalStorage();
 
 const raise = (value) => { throw value; };
 const oddities = [
@@ -15,8 +17,18 @@ const oddities = [
   () => raise(Object.defineProperties(new Error(), { stack: { get: raise }, message: { get: raise } })),
   () => raise(Object.assign(new Reject(), { message: Symbol('odd') })),
   () => ({ get then() { return raise(1n); } }),
-  (message) => { message.output = { big: 1n }; },
+  (message) => { message.output = new Promise(() => {}); },
 ];
+
+const reports = {
+  ordinary: () => ({ output: { at: new Date('2026-01-02T03:04:05Z'), big: 12345678901234567890n }, cost: 12.5 }),
+  impossible: () => ({ output: globalThis, progress: 'x'.repeat(2000), cost: -1 }),
+  huge: () => ({ output: 'x'.repeat(5 << 20) }),
+};
+
+class Runner { // the client has a class of this name too
+  static invoice_step() { throw new Error(`no invoice ${'x'.repeat(2000)}`, { cause: new Error('the root cause') }); }
+}
 
 // order returns what the payload asks for.
 function order(data) {
@@ -27,32 +39,57 @@ function order(data) {
   }
 }
 
+const around = (name) => async (message, next) => {
+  if (!order(message.data).around) return next();
+  say({ event: name });
+  return next().finally(() => say({ event: `/${name}` }));
+};
+
 async function handle(message, { signal }) {
   const { seq, attempt, key, priority, queue, id, fence, headers, contentType, data } = message;
-  const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report } = order(data);
+  const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report, remember } = order(data);
+  const inherited = tenant.getStore();
+  if (remember) tenant.enterWith(key);
   if (!quiet) {
     say({ event: 'start', seq, attempt, key, priority, queue, id, fence, headers, content_type: contentType, data_base64: data.toString('base64') });
   }
   if (busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busy);
   if (odd !== undefined) return oddities[odd % oddities.length](message);
   if (hang) await new Promise(() => {});
+  Object.assign(message, reports[order(data).reports]?.());
   if (report) Object.assign(message, { progress: 'half', output: message.cost, cost: 1000 });
   if (ms) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);
   }
-  if (fail === 'reject') throw new Reject('bad');
-  if (fail === 'snooze' && attempt + message.snoozes === 1) throw new Snooze(after, { scope: 'key' });
+  const wrapped = (cause) => (order(data).wrap ? new AggregateError([new Error('a step failed', { cause })]) : cause);
+  if (fail === 'deep') Runner.invoice_step();
+  if (fail === 'reject') throw wrapped(new Reject('bad'));
+  if (fail === 'snooze' && attempt + message.snoozes === 1) throw wrapped(new Snooze(after, { scope: 'key' }));
   if (fail === 'later') throw new RetryAfter(after);
   if (fail === 'error' || (fail === 'once' && attempt === 1)) throw new Error('as asked');
   handled++;
-  if (!quiet) say({ event: 'end', seq, revoked: signal.aborted || undefined });
+  if (!quiet) say({ event: 'end', seq, revoked: signal.aborted, key, inherited, remembered: tenant.getStore() });
 }
 
 const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
-  await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000 });
+  await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] });
   say({ event: 'stopped', handled });
+} else if (command === 'list') {
+  for await (const { state } of jobs(name)) console.log(state);
+} else if (command === 'withdraw') {
+  for (const id of process.argv.slice(4)) {
+    await publish(name, '', { id });
+    await cancel(name, { id });
+    console.log((await job(name, { id })).state);
+  }
+} else if (command === 'crowd') {
+  const [queue, first] = name.split(':');
+  const waits = Array.from({ length: Number(concurrency) }, async (_, n) => (await wait(queue, { id: Number(first) + n })).output === `${Number(first) + n}`);
+  await wait(queue, { id: first }, { timeout: 2000 });
+  say({ event: 'waiting' });
+  say({ event: 'stopped', handled: (await Promise.all(waits)).filter(Boolean).length });
 } else if (command === 'follow') {
   const [first, second] = [{ id: 'first', key: 'a&b' }, { id: 'second', key: 'a&b' }];
   await publishBatch(name, [{ ...first, data: { report: true, ms: 300 }, cost: 7, timeout: '1m' }, { ...second, data: '', delay: '1h' }]);

@@ -1,17 +1,20 @@
 'use strict';
 // The helper thread talks to the agent for all workers of a process. It extends leases however busy the handlers are, and stops with
 // the process: a frozen process still loses its jobs.
-const { once } = require('node:events');
-const { join } = require('node:path');
-const { SHARE_ENV, Worker: Thread } = require('node:worker_threads');
+const { builtin } = require('./builtin.js');
+const { once } = builtin('node:events');
+const { join } = builtin('node:path');
+const threads = builtin('node:worker_threads');
 const { Worker } = require('./worker.js');
+
+/** @typedef {import('node:worker_threads').Worker} Thread */
 
 /** @type {Promise<Thread> | undefined} */
 let shared;
 
 /** @returns {Promise<Thread>} */
 async function startThread() {
-  const thread = new Thread(join(__dirname, 'helper-thread.js'), { execArgv: [], env: SHARE_ENV, name: 'fairlead' });
+  const thread = new threads.Worker(join(__dirname, 'helper-thread.js'), { execArgv: [], env: threads.SHARE_ENV, name: 'fairlead' });
   thread.on('exit', () => { shared = undefined; });
   await once(thread, 'message');
   thread.on('error', (error) => console.error('fairlead: the helper thread failed:', error));

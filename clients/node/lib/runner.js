@@ -1,10 +1,11 @@
 'use strict';
 // The half of a worker that runs in the program's thread: it calls the handler. The other half, which talks to the agent, is in
 // worker.js. They call each other's methods by posting [name, ...arguments] to a port.
-const { types } = require('node:util');
+const { builtin } = require('./builtin.js');
+const { AsyncResource } = builtin('node:async_hooks');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
-const { Message, encode } = require('./message.js');
+const { Message } = require('./message.js');
 const { verdict } = require('./verdict.js');
 
 const SLICE = 5; // ms of starting handlers, after which the event loop gets a turn for signals and revocations
@@ -12,10 +13,11 @@ const SLICE = 5; // ms of starting handlers, after which the event loop gets a t
 const STALE_AFTER = 1000;
 const STALE_SHARE = 0.1;
 
-/** @typedef {import('../index.js').Handler} Handler */
+/** @typedef {import('./middleware.js').Handler} Handler */
+/** @typedef {Message & import('../index.js').Delivery} Delivery */
 /** @typedef {import('./verdict.js').Verdict} Verdict */
 /** @typedef {{ code: string, message: string, status?: number, reason?: string }} Problem */
-/** @typedef {{ token: string, message: Message, revoked: AbortController, received: number, canSnooze: boolean }} Task */
+/** @typedef {{ token: string, message: Delivery, revoked: AbortController, scope: import('node:async_hooks').AsyncResource, received: number, canSnooze: boolean }} Task */
 
 class Runner {
   /** @type {Map<string, Task>} from delivery until the handler has ended */
@@ -28,6 +30,8 @@ class Runner {
   #stopped = false;
   /** @type {(problem?: Problem) => void} */
   #finish = () => {};
+  /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
+  #home = new AsyncResource('fairlead.Worker');
   #port;
   #handler;
   #onError;
@@ -62,12 +66,13 @@ class Runner {
 
   /** @type {(answer: Uint8Array, received: number) => void} */
   begin(answer, received) {
-    /** @type {(token: string, json: string) => void} */
-    const onProgress = (token, json) => this.#port.postMessage(['progress', token, json]);
+    /** @type {import('./message.js').Reporter} */
+    const reporter = { progress: (token, json) => this.#port.postMessage(['progress', token, json]), warn: this.warn };
     for (const [delivery, data] of frames(Buffer.from(answer.buffer, answer.byteOffset, answer.length))) {
       if (!delivery.token) continue;
-      const message = new Message(delivery, data, onProgress);
-      const task = { token: delivery.token, message, revoked: new AbortController(), received, canSnooze: 'snoozes' in delivery };
+      const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
+      const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
+      const task = { token: delivery.token, message, revoked: new AbortController(), scope, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
       this.#unstarted.push(task);
     }
@@ -77,7 +82,7 @@ class Runner {
   /** @type {(token: string, code: string) => void} */
   revoke(token, code) {
     const task = this.#tasks.get(token);
-    task?.revoked.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`));
+    task?.scope.runInAsyncScope(() => task.revoked.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`)));
   }
 
   /** Answers after the next turn, in which revoked jobs that never started are settled. */
@@ -87,7 +92,7 @@ class Runner {
   warn(text) { log('fairlead:', text); }
 
   /** @type {(problem: Problem, delivery?: object, data?: Uint8Array) => void} */
-  trouble(problem, delivery, data) { this.#tell(revive(problem), delivery && new Message(delivery, Buffer.from(data ?? []))); }
+  trouble(problem, delivery, data) { this.#tell(revive(problem), delivery && /** @type {Delivery} */ (new Message(delivery, Buffer.from(data ?? [])))); }
 
   /** @param {Problem} [problem] */
   over(problem) { this.#finish(problem); }
@@ -112,7 +117,8 @@ class Runner {
     const end = performance.now() + SLICE;
     do {
       this.#started++;
-      this.#handle(/** @type {Task} */ (this.#unstarted.shift()));
+      const task = /** @type {Task} */ (this.#unstarted.shift());
+      task.scope.runInAsyncScope(() => this.#handle(task));
       await undefined; // a handler that is done already is settled before the next one can block
     } while (this.#unstarted.length > 0 && performance.now() < end);
     setImmediate(() => this.#turn());
@@ -125,9 +131,8 @@ class Runner {
     const skipped = this.#skipped(task);
     if (skipped) return this.#end(task, skipped);
     try {
-      if (types.isGeneratorFunction(/** @type {unknown} */ (handler))) throw new TypeError('the handler is a generator, so its body never runs');
       await handler(message, { signal });
-      return this.#end(task, { result: 'ack', output: encode('output', message.output) });
+      return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);
       this.#end(task, outcome);
@@ -149,7 +154,7 @@ class Runner {
   #end({ token, message }, outcome) {
     this.#tasks.delete(token);
     const cost = Message.correctedCost(message);
-    const plainAck = outcome.result === 'ack' && outcome.output === undefined && cost === undefined;
+    const plainAck = outcome.result === 'ack' && !outcome.output && !outcome.output_dropped && cost === undefined;
     this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }]); // a string is much cheaper to post
     this.#freed++;
     this.#schedule();
@@ -157,7 +162,7 @@ class Runner {
 
   /**
    * Hands a problem to the program. A mistake in its onError is no reason to end the worker.
-   * @type {(problem: unknown, message?: Message) => Promise<void>}
+   * @type {(problem: unknown, message?: Delivery) => Promise<void>}
    */
   async #tell(problem, message) {
     try {

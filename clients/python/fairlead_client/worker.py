@@ -9,16 +9,17 @@ import signal
 import threading
 import time
 from contextlib import contextmanager
-from functools import update_wrapper
-from typing import Any, Awaitable, Callable, Iterator, List, Optional, Union
+from functools import partial, update_wrapper
+from typing import Any, Awaitable, Callable, Iterator, List, Optional, Sequence, Union
 
-from . import engine
+from . import engine, offload
 from .connection import configured
-from .crew import Crew, Tasks, Threads
+from .crew import Crew, Tasks, Threads, checked
 from .driver import Driver
 from .errors import Duration, seconds
 from .held import Settings
 from .messages import AsyncMessage, Message
+from .middleware import Middleware, around, around_async
 from .pool import Processes
 
 ECHO = 0.5
@@ -29,6 +30,9 @@ LEFTOVER = 2.0
 
 KILL_SHARE = 0.2
 """The share of abandon_after that a process of the pool has to clean up."""
+
+MIN_CANCEL_GRACE = 3.0
+"""The least seconds that the task or process of a cancelled job has to end by itself."""
 
 Handler = Union[Callable[[Message], object], Callable[[AsyncMessage], Awaitable[object]]]
 
@@ -42,6 +46,8 @@ class Worker:
 
     ``processes=True`` runs a plain function in forked processes, for CPU-bound work. A handler that still runs ``abandon_after``
     past its job's time limit is abandoned. Leases are extended by a helper process; with ``helper=False``, by threads of this one.
+
+    Each of ``middleware`` takes the message and returns a context manager, which is entered around the handler, the first outermost.
     """
 
     def __init__(
@@ -55,6 +61,7 @@ class Worker:
         processes: bool = False,
         abandon_after: Duration = 5,
         helper: bool = True,
+        middleware: Sequence[Middleware] = (),
     ) -> None:
         if concurrency < 1:
             raise ValueError(f"concurrency {concurrency}: use 1 or more")
@@ -68,6 +75,7 @@ class Worker:
         self.processes = processes
         self.abandon_after = seconds(abandon_after)
         self.helper = helper
+        self.middleware = list(middleware)
         if not self.abandon_after >= 0:
             raise ValueError(f"abandon_after {abandon_after!r}: use 0 seconds or more")
         if processes and self.is_async:
@@ -81,11 +89,13 @@ class Worker:
         return inspect.iscoroutinefunction(self.handler) or inspect.iscoroutinefunction(getattr(self.handler, "__call__", None))
 
     def _crew(self) -> Crew:
+        cancel_grace = max(self.abandon_after, MIN_CANCEL_GRACE)
         if self.is_async:
-            return Tasks(self.handler)
+            return Tasks(around_async(self.middleware, self.handler), cancel_grace)
+        handler = around(self.middleware, partial(checked, self.handler))
         if self.processes:
-            return Processes(self.handler, self.concurrency, KILL_SHARE * self.abandon_after)
-        return Threads(self.handler, self.concurrency)
+            return Processes(handler, self.concurrency, {"timeout": KILL_SHARE * self.abandon_after, "cancelled": cancel_grace})
+        return Threads(handler, self.concurrency)
 
     def _driver(self, stop: threading.Event) -> Driver:
         path = configured(self.socket)
@@ -102,6 +112,7 @@ def work(
     processes: bool = False,
     abandon_after: Duration = 5,
     helper: bool = True,
+    middleware: Sequence[Middleware] = (),
 ) -> Callable[[Handler], Worker]:
     """Make the decorated function a :class:`Worker`. In the script that is run, it starts to work here and now.
 
@@ -111,8 +122,9 @@ def work(
 
     def decorate(handler: Handler) -> Worker:
         worker = Worker(
-            capsule, handler, concurrency=concurrency, lease=lease, socket=socket, processes=processes, abandon_after=abandon_after, helper=helper
-        )
+            capsule, handler, concurrency=concurrency, lease=lease, socket=socket, processes=processes, abandon_after=abandon_after,
+            helper=helper, middleware=middleware,
+        )  # fmt: skip
         if handler.__module__ == "__main__" and not _terminated:
             run(worker)
         return worker
@@ -132,6 +144,7 @@ def run(*workers: Worker, stop: Optional[threading.Event] = None) -> None:
     if asyncio._get_running_loop() is not None:
         raise RuntimeError("run() cannot be called from a running event loop: await run_async() instead")
     loop = asyncio.new_event_loop()
+    loop.set_default_executor(offload.Executor())
     with _signals(stop):
         try:
             asyncio.set_event_loop(loop)

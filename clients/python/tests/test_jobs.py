@@ -2,13 +2,23 @@
 
 import asyncio
 import os
+import pickle
+import runpy
+import sys
 import tempfile
 import threading
 import unittest
+from contextlib import asynccontextmanager
+from dataclasses import make_dataclass
+from datetime import date, timedelta
+from decimal import Decimal
+from ipaddress import IPv4Address
+from pathlib import Path
 from unittest import mock
 from uuid import UUID
 
 import fairlead_client as fl
+from fairlead_client.crew import call, settlement
 from fairlead_client.discovery import dev_socket
 from fairlead_client.testing import FakeAgent, message
 
@@ -36,7 +46,7 @@ class TestJobs(Case):
         job = fl.wait("q", id="17", key=42.0)
         self.assertEqual((job.state, job.attempt, job.output), ("done", 2, {"sum": 1201}))
         self.assertRegex(job.attempts[0].error, r"(?s)^KeyError: 'é+\nTraceback.*test_jobs.py.*in handle")
-        self.assertLessEqual(len(job.attempts[0].error.encode()), 1024)
+        self.assertLessEqual(len(job.attempts[0].error.encode()), 4096)
         snoozed, _, done = self.agent.settled
         self.assertEqual((snoozed.delay, snoozed.scope, done.cost), ("90.000000s", "key", 0))
 
@@ -73,6 +83,97 @@ class TestJobs(Case):
 
         self.assertEqual(asyncio.run(main()).output, "ok")
 
+    @unittest.skipIf(sys.version_info < (3, 11), "no TaskGroup")
+    def test_verdicts_count_in_a_task_group(self):
+        async def fail(problem):
+            raise problem
+
+        async def handle(message):
+            if message.attempt + message.snoozes == 1:
+                async with asyncio.TaskGroup() as group:
+                    for problem in problems:
+                        group.create_task(fail(problem))
+
+        for problems, want in (  # noqa: B007
+            ([fl.Snooze(1, "short"), fl.Snooze(9, "long")], ("snooze", "long")),
+            ([fl.Snooze(9), fl.Reject("bad")], ("reject", "bad")),
+            ([fl.Snooze(9), KeyError("a bug")], ("nack", "ExceptionGroup: unhandled errors in a TaskGroup (2 sub-exceptions)")),
+        ):
+            self.agent.settled.clear()
+            fl.publish("q")
+            with mock.patch("fairlead_client.outcome.log"):
+                self.agent.work(fl.Worker("q", handle))
+            self.assertEqual(self.agent.settled[0][1:3], want)
+        self.assertIn("KeyError: 'a bug'", self.agent.settled[0].traceback)
+
+    def test_verdicts_count_from_another_copy_or_process(self):
+        other = runpy.run_path(fl.errors.__file__)
+        for problem, result in ((other["Reject"]("bad"), "reject"), (other["Snooze"](9, scope="key"), "snooze")):
+            self.assertEqual(settlement(message(), problem)["result"], result)
+        for problem in (fl.Snooze(9, "busy", scope="key"), fl.RetryAfter(9), fl.FairleadError("queue_full", "full", status=429)):
+            sent = pickle.loads(pickle.dumps(problem))
+            self.assertEqual((type(sent), str(sent), vars(sent)), (type(problem), str(problem), vars(problem)))
+
+    def test_an_error_keeps_the_frames_of_the_app(self):
+        def own_step():
+            library = {}
+            steps = "".join(f"def step{n}(): step{n + 1}()\n" for n in range(200))
+            exec(compile(steps, "/lib/site-packages/orm.py", "exec"), library)
+            library["step0"]()
+
+        with self.assertLogs("fairlead_client", "ERROR"):
+            reason = call(lambda _: own_step(), message())["reason"]
+        self.assertRegex(reason, r"(?s)^NameError.*in own_step.*frames left out.*in step199$")
+        self.assertLessEqual(len(reason.encode()), 4096)
+
+    def test_many_wait_at_an_agent_without_shared_waits(self):
+        async def main():
+            waits = asyncio.gather(*(fl.wait_async("q", fl.publish("q").seq) for _ in range(40)))
+            await fl.wait_async("q", 1, timeout=0.1)
+            worker = asyncio.ensure_future(fl.run_async(fl.Worker("q", id, helper=False)))
+            states = {job.state for job in await waits}
+            worker.cancel()
+            await asyncio.wait([worker])
+            return states
+
+        self.assertEqual(asyncio.run(main()), {"done"})
+
+    def test_whatever_has_a_text_is_an_id(self):
+        for id in (date(2026, 1, 2), Path("/in/a b.csv"), ("report", 17), IPv4Address(1)):
+            with self.subTest(id):
+                fl.publish("q", id=id)
+                self.assertEqual((fl.job("q", id=id).id, fl.cancel("q", id=id)), (str(id), True))
+        self.assertEqual(fl.job("q", fl.publish("q", id=False).seq).id, "")
+        with self.assertRaisesRegex(TypeError, "id"):
+            fl.publish("q", id=object())
+
+    def test_ordinary_values_are_outputs(self):
+        def handle(message):
+            row = make_dataclass("Row", ["path", "tags"])(Path("/a"), {"x"})
+            message.output = {date(2026, 1, 2): [Decimal("0.10"), float("nan"), timedelta(minutes=1), UUID(int=1), b"ok", row]}
+            message.cost = 12.5
+
+        fl.publish("q")
+        self.agent.work(fl.Worker("q", handle))
+        values = ["0.10", None, 60, str(UUID(int=1)), "ok", {"path": "/a", "tags": ["x"]}]
+        self.assertEqual((fl.job("q", 1).output, self.agent.settled[0].cost), ({"2026-01-02": values}, 13))
+
+    def test_middleware_of_the_wrong_kind_says_so(self):
+        @asynccontextmanager
+        async def timed(message):
+            yield
+            message.output = "timed"
+
+        async def handle(message): ...
+
+        fl.publish("q")
+        self.agent.work(fl.Worker("q", handle, middleware=[timed]))
+        self.assertEqual(fl.job("q", 1).output, "timed")
+        fl.publish("q")
+        with self.assertLogs("fairlead_client", "ERROR"):
+            self.agent.work(fl.Worker("q", id, middleware=[timed]))
+        self.assertIn("make the handler an async def", fl.job("q", 2).attempts[0].error)
+
     def test_values_as_people_write_them(self):
         published = fl.publish("q", "x", key=0, id=UUID(int=1), priority=2.0, replace=None, delay="1d", headers={"N": 1, "None": None})
         self.assertEqual((published.key, published.priority, self.agent.waiting[0].headers), ("0", 2, {"n": "1"}))
@@ -80,7 +181,7 @@ class TestJobs(Case):
         for option, wrong in (("key", object()), ("id", True), ("cost", float("nan")), ("ttl", [])):
             with self.subTest(option), self.assertRaisesRegex(TypeError, option):
                 fl.publish("q", **{option: wrong})
-        for name, wrong in (("cost", -1), ("cost", "1"), ("progress", "x" * 1024), ("progress", float("nan"))):
+        for name, wrong in (("cost", -1), ("cost", "1"), ("progress", "x" * 1024), ("progress", object())):
             with self.subTest(name), self.assertRaisesRegex(ValueError, name):
                 setattr(message(), name, wrong)
 

@@ -24,8 +24,8 @@ func (a *app) workCommand() *cobra.Command {
 		Use:   "work CAPSULE [--concurrency N] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command for each message",
 		Long: `Run COMMAND for each message of CAPSULE, with the payload on its stdin. Exit code 0 acknowledges the message; with anything
-else it is tried again later, and the code and the last line of stderr are kept as the reason. While COMMAND runs, the lease
-of its message is extended. Metadata is in the environment:
+else it is tried again later, and the code and the last line of stderr are kept as the reason, with a stack trace before it.
+While COMMAND runs, the lease of its message is extended. Metadata is in the environment:
 
   FAIRLEAD_TOKEN FAIRLEAD_QUEUE FAIRLEAD_PRIORITY FAIRLEAD_KEY FAIRLEAD_SEQ FAIRLEAD_ATTEMPT FAIRLEAD_ID FAIRLEAD_FENCE
   FAIRLEAD_MAX_ATTEMPTS FAIRLEAD_SNOOZES FAIRLEAD_COST FAIRLEAD_CONTENT_TYPE FAIRLEAD_ENQUEUED_AT,
@@ -33,12 +33,14 @@ of its message is extended. Metadata is in the environment:
 
 COMMAND reports on its job by writing lines to file descriptor 3, as in: echo "snooze 30s" >&3
 
-  progress JSON    how far the job is
-  output JSON      its result, kept if the queue has a history
-  cost 4100        what it really used
+  progress VALUE   how far the job is, as JSON or text
+  output VALUE     its result, kept if the queue has a history; it may span lines
+  cost 4100        what it really used; a fraction is rounded up
   snooze 30s       run it again later without using an attempt, whatever the exit code
   snooze 30s key   the same, and start no job of its tenant until then
   reject REASON    send it to the dead letters, whatever the exit code
+
+A reason may follow a snooze too. Any other line is ignored with a warning.
 
 When a job is cancelled or reaches its time limit, COMMAND's process group gets SIGTERM, and SIGKILL 10 seconds later.
 
