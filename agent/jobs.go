@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/finder"
 	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
 )
 
 func (e engine) Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error) {
@@ -18,6 +19,10 @@ func (e engine) Job(ctx context.Context, queue string, seq uint64, wait time.Dur
 func (e engine) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	def, _ := e.followed(queue)
 	return e.client.Jobs.Jobs(ctx, def, q)
+}
+
+func (e engine) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
+	e.client.Jobs.Follow(ctx, def, w, wait, done)
 }
 
 func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {

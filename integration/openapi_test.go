@@ -135,6 +135,7 @@ func (c *caller) findingJobs(a *agent) {
 	seq := a.publish("orders", "x", "Fairlead-Id", "found").Seq
 	c.call(200, "GET", fmt.Sprintf("/v1/queues/orders/jobs/%d?wait=1ms", seq), "")
 	c.call(200, "GET", "/v1/queues/orders/jobs", "")
+	c.call(200, "POST", "/v1/queues/orders/jobs/wait", fmt.Sprintf(`{"ref":1,"seq":%d,"wait":"1ms"}`, seq))
 	c.call(200, "POST", "/v1/queues/orders/jobs/cancel", `{"id":"found"}`)
 	c.call(200, "GET", "/v1/queues/orders/jobs?id=found", "")
 	c.call(404, "GET", fmt.Sprintf("/v1/queues/orders/jobs/%d", seq), "")

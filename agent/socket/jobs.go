@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 // maxQueryID bounds an id that is asked for. A plain NATS publisher can give a longer one than an agent accepts.
@@ -21,6 +22,8 @@ const maxQueryID = 4096
 type JobFinder interface {
 	// Job returns a job, after waiting up to so long for its end.
 	Job(ctx context.Context, queue string, seq uint64, wait time.Duration) (*api.Job, error)
+	// FollowJob finds the job that w names, and waits as Job does, but without blocking. It calls done once, on a goroutine that done may keep.
+	FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error))
 	// Jobs returns a page of jobs. It checks the query's cursor.
 	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
 }

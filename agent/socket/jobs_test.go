@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 func (f *fakeAgent) Job(_ context.Context, queue string, seq uint64, _ time.Duration) (*api.Job, error) {
@@ -16,6 +17,10 @@ func (f *fakeAgent) Job(_ context.Context, queue string, seq uint64, _ time.Dura
 
 func (f *fakeAgent) Jobs(context.Context, string, api.JobQuery) (*api.JobList, error) {
 	return &api.JobList{Jobs: []api.Job{}}, nil
+}
+
+func (f *fakeAgent) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
+	go func() { done(f.Job(ctx, def.Name, w.Seq, wait)) }()
 }
 
 func TestMalformedJobCallsAreNamed(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 // maxWaitLine has room for the longest id, all of it escaped.
 const maxWaitLine = 32 << 10
 
-// waitStream is one call in which a client waits for many jobs. Its request's goroutine reads the lines, and each line that is
-// accepted has a goroutine that finds the job and writes the answer.
+// waitStream is one call in which a client waits for many jobs. Its request's goroutine reads the lines, and the agent calls back
+// with each answer.
 type waitStream struct {
 	*exchange
 	ctx   context.Context // ends when the client is gone or the server stops
@@ -117,10 +117,11 @@ func (s *waitStream) begin(w *api.JobWait) error {
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.cancels[w.Ref] = cancel
-	s.open.Go(func() {
+	s.open.Add(1)
+	s.Agent.FollowJob(ctx, s.queue, w, wait, func(job *api.Job, err error) {
+		defer s.open.Done()
 		defer s.waits.Release(1)
 		defer cancel()
-		job, err := s.find(ctx, w, wait)
 		s.guard.Lock()
 		delete(s.cancels, w.Ref)
 		s.guard.Unlock()
@@ -131,19 +132,15 @@ func (s *waitStream) begin(w *api.JobWait) error {
 	return nil
 }
 
-// find returns the job of a sequence, or the newest of an id.
-func (s *waitStream) find(ctx context.Context, w *api.JobWait, wait time.Duration) (*api.Job, error) {
-	if w.Seq > 0 {
-		return s.Agent.Job(ctx, s.queue.Name, w.Seq, wait)
-	}
-	list, err := s.Agent.Jobs(ctx, s.queue.Name, api.JobQuery{ID: w.ID, Key: w.Key, Wait: wait})
-	if err != nil {
-		return nil, err
-	}
-	if len(list.Jobs) == 0 {
-		return nil, refuse(api.CodeUnknownJob, "queue %s has no job with id %q: %s", s.queue.Name, w.ID, list.Note)
-	}
-	return new(list.Jobs[0]), nil
+// findAgain looks a job up without waiting.
+func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
+	done := make(chan struct{})
+	s.Agent.FollowJob(s.ctx, s.queue, w, 0, func(found *api.Job, foundErr error) {
+		job, err = found, foundErr
+		close(done)
+	})
+	<-done
+	return job, err
 }
 
 // answer writes one line. While too many large jobs wait for clients to read, it lets go of its own, and finds it again in its turn.
@@ -157,7 +154,7 @@ func (s *waitStream) answer(w *api.JobWait, job *api.Job, err error) {
 	s.turn.Lock()
 	defer s.turn.Unlock()
 	if again {
-		job, err = s.find(s.ctx, w, 0)
+		job, err = s.findAgain(w)
 	}
 	waited := api.JobWaited{Ref: w.Ref, Job: job}
 	if err != nil {

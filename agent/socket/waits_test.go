@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 // slowJobs has jobs with odd sequences end at once, and the others never.
@@ -32,6 +33,14 @@ func (s *slowJobs) Job(ctx context.Context, _ string, seq uint64, wait time.Dura
 		<-ctx.Done()
 	}
 	return &api.Job{Seq: seq, State: api.JobRunning, Attempts: []api.JobAttempt{{Error: "a long story"}}}, nil
+}
+
+func (s *slowJobs) FollowJob(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
+	if w.Seq == 0 {
+		go done(nil, &api.Error{Code: api.CodeUnknownJob})
+		return
+	}
+	go func() { done(s.Job(ctx, def.Name, w.Seq, wait)) }()
 }
 
 func slowRig(t *testing.T, change func(*limits)) (*rig, *slowJobs) {

@@ -67,6 +67,7 @@ func TestACrowdWaits(t *testing.T) {
 			t.Errorf("%s: %d of %d callers got their own output", programs[i].name, right, each)
 		}
 	}
+	a.staysUnder(t, 200)
 }
 
 // Released clients and curl hold a connection for each wait.

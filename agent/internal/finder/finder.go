@@ -135,7 +135,37 @@ func (f *Finder) Job(ctx context.Context, def config.Queue, seq uint64, wait tim
 			return &jobsOf(r)[0], nil
 		}
 	}
-	return nil, &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %d; %s", def.Name, seq, retention(&def))}
+	return nil, unknownJob(&def, fmt.Sprint(seq))
+}
+
+func unknownJob(def *config.Queue, which string) error {
+	return &api.Error{Code: api.CodeUnknownJob, Message: fmt.Sprintf("queue %s has no job %s; %s", def.Name, which, retention(def))}
+}
+
+// Follow finds the job of a sequence, or the newest of an id, and waits as Job does, but without blocking. It calls done once, on a
+// goroutine that done may keep.
+func (f *Finder) Follow(ctx context.Context, def *config.Queue, w *api.JobWait, wait time.Duration, done func(*api.Job, error)) {
+	q := tracker.Query{Seq: w.Seq, Max: 1}
+	if w.Seq == 0 {
+		q = tracker.Query{ID: w.ID, Key: w.Key, Max: defaultPage}
+	}
+	answer := func(r tracker.Result, err error) {
+		switch {
+		case err != nil:
+			done(nil, err)
+		case len(r.Found) > 0:
+			done(new(slices.MaxFunc(jobsOf(r), func(a, b api.Job) int { return a.EnqueuedAt.Compare(b.EnqueuedAt) })), nil)
+		case w.Seq > 0:
+			done(nil, unknownJob(def, fmt.Sprint(w.Seq)))
+		default:
+			done(nil, unknownJob(def, fmt.Sprintf("with id %q", w.ID)))
+		}
+	}
+	if wait <= 0 {
+		go func() { answer(f.gather(ctx, def.Name, q)) }()
+		return
+	}
+	f.follow(ctx, def.Name, q, wait, answer)
 }
 
 // Jobs returns a page of jobs. It waits as Job does.

@@ -3,23 +3,35 @@ package finder
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/internal/tracker"
-	"github.com/fairlead/fairlead/agent/loop"
 )
 
 // outagePause is the pause before a waiter asks again after an error.
 const outagePause = time.Second
 
-// waiter is a caller that waits for jobs to end.
+// waiter is a caller that waits for jobs to end. It has a goroutine only while it asks, because thousands may wait.
 type waiter struct {
 	queue string
-	wake  chan struct{} // written by Notice and Wake, read by await
-	ended []api.Job     // of notices; guarded by waiters.mu
+	next  *time.Timer // starts the next round
+
+	// Guarded by waiters.mu.
+	ended  []api.Job // of notices
+	asking bool
+	woken  bool // while it asked
+}
+
+// wakeLocked has the waiter ask again.
+func (w *waiter) wakeLocked() {
+	w.woken = w.asking
+	if !w.asking {
+		w.next.Reset(0)
+	}
 }
 
 type waiters struct {
@@ -72,7 +84,7 @@ func (f *Finder) Notice(data []byte) {
 		if len(w.ended) < api.MaxJobsPage {
 			w.ended = append(w.ended, n.Job)
 		}
-		loop.Signal(w.wake)
+		w.wakeLocked()
 	}
 }
 
@@ -82,46 +94,111 @@ func (f *Finder) Wake(queue string) {
 	defer f.waiters.mu.Unlock()
 	for _, w := range f.waiters.all {
 		if queue == "" || w.queue == queue {
-			loop.Signal(w.wake)
+			w.wakeLocked()
 		}
 	}
 }
 
 // await is gather, repeated until all jobs of the result have ended or the time is up.
-func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (tracker.Result, error) {
+func (f *Finder) await(ctx context.Context, queue string, q tracker.Query, wait time.Duration) (r tracker.Result, err error) {
 	if wait <= 0 {
 		return f.gather(ctx, queue, q)
 	}
-	w, until := &waiter{queue: queue, wake: make(chan struct{}, 1)}, time.Now().Add(wait)
-	q.Watch = &tracker.Watch{Inbox: f.Inbox, Waiter: f.waiters.add(w), For: wait}
-	defer f.waiters.remove(q.Watch.Waiter)
-	last, err := f.gather(ctx, queue, q)
-	if err != nil {
-		return last, err
+	done := make(chan struct{})
+	f.follow(ctx, queue, q, wait, func(last tracker.Result, lastErr error) {
+		r, err = last, lastErr
+		close(done)
+	})
+	<-done
+	return r, err
+}
+
+// following is one call of follow. Its rounds run one at a time.
+type following struct {
+	waiter
+	finder *Finder
+	ctx    context.Context
+	query  tracker.Query
+	until  time.Time
+	first  []tracker.Found // of the first answer
+	last   *tracker.Result // nil before the first answer
+	done   func(tracker.Result, error)
+}
+
+// follow is await without blocking. It calls done once, on a goroutine that done may keep.
+func (f *Finder) follow(ctx context.Context, queue string, q tracker.Query, wait time.Duration, done func(tracker.Result, error)) {
+	w := &following{waiter: waiter{queue: queue}, finder: f, ctx: ctx, query: q, until: time.Now().Add(wait)}
+	w.next = time.AfterFunc(math.MaxInt64, w.round)
+	watch := &tracker.Watch{Inbox: f.Inbox}
+	w.query.Watch = watch
+	wake := func() {
+		f.waiters.mu.Lock()
+		defer f.waiters.mu.Unlock()
+		w.wakeLocked()
 	}
-	first := last.Found
-	for q.Watch.For > 0 && slices.ContainsFunc(last.Found, func(f tracker.Found) bool { return f.Open }) {
-		sleep := time.Until(until)
-		for _, found := range last.Found {
-			if found.ExpiresIn > 0 && err == nil {
-				sleep = min(sleep, found.ExpiresIn)
-			}
-		}
-		if err != nil { // the agent logs the outage itself
-			sleep = min(sleep, outagePause)
-		}
-		select {
-		case <-w.wake:
-		case <-time.After(sleep):
-		case <-ctx.Done():
-			return last, nil
-		}
-		q.Watch.For = time.Until(until)
-		var r tracker.Result
-		if r, err = f.gather(ctx, queue, q); err == nil {
-			last = r
+	w.asking = true // until all is set up
+	watch.Waiter = f.waiters.add(&w.waiter)
+	unbind := context.AfterFunc(ctx, wake)
+	w.done = func(r tracker.Result, err error) {
+		unbind()
+		f.waiters.remove(watch.Waiter)
+		done(r, err)
+	}
+	w.rest(0)
+}
+
+// round asks once, and then ends the wait or rests. A waiter that has ended stays asking, so nothing starts it again.
+func (w *following) round() {
+	f := w.finder
+	f.waiters.mu.Lock()
+	twice := w.asking
+	w.asking, w.woken = true, w.asking
+	f.waiters.mu.Unlock()
+	if twice {
+		return
+	}
+	if w.last != nil && w.ctx.Err() != nil {
+		w.done(*w.last, nil)
+		return
+	}
+	w.query.Watch.For = time.Until(w.until)
+	r, err := f.gather(w.ctx, w.queue, w.query)
+	if w.last == nil {
+		w.first = r.Found
+	}
+	if err == nil {
+		w.last = &r
+	} else if w.last == nil {
+		w.done(r, err)
+		return
+	}
+	if w.query.Watch.For <= 0 || !slices.ContainsFunc(w.last.Found, func(f tracker.Found) bool { return f.Open }) {
+		f.waiters.addEnded(&w.waiter, w.last, w.first, w.query.Max)
+		w.done(*w.last, err)
+		return
+	}
+	sleep := time.Until(w.until)
+	for _, found := range w.last.Found {
+		if found.ExpiresIn > 0 && err == nil {
+			sleep = min(sleep, found.ExpiresIn)
 		}
 	}
-	f.waiters.addEnded(w, &last, first, q.Max)
-	return last, err
+	if err != nil { // the agent logs the outage itself
+		sleep = min(sleep, outagePause)
+	}
+	if w.ctx.Err() != nil { // its wake may have come before the first round
+		sleep = 0
+	}
+	w.rest(sleep)
+}
+
+// rest schedules the next round.
+func (w *following) rest(sleep time.Duration) {
+	w.finder.waiters.mu.Lock()
+	defer w.finder.waiters.mu.Unlock()
+	if w.woken {
+		sleep = 0
+	}
+	w.asking, w.woken = false, false
+	w.next.Reset(sleep)
 }
