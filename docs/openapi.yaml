@@ -1193,6 +1193,7 @@ components:
         held_back: {$ref: "#/components/schemas/HeldBack"}
         attempts: {type: array, maxItems: 10, description: "the latest, oldest first", items: {$ref: "#/components/schemas/JobAttempt"}}
         progress: {description: "running: the JSON value of the latest extend"}
+        snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
     JobWait:

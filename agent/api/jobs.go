@@ -63,6 +63,8 @@ type Job struct {
 	NextAt     time.Time `json:"next_at,omitzero"`  // delayed, retrying: when it may start
 	EndedAt    time.Time `json:"ended_at,omitzero"` // of a job that has ended
 	Reason     string    `json:"reason,omitempty"`  // dead: why it was given up, as in a [DeadLetter]
+	// SnoozeReason is why the app snoozed a job, until it starts again. It need not survive a change of leader.
+	SnoozeReason string `json:"snooze_reason,omitempty"`
 	// Ahead is set for a waiting job: how many jobs of its tenant wait before it in its level. MaxJobsAhead means that many or more.
 	Ahead *int `json:"ahead,omitempty"`
 	// HeldBack is the rule that keeps a waiting job from starting; nil if it only waits for its turn or for a worker.

@@ -17,6 +17,7 @@ func hideError(text *string) {
 
 // hideErrors removes what the app said of a job's attempts.
 func hideErrors(job *api.Job) {
+	hideError(&job.SnoozeReason)
 	job.Attempts = slices.Clone(job.Attempts)
 	for i := range job.Attempts {
 		hideError(&job.Attempts[i].Error)

@@ -168,7 +168,7 @@ func handle(ctx context.Context, m *client.Message) error {
 	case job.Fail == "reject":
 		return job.wrapped(client.Reject(errors.New("bad")))
 	case job.Fail == "snooze" && m.Attempt+m.Snoozes == 1:
-		return job.wrapped(client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, nil))
+		return job.wrapped(client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, errors.New("throttled")))
 	case job.Fail == "later":
 		return client.RetryAfter(time.Duration(job.AfterMS)*time.Millisecond, errors.New("later"))
 	}

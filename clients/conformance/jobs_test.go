@@ -38,6 +38,9 @@ func snoozeAndCost(s *scene) {
 	s.putFor("throttled", `{"fail":"snooze","after_ms":3600000}`, quick)
 	s.heldBack("throttled", api.HeldBySnooze)
 	s.dead(0)
+	if list, err := s.app.Jobs(s.Context(), s.queue, api.JobQuery{State: api.JobRetrying}); err != nil || len(list.Jobs) != 1 || list.Jobs[0].SnoozeReason != "throttled" {
+		s.Errorf("the snoozed job lacks its reason: %+v, %v", list, err)
+	}
 }
 
 func followed(s *scene) {

@@ -196,6 +196,8 @@ export interface Job {
   endedAt?: Date;
   /** Why a dead job was given up. */
   reason?: string;
+  /** Why it was snoozed, until it starts again. */
+  snoozeReason?: string;
   /** Of a waiting job: its tenant's jobs before it in its level, up to 1,000. */
   ahead?: number;
   /** The rule that keeps it waiting. */

@@ -35,7 +35,7 @@ export interface Attempt { attempt: number; started_at?: string; ended_at?: stri
 export interface Job {
   queue: string; seq?: number; delayed?: string; id?: string; key: string; priority: number; state: string; reason?: string;
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
-  ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean;
+  ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
 }
 export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?: boolean; letter_gone?: boolean }
 

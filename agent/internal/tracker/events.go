@@ -1,6 +1,7 @@
 package tracker
 
 import (
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -49,6 +50,9 @@ func (t *Tracker) returned(c *queue.Transition) {
 	case job.State != api.JobRunning:
 	case op.Attempt < job.Attempt: // snoozed, or never delivered: no attempt
 		job.Attempts = job.Attempts[:last]
+		if s := t.settling; s != nil && s.Seq == op.Seq && s.Result == queue.Snooze {
+			job.SnoozeReason = strings.Clone(history.Clip(s.Reason, errorBytes))
+		}
 	default:
 		t.endAttempt(now, &job, op.Why)
 		t.step(api.Job{Seq: op.Seq, State: api.JobRetrying, EnqueuedAt: job.EnqueuedAt}, job.Attempts[last])

@@ -57,6 +57,7 @@ type past struct {
 	origin
 	attempts []api.JobAttempt
 	size     int
+	snoozed  string // why
 }
 
 type agent struct {
@@ -79,12 +80,12 @@ func newStories() stories {
 // remember keeps the story of a job that came back, if there is room.
 func (s *stories) remember(job *api.Job) {
 	s.forget(job.Seq)
-	size := (&history.Entry{Job: *job}).Size()
+	size := (&history.Entry{Job: *job}).Size() + len(job.SnoozeReason)
 	if s.size+size > pastBytes {
 		return
 	}
 	s.size += size
-	s.pasts[job.Seq] = past{origin{strings.Clone(job.ID), strings.Clone(job.Delayed), job.EnqueuedAt}, job.Attempts, size}
+	s.pasts[job.Seq] = past{origin{strings.Clone(job.ID), strings.Clone(job.Delayed), job.EnqueuedAt}, job.Attempts, size, job.SnoozeReason}
 }
 
 func (s *stories) forget(seq uint64) {
@@ -133,6 +134,7 @@ func (t *Tracker) story(seq uint64, state jobs.State, line string, out *journal.
 	case back.Line != "":
 		job.State, job.Attempt, job.Reason = shownState(state, back), back.Attempt, back.Final
 		history.MergeAttempt(&job, api.JobAttempt{Attempt: back.Attempt, Error: back.Why})
+		job.SnoozeReason = p.snoozed
 		if job.State == api.JobRetrying {
 			job.NextAt = back.Until.UTC()
 		}

@@ -59,6 +59,7 @@ class Job:
     progress: Any = None
     output: Any = None
     output_dropped: bool = False
+    snooze_reason: str = ""  #: why it was snoozed, until it starts again
 
     @property
     def ended(self) -> bool:

@@ -114,6 +114,7 @@ func printJob(w io.Writer, j *api.Job) {
 	line("level", strconv.Itoa(j.Priority))
 	line("state", string(j.State))
 	line("reason", j.Reason)
+	line("snoozed", j.SnoozeReason)
 	line("ahead", aheadOf(j))
 	if j.HeldBack != nil {
 		line("held back", j.HeldBack.Because+": "+j.HeldBack.Says)
