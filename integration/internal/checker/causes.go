@@ -99,10 +99,15 @@ func (o *oracle) mayRemove(j *job, state api.JobState, t moment) bool {
 
 // mayHit reports whether the removal can have ended the job.
 func (o *oracle) mayHit(r *removal, j *job) bool {
-	if !r.target.matches(j) || r.effect().to < j.origin.from || o.calm(r.call) && (r.outcome == refused || r.count == 0) {
+	if !r.target.matches(j) || r.effect().to < j.origin.from || o.exact(r) && (r.outcome == refused || r.count == 0) {
 		return false
 	}
 	return r.state != api.JobPurged || o.dueFrom(j) <= r.effect().to && !o.heldDuring(j, r.effect())
+}
+
+// exact reports whether the answer tells all that the removal did. A cancel that cannot tell must say that its outcome is unknown.
+func (o *oracle) exact(r *removal) bool {
+	return o.calm(r.call) || r.state == api.JobCancelled && r.outcome == confirmed
 }
 
 // replacers returns the versions that can have replaced the job by t.
@@ -125,20 +130,26 @@ func (o *oracle) expiry(j *job) span {
 
 // dueFrom returns the earliest time at which the job can enter its queue. A version that replaces others may inherit their longest wait.
 func (o *oracle) dueFrom(j *job) moment {
-	due := j.origin.from + j.delay
+	delay := j.delay
 	if j.replace {
-		first, shortest := j.origin.from, forever
 		for _, version := range append(o.namesakes(j), j) {
-			if !j.before(version) {
-				first = min(first, version.origin.from)
-				if version.maxWait > 0 {
-					shortest = min(shortest, version.maxWait)
-				}
+			if version.maxWait > 0 && !j.before(version) {
+				delay = min(delay, max(o.waitingSince(j)+version.maxWait-j.origin.from, 0))
 			}
 		}
-		due = max(min(due, first+shortest), j.origin.from)
 	}
-	return due - rounding
+	return j.origin.from + delay - rounding
+}
+
+// waitingSince returns the earliest time from which a longest wait can count: a version carries on the wait of those that it replaced.
+func (o *oracle) waitingSince(j *job) moment {
+	since := j.origin.from
+	for _, version := range o.namesakes(j) {
+		if j.publish.replace && !j.before(version) || j.parent != nil && version.publish == j.publish {
+			since = min(since, version.origin.from)
+		}
+	}
+	return since
 }
 
 // hold returns the time in which the app surely had the job. It is empty, with from above to, if the answer came too late to tell.

@@ -147,29 +147,27 @@ func (j *job) enteredBy() moment {
 // successor returns the version that was the first to surely replace the job, or nil.
 func (o *oracle) successor(j *job) (first *job) {
 	for _, other := range o.namesakes(j) {
-		if other.replace && other.certain && j.before(other) && (first == nil || other.origin.to < first.origin.to) {
+		if other.replace && other.certain && j.before(other) && !o.maySpare(other, j) && (first == nil || other.origin.to < first.origin.to) {
 			first = other
 		}
 	}
 	return first
 }
 
+// maySpare reports whether the job can have waited for the longest wait of the newer version, which then leaves it alone.
+func (o *oracle) maySpare(newer, j *job) bool {
+	return newer.maxWait > 0 && o.waitingSince(j)+newer.maxWait-rounding <= newer.origin.to
+}
+
 // owed returns the jobs that must still run, because nothing can have ended them by t.
 func (o *oracle) owed(t moment) []*job {
-	return filter(o.jobs, func(j *job) bool { return j.born().to < forever && !o.mayBeParked(j) && o.unfinished(j, t) })
+	return filter(o.jobs, func(j *job) bool { return j.born().to < forever && !j.mayBeParked() && o.unfinished(j, t) })
 }
 
 // parked bounds how many jobs can stay in a queue that is worked empty.
 func (o *oracle) parked() int {
-	return len(filter(o.jobs, func(j *job) bool { return o.mayBeParked(j) && j.overBy() == forever }))
+	return len(filter(o.jobs, func(j *job) bool { return j.mayBeParked() && j.overBy() == forever }))
 }
 
-// mayBeParked reports whether the job can be unable to run while the run lasts: it is far from due, backs off for as long, or fits no queue.
-func (o *oracle) mayBeParked(j *job) bool {
-	if j.delay == far && len(j.deliveries) == 0 || o.queue.maxBytes > 0 && j.padding > o.queue.maxBytes {
-		return true
-	}
-	return slices.ContainsFunc(j.deliveries, func(d *delivery) bool {
-		return slices.ContainsFunc(d.settlements, func(s *settlement) bool { return s.delay == far && s.mayCount() })
-	})
-}
+// mayBeParked reports whether the job can stay delayed until the run is over.
+func (j *job) mayBeParked() bool { return j.delay == far && j.maxWait == 0 && len(j.deliveries) == 0 }

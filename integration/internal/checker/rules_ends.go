@@ -42,6 +42,9 @@ func (o *oracle) checkFinal(j *job) {
 // checkRemovals bounds each count from above. The bound from below is that every removed job needs a removal that counted something.
 func (o *oracle) checkRemovals() {
 	for _, r := range o.removals {
+		if j := o.byHandle(r.target.handle); r.code == api.CodeUnknownHandle && j != nil && r.to < o.dueFrom(j) && o.unfinished(j, r.to) {
+			o.report(promiseCancel, r.to, j, "was delayed, but its handle was unknown at %s", clock(r.to))
+		}
 		if r.outcome != confirmed {
 			continue
 		}
@@ -57,7 +60,7 @@ func (o *oracle) checkRemovals() {
 					return other != r && other.state == r.state && other.from <= j.overBy() && o.mayHit(other, j)
 				})
 		})
-		if o.calm(r.call) && r.count < len(only) {
+		if o.exact(r) && r.count < len(only) {
 			o.report(promiseCancel, r.to, nil, "the call at %s counts %d jobs as %s, but it ended %v", clock(r.from), r.count, r.state, only)
 		}
 	}

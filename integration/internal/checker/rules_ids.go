@@ -103,12 +103,14 @@ func (o *oracle) checkRetries() {
 		}
 		copies := filter(o.jobs, func(j *job) bool { return j.parent == dead && j.origin != r.call && j.origin.from <= r.to })
 		seenDead := slices.ContainsFunc(dead.sightings, func(s sighting) bool { return s.to < r.from && s.shown.State == api.JobDead })
+		// Of two concurrent retries, one can take the other's job for a newer version. It is refused, as it must be, under the wrong code.
+		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
 		switch next := o.successor(dead); {
 		case r.outcome == confirmed && next != nil && next.origin.to < r.from:
 			o.report(promiseRetry, r.to, dead, "was retried after %v had replaced it", next)
 		case r.outcome == confirmed && slices.ContainsFunc(copies, func(j *job) bool { return j.seq != 0 && j.seq != r.seq }):
 			o.report(promiseRetry, r.to, dead, "was retried twice")
-		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0:
+		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced:
 			o.report(promiseRetry, r.to, dead, "was refused as replaced, but has no newer version")
 		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.calm(r.call):
 			o.report(promiseRetry, r.to, dead, "was dead, but a retry did not find it")

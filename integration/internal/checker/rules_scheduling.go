@@ -31,6 +31,9 @@ func (o *oracle) checkSlots(j *job) {
 
 // checkSize counts what was surely in the queue when the job had entered.
 func (o *oracle) checkSize(j *job) {
+	if j.certain && o.queue.maxBytes > 0 && j.padding > o.queue.maxBytes {
+		o.report(promiseSize, j.origin.to, j, "was accepted, and can never fit")
+	}
 	t := j.enteredBy()
 	if !o.queue.bounded() || t == forever {
 		return

@@ -55,6 +55,19 @@ var stories = []struct {
 		s.finish(s.publish(message{}), api.Ack)
 		s.remove(api.JobCancelled, either(legal, 0, 1))
 	}},
+	{"a cancel denies what it did", promiseCause, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.fault(agentKilled)
+		s.meanwhile(true)
+		s.remove(api.JobCancelled, 0).outcome = either(legal, unknown, confirmed)
+		s.show(p, api.JobCancelled)
+	}},
+	{"a handle is unknown too soon", promiseCancel, func(s *story, legal bool) {
+		p := s.publish(message{delay: either(legal, time.Millisecond, far)})
+		cancel := s.remove(api.JobCancelled, 1)
+		cancel.target.handle = p.handle
+		cancel.fail(api.CodeUnknownHandle)
+	}},
 	{"a purge counts too few", promiseCancel, func(s *story, legal bool) {
 		first, second := s.publish(message{}), s.publish(message{})
 		s.remove(api.JobPurged, either(legal, 2, 1))
@@ -72,6 +85,12 @@ var stories = []struct {
 		old := s.publish(message{id: "x"})
 		s.publish(message{id: "x", replace: true, delay: far})
 		s.meanwhile(legal)
+		s.deliver(old, 1)
+	}},
+	{"a version is spared too soon", promiseReplaced, func(s *story, legal bool) {
+		old := s.publish(message{id: "x"})
+		s.sleep(either(legal, time.Second, time.Second/2))
+		s.publish(message{id: "x", replace: true, delay: far, maxWait: time.Second})
 		s.deliver(old, 1)
 	}},
 	{"two versions replace each other", promiseNewest, func(s *story, legal bool) {
@@ -175,6 +194,10 @@ var stories = []struct {
 			s.finish(first, api.Ack)
 		}
 		s.publish(message{})
+	}},
+	{"a delayed job can never fit", promiseSize, func(s *story, legal bool) {
+		s.queue.maxBytes = 100
+		s.publish(message{delay: far, padding: either(legal, 10, 101)})
 	}},
 	{"a job overtakes a failed one", promiseOrder, func(s *story, legal bool) {
 		s.queue.ordered = !legal
