@@ -147,16 +147,18 @@ func (j *job) enteredBy() moment {
 // successor returns the version that was the first to surely replace the job, or nil.
 func (o *oracle) successor(j *job) (first *job) {
 	for _, other := range o.namesakes(j) {
-		if other.replace && other.certain && j.before(other) && !o.maySpare(other, j) && (first == nil || other.origin.to < first.origin.to) {
+		if other.replace && other.certain && j.before(other) && !o.maySpare(j, other) && (first == nil || other.origin.to < first.origin.to) {
 			first = other
 		}
 	}
 	return first
 }
 
-// maySpare reports whether the job can have waited for the longest wait of the newer version, which then leaves it alone.
-func (o *oracle) maySpare(newer, j *job) bool {
-	return newer.maxWait > 0 && o.waitingSince(j)+newer.maxWait-rounding <= newer.origin.to
+// maySpare reports whether the job can have waited for the longest wait of a version up to next. From then on it is left alone.
+func (o *oracle) maySpare(j, next *job) bool {
+	return slices.ContainsFunc(o.namesakes(j), func(version *job) bool {
+		return version.maxWait > 0 && !version.before(j) && !next.before(version) && o.waitingSince(j)+version.maxWait-rounding <= version.born().to
+	})
 }
 
 // owed returns the jobs that must still run, because nothing can have ended them by t.

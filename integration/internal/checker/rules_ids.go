@@ -53,7 +53,7 @@ func (o *oracle) checkIDOnce(j *job) {
 	}
 	namesakes := o.namesakes(j)
 	for _, holder := range namesakes {
-		if !holder.certain || holder.parent != nil || (holder.delay == 0) != (j.delay == 0) || j.before(holder) || holder.replace && !holder.before(j) {
+		if !holder.certain || holder.parent != nil || (holder.handle == "") != (j.handle == "") || j.before(holder) || holder.replace && !holder.before(j) {
 			continue
 		}
 		t := max(j.origin.to, holder.origin.to)
