@@ -58,7 +58,9 @@ func (o *oracle) checkIDOnce(j *job) {
 		}
 		t := max(j.origin.to, holder.origin.to)
 		freed := func(other *job) bool {
-			return !other.before(holder) && other.origin.from <= t && slices.ContainsFunc(o.fates(other, t), isWithdrawal)
+			// The newest version decides, and a delayed one can enter the queue after a job that was published later.
+			newest := !other.before(holder) || other.replace && other.handle != "" && holder.handle == "" && other.enteredBy() > holder.origin.from
+			return newest && other.origin.from <= t && slices.ContainsFunc(o.fates(other, t), isWithdrawal)
 		}
 		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetIDs(span{holder.origin.from, t}) {
 			continue
