@@ -1,8 +1,11 @@
 package socket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/textproto"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,7 +32,16 @@ func (x *exchange) job() (any, error) {
 		return nil, badRequest("%.64q is not a sequence: use the seq that publish answered, or look an id up with /jobs?id=", x.names[1])
 	}
 	wait := x.query.duration("wait", 0, maxWait, 0)
-	return x.findJobs(func(ctx context.Context) (any, error) { return x.Agent.Job(ctx, x.queue.Name, seq, wait) })
+	return x.findJobs(func(ctx context.Context, guest bool) (any, error) {
+		if !guest || wait == 0 {
+			return x.Agent.Job(ctx, x.queue.Name, seq, wait)
+		}
+		job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
+		if err == nil && isOpen(*job) {
+			return nil, errTooManyReaders
+		}
+		return job, err
+	})
 }
 
 // jobs answers with the jobs of an id, or with a page of a list.
@@ -50,21 +62,57 @@ func (x *exchange) jobs() (any, error) {
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("wait needs an id and no state: it waits until the jobs with that id have ended")
 	}
-	return x.findJobs(func(ctx context.Context) (any, error) { return x.Agent.Jobs(ctx, x.queue.Name, q) })
+	return x.findJobs(func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
+}
+
+// list answers a query. A guest does not wait.
+func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
+	if q.Wait == 0 && (q.ID == "" || q.Max > 0) { // an id has few jobs as a rule, and its callers must not queue behind lists
+		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
+			return err
+		}
+	}
+	cutShort := guest && q.Wait > 0
+	if cutShort {
+		q.Wait = 0
+	}
+	list, err := x.Agent.Jobs(ctx, x.queue.Name, q)
+	if err != nil {
+		return err
+	}
+	if cutShort && slices.ContainsFunc(list.Jobs, isOpen) {
+		return errTooManyReaders
+	}
+	x.writePage(list)
+	return nil
+}
+
+func isOpen(job api.Job) bool { return !job.State.Ended() }
+
+// mayFind refuses a peer that may neither publish nor pull.
+func (x *exchange) mayFind() error {
+	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
+		return refusal
+	}
+	return nil
 }
 
 // findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops.
-func (x *exchange) findJobs(find func(context.Context) (any, error)) (any, error) {
+func (x *exchange) findJobs(find func(ctx context.Context, guest bool) (any, error)) (any, error) {
 	if x.query.wrong != nil {
 		return nil, x.query.wrong
 	}
-	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
-		return nil, refusal
+	if err := x.mayFind(); err != nil {
+		return nil, err
+	}
+	guest, err := x.seatReader()
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	defer context.AfterFunc(x.stopping, cancel)()
-	return find(ctx)
+	return find(ctx, guest)
 }
 
 // cancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
@@ -77,8 +125,8 @@ func (x *exchange) cancelJob() (any, error) {
 		return nil, err
 	}
 	var body struct {
-		ID  string `json:"id"`
-		Key string `json:"key"`
+		ID  name   `json:"id"`
+		Key name   `json:"key"`
 		Seq uint64 `json:"seq"`
 	}
 	if err := x.command(&body, hint); err != nil {
@@ -87,21 +135,36 @@ func (x *exchange) cancelJob() (any, error) {
 	if (body.ID == "") == (body.Seq == 0) || body.Seq > 0 && body.Key != "" {
 		return nil, badRequest("name one job: %s", hint)
 	}
-	if err := checkFilter(body.ID, &body.Key); err != nil {
-		return nil, err
-	}
-	r := api.CancelRequest{ID: body.ID, Seq: body.Seq}
+	r := api.CancelRequest{ID: string(body.ID), Seq: body.Seq}
 	if r.ID != "" {
-		r.Key = &body.Key
+		r.Key = new(string(body.Key))
+	}
+	if err := checkFilter(&r.ID, r.Key); err != nil {
+		return nil, err
 	}
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
-// checkFilter checks an id and a key that select jobs; "" and nil are none.
-func checkFilter(id string, key *string) error {
-	if len(id) > maxQueryID {
-		return badRequest("the id has %d bytes: no job has one of more than %d", len(id), maxQueryID)
+// name is an id or a key in JSON. As in a line of a batch, a number stands for its text.
+type name string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *name) UnmarshalJSON(raw []byte) error {
+	text, err := scalar("an id or a key", raw)
+	*n = name(text)
+	return err
+}
+
+// checkFilter checks an id and a key that select jobs; "" and nil are none. It trims the id as a publish does, where it is a header.
+func checkFilter(id, key *string) error {
+	trimmed := textproto.TrimString(*id)
+	switch {
+	case len(*id) > maxQueryID:
+		return badRequest("the id has %d bytes: no job has one of more than %d", len(*id), maxQueryID)
+	case trimmed == "" && *id != "":
+		return badRequest("the id is blank: a job that was published with it has no id, so use its seq")
 	}
+	*id = trimmed
 	if key == nil {
 		return nil
 	}
@@ -115,7 +178,7 @@ func (p *parameters) id() string {
 		p.wrong = badRequest("id is empty: give the id that the job was published with, or leave the parameter out")
 	}
 	if p.wrong == nil {
-		p.wrong = checkFilter(id, nil)
+		p.wrong = checkFilter(&id, nil)
 	}
 	return id
 }

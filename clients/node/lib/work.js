@@ -1,7 +1,10 @@
 'use strict';
-const { setMaxListeners } = require('node:events');
-const { MessageChannel } = require('node:worker_threads');
+const { builtin } = require('./builtin.js');
+const { setMaxListeners } = builtin('node:events');
+const { constants } = builtin('node:os');
+const { MessageChannel } = builtin('node:worker_threads');
 const { connect } = require('./helper.js');
+const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
 const { duration, pathOf } = require('./socket.js');
 const { milliseconds, refuseOptions } = require('./values.js');
@@ -11,12 +14,13 @@ const SIGNALS = ['SIGTERM', 'SIGINT'];
 const ECHO = 500;
 const heeding = new Set(); // workers that stop at these signals
 
-async function work(capsule, handler, { signal, onError, ...options } = {}) {
+async function work(capsule, handler, { signal, onError, middleware = [], ...options } = {}) {
   if (typeof handler !== 'function') throw new TypeError('work needs a function that handles a message');
   const settings = checked(capsule, options);
+  const wrapped = around(middleware, handler);
   if (signal?.aborted) return;
   const { port1, port2 } = new MessageChannel();
-  const worker = new Runner(port1, handler, onError);
+  const worker = new Runner(port1, wrapped, onError);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it
@@ -58,7 +62,11 @@ function stopAll() {
   const ignore = () => {};
   for (const name of SIGNALS) {
     process.on(name, ignore);
-    setTimeout(() => process.off(name, ignore), ECHO).unref();
+    setTimeout(() => {
+      process.off(name, ignore);
+      // The first process of a container gets only the signals that it handles.
+      if (process.pid === 1 && process.listenerCount(name) === 0) process.once(name, () => process.exit(128 + constants.signals[name]));
+    }, ECHO).unref();
   }
   for (const worker of heeding) {
     unheed(worker);

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { afterEach, beforeEach, test } from 'node:test';
 import { cancel, job, jobs, publish, publishBatch, Snooze, wait } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
@@ -22,7 +24,7 @@ test('a job tells its story', async () => {
   const { state, attempt, output, attempts: [{ error, startedAt }] } = await ended;
   assert.deepEqual([state, attempt, output], ['done', 2, { summed_at: 1201 }]);
   assert.match(error, /^Error: é+\n +at .*jobs.test.mjs/);
-  assert.ok(Buffer.byteLength(error) <= 1024 && startedAt instanceof Date);
+  assert.ok(Buffer.byteLength(error) <= 4096 && startedAt instanceof Date);
   const [snoozed, , done] = agent.settled;
   assert.deepEqual([snoozed.delay, snoozed.scope, done.cost], ['90000ms', 'key', 0]);
 });
@@ -47,16 +49,59 @@ test('a bad line of a batch fails alone', async () => {
   assert.deepEqual(agent.waiting.map(({ priority }) => priority), [0]);
 });
 
+test('a middleware that does not await next() cannot ack a failed job', async () => {
+  const published = await publish('q', '');
+  const middleware = [(_, next) => { next(); }];
+  await agent.work('q', () => Promise.reject(new Error('late')), { middleware, onError: () => {} });
+  assert.equal((await job('q', published)).state, 'dead');
+  const forgiven = await publish('q', '');
+  await agent.work('q', () => Promise.reject(new Error('late')), { middleware: [async (_, next) => { try { await next(); } catch { /* done */ } }] });
+  assert.equal((await job('q', forgiven)).state, 'done');
+});
+
 test('a handler that returns at its time limit has failed', async () => {
   const published = await publish('q', '', { timeout: 20 });
   await agent.work('q', (_, { signal }) => once(signal, 'abort'));
   assert.deepEqual((await job('q', published)).attempts.map(({ error }) => error), ['timeout', 'timeout']);
 });
 
+test('verdicts count from another copy of the package, but do not hide a failure', async () => {
+  const other = { exports: {} };
+  const file = new URL('../lib/errors.js', import.meta.url);
+  new Function('module', 'require', readFileSync(file, 'utf8'))(other, createRequire(file));
+  const thrown = [new other.exports.Snooze(9, 'busy'), new AggregateError([new Snooze(9), new Error('a bug')]), new other.exports.Reject('bad')];
+  await publish('q', '');
+  await agent.work('q', () => { throw thrown.shift(); }, { onError: () => {} });
+  assert.deepEqual(agent.settled.map(({ result, reason }) => `${result} ${reason}`), ['snooze busy', 'nack AggregateError', 'reject bad']);
+  assert.match(agent.settled[1].stack, /Contains Error: a bug/);
+});
+
+// Node aborts if the program exits while the helper thread closes a request.
+test('no request is open when work resolves', async () => {
+  const { pools } = createRequire(import.meta.url)('../lib/socket.js');
+  await publish('q', '');
+  await agent.work('q', () => {});
+  assert.deepEqual(Object.values(pools.work.sockets).flat().filter((socket) => socket.parser), []);
+});
+
+test('many wait at an agent without shared waits', async () => {
+  const published = await publishBatch('q', Array(40).fill({ data: '' }));
+  const waits = Promise.all(published.map((one) => wait('q', one)));
+  await wait('q', published[0], { timeout: 100 });
+  await agent.work('q', () => {});
+  assert.ok((await waits).every(({ state }) => state === 'done'));
+});
+
+test('ordinary values are outputs', async () => {
+  const published = await publish('q', '');
+  await agent.work('q', (got) => Object.assign(got, { cost: 12.5, output: new Map([['all', new Set([1n, new RangeError('no')])]]) }));
+  assert.deepEqual([(await job('q', published)).output, agent.settled[0].cost], [{ all: ['1', { name: 'RangeError', message: 'no' }] }, 13]);
+});
+
 test('what a handler reports is checked', () => {
   const made = message({ a: 1 }, { priority: 'low' });
   assert.deepEqual([made.json(), structuredClone(made).priority], [{ a: 1 }, 2]);
-  for (const [name, wrong] of [['cost', -1], ['cost', 1.5], ['progress', 'x'.repeat(1024)], ['progress', 1n], ['output', Promise.resolve()]]) {
+  for (const [name, wrong] of [['cost', -1], ['cost', NaN], ['progress', 'x'.repeat(1024)], ['progress', globalThis], ['output', Promise.resolve()]]) {
     assert.throws(() => { made[name] = wrong; }, new RegExp(name));
   }
   assert.throws(() => new Snooze('30'), /add a unit/);

@@ -6,7 +6,12 @@ import json
 import sys
 import time
 from base64 import b64decode, b64encode
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from datetime import datetime
+from decimal import Decimal
+from functools import partial
 from itertools import count
 from pathlib import Path
 from threading import Lock
@@ -18,6 +23,7 @@ from fairlead_client import FairleadError, Reject, RetryAfter, Snooze, Worker, p
 
 handled = count()  # one step, whichever thread takes it
 printing = Lock()
+tenant = ContextVar("tenant", default="")
 
 
 class Unprintable(Exception):
@@ -34,13 +40,32 @@ def say(**line):
         sys.stdout.flush()
 
 
-def begin(message):
+def order_of(message):
     """Return what the payload asks for."""
     try:
         order = json.loads(message.data)
     except ValueError:
         order = {}
-    order = order if isinstance(order, dict) else {}
+    return order if isinstance(order, dict) else {}
+
+
+@contextmanager
+def around(name, message):
+    loud = order_of(message).get("around")
+    if loud:
+        say(event=name)
+    try:
+        yield
+    finally:
+        if loud:
+            say(event=f"/{name}")
+
+
+def begin(message):
+    order = order_of(message)
+    if order.get("remember"):
+        order["inherited"] = tenant.get()
+        tenant.set(message.key)
     if not order.get("quiet"):
         fields = ("seq", "attempt", "key", "priority", "queue", "id", "fence", "headers", "content_type")
         say(event="start", data_base64=b64encode(message.data).decode(), **{name: getattr(message, name) for name in fields})
@@ -48,13 +73,36 @@ def begin(message):
         ctypes.PyDLL(None).poll(None, 0, order["busy_ms"])  # C code that keeps the GIL
     if "odd" in order:
         raise ODDITIES[order["odd"] % len(ODDITIES)]
+    if order.get("reports") == "ordinary":
+        message.output, message.cost = {"at": datetime(2026, 1, 2, 3, 4, 5), "big": Decimal("12345678901234567890")}, 12.5
+    if order.get("reports") == "impossible":
+        message.output, message.progress, message.cost = Lock(), "x" * 2000, -1
+    if order.get("reports") == "huge":
+        message.output = "x" * (5 << 20)
     if order.get("report"):
         message.progress, message.output, message.cost = "half", message.cost, 1000
     return order
 
 
+def invoice_step():
+    def refuse(_):
+        raise KeyError("the root cause")
+
+    try:
+        json.dumps([[[[[[[[[[[[[[[object()]]]]]]]]]]]]]]], indent=1, default=refuse)  # with many frames of a library
+    except KeyError as cause:
+        raise RuntimeError("no invoice " + 2000 * "x") from cause
+
+
 def end(message, order):
     fail = order.get("fail")
+    if order.pop("wrap", False):
+        try:
+            return end(message, order)
+        except Exception as verdict:
+            raise RuntimeError("a step failed") from verdict
+    if fail == "deep":
+        invoice_step()
     if fail == "reject":
         raise Reject("bad")
     if fail == "snooze" and message.attempt + message.snoozes == 1:
@@ -65,7 +113,8 @@ def end(message, order):
         raise RuntimeError("as asked")
     next(handled)
     if not order.get("quiet"):
-        say(event="end", seq=message.seq, **({"revoked": True} if message.revoked.is_set() else {}))
+        context = {"key": message.key, "inherited": order.get("inherited"), "remembered": tenant.get()}
+        say(event="end", seq=message.seq, revoked=message.revoked.is_set(), **context)
 
 
 def handle(message):
@@ -111,13 +160,40 @@ async def follow(queue):
     print(job.state, fairlead_client.wait(queue, id="second", key="a&b").state, job.output)
 
 
+async def crowd(where, callers, in_threads):
+    queue, first = where.split(":")
+    ids = [str(int(first) + n) for n in range(callers)]
+    threads = ThreadPoolExecutor(callers)
+
+    def wait(id):
+        if in_threads:
+            return asyncio.wrap_future(threads.submit(fairlead_client.wait, queue, id=id))
+        return fairlead_client.wait_async(queue, id=id)
+
+    waits = asyncio.gather(*map(wait, ids))
+    await asyncio.sleep(0)
+    await fairlead_client.wait_async(queue, id=first, timeout=2)
+    say(event="waiting")
+    say(event="stopped", handled=sum(job.output == id for job, id in zip(await waits, ids)))
+
+
 if __name__ == "__main__":
     command, name, *rest = sys.argv[1:]
     if command == "publish":
         send(name)
+    elif command == "list":
+        print(*(job.state for job in fairlead_client.jobs(name)), sep="\n")
+    elif command == "withdraw":
+        for id in rest:
+            publish(name, id=id)
+            fairlead_client.cancel(name, id=id)
+            print(fairlead_client.job(name, id=id).state)
+    elif command.startswith("crowd"):
+        asyncio.run(crowd(name, int(rest[0]), command == "crowd"))
     elif command == "follow":
         asyncio.run(follow(name))
     else:
         handler = handle_async if command == "work-async" else handle
-        run(Worker(name, handler, concurrency=int(rest[0]), processes=command == "work-pool", abandon_after=1))
+        middleware = [partial(around, "outer"), partial(around, "inner")]
+        run(Worker(name, handler, concurrency=int(rest[0]), processes=command == "work-pool", abandon_after=1, middleware=middleware))
         say(event="stopped", handled=next(handled))
