@@ -53,12 +53,14 @@ func (o *oracle) checkIDOnce(j *job) {
 	}
 	namesakes := o.namesakes(j)
 	for _, holder := range namesakes {
-		if !holder.certain || holder.parent != nil || (holder.delay == 0) != (j.delay == 0) || j.before(holder) || holder.replace && !holder.before(j) {
+		if !holder.certain || holder.parent != nil || (holder.handle == "") != (j.handle == "") || j.before(holder) || holder.replace && !holder.before(j) {
 			continue
 		}
 		t := max(j.origin.to, holder.origin.to)
 		freed := func(other *job) bool {
-			return !other.before(holder) && other.origin.from <= t && slices.ContainsFunc(o.fates(other, t), isWithdrawal)
+			// The newest version decides, and a delayed one can enter the queue after a job that was published later.
+			newest := !other.before(holder) || other.replace && other.handle != "" && holder.handle == "" && other.enteredBy() > holder.origin.from
+			return newest && other.origin.from <= t && slices.ContainsFunc(o.fates(other, t), isWithdrawal)
 		}
 		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetIDs(span{holder.origin.from, t}) {
 			continue
@@ -103,12 +105,14 @@ func (o *oracle) checkRetries() {
 		}
 		copies := filter(o.jobs, func(j *job) bool { return j.parent == dead && j.origin != r.call && j.origin.from <= r.to })
 		seenDead := slices.ContainsFunc(dead.sightings, func(s sighting) bool { return s.to < r.from && s.shown.State == api.JobDead })
+		// Of two concurrent retries, one can take the other's job for a newer version. It is refused, as it must be, under the wrong code.
+		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
 		switch next := o.successor(dead); {
 		case r.outcome == confirmed && next != nil && next.origin.to < r.from:
 			o.report(promiseRetry, r.to, dead, "was retried after %v had replaced it", next)
 		case r.outcome == confirmed && slices.ContainsFunc(copies, func(j *job) bool { return j.seq != 0 && j.seq != r.seq }):
 			o.report(promiseRetry, r.to, dead, "was retried twice")
-		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0:
+		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced:
 			o.report(promiseRetry, r.to, dead, "was refused as replaced, but has no newer version")
 		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.calm(r.call):
 			o.report(promiseRetry, r.to, dead, "was dead, but a retry did not find it")
