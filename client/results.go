@@ -13,6 +13,8 @@ import (
 const (
 	maxTold     = 512
 	maxToldText = 512 << 10 // bytes of outputs and reasons; a larger output travels by itself
+	// maxTelling bounds those bytes in all requests under way. A slow agent would otherwise get everything again before it has answered.
+	maxTelling = 2 * maxToldText
 )
 
 // finished notes the result of a handler.
@@ -66,7 +68,7 @@ func (w *worker) tellAgain(jobs []*job) {
 func (w *worker) takeOpen() []*job {
 	n, size := 0, 0
 	for _, j := range w.open[:min(len(w.open), maxTold)] {
-		size += len(j.result.Output) + len(j.result.Reason)
+		size += j.textSize()
 		if n > 0 && (size > maxToldText || j.alone || w.open[0].alone) {
 			break
 		}
@@ -76,6 +78,8 @@ func (w *worker) takeOpen() []*job {
 	w.open = w.open[n:]
 	return open
 }
+
+func (j *job) textSize() int { return len(j.result.Output) + len(j.result.Reason) }
 
 func results(jobs []*job) []api.Settlement {
 	all := make([]api.Settlement, len(jobs))
@@ -87,10 +91,15 @@ func results(jobs []*job) []api.Settlement {
 
 // tell sends the open results.
 func (w *worker) tell(ctx context.Context) {
-	told := w.takeOpen()
+	told, size := w.takeOpen(), 0
+	for _, j := range told {
+		size += j.textSize()
+	}
+	w.telling += size
 	w.request(func() func() {
 		answers, err := w.client.Settle(ctx, results(told))
 		return func() {
+			w.telling -= size
 			if err == nil {
 				w.told(told, answers)
 			} else if w.resend(told, err) {

@@ -32,7 +32,7 @@ const (
 
 	idleWait    = 200 * time.Millisecond // for a message, where Work ends when nothing waits
 	hangUpLimit = 2 * time.Second        // for the answer to the last pull
-	flushLimit  = 10 * time.Second       // for telling the last results
+	flushLimit  = 10 * time.Second       // for telling the last results, while the agent confirms none
 )
 
 // job is a message in this worker's hands: from its delivery until the agent has confirmed what became of it.
@@ -84,6 +84,7 @@ type worker struct {
 	began     time.Time // when the last handlers began
 	open      []*job    // whose results are to be told
 	openSince time.Time
+	telling   int       // bytes of text in the settle requests under way
 	waits     int       // pulls under way
 	asked     int       // messages, by them
 	pullAt    time.Time // not before
@@ -135,6 +136,7 @@ func (w *worker) run(ctx context.Context) error {
 	w.calls.Go(func() { w.keepSession(requests) })
 
 	var giveUp <-chan time.Time
+	var untold int // when giveUp was set
 	stopped := taking.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -147,8 +149,8 @@ func (w *worker) run(ctx context.Context) error {
 			if len(w.held) == len(w.abandoned) && w.waits == 0 {
 				return w.err
 			}
-			if giveUp == nil {
-				giveUp = time.After(flushLimit)
+			if giveUp == nil || len(w.held) < untold {
+				giveUp, untold = time.After(flushLimit), len(w.held)
 			}
 		}
 		select {
@@ -191,7 +193,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		}
 		w.pull(pulls, min(free, w.most))
 	}
-	for len(w.open) > 0 && (w.stopping && w.running == 0 || due(w.openSince.Add(linger))) {
+	for len(w.open) > 0 && w.telling < maxTelling && (w.stopping && w.running == 0 || due(w.openSince.Add(linger))) {
 		w.tell(ctx)
 	}
 	if len(w.held) > 0 && due(w.extendAt) {
