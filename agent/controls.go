@@ -65,6 +65,7 @@ func (e engine) SetWeight(ctx context.Context, queue, key string, w fairshare.We
 }
 
 func (e engine) Purge(ctx context.Context, queue string, key *string, most int, until uint64) (*api.Purged, error) {
+	ctx, lost := noteLostAnswers(ctx)
 	done, err := e.purge(ctx, queue, leader.Purge{Key: key, Most: most, Until: until})
 	log := e.log.With("queue", queue, "removed", done.Removed)
 	if key != nil {
@@ -75,6 +76,9 @@ func (e engine) Purge(ctx context.Context, queue string, key *string, most int, 
 		return nil, purgeError(err, done.Removed)
 	}
 	log.Info("purged")
+	if lost.Load() && done.Removed == 0 {
+		return nil, errCountUnknown
+	}
 	return &api.Purged{Queue: queue, Key: key, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
 }
 

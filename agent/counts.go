@@ -111,10 +111,10 @@ func noteLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
 	return context.WithValue(ctx, lostAnswerKey{}, lost), lost
 }
 
-// errCancelUnknown answers a cancellation that has found nothing, perhaps because its first try had worked.
-var errCancelUnknown = &api.Error{
+// errCountUnknown answers a cancellation or a purge that has found nothing, perhaps because its first try had worked.
+var errCountUnknown = &api.Error{
 	Code:    api.CodeOutcomeUnknown,
-	Message: "the leader's first answer was lost, and nothing is left to cancel: the job may have been cancelled, or may have ended before",
+	Message: "the leader's first answer was lost, and nothing is left to remove: jobs may have been removed, or may have ended before",
 }
 
 // purge finishes what waits, and with Cancel what apps have, part by part. It returns what was finished, also before an error.

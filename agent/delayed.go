@@ -49,7 +49,7 @@ func (e engine) CancelDelayed(ctx context.Context, queue, handle string) error {
 	ctx, lost := noteLostAnswers(ctx)
 	cancelled, err := e.client.CancelDelayed(ctx, def, handle)
 	if err == nil && !cancelled && lost.Load() {
-		return errCancelUnknown
+		return errCountUnknown
 	}
 	if err == nil && !cancelled {
 		return &api.Error{Code: api.CodeUnknownHandle, Message: "queue " + queue + " has no delayed message with this handle: it is in the queue by now, or was cancelled; fairlead delayed list " + queue + " shows those that are left"}

@@ -44,7 +44,7 @@ func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (
 		return nil, purgeError(err, done.Waiting+done.Running)
 	}
 	if lost.Load() && done.Waiting+done.Running == 0 {
-		return nil, errCancelUnknown
+		return nil, errCountUnknown
 	}
 	return &done, nil
 }

@@ -79,6 +79,9 @@ func (l *later) complete(ack wire.PubAck) (Receipt, error) {
 		if after == 0 {
 			break // of itself: the answer to the first try was lost
 		}
+		if ack.Repeated {
+			return Receipt{}, errOwnWithdrawn
+		}
 		again := &nats.Msg{Subject: l.msg.Subject, Header: maps.Clone(l.msg.Header), Data: l.msg.Data}
 		again.Header[headers.MsgID] = []string{againMark + strconv.FormatUint(after, 36)}
 		ack, err = wire.Await(context.Background(), func(done func(wire.PubAck, error)) { l.c.Delays.Write(*l.queue, again, l.own.At, done) })

@@ -24,6 +24,9 @@ const (
 	checkedTogether = 64
 )
 
+// errOwnWithdrawn answers a publish whose first try may have been stored and withdrawn since. To store it again would undo that.
+var errOwnWithdrawn = fmt.Errorf("%w: a job with this id has been withdrawn, and may have been this one", wire.ErrOutcomeUnknown)
+
 // duplicate is a message that JetStream has not stored, because an earlier one had its id.
 type duplicate struct {
 	queue *config.Queue
@@ -103,6 +106,10 @@ func (ds *duplicates) check(list []duplicate) []duplicate {
 		d, id := list[i], againMark+strconv.FormatUint(s.Withdrawn, 36)
 		if s.Withdrawn == 0 || d.msg.Header.Get(headers.MsgID) == id {
 			d.done(d.ack, nil)
+			continue
+		}
+		if d.ack.Repeated {
+			d.done(wire.PubAck{}, errOwnWithdrawn)
 			continue
 		}
 		again := &nats.Msg{Subject: d.msg.Subject, Header: maps.Clone(d.msg.Header), Data: d.msg.Data}

@@ -83,6 +83,13 @@ func (l *leader) start() {
 	l.w.After(l.m.o.Beat/2, l.tidy)
 	l.moveDeadLetters()
 	l.removeDelayed()
+	l.announce()
+}
+
+// announce ends the term of a leader that was only slow. If it is idle, it writes nothing, and would go on answering from its old state.
+// Any request with a newer term does that; this one has no other effect.
+func (l *leader) announce() {
+	l.w.Ask(&Request{Term: l.term, Boot: l.m.o.Boot, Do: &Do{Plan: new(string)}}, func(*Answer, error) {}, nil)
 }
 
 // stop ends the term: another one leads, or nobody can.

@@ -268,3 +268,13 @@ func TestARestoreBetweenTwoLooks(t *testing.T) {
 		t.Errorf("the first job that reuses a sequence is not next: %+v", r)
 	}
 }
+
+func TestAnIdleLeaderHearsOfItsSuccessor(t *testing.T) {
+	s := newScene(t, 2)
+	old, next := s.agents[0], s.agents[1]
+	next.cut[core][in] = s.now + time.Hour // it hears no answers, so it takes over; what it sends arrives
+	s.until("the other agent leads", next.member.Leads)
+	if s.run(10 * ms); old.member.Leads() {
+		t.Error("both lead")
+	}
+}

@@ -174,8 +174,8 @@ func (q *Queue) late(s *Settlement) Status {
 		return AlreadySettled
 	}
 	b, back := q.state.Back[s.Seq]
-	// An agent that gives a job back states its own reason. An app's delay has then had no effect.
-	overtaken := !s.Again && s.By == "" && (s.Result == Snooze || s.Result == Nack && s.Delay > 0) && b.Why != s.Reason
+	// An agent that gives a job back states its own reason. An app's delay or backoff has then had no effect.
+	overtaken := !s.Again && s.By == "" && (s.Result == Snooze || s.Result == Nack) && b.Why != s.Reason
 	if back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") && !overtaken {
 		return OK
 	}

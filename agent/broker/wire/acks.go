@@ -15,6 +15,8 @@ type PubAck struct {
 	Error     *APIError `json:"error"`
 	Sequence  uint64    `json:"seq"`
 	Duplicate bool      `json:"duplicate"`
+	// Repeated is true if an earlier try went unanswered, so that a duplicate may be one of the message itself.
+	Repeated bool `json:"-"`
 }
 
 // ParseAck reads JetStream's answer to a write. What cannot be read leaves the outcome unknown.

@@ -72,6 +72,7 @@ func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)
 			if unknown && errors.Is(err, ErrUnavailable) {
 				err = ErrOutcomeUnknown
 			}
+			ack.Repeated = unknown && ack.Duplicate
 			done(ack, err)
 		})
 	}

@@ -48,14 +48,16 @@ func (s *search) syncSource(from source, enough func() bool) (err error) {
 	return err
 }
 
-// syncDelayed looks twice if it had to read: a job that falls due meanwhile moves to the end of its stream, once.
+// syncDelayed looks twice if anybody had to read meanwhile: a job that falls due moves to the end of its stream, once.
 func (s *search) syncDelayed(enough func() bool) error {
-	behind := false
-	err := s.syncSide(&s.delayed, &s.delayedRows, s.deadline, func() bool {
-		behind = true
-		return enough != nil && enough()
-	})
-	if err != nil || !behind {
+	var before, after uint64
+	if err := s.on(func() { before = s.delayed.next }); err != nil {
+		return err
+	}
+	if err := s.syncSide(&s.delayed, &s.delayedRows, s.deadline, enough); err != nil {
+		return err
+	}
+	if err := s.on(func() { after = s.delayed.next }); err != nil || after == before {
 		return err
 	}
 	return s.syncSide(&s.delayed, &s.delayedRows, s.deadline, enough)
