@@ -272,6 +272,13 @@ func everything(t *testing.T, server *natsServer, a *agent, probes string) {
 	t.Helper()
 	publish := server.publisher()
 	app := a.app("main")
+	const many = 10 // the first lookup reads them with a consumer
+	for i := range many {
+		a.publish("jobs", "indexed", api.HeaderID, fmt.Sprint("indexed-", i))
+	}
+	a.must("job", "jobs", "--id", "indexed-0")
+	app.take(many, 1)
+
 	a.publish("jobs", "low", api.HeaderPriority, "2", api.HeaderKey, "acme")
 	a.publish("jobs", "high", api.HeaderPriority, "0", api.HeaderKey, "acme")
 	a.publish("jobs", "twice", api.HeaderID, "1")
@@ -324,13 +331,13 @@ func everything(t *testing.T, server *natsServer, a *agent, probes string) {
 	a.must("purge", "ring", "--yes")
 	app.empty()
 
-	// A message becomes due while its queue is full, for longer than JetStream surely knows the id of its copy.
+	// A message becomes due while its queue is full.
 	before := len(server.errs.String())
 	a.publish("strict", "1")
 	a.publish("strict", "2")
 	a.publish("strict", "3", api.HeaderDelay, "100ms")
-	eventually(t, "the queue is searched for a copy", patience, func() bool {
-		return strings.Contains(server.errs.String()[before:], "$JS.API.CONSUMER.MSG.NEXT.FL_Q_strict.")
+	eventually(t, "its copy is refused, and sent again", patience, func() bool {
+		return strings.Count(server.errs.String()[before:], "[HPUB fl.q.strict.") > 3
 	})
 	strict := a.app("strict")
 	strict.take(3, 1)
