@@ -22,6 +22,8 @@ const (
 	writePatience = 500 * time.Millisecond
 	// retryPause is the pause after a write that failed.
 	retryPause = time.Second
+	// identifyTries is how often a message is asked for: a server that stands still for seconds must not cost a job its id.
+	identifyTries = 3
 	// unwrittenBytes bounds the entries in memory while the history cannot be written, or not fast enough.
 	unwrittenBytes = 32 << 20
 )
@@ -210,6 +212,9 @@ func (t *Tracker) identify(def *config.Queue, entries []history.Entry) {
 		if job := &entries[i].Job; job.State.Ended() && job.EnqueuedAt.IsZero() {
 			reads.Go(func() error {
 				m, err := t.message(job.Seq)
+				for try := 1; err != nil && try < identifyTries && t.ctx.Err() == nil; try++ {
+					m, err = t.message(job.Seq)
+				}
 				if m != nil {
 					describe(def, job, m)
 				}

@@ -105,9 +105,10 @@ func (o *oracle) mayHit(r *removal, j *job) bool {
 	return r.state != api.JobPurged || o.dueFrom(j) <= r.effect().to && !o.heldDuring(j, r.effect())
 }
 
-// exact reports whether the answer tells all that the removal did. A cancel that cannot tell must say that its outcome is unknown.
+// exact reports whether the answer tells all that the removal did. Under a change of leader a count can be too low, but a cancel that
+// counts nothing must be sure.
 func (o *oracle) exact(r *removal) bool {
-	return o.calm(r.call) || r.state == api.JobCancelled && r.outcome == confirmed
+	return o.calm(r.call) || r.state == api.JobCancelled && r.outcome == confirmed && r.count == 0
 }
 
 // replacers returns the versions that can have replaced the job by t.
