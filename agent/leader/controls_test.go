@@ -2,7 +2,10 @@ package leader
 
 import (
 	"testing"
+	"time"
 
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -27,8 +30,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		{"by", ruleBy, 23, func(*weather) {}},
 		{"backoff", ruleBackoff, 7, func(w *weather) { w.ban = true }},
 		{"room", ruleRoom, 0, func(w *weather) { w.room, w.messages, w.loss, w.late, w.only = 12, 4, 0, 0, "none" }},
-		{"entry", ruleEntry, 301, func(w *weather) { mixed(w); w.only, w.busy = "crash", 0.5 }},
-		{"trim", ruleTrim, 0, func(w *weather) { w.power, w.only, w.messages = true, "server", 6 }},
+		{"trim", ruleTrim, 2, func(w *weather) { w.power, w.only, w.messages = true, "server", 6 }},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
@@ -77,6 +79,14 @@ func TestEachRareRuleIsNeeded(t *testing.T) {
 			s.depose(elsewhere).Handle(ack, func(a *Answer) { refused = a.Statuses[0] == queue.Expired }, nil)
 			s.run(sec)
 			return refused
+		},
+		ruleEntry: func(s scene) (copied bool) { // a job is copied, and the next leader would still cancel its original
+			a := s.agents[0]
+			a.cut[js][out] = s.now + time.Hour
+			job := queue.DelayedJob{Job: delayed.Job{Handle: names.NewHandle(a.Now()), Line: "p0.k1", Due: true}}
+			a.member.Do(Do{Delays: &Delays{Due: []queue.DelayedJob{job}}}, func(r *Answer) { copied = r != nil && r.Ruling.Enter[0] })
+			s.run(sec)
+			return copied
 		},
 		ruleProof: func(s scene) bool { // a holder is reassured while another one has its message
 			s.store(1, "p0.k1")

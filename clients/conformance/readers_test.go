@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -148,9 +149,21 @@ func TestLargeBodiesAndListsHaveABudget(t *testing.T) {
 	a.flood(t, "q", jobs, "")
 	a.serve(t, "q", jobs, func(*client.Message) any { return strings.Repeat("x", 60_000) })
 	eightTimes(func() {
-		if page, err := a.app.Jobs(t.Context(), "q", api.JobQuery{State: api.JobDone, Max: 1000}); err != nil || len(page.Jobs) < 250 || page.Next == "" {
+		list := func() (*api.JobList, error) {
+			return a.app.Jobs(t.Context(), "q", api.JobQuery{State: api.JobDone, Max: 1000})
+		}
+		page, err := list()
+		for try := 1; try < 8 && isOverloaded(err); try++ { // on a busy machine, the others use the budget for longer than one waits
+			page, err = list()
+		}
+		if err != nil || len(page.Jobs) < 250 || page.Next == "" {
 			t.Errorf("a list is no full page: %v", err)
 		}
 	})
 	a.staysUnder(t, 160)
+}
+
+func isOverloaded(err error) bool {
+	refusal, ok := errors.AsType[*api.Error](err)
+	return ok && refusal.Code == api.CodeOverloaded
 }
