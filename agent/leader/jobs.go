@@ -44,6 +44,8 @@ type Term struct {
 	// Commit writes the queue's decisions into the journal, and calls then when all so far are confirmed. If they end delayed jobs,
 	// it also waits briefly for their removal.
 	Commit func(then func())
+	// Prove has the next Commit write a record in any case, which only the true leader can.
+	Prove func()
 	// Progress returns that of a running job, or "".
 	Progress func(seq uint64) api.JSON
 }
@@ -57,7 +59,7 @@ func (l *leader) track() {
 		l.carryOut(then)
 		l.pump()
 	}
-	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Progress: l.progressOf})
+	l.tracker = l.m.o.Track(Term{Number: l.term, Queue: l.q, Commit: commit, Prove: l.refuse, Progress: l.progressOf})
 }
 
 // tracked returns the tracker, or a stand-in that keeps nothing.

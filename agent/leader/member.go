@@ -137,6 +137,7 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 	}
 	r.Term, r.Boot = m.term, m.o.Boot
 	now := m.w.Now()
+	led := m.name != "" // then a leader may carry it out, although a later request finds nobody
 	q := &question{until: now.Add(m.o.Patience), sent: now, slow: r.Do != nil, done: done}
 	for len(m.asked) > 0 && m.asked[0].done == nil {
 		m.asked = m.asked[1:]
@@ -151,8 +152,8 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 		q.done = nil
 		if err != nil || a.State == Gone {
 			m.unanswered(q.sent)
-			if r.Do != nil && (a != nil || errors.Is(err, ErrNobody)) {
-				done(&Answer{State: Wait}) // it has certainly had no effect
+			if r.Do != nil && !led && (a != nil || errors.Is(err, ErrNobody)) {
+				done(&Answer{State: Wait}) // it has had no effect
 			} else {
 				done(nil)
 			}

@@ -72,6 +72,9 @@ func (l *leader) purge(p *Purge, reply func(*Answer)) {
 		if complete || a.Next > p.Until {
 			a.Next = 0
 		}
+		if a.Next == 0 && a.Removed+a.Running == 0 { // a replaced leader must not answer before its successor
+			l.refuse()
+		}
 		l.commit(func() { reply(l.answer(a)) })
 		l.pump()
 	})

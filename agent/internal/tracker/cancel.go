@@ -31,6 +31,9 @@ func (s *search) cancel(p page) (r Result, err error) {
 			break
 		}
 	}
+	if r.Cancelled.Waiting+r.Cancelled.Running == 0 && err == nil { // a replaced leader must not answer before its successor
+		err = s.on(s.term.Prove)
+	}
 	return r, errors.Join(err, s.settled())
 }
 
