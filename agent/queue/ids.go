@@ -43,8 +43,8 @@ func (h registrar) Pending(seq uint64) bool {
 	return h.Waits(seq) || back && b.Final == ""
 }
 
-func (h registrar) Replace(seq uint64, line string) {
-	h.Remove(&Message{Seq: seq, Line: line, ID: "?"}, journal.Replaced) // it has one, and stays stored as long as that counts
+func (h registrar) Replace(seq uint64, line, id string) {
+	h.Remove(&Message{Seq: seq, Line: line, ID: id}, journal.Replaced)
 }
 
 // freeID tells the registry of a message that has ended without an ack.

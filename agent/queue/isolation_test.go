@@ -394,15 +394,16 @@ func BenchmarkKeysApart(b *testing.B) {
 
 func TestALateDelayIsRefused(t *testing.T) {
 	s := newStream(t, fair(1))
-	s.publish("p0.a", "p0.a")
-	for i, m := range s.next(2) {
-		own := Settlement{Seq: m.Seq, Delivery: s.q.state.Out[m.Seq].Delivery, Result: Snooze, Delay: time.Minute}
+	s.publish(repeat(4, "p0.a")...)
+	for i, m := range s.next(4) {
+		own := Settlement{Seq: m.Seq, Delivery: s.q.state.Out[m.Seq].Delivery, Result: Snooze, Delay: time.Minute, Reason: strings.Repeat("long ", 20)}
 		first, want := own, OK
-		if i == 1 {
+		if i%2 == 1 {
 			first, want = Settlement{Result: Lost, Reason: "its lease has expired", By: "b"}, Expired
 		}
+		own.Again = i >= 2
 		if s.say(m, first); s.q.Settle(s.now, &own) != want {
-			t.Errorf("a snooze after %s is not answered %s", first.Result, want)
+			t.Errorf("a snooze after %s is not answered %s; repeated by its agent: %t", first.Result, want, own.Again)
 		}
 	}
 }

@@ -175,7 +175,7 @@ func (q *Queue) late(s *Settlement) Status {
 	}
 	b, back := q.state.Back[s.Seq]
 	// An agent that gives a job back states its own reason. An app's delay or backoff has then had no effect.
-	overtaken := !s.Again && s.By == "" && (s.Result == Snooze || s.Result == Nack) && b.Why != s.Reason
+	overtaken := s.By == "" && (s.Result == Snooze || s.Result == Nack) && shorten(b.Why) != shorten(s.Reason)
 	if back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") && !overtaken {
 		return OK
 	}
@@ -217,6 +217,10 @@ func share01(seq uint64, attempt int) float64 {
 // shortReason is how much of an error the journal keeps of a job that is tried again: very many can come back at once.
 const shortReason = 60
 
+func shorten(reason string) string {
+	return strings.ToValidUTF8(reason[:min(len(reason), shortReason)], "")
+}
+
 // giveBack carries out a setback. It drops a job that has a newer version instead.
 func (q *Queue) giveBack(s *share, op journal.Op) {
 	if op.Final == "" {
@@ -224,7 +228,7 @@ func (q *Queue) giveBack(s *share, op journal.Op) {
 			q.finish(op.Seq, journal.Replaced)
 			return
 		}
-		op.Why = strings.Clone(strings.ToValidUTF8(op.Why[:min(len(op.Why), shortReason)], ""))
+		op.Why = strings.Clone(shorten(op.Why))
 	}
 	q.decide(op)
 	q.changed(s)

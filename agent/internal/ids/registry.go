@@ -24,7 +24,7 @@ type Owner interface {
 	// Pending reports whether a message of the queue waits, for its first attempt or for another one.
 	Pending(seq uint64) bool
 	// Replace finishes such a message as replaced.
-	Replace(seq uint64, line string)
+	Replace(seq uint64, line, id string)
 }
 
 // Registry is the ids of one queue. Make one with [New].

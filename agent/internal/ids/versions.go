@@ -191,7 +191,7 @@ func (r *Registry) replace(job *Job) {
 		seq = r.delayed.Get(job.Handle).Seq
 	}
 	if seq > 0 && r.owner.Pending(seq) {
-		r.owner.Replace(seq, job.Line)
+		r.owner.Replace(seq, job.Line, job.ID)
 		return
 	}
 	r.markStale(seq)

@@ -32,17 +32,18 @@ type origin struct {
 }
 
 func originOf(m *queue.Message) origin {
-	if m == nil || m.Stored.IsZero() {
+	if m == nil {
 		return origin{}
 	}
 	return origin{id: m.ID, handle: m.Delayed, stored: m.Stored}
 }
 
-// fill completes a job that lacks its origin.
+// fill completes a job that lacks its origin. Of a job that is replaced unread, only the id is known.
 func (o origin) fill(job *api.Job) {
 	if job.EnqueuedAt.IsZero() && !o.stored.IsZero() {
 		job.ID, job.Delayed, job.EnqueuedAt = o.id, o.handle, o.stored.UTC()
 	}
+	job.ID = cmp.Or(job.ID, o.id)
 }
 
 // run is the attempt that a job is in.
