@@ -20,7 +20,10 @@ const maxOutputDepth = 1000
 func (a *Agent) message(name string, r *leader.TakeResult, i int, t *broker.Tenure) *broker.Message {
 	def, _ := a.followed(name)
 	m := a.client.Taken(name, &r.Taken[i], r.No, r.Asked, t)
-	m.MaxAttempts, m.TimeLimit = def.Retry.MaxAttempts, cmp.Or(m.Timeout, def.Timeout)
+	m.MaxAttempts, m.TimeLimit = queue.AttemptLimit(def.Retry.MaxAttempts, r.Taken[i].Excused), cmp.Or(m.Timeout, def.Timeout)
+	if m.MaxAttempts > 0 { // the setting may have fallen, and an older leader forgets excuses
+		m.MaxAttempts = max(m.MaxAttempts, m.Attempt)
+	}
 	if m.BadCost != nil {
 		a.unusable(m, "cost", m.BadCost)
 	}
@@ -103,10 +106,14 @@ func (a *Agent) logReturn(m *broker.Message, how *queue.Settlement) {
 		a.throttled.Warn(sentence, append([]any{"queue", m.Queue, "seq", m.Seq, "key", m.Key, "attempt", m.Attempt}, more...)...)
 	}
 	switch {
+	case how.Result == queue.TimedOut && how.Crashed:
+		warn("a job reached its timeout while its worker was blocked: the attempt is lost", "error", how.Reason)
 	case how.Result == queue.TimedOut:
 		warn("a job reached its timeout: the attempt has failed", "error", how.Reason)
 	case how.Crashed:
 		warn("a worker's session ended while it held a job: the attempt is lost")
+	case how.Stop == queue.WorkerStop:
+		warn("a worker stopped before it had finished a job: give it more time to stop")
 	case how.WholeKey:
 		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", how.Delay.String())
 	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts && how.Delay > 0:

@@ -74,6 +74,9 @@ func (p *Picker) Sleep(key string) {
 	p.forget()
 }
 
+// Waiting returns the number of keys that have work.
+func (p *Picker) Waiting() int { return len(p.active) }
+
 // Next returns the key whose turn it is. It returns false when no key has work.
 func (p *Picker) Next() (key string, ok bool) {
 	if len(p.active) == 0 {

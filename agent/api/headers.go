@@ -43,3 +43,6 @@ const (
 	StateActive   = "active"
 	StateDraining = "draining"
 )
+
+// HeaderProcess names the process that opens a session. Sessions with the same name crash together.
+const HeaderProcess = "Fairlead-Process"

@@ -171,7 +171,7 @@ func (c *Capsule) with(change func(now time.Time)) {
 		return
 	}
 	c.pump(now)
-	c.reviewParked()
+	c.reviewParked(now)
 	c.arm(now)
 	c.tell(now)
 }
@@ -333,7 +333,7 @@ func (c *Capsule) arm(now time.Time) {
 	if c.asking != nil {
 		at(c.asked.Add(linger))
 	} else if len(c.pulls) > 0 {
-		if c.isolating() {
+		if c.isolating(now) {
 			at(now.Add(c.o.PollInterval)) // the job in the way may be another capsule's, whose end this one does not hear of
 		}
 		for _, s := range c.sources {

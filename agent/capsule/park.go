@@ -2,6 +2,7 @@ package capsule
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -16,12 +17,12 @@ func (c *Capsule) mayPark(s *source) bool {
 }
 
 // reviewParked recalls the parked take when it asks for more than the pulls now want.
-func (c *Capsule) reviewParked() {
+func (c *Capsule) reviewParked(now time.Time) {
 	s := c.asking
 	if s == nil || c.parked == 0 {
 		return
 	}
-	if now := c.offer(nil); !c.mayPark(s) || now.credit < c.parked || now.accepts > s.accepted {
+	if o := c.offer(nil, now); !c.mayPark(s) || o.credit < c.parked || o.accepts > s.accepted {
 		c.parked = 0
 		s.seat.Unpark()
 	}

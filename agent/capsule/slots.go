@@ -14,6 +14,9 @@ import (
 // also pulls a moment before its settlements are confirmed.
 const limitPatience = 500 * time.Millisecond
 
+// reservedPolls is for how many poll intervals an emptying worker stays reserved after the capsule has last looked at it.
+const reservedPolls = 4
+
 // offer is what the open pulls can take together.
 type offer struct {
 	credit  int
@@ -28,17 +31,21 @@ func (c *Capsule) inFlight() (n int) {
 	return n
 }
 
-// offer returns what may be taken now. It leaves out workers that run a job alone, and the emptying one until it is empty.
-func (c *Capsule) offer(emptying *inflight.Worker) offer {
+// offer returns what may be taken now. It leaves out workers that run a job alone or that another capsule empties, and the emptying one
+// until it is empty.
+func (c *Capsule) offer(emptying *inflight.Worker, now time.Time) offer {
 	o := offer{accepts: queue.AcceptsShared}
 	free := max(c.concurrency-c.inFlight(), 0)
 	for _, p := range c.pulls {
 		want, has := p.max-len(p.got), p.worker.Occupancy()
-		if has.Exclusive || p.worker == emptying && has.Jobs > 0 {
+		if p.worker.ClosedTo(c, now) || p.worker == emptying && has.Jobs > 0 {
 			continue
 		}
 		if !p.settled && free-o.credit < want {
 			continue // its own settlements are about to free the slots that it lacks
+		}
+		if p.settled {
+			p.worker.HasRoom(want, c.concurrency)
 		}
 		o.credit += want
 		o.accepts = min(o.accepts, has.Accepts)
@@ -49,25 +56,29 @@ func (c *Capsule) offer(emptying *inflight.Worker) offer {
 
 // chooseEmptying picks the least busy worker that pulls, while a leader asks for an empty one. The choice holds until that worker is
 // empty: switching would let none get there.
-func (c *Capsule) chooseEmptying() {
-	if !slices.ContainsFunc(c.sources, func(s *source) bool { return s.advice == queue.Drain }) {
-		c.emptying = nil
-		return
-	}
-	if c.emptying.Occupancy().Jobs > 0 {
-		return
-	}
-	c.emptying = nil
-	for _, p := range c.pulls {
-		if p.worker != nil && (c.emptying == nil || p.worker.Occupancy().Jobs < c.emptying.Occupancy().Jobs) {
-			c.emptying = p.worker
+func (c *Capsule) chooseEmptying(now time.Time) {
+	var chosen *inflight.Worker
+	switch {
+	case !slices.ContainsFunc(c.sources, func(s *source) bool { return s.advice == queue.Drain }):
+	case c.emptying.Occupancy().Jobs > 0:
+		chosen = c.emptying
+	default:
+		for _, p := range c.pulls {
+			if p.worker != nil && (chosen == nil || p.worker.Occupancy().Jobs < chosen.Occupancy().Jobs) {
+				chosen = p.worker
+			}
 		}
 	}
+	if chosen != c.emptying {
+		c.emptying.Reserve(c, now, time.Time{})
+	}
+	c.emptying = chosen
+	chosen.Reserve(c, now, now.Add(reservedPolls*c.o.PollInterval)) // its process may pull from other capsules too
 }
 
 // isolating reports whether a pull waits because its worker runs a job alone, or is about to.
-func (c *Capsule) isolating() bool {
-	return c.emptying != nil || slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.worker.Occupancy().Exclusive })
+func (c *Capsule) isolating(now time.Time) bool {
+	return c.emptying != nil || slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.worker.ClosedTo(c, now) })
 }
 
 // Advise notes a leader's advice about the isolated jobs that wait in its queue.

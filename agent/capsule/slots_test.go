@@ -21,16 +21,26 @@ func (r *rig) pullFor(w *inflight.Worker, most int) []*broker.Message {
 	return got
 }
 
-func TestASessionHoldsOneSuspect(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
+func TestSuspectsFillAQuarterOfASession(t *testing.T) {
+	play(t, 20, []string{"a", "b"}, func(r *rig) {
 		var one, two inflight.Worker
 		for _, name := range []string{"a", "b"} {
-			r.set(name, func(s *seat) { s.isolation = map[uint64]journal.Isolation{1: journal.Suspect} })
-			r.publish(name, 1, 2)
+			r.set(name, func(s *seat) { s.isolation = map[uint64]journal.Isolation{1: journal.Suspect, 2: journal.Suspect} })
+			r.publish(name, 1, 2, 3)
 		}
-		r.want("the first session", r.pullFor(&one, 10), "a1 a2 b2 ")
-		r.want("the first session again", r.pullFor(&one, 10), "")
-		r.want("the second session", r.pullFor(&two, 10), "b1 ")
+		r.want("a session with eight slots", r.pullFor(&one, 8), "a1 a2 a3 b3 ")
+		r.want("that session again", r.pullFor(&one, 4), "")
+		r.want("a session with four", r.pullFor(&two, 4), "b1 ")
+	})
+}
+
+func TestAWorkerThatAnotherCapsuleEmptiesGetsNothing(t *testing.T) {
+	play(t, 10, []string{"a"}, func(r *rig) {
+		var w inflight.Worker
+		r.publish("a", 1)
+		w.Reserve("another capsule", time.Now(), time.Now().Add(1500*time.Millisecond))
+		r.want("while it is reserved", r.pullFor(&w, 1), "")
+		r.want("afterwards", r.pullFor(&w, 1), "a1 ")
 	})
 }
 

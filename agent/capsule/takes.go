@@ -14,11 +14,11 @@ const overlapCredit = 64
 
 // askFirst asks the first queue that may have a job for an open pull.
 func (c *Capsule) askFirst(now time.Time) {
-	c.chooseEmptying()
-	offer := c.offer(nil)
+	c.chooseEmptying(now)
+	offer := c.offer(nil, now)
 	for _, s := range c.sources {
 		if s.advice == queue.Drain {
-			offer = c.offer(c.emptying) // earlier queues go first, also before a job that must run alone
+			offer = c.offer(c.emptying, now) // earlier queues go first, also before a job that must run alone
 		}
 		if offer.credit <= c.promised {
 			break

@@ -119,9 +119,9 @@ func (c *Capsule) Status() Status {
 	defer c.mu.Unlock()
 	now := time.Now()
 	s := Status{CapsuleStatus: api.CapsuleStatus{
-		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.offer(c.emptying).credit, InFlight: c.inFlight(), Delivered: c.delivered,
+		Name: c.o.Name, Concurrency: c.concurrency, Pulls: len(c.pulls), Credit: c.offer(c.emptying, now).credit, InFlight: c.inFlight(), Delivered: c.delivered,
 		Takes: c.takes, EmptyTakes: c.empty, Demand: c.there(now), Limited: c.limitedLocked(now),
-	}, Isolating: c.isolating()}
+	}, Isolating: c.isolating(now)}
 	if c.failing.suspended(now) {
 		s.SuspendedUntil = c.failing.until
 	}

@@ -22,9 +22,16 @@ type giveBack struct {
 // counts as an attempt once the answer was written.
 func (b *Book) loseLocked(e *entry, f fate, how Result, reason string) giveBack {
 	back := giveBack{m: e.m, entry: e, result: how, how: queue.Settlement{Result: e.loss(), Reason: reason}}
-	back.how.Crashed = e.written && how == SessionLost
-	if e.revoked == api.RevokedTimeout && e.written {
+	switch {
+	case !e.written:
+	case e.revoked == api.RevokedTimeout:
 		back = e.timedOut(nil)
+	case how == Drained:
+		back.how.Stop = queue.AgentStop
+	case how == SessionLost && e.session.stopping:
+		back.how.Stop, back.how.Reason = queue.WorkerStop, "the worker stopped while the job was running"
+	case how == SessionLost, how == Expired && e.blockedSince(b.now()):
+		e.crash(&back.how)
 	}
 	b.closeLocked(e, f, b.now())
 	return back
@@ -70,8 +77,8 @@ func (b *Book) gaveBack(back giveBack, st api.Status) {
 	}
 }
 
-// ReturnAll ends a drain: it tells apps to stop, and gives all messages that they still hold back to their queues. These count as
-// attempts, because their handlers have run; messages that are handed out later do not. Settlements that have begun are completed.
+// ReturnAll ends a drain: it tells apps to stop, and gives all messages that they still hold back to their queues. These are
+// excused attempts, because their handlers have run; messages that are handed out later are none. Settlements that have begun are completed.
 func (b *Book) ReturnAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -53,6 +53,7 @@ type Book struct {
 	byToken   map[string]*entry  // live, finishing and returning
 	byMessage map[address]*entry // live and finishing
 	sessions  map[string]*Session
+	processes map[string]*process // that have a name
 	memory    memory
 	idle      chan struct{}
 	leaving   bool // ReturnAll was called: what is handed out from now on is no attempt
@@ -72,6 +73,7 @@ func New(l Leaders) *Book {
 		byToken:     make(map[string]*entry),
 		byMessage:   make(map[address]*entry),
 		sessions:    make(map[string]*Session),
+		processes:   make(map[string]*process),
 		memory:      newMemory(),
 		expiryArmed: never,
 	}

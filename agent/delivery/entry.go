@@ -35,11 +35,13 @@ type entry struct {
 	written  bool // from here on, losing it counts as an attempt
 	// revoked is api.RevokedCancelled or api.RevokedTimeout once its app was told to stop. It stays live, and keeps its slot, until the app
 	// settles it, its session ends or its lease does.
-	revoked  string
-	limit    instant // when the attempt times out; 0: never
-	heard    instant // when it was handed out, or last extended
-	lease    time.Duration
-	deadline instant
+	revoked     string
+	accompanied bool    // its process had other jobs when it crashed or was blocked
+	stopped     instant // when its app was told to stop
+	limit       instant // when the attempt times out; 0: never
+	heard       instant // when it was handed out, or last extended
+	lease       time.Duration
+	deadline    instant
 
 	settler waiter   // who waits for finishing or returning
 	others  []waiter // who settled it again meanwhile

@@ -8,10 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/queue"
-	"pgregory.net/rapid"
 )
 
 // TestBookAgainstAModel plays random programs of everything that can happen to a book, in a bubble with its own clock,
@@ -41,16 +42,17 @@ func TestBookAgainstAModel(t *testing.T) {
 }
 
 type modelDelivery struct {
-	token    string
-	d        Delivery
-	m        *broker.Message
-	state    string // live, finishing, returning, settled, expired
-	writing  bool
-	written  bool
-	lease    time.Duration
-	deadline time.Time
-	session  *modelSession
-	asked    []*asked // settlements that wait for the outcome, the first is being carried out
+	token       string
+	d           Delivery
+	m           *broker.Message
+	state       string // live, finishing, returning, settled, expired
+	writing     bool
+	written     bool
+	lease       time.Duration
+	deadline    time.Time
+	session     *modelSession
+	accompanied bool
+	asked       []*asked // settlements that wait for the outcome, the first is being carried out
 }
 
 type asked struct {
@@ -59,8 +61,10 @@ type asked struct {
 }
 
 type modelSession struct {
-	s     *Session
-	ended bool
+	process  string
+	stopping bool
+	s        *Session
+	ended    bool
 }
 
 type modelReturn struct {
@@ -339,7 +343,8 @@ func (m *model) sleep(rt *rapid.T) {
 }
 
 func (m *model) session(rt *rapid.T) {
-	m.sessions = append(m.sessions, &modelSession{s: m.b.OpenSession()})
+	process := rapid.SampledFrom([]string{"", "p", "q"}).Draw(rt, "process")
+	m.sessions = append(m.sessions, &modelSession{s: m.b.OpenSessionOf(process), process: process})
 }
 
 func (m *model) end(rt *rapid.T) {
@@ -347,7 +352,18 @@ func (m *model) end(rt *rapid.T) {
 		rt.Skip()
 	}
 	s := rapid.SampledFrom(m.sessions).Draw(rt, "session")
+	if !s.ended && rapid.Bool().Draw(rt, "announced") {
+		m.b.Stopping(s.s)
+		s.stopping = true
+	}
 	m.b.End(s.s)
+	running := slices.DeleteFunc(slices.Clone(m.all), func(d *modelDelivery) bool {
+		o := d.session
+		return d.state != "live" || o == nil || s.ended || o.ended || o != s && (s.process == "" || o.process != s.process)
+	})
+	for _, d := range running {
+		d.accompanied = d.accompanied || len(running) > 1
+	}
 	s.ended = true
 	var rs []modelReturn
 	for _, d := range m.all {
@@ -375,9 +391,14 @@ func (m *model) returnAll(rt *rapid.T) {
 	m.leaving = true
 	var rs []modelReturn
 	for _, d := range m.all {
-		if d.state == "live" {
-			rs = append(rs, m.lose(d))
+		if d.state != "live" {
+			continue
 		}
+		r := m.lose(d)
+		if d.written {
+			r.how.Stop = queue.AgentStop
+		}
+		rs = append(rs, r)
 	}
 	m.back(rs)
 }
@@ -425,6 +446,10 @@ func (m *model) check(rt *rapid.T) {
 // crash loses a delivery with its session.
 func (m *model) crash(d *modelDelivery) modelReturn {
 	r := m.lose(d)
-	r.how.Crashed = d.written
+	if d.written && d.session.stopping {
+		r.how.Stop = queue.WorkerStop
+	} else if d.written {
+		r.how.Crashed, r.how.Lone = true, !d.accompanied
+	}
 	return r
 }

@@ -21,16 +21,18 @@ const sessionEnded = "the session ended"
 
 // Session is the time for which a connection of an app is held open. What it holds when it ends is given back at once.
 type Session struct {
-	ID      string          // its name, which cannot be guessed; "" for a connection's own
-	Context context.Context // ends when the session does
-	Signal  chan struct{}   // receives when there are new events to take; written by holders of the book's lock
-	Worker  inflight.Worker // the slots of its jobs, for crash isolation
+	ID      string           // its name, which cannot be guessed; "" for a connection's own
+	Context context.Context  // ends when the session does
+	Signal  chan struct{}    // receives when there are new events to take; written by holders of the book's lock
+	Worker  *inflight.Worker // the slots of its process's jobs, for crash isolation
+	process *process
 	cancel  context.CancelFunc
 
 	// Guarded by the book's lock.
-	ended  bool
-	held   map[uint64]*entry
-	events []api.Event
+	ended    bool
+	stopping bool // its worker has announced that it stops
+	held     map[uint64]*entry
+	events   []api.Event
 }
 
 // tellLocked adds an event, unless the session belongs to a connection: nobody would read it.
@@ -46,16 +48,20 @@ func (s *Session) tellLocked(e api.Event) {
 }
 
 // OpenSession begins a session, which lasts until End. What pulls that name it have brought goes back to its queue then.
-func (b *Book) OpenSession() *Session { return b.open(rand.Text()) }
+func (b *Book) OpenSession() *Session { return b.OpenSessionOf("") }
+
+// OpenSessionOf is OpenSession for a process that may have other sessions. "" is one that has none.
+func (b *Book) OpenSessionOf(process string) *Session { return b.open(rand.Text(), process) }
 
 // OpenConnection begins a session without a name, for the pulls of one connection. It lasts until End.
-func (b *Book) OpenConnection() *Session { return b.open("") }
+func (b *Book) OpenConnection() *Session { return b.open("", "") }
 
-func (b *Book) open(id string) *Session {
+func (b *Book) open(id, process string) *Session {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Session{ID: id, Context: ctx, cancel: cancel, Signal: make(chan struct{}, 1), held: make(map[uint64]*entry)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.joinLocked(s, process)
 	if b.closed {
 		s.ended = true
 		cancel()
@@ -91,7 +97,7 @@ func (b *Book) Events(s *Session) []api.Event {
 	return events
 }
 
-// End ends s: everything it holds goes back at once, in ascending order, and counts as an attempt if it was written.
+// End ends s: everything it holds goes back at once, in ascending order, and is a lost attempt if it was written.
 // Settlements that are being carried out are completed. What is in an answer that is being written at this moment goes back
 // as soon as it is known whether the app got it, within a second. End can be called twice, and does not block.
 func (b *Book) End(s *Session) {
@@ -103,6 +109,7 @@ func (b *Book) End(s *Session) {
 	s.ended = true // before the context ends: who wakes up by it cannot hand out to the session any more
 	s.cancel()
 	delete(b.sessions, s.ID)
+	b.leaveLocked(s)
 	backs := make([]giveBack, 0, len(s.held))
 	latest := b.now() + outcomeGrace
 	for _, e := range s.held { // sorted below

@@ -11,7 +11,7 @@ import (
 func (b *Book) stopLocked(e *entry, reason string) {
 	if e.revoked == "" {
 		b.tellRevokedLocked(e, reason)
-		e.revoked, e.limit = reason, 0
+		e.revoked, e.limit, e.stopped = reason, 0, b.now()
 	}
 }
 
@@ -38,6 +38,9 @@ func (e *entry) timedOut(cost *int64) giveBack {
 		reason = fmt.Sprintf("timeout: the attempt took longer than %v", e.m.TimeLimit)
 	}
 	how := queue.Settlement{Result: queue.TimedOut, Delay: queue.Backoff, Reason: reason, Cost: cost}
+	if e.blockedSince(e.stopped) {
+		e.crash(&how)
+	}
 	return giveBack{m: e.m, entry: e, result: TimedOut, how: how}
 }
 

@@ -17,7 +17,7 @@ type Isolation uint8
 // The degrees of isolation, the weakest first.
 const (
 	Shared  Isolation = iota // anything
-	Suspect                  // no other suspect
+	Suspect                  // few other suspects
 	Alone                    // nothing
 )
 
@@ -67,7 +67,9 @@ func (t Terms) Cost() int64 { return t.Surcharge + 1 }
 // Past is what a job carries from one attempt to the next. It is set by a Back.
 type Past struct {
 	Snoozes   uint32    `json:"snoozes,omitempty"`
-	Losses    uint8     `json:"losses,omitempty"` // deliveries that ended with their session or agent; it saturates
+	Losses    uint8     `json:"losses,omitempty"`  // deliveries that ended in a crash of their worker or agent; it saturates
+	Crashes   uint8     `json:"crashes,omitempty"` // the losses in which no other job ran beside it
+	Excused   uint8     `json:"excused,omitempty"` // attempts that do not count towards max_attempts
 	Isolation Isolation `json:"isolation,omitempty"`
 }
 
@@ -200,6 +202,8 @@ func appendIsolation(b []byte, op *Op) []byte {
 	case Back:
 		field(`,"snoozes":`, int64(op.Past.Snoozes))
 		field(`,"losses":`, int64(op.Past.Losses))
+		field(`,"crashes":`, int64(op.Past.Crashes))
+		field(`,"excused":`, int64(op.Past.Excused))
 		field(`,"isolation":`, int64(op.Past.Isolation))
 	case Use:
 		usage, _ := json.Marshal(op.Usage) // cannot fail: numbers

@@ -2,77 +2,107 @@ package queue
 
 import (
 	"math"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// This file decides which jobs are isolated, and isolation.go when they run. DESIGN.md has the reasons.
+// This file decides which attempts are excused and which jobs are isolated, blame.go what follows for their tenants, and isolation.go when
+// they run. DESIGN.md has the reasons.
 const (
-	// A job is a suspect after so many losses, runs alone after so many, and is held against its tenant after so many or when it dies.
+	// A job is a suspect after so many losses, and runs alone after so many.
 	suspectLosses = 2
-	aloneLosses   = 3
-	guiltyLosses  = 4
-	// protectedAttempts is the least max_attempts under which every last attempt runs alone after a crash in the queue.
+	aloneLosses   = 4
+	// A job is held against its tenant after so many losses, if one was its own crash.
+	guiltyLosses = 3
+	// After so many crashes of its own, its other losses count too. One may be bad luck.
+	provenCrashes = 2
+	// protectedAttempts is the least max_attempts under which a worker's crash or stop is excused.
 	protectedAttempts = 3
-	// crashMemory is how long a crash counts against a tenant, and keeps the queue wary.
-	crashMemory = 10 * time.Minute
-
-	// A tenant's blame is warned after one guilty job. The next one puts it into quarantine, until it has settled probation jobs in a row.
-	warned    = 1
-	probation = 8
+	mostExcuses       = 20
 )
 
-// quarantines reports whether all jobs of an account's tenant run alone.
-func (q *Queue) quarantines(a *journal.Account) bool {
-	return a.Blame > warned && q.recent(a.Crashed)
+// Stop says who cut a lost delivery off on purpose.
+type Stop uint8
+
+// The zero value is a delivery that nobody stopped.
+const (
+	WorkerStop Stop = iota + 1 // its worker had announced that it stops
+	AgentStop                  // its agent's drain ended
+)
+
+// AttemptLimit returns the attempt after whose failure a job is given up; 0 is never.
+func AttemptLimit(maxAttempts, excused int) int {
+	if maxAttempts == 0 {
+		return 0
+	}
+	return maxAttempts + excused
 }
 
-func (q *Queue) recent(crash journal.Instant) bool {
-	return crash != 0 && q.at.Sub(crash) < crashMemory
+// final returns why a job is given up after so many attempts; "" if it is not.
+func (q *Queue) final(attempt int, past journal.Past) string {
+	if most := AttemptLimit(q.def.Retry.MaxAttempts, int(past.Excused)); most > 0 && attempt >= most {
+		return MaxAttempts
+	}
+	return ""
 }
+
+func (q *Queue) protects() bool {
+	return q.def.Retry.MaxAttempts == 0 || q.def.Retry.MaxAttempts >= protectedAttempts
+}
+
+// judge notes in r what the end of its delivery says about a job, and reports whether the attempt is excused.
+func (q *Queue) judge(s *share, r *journal.Running, how *Settlement) bool {
+	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
+	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.protects(), how.Result != Unused && how.Result != Lost
+	if how.Crashed || settled {
+		s.tenant.odds.note(how.Crashed, tenantMemory)
+		q.isolation.odds.note(how.Crashed, queueMemory)
+	}
+	switch {
+	case how.Crashed && (how.Lone || isolated):
+		q.crashedAlone(s, r)
+	case how.Crashed:
+		count(&past.Losses)
+		excused = q.protects()
+		if key := q.keyOf(s, r.Line); q.recent(q.accountOf(key).Crashed) && q.standsOut(s, past) {
+			q.blame(s, key, true)
+		}
+	case isolated && settled:
+		q.survived(s, q.keyOf(s, r.Line))
+	}
+	if !excused || past.Excused >= mostExcuses {
+		return false
+	}
+	past.Excused++
+	return true
+}
+
+// crashedAlone counts a loss that no other job can have caused.
+func (q *Queue) crashedAlone(s *share, r *journal.Running) {
+	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
+	known := guilty(past)
+	count(&past.Losses)
+	if count(&past.Crashes); past.Crashes == provenCrashes {
+		past.Excused -= min(past.Excused, past.Losses-past.Crashes)
+	}
+	if isolated {
+		q.isolation.down = q.at
+	}
+	q.blame(s, q.keyOf(s, r.Line), !known && (guilty(past) || isolated && q.final(r.Attempt, *past) != ""))
+}
+
+func guilty(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= guiltyLosses }
+
+func count(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }
 
 // isolationAfter returns the isolation that a job's own past calls for, after so many attempts.
 func (q *Queue) isolationAfter(attempts int, past journal.Past) journal.Isolation {
-	last := q.final(attempts+1) != ""
-	wary := q.def.Retry.MaxAttempts >= protectedAttempts && q.recent(q.state.Ledger.Queue.Crashed)
+	exposed := past.Excused >= mostExcuses || !q.protects() && past.Losses > 0 // a neighbour's crash would count
 	switch {
-	case past.Losses >= aloneLosses, last && (past.Losses > 0 || wary):
+	case past.Losses >= aloneLosses, past.Losses >= suspectLosses && past.Crashes > 0, exposed && q.final(attempts+1, past) != "":
 		return journal.Alone
 	case past.Losses >= suspectLosses:
 		return journal.Suspect
 	}
 	return journal.Shared
-}
-
-// crashed notes that a delivery has ended with its session or agent, and counts the loss in r.
-func (q *Queue) crashed(s *share, r *journal.Running) {
-	r.Past.Losses = min(r.Past.Losses, math.MaxUint8-1) + 1
-	q.state.Ledger.Queue.Crashed, q.accounts.queueChanged = q.at, true
-	if r.Past.Isolation != journal.Alone {
-		return // any job of the session may have been the cause
-	}
-	q.endStint()
-	key := q.keyOf(s, r.Line)
-	a := q.accountOf(key)
-	guilty := r.Past.Losses == guiltyLosses || r.Past.Losses < guiltyLosses && q.final(r.Attempt) != "" // once for each job
-	if !guilty && !q.quarantines(&a) {
-		return
-	}
-	a.Blame = warned
-	if q.recent(a.Crashed) {
-		a.Blame += probation
-	}
-	a.Crashed = q.at
-	q.save(s.tenant, key, a)
-	q.refreshTenant(s.tenant)
-}
-
-// survived notes that an app has settled a job that ran alone.
-func (q *Queue) survived(s *share, key string) {
-	if a := q.accountOf(key); q.quarantines(&a) {
-		a.Blame--
-		q.save(s.tenant, key, a)
-		q.refreshTenant(s.tenant)
-	}
 }

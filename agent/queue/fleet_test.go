@@ -14,28 +14,33 @@ import (
 // fleet is workers, each with a session at an agent of its own, on a simulated clock. New leaders know only what was journalled.
 type fleet struct {
 	*stream
-	workers []*session
-	replica *journal.State
-	length  func(Taken) time.Duration
-	outcome func(Taken) Settlement // Crashed ends the whole session
-	started func(Taken)
-	naive   bool // sessions claim to be empty
-	used    map[string]time.Duration
-	acked   map[string]int
-	dead    map[string]int
+	workers  []*session
+	replica  *journal.State
+	length   func(Taken) time.Duration
+	outcome  func(Taken) Settlement // Crashed ends the whole session
+	started  func(Taken)
+	naive    bool                // sessions claim to be empty
+	restart  time.Duration       // of a worker that has crashed
+	emptying map[string]*session // by boot
+	crashes  int
+	useful   map[string]time.Duration // of the jobs that were acked
+	used     map[string]time.Duration
+	acked    map[string]int
+	dead     map[string]int
 }
 
 type session struct {
-	boot  string
-	slots int
-	jobs  []handling
-	back  time.Time // from its last crash
+	boot    string
+	slots   int
+	jobs    []handling
+	company Company
+	back    time.Time // from its last crash
 }
 
 type handling struct {
 	Taken
-	token journal.Delivery
-	ends  time.Time
+	token       journal.Delivery
+	began, ends time.Time
 }
 
 const fleetStep = 10 * time.Millisecond
@@ -43,10 +48,11 @@ const fleetStep = 10 * time.Millisecond
 func newFleet(t tb, def config.Queue, workers, slots int) *fleet {
 	f := &fleet{
 		stream: newStream(t, def), replica: journal.NewState(), used: map[string]time.Duration{}, acked: map[string]int{}, dead: map[string]int{},
+		restart: 200 * time.Millisecond, emptying: map[string]*session{}, useful: map[string]time.Duration{},
 		length: func(Taken) time.Duration { return 5 * fleetStep }, outcome: poisonCrashes, started: func(Taken) {},
 	}
 	for i := range workers {
-		f.workers = append(f.workers, &session{boot: fmt.Sprint("w", i), slots: slots})
+		f.workers = append(f.workers, &session{boot: fmt.Sprint("w", i), slots: slots, company: Company{Slots: slots}})
 	}
 	return f
 }
@@ -75,8 +81,16 @@ func (f *fleet) failover() {
 	f.list()
 }
 
-func (w *session) holds(i journal.Isolation) bool {
-	return slices.ContainsFunc(w.jobs, func(h handling) bool { return h.Isolation == i })
+// drains reports whether a worker is the one that its agent empties.
+func (f *fleet) drains(w *session) bool {
+	if f.q.Advise(f.now, w.boot) != Drain {
+		delete(f.emptying, w.boot)
+		return false
+	}
+	if f.emptying[w.boot] == nil {
+		f.emptying[w.boot] = w
+	}
+	return f.emptying[w.boot] == w
 }
 
 func (f *fleet) run(d time.Duration) {
@@ -98,28 +112,41 @@ func (f *fleet) run(d time.Duration) {
 }
 
 func (f *fleet) work(w *session) {
-	settle := func(h handling, how Settlement) {
-		how.Seq, how.Delivery = h.Seq, h.token
-		if f.q.Settle(f.now, &how) == OK && how.Result == Ack {
-			f.acked[h.Key]++
-		}
-	}
-	crashed := false
+	var crashed *Settlement
 	w.jobs = slices.DeleteFunc(w.jobs, func(h handling) bool {
-		if f.used[h.Key] += fleetStep; h.ends.After(f.now) || crashed {
+		if f.used[h.Key] += fleetStep; h.ends.After(f.now) || crashed != nil {
 			return false
 		}
 		how := f.outcome(h.Taken)
-		crashed = how.Crashed
-		settle(h, how)
+		if how.Crashed {
+			crashed = &how
+			return false
+		}
+		f.end(w, h, how)
 		return true
 	})
-	if crashed {
-		for _, h := range w.jobs {
-			settle(h, Settlement{Result: Lost, Crashed: true})
-		}
-		w.jobs, w.back = nil, f.now.Add(200*time.Millisecond)
+	if crashed != nil {
+		f.kill(w, *crashed)
 	}
+}
+
+func (f *fleet) end(w *session, h handling, how Settlement) {
+	how.Seq, how.Delivery = h.Seq, h.token
+	w.company.Leave(h.Risk())
+	if f.q.Settle(f.now, &how) == OK && how.Result == Ack {
+		f.acked[h.Key]++
+		f.useful[h.Key] += f.now.Sub(h.began)
+	}
+}
+
+// kill ends a worker with all its jobs.
+func (f *fleet) kill(w *session, how Settlement) {
+	how.Lone = how.Crashed && len(w.jobs) == 1
+	for _, h := range w.jobs {
+		f.end(w, h, how)
+	}
+	f.crashes++
+	w.jobs, w.back = nil, f.now.Add(f.restart)
 }
 
 func (f *fleet) pull(w *session) {
@@ -128,12 +155,10 @@ func (f *fleet) pull(w *session) {
 		taker := Taker{Delivery: journal.Delivery{Boot: w.boot, Take: f.take}}
 		switch {
 		case len(w.jobs) == 0 || f.naive:
-		case w.holds(journal.Alone) || f.q.Advise(f.now, w.boot) == Drain:
+		case w.company.Exclusive() || f.drains(w):
 			return
-		case w.holds(journal.Suspect):
-			taker.Accepts = AcceptsShared
 		default:
-			taker.Accepts = AcceptsSuspect
+			taker.Accepts = w.company.Accepts()
 		}
 		accepts := taker.Accepts
 		f.fill()
@@ -146,7 +171,8 @@ func (f *fleet) pull(w *session) {
 			f.t.Fatalf("a take that accepts %d got %+v", accepts, m)
 		default:
 			f.started(m)
-			w.jobs = append(w.jobs, handling{m, taker.Delivery, f.now.Add(f.length(m))})
+			w.company.add(m.Risk(), 1)
+			w.jobs = append(w.jobs, handling{m, taker.Delivery, f.now, f.now.Add(f.length(m))})
 		}
 	}
 }

@@ -16,12 +16,13 @@ const (
 	// one that hangs does not block the others for ever.
 	agentsPerLane = 4
 	laneTime      = time.Minute
-	// A stint of draining and running alone ends with a crash, or with the first job that ends after stintTime. Other jobs then have the
-	// workers restFactor times as long, within bounds.
-	stintTime  = 5 * time.Second
-	restFactor = 2
-	minRest    = time.Second
-	maxRest    = 10 * time.Minute
+	// A stint of draining and running alone ends with the first job that ends after stintTime. After a crash it ends when the worker is
+	// back, or after restartTime. Other jobs then have the workers at least restFactor times as long, within bounds.
+	stintTime   = 5 * time.Second
+	restartTime = 10 * time.Second
+	restFactor  = 2
+	minRest     = time.Second
+	maxRest     = 10 * time.Minute
 	// An agent has firstPatience to drain a session, and twice as long after each failure, up to maxDoublings times.
 	firstPatience = 15 * time.Second
 	maxDoublings  = 12
@@ -37,8 +38,11 @@ type isolation struct {
 	alone  map[uint64]journal.Instant         // jobs that run alone, and since when
 	passed int                                // starts since the last isolated one, for the starvation guard
 
+	odds    odds            // of the whole queue
+	accused journal.Instant // when the last prime suspect was chosen
+
 	stint  journal.Instant // when the current one began; 0: there is none
-	owed   time.Duration   // a rest that begins with the next shared start: until then the worker may be restarting
+	down   journal.Instant // when its worker crashed, until that is back; else 0
 	rested journal.Instant // when the rest ends
 
 	draining string            // the run of an agent that is asked to drain a session; "": none
@@ -100,7 +104,7 @@ func (q *Queue) laneTurn(degree journal.Isolation) *share {
 		if other < level && (guard == 0 || i.passed < guard) {
 			return nil
 		}
-		if degree == journal.Alone && (i.owed > 0 || !q.mayIsolate()) {
+		if degree == journal.Alone && !q.mayIsolate() {
 			return nil
 		}
 	}
@@ -109,8 +113,11 @@ func (q *Queue) laneTurn(degree journal.Isolation) *share {
 
 // mayIsolate reports whether one more worker may be taken from other jobs.
 func (q *Queue) mayIsolate() bool {
-	return q.isolation.rested <= q.at && len(q.isolation.alone) < max(q.jobs.Holders()/agentsPerLane, 1)
+	i := &q.isolation
+	return i.down == 0 && i.rested <= q.at && len(i.alone) < q.lanes()
 }
+
+func (q *Queue) lanes() int { return max(q.jobs.Holders()/agentsPerLane, 1) }
 
 // peekIsolated is peek for the lanes.
 func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolation) {
@@ -138,13 +145,12 @@ func (q *Queue) peekIsolated(accepts Accepts) (*share, *Message, journal.Isolati
 // putOff sets aside the next message of a share if it must not start as it is: it needs more isolation than it has, it is not due, or
 // its key is snoozed in a queue that may not skip tenants. That is no attempt.
 func (q *Queue) putOff(s *share, m *Message) bool {
-	if m.Delay == 0 && q.state.Ledger.Queue.Crashed == 0 && (q.keyed || len(q.state.Ledger.Tenants) == 0) {
+	if m.Delay == 0 && (len(q.state.Ledger.Tenants) == 0 || q.keyed && !s.tenant.quarantined) {
 		return false
 	}
 	a, b := q.accountOf(q.keyOf(s, m.Line)), q.state.Back[m.Seq]
 	op := journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: m.ID == ""}
 	op.At = m.expiry()
-	op.Past.Isolation = max(b.Past.Isolation, q.isolationAfter(b.Attempt, b.Past))
 	// Where tenants are not told apart, nothing else keeps a whole backlog from being set aside.
 	if q.quarantines(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < returnedAhead) {
 		op.Past.Isolation = journal.Alone
@@ -168,9 +174,7 @@ func (q *Queue) putOff(s *share, m *Message) bool {
 func (q *Queue) noteStart(seq uint64, degree journal.Isolation, boot string) {
 	i := &q.isolation
 	if degree == journal.Shared {
-		if i.passed++; i.owed > 0 {
-			i.rested, i.owed = q.at.Add(i.owed), 0
-		}
+		i.passed++
 		return
 	}
 	i.passed = 0
@@ -186,7 +190,7 @@ func (q *Queue) noteStart(seq uint64, degree journal.Isolation, boot string) {
 func (q *Queue) leftAlone(seq uint64) {
 	i := &q.isolation
 	delete(i.alone, seq)
-	if i.stint != 0 && (q.at.Sub(i.stint) >= stintTime || q.jobs.CountOf(jobs.Ready, journal.Alone) == 0) {
+	if i.stint != 0 && i.down == 0 && (q.at.Sub(i.stint) >= stintTime || q.jobs.CountOf(jobs.Ready, journal.Alone) == 0) {
 		q.endStint()
 	}
 }
@@ -197,13 +201,19 @@ func (q *Queue) beginStint() {
 	}
 }
 
+// endStint gives other jobs their time. Crashes take no more of the workers than one tenant's equal share.
 func (q *Queue) endStint() {
 	i := &q.isolation
-	i.owed = minRest
+	var took time.Duration
 	if i.stint != 0 {
-		i.owed = min(max(restFactor*q.at.Sub(i.stint), minRest), maxRest)
+		took = min(q.at.Sub(i.stint), maxRest)
 	}
-	i.stint, i.rested = 0, q.at.Add(i.owed)
+	rest := min(max(restFactor*took, minRest), maxRest)
+	if i.down != 0 { // a longer rest would outlast the quarantine
+		others := (q.sched.waiting()+1)*q.lanes()/max(q.jobs.Holders(), 1) - 1
+		rest = max(rest, min(time.Duration(others)*took, crashMemory/2))
+	}
+	i.stint, i.down, i.rested = 0, 0, q.at.Add(rest)
 }
 
 // considerDrain chooses a run of an agent to drain a session, if it has just asked for work and could not take the job whose turn it is.
@@ -246,6 +256,9 @@ func (q *Queue) reviewIsolation() {
 		} else if d.blockers > 0 && q.heldSince(boot, d.since) < d.blockers {
 			d.blockers = 0
 		}
+	}
+	if i.down != 0 && q.at.Sub(i.down) >= restartTime {
+		q.endStint()
 	}
 	_, _, waits := i.lanes[journal.Alone].Next()
 	switch d := i.drains[i.draining]; {

@@ -243,37 +243,6 @@ func retrying(levels, attempts int) config.Queue {
 	return def
 }
 
-func TestLossesEscalate(t *testing.T) {
-	f := newFleet(t, retrying(1, 5), 0, 0)
-	f.publish("p0.a")
-	story := ""
-	for range 5 {
-		m := f.next(1)[0]
-		story += fmt.Sprint(f.now.Sub(start), ":", m.Isolation, " ")
-		f.say(m, Settlement{Result: Lost, Crashed: true})
-		if f.failover(); !f.q.isReady(1) {
-			f.now = f.now.Add(time.Second)
-		}
-	}
-	if story != "0s:0 0s:0 1s:1 2s:2 3s:2 " || len(taken(&f.effects().GivenUp)) != 1 {
-		t.Errorf("times and isolations: %s", story)
-	}
-}
-
-func TestAfterACrashEveryLastAttemptRunsAlone(t *testing.T) {
-	s := newStream(t, retrying(1, 3))
-	s.publish("p0.poison", "p0.a")
-	poison := s.next(1)[0]
-	s.settle(s.next(1)[0], Nack, 0)
-	s.settle(s.next(1)[0], Nack, 0)
-	s.say(poison, Settlement{Result: Lost, Crashed: true})
-	for _, m := range s.expect(2, "") {
-		if (m.Isolation == journal.Alone) != (m.Key == "a") {
-			t.Errorf("got %+v", m)
-		}
-	}
-}
-
 // Neither side starves, and the tenant gets all slots back once its jobs are repaired.
 func TestAFloodOfCrashesLeavesOthersMostOfTheTime(t *testing.T) {
 	for _, workers := range []int{1, 4} {

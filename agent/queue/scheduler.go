@@ -69,6 +69,18 @@ func (c *scheduler) hasWork(level int) bool {
 	return ok
 }
 
+// waiting counts the shares that have work, in the highest level that has any.
+func (c *scheduler) waiting() int {
+	switch level, ok := c.levels.Next(c.hasWork); {
+	case !ok:
+		return 0
+	case c.times != nil:
+		return c.times[level].Waiting()
+	default:
+		return c.turns[level].Waiting()
+	}
+}
+
 // next returns the tenant whose turn it is in a level that has work.
 func (c *scheduler) next(now time.Duration, level int) (key string) {
 	if c.times != nil {

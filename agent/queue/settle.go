@@ -36,7 +36,9 @@ type Settlement struct {
 	Reason   string
 	WholeKey bool   // of a Snooze: no job of the tenant starts for Delay
 	Cost     *int64 // what the attempt really used; nil: as declared
-	Crashed  bool   // of Lost: its session ended or froze, so any job of that session may be the cause
+	Crashed  bool   // of Lost and TimedOut: its process ended or froze, so any job of that process may be the cause
+	Lone     bool   // with Crashed: its agent knows that the process had no other job
+	Stop     Stop   // of Lost
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was one, too large to keep.
 	Output        api.JSON
 	OutputDropped bool
@@ -108,11 +110,7 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 		q.freed(s)
 		return Cancelled
 	}
-	if how.Crashed {
-		q.crashed(s, r)
-	} else if j.Isolation == journal.Alone && how.Result != Unused && how.Result != Lost {
-		q.survived(s, key)
-	}
+	excused := q.judge(s, r, &how)
 	// Only without the holder's word does the leader's clock decide, and not about a request that has waited for a leader.
 	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
@@ -122,18 +120,22 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
 		q.freed(s)
 	} else {
-		q.giveBack(s, q.setback(r, how))
+		op := q.setback(r, how, excused)
+		if how.Crashed && q.primeSuspect(s, op.Past) {
+			op.Past.Isolation = journal.Alone
+		}
+		q.giveBack(s, op)
 	}
 	return status
 }
 
 // setback decides what becomes of a job whose delivery has ended without an ack.
-func (q *Queue) setback(r *journal.Running, how Settlement) journal.Op {
+func (q *Queue) setback(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
 	var delay time.Duration
 	switch how.Result {
 	case Nack:
-		delay, op.Final = q.delay(&how, r.Attempt), q.final(r.Attempt)
+		delay, op.Final = q.delay(&how, r.Attempt-int(r.Past.Excused)), q.final(r.Attempt, r.Past)
 	case Reject:
 		op.Final = Rejected
 	case Snooze:
@@ -143,14 +145,14 @@ func (q *Queue) setback(r *journal.Running, how Settlement) journal.Op {
 	case Unused:
 		op.Attempt--
 	default: // Lost, TimedOut, or a result of a newer version
-		op.Final, how.Delay = q.final(r.Attempt), Backoff
+		op.Final, how.Delay = q.final(r.Attempt, r.Past), Backoff
 		if how.Result == TimedOut {
 			op.Why = cmp.Or(op.Why, "timeout: the attempt took longer than "+r.Terms.Timeout.String())
 		}
 		// With a single active consumer, a backoff would stall the standby that takes over from a crashing app.
 		suspect := how.Crashed && r.Past.Losses >= suspectLosses && !q.def.SingleActiveConsumer
-		if how.Result == TimedOut || suspect {
-			delay = q.delay(&how, r.Attempt)
+		if !excused && (how.Result == TimedOut || suspect) {
+			delay = q.delay(&how, r.Attempt-int(r.Past.Excused))
 		}
 	}
 	if delay > 0 {
@@ -187,14 +189,6 @@ const (
 	MaxAttempts = "max_attempts"
 	Rejected    = "rejected"
 )
-
-// final returns why a message is given up after so many attempts; "" if it is not.
-func (q *Queue) final(attempt int) string {
-	if most := q.def.Retry.MaxAttempts; most > 0 && attempt >= most {
-		return MaxAttempts
-	}
-	return ""
-}
 
 // delay is how long a message waits after a failure. Jitter only adds, and comes of the message and its attempt.
 func (q *Queue) delay(s *Settlement, attempt int) time.Duration {

@@ -17,6 +17,8 @@ type Taken struct {
 	Key         string
 	Attempt     int
 	MaxAttempts int // 0: no limit
+	Excused     int // of its attempts so far
+	Losses      int
 	Snoozes     int
 	TimeLimit   time.Duration     // of this attempt; 0: none
 	Isolation   journal.Isolation // an isolated job is the only one of its take
@@ -42,6 +44,9 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 // [Queue.HasWorkFor]. The take must end after an isolated job.
 func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	q.advance(now)
+	if q.isolation.down != 0 && t.Accepts == AcceptsAlone {
+		q.endStint()
+	}
 	if q.paused || !q.room() {
 		return Taken{}, false
 	}
@@ -88,7 +93,8 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	b, cost := q.state.Back[m.Seq], m.DeclaredCost()
 	got := Taken{
-		Message: m, Level: s.level, Key: q.keyOf(s, m.Line), Attempt: b.Attempt + 1, MaxAttempts: q.def.Retry.MaxAttempts,
+		Message: m, Level: s.level, Key: q.keyOf(s, m.Line), Attempt: b.Attempt + 1, Losses: int(b.Past.Losses),
+		MaxAttempts: AttemptLimit(q.def.Retry.MaxAttempts, int(b.Past.Excused)), Excused: int(b.Past.Excused),
 		Snoozes: int(b.Past.Snoozes), TimeLimit: cmp.Or(m.Timeout, q.def.Timeout), Isolation: b.Past.Isolation,
 	}
 	age := max(q.at.Sub(journal.InstantOf(m.Stored)), 0)

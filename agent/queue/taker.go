@@ -8,7 +8,7 @@ type Accepts uint8
 // The zero value also stands for apps without a session and for older agents, which cannot isolate anything.
 const (
 	AcceptsAlone   Accepts = iota // a pulling session holds nothing, of any queue
-	AcceptsSuspect                // a pulling session holds no suspect
+	AcceptsSuspect                // a pulling session has room for another suspect
 	AcceptsShared                 // neither
 )
 

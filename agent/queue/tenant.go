@@ -20,6 +20,8 @@ type tenant struct {
 	quarantined bool            // its jobs run alone, one at a time in each level
 	capped      bool            // it has as many jobs in flight as it may; see recap
 
+	odds odds
+
 	marked    bool // see census
 	standings [rankings]standing
 }

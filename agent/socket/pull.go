@@ -68,7 +68,7 @@ func (x *exchange) readTake() (*take, error) {
 		}
 	}
 	if t.session != nil {
-		t.request.Worker = &t.session.Worker
+		t.request.Worker = t.session.Worker
 	}
 	x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(all[i].Concurrency)}
 	return t, nil

@@ -6,11 +6,32 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/delivery"
 )
+
+// maxProcess bounds the name of a process, in bytes.
+const maxProcess = 128
+
+// report returns the handler of a call by which a worker says something about its session.
+func report(note func(*delivery.Book, *delivery.Session)) func(*exchange) (any, error) {
+	return func(x *exchange) (any, error) {
+		s, ok := x.Book.Session(x.names[0])
+		if !ok {
+			return nil, unknownSession()
+		}
+		note(x.Book, s)
+		x.noContent()
+		return nil, nil
+	}
+}
 
 // session keeps a response open. Its end, whatever ends it, is the end of the session.
 func (x *exchange) session() (any, error) {
-	s := x.Book.OpenSession()
+	process := x.r.Header.Get(api.HeaderProcess)
+	if len(process) > maxProcess {
+		return nil, refuse(api.CodeInvalidHeader, "%s has %d bytes: name the process in at most %d", api.HeaderProcess, len(process), maxProcess)
+	}
+	s := x.Book.OpenSessionOf(process)
 	defer x.Book.End(s)
 	x.head(http.StatusOK, api.TypeNDJSON, -1)
 	ping := time.NewTicker(x.limits.pingInterval)

@@ -24,6 +24,8 @@ type settleExtra struct {
 	WholeKey bool         `json:"key,omitempty"`
 	Cost     *int64       `json:"cost,omitempty"`
 	Crashed  bool         `json:"crashed,omitempty"`
+	Lone     bool         `json:"lone,omitempty"`
+	Stop     queue.Stop   `json:"stop,omitempty"`
 	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
 	Output        []byte `json:"output,omitempty"`
 	OutputDropped bool   `json:"dropped,omitempty"`
@@ -32,6 +34,8 @@ type settleExtra struct {
 type takenExtra struct {
 	Row       uint              `json:"row"`
 	Snoozes   int               `json:"snoozes,omitempty"`
+	Excused   int               `json:"excused,omitempty"`
+	Losses    int               `json:"losses,omitempty"`
 	Isolation journal.Isolation `json:"isolation,omitempty"`
 }
 
@@ -51,11 +55,12 @@ func requestJSON(r *leader.Request) []byte {
 	}
 	for i := range r.Settle {
 		s := &r.Settle[i]
-		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, Cost: s.Cost, Crashed: s.Crashed, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
+		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
+		e.Crashed, e.Lone, e.Stop = s.Crashed, s.Lone, s.Stop
 		if rowResult(s.Result) != s.Result {
 			e.Result = s.Result
 		}
-		if e.Result != "" || s.Cost != nil || s.Crashed || s.Output != "" || s.OutputDropped {
+		if e.Result != "" || s.Cost != nil || s.Crashed || s.Stop != 0 || s.Output != "" || s.OutputDropped {
 			x.Settle = append(x.Settle, e)
 		}
 	}
@@ -70,8 +75,8 @@ func requestJSON(r *leader.Request) []byte {
 func answerJSON(a *leader.Answer) []byte {
 	var x extras
 	for i := range a.Taken {
-		if t := &a.Taken[i]; t.Snoozes > 0 || t.Isolation != journal.Shared {
-			x.Taken = append(x.Taken, takenExtra{Row: uint(i), Snoozes: t.Snoozes, Isolation: t.Isolation})
+		if t := &a.Taken[i]; t.Snoozes > 0 || t.Excused > 0 || t.Isolation != journal.Shared {
+			x.Taken = append(x.Taken, takenExtra{Row: uint(i), Snoozes: t.Snoozes, Excused: t.Excused, Losses: t.Losses, Isolation: t.Isolation})
 		}
 	}
 	text, _ := json.Marshal(struct { // cannot fail: numbers, strings and times
@@ -108,7 +113,7 @@ func (x *extras) completeRequest(r *leader.Request) error {
 			return errPacket
 		}
 		s := &r.Settle[e.Row]
-		s.WholeKey, s.Cost, s.Crashed = e.WholeKey, e.Cost, e.Crashed
+		s.WholeKey, s.Cost, s.Crashed, s.Lone, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Lone, e.Stop
 		s.Output, s.OutputDropped = api.JSON(e.Output), e.OutputDropped
 		if e.Result != "" {
 			s.Result = e.Result
@@ -123,7 +128,7 @@ func (x *extras) completeAnswer(a *leader.Answer) error {
 			return errPacket
 		}
 		t := &a.Taken[e.Row]
-		t.Snoozes, t.Isolation = e.Snoozes, e.Isolation
+		t.Snoozes, t.Excused, t.Losses, t.Isolation = e.Snoozes, e.Excused, e.Losses, e.Isolation
 	}
 	return nil
 }

@@ -9,26 +9,26 @@ import (
 
 // Job is one delivery that occupies a slot at this agent.
 type Job struct {
-	take      uint64 // by which the leader knows that this agent has it; after an adoption it differs from the token's
-	token     journal.Delivery
-	isolation journal.Isolation
-	settling  bool // its settlement is on the way, and the answer will say what became of it
-	local     bool // only this agent keeps its slot: an older leader frees that of a cancelled job at once
-	revoked   atomic.Bool
-	load      *Load   // nil until it is assigned
-	worker    *Worker // nil without a session
+	take     uint64 // by which the leader knows that this agent has it; after an adoption it differs from the token's
+	token    journal.Delivery
+	risk     queue.Risk
+	settling bool // its settlement is on the way, and the answer will say what became of it
+	local    bool // only this agent keeps its slot: an older leader frees that of a cancelled job at once
+	revoked  atomic.Bool
+	load     *Load   // nil until it is assigned
+	worker   *Worker // nil without a session
 }
 
 // Revoked reports whether the leader has revoked the job. It is false for nil.
 func (j *Job) Revoked() bool { return j != nil && j.revoked.Load() }
 
 // Isolation says which jobs may run in the same session.
-func (j *Job) Isolation() journal.Isolation { return j.isolation }
+func (j *Job) Isolation() journal.Isolation { return j.risk.Isolation }
 
 // Assign counts the job in a load and gives it to a worker, which may be nil. It returns false, and changes nothing, if the worker must
 // not run the job now.
 func (j *Job) Assign(load *Load, w *Worker) bool {
-	if !w.admit(j.isolation) {
+	if !w.admit(j.risk) {
 		return false
 	}
 	j.load, j.worker = load, w
@@ -44,7 +44,7 @@ func (t *Table) Add(token journal.Delivery, taken []queue.Taken) []Job {
 	jobs := make([]Job, len(taken))
 	for i := range taken {
 		j := &jobs[i]
-		j.take, j.token, j.isolation = token.Take, token, taken[i].Isolation
+		j.take, j.token, j.risk = token.Take, token, taken[i].Risk()
 		t.put(taken[i].Seq, j)
 	}
 	return jobs
@@ -135,7 +135,7 @@ func (t *Table) remove(seq uint64) {
 	}
 	delete(t.jobs, seq)
 	if j.load != nil {
-		j.worker.release(j.isolation)
+		j.worker.release(j.risk)
 		j.load.jobs.Add(-1)
 	}
 }

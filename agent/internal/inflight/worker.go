@@ -3,8 +3,8 @@ package inflight
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
-	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -14,12 +14,13 @@ type Load struct{ jobs atomic.Int64 }
 // Jobs returns the count.
 func (l *Load) Jobs() int { return int(l.jobs.Load()) }
 
-// Worker is the load of one session: the jobs that a crash of one process would take down together. The zero value is idle. A nil Worker
-// stands for an app without a session, which cannot be isolated and accepts everything.
+// Worker is the load of one process, over all its sessions: the jobs that a crash would take down together. The zero value is idle. A nil
+// Worker stands for an app without a session, which cannot be isolated and accepts everything.
 type Worker struct {
-	mu       sync.Mutex
-	jobs     int
-	isolated journal.Isolation // of its one isolated job; Shared without one
+	mu      sync.Mutex
+	company queue.Company
+	holder  any // see Reserve
+	until   time.Time
 }
 
 // Occupancy describes a worker at one moment.
@@ -36,44 +37,57 @@ func (w *Worker) Occupancy() Occupancy {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.occupancyLocked()
+	return Occupancy{Jobs: w.company.Jobs, Accepts: w.company.Accepts(), Exclusive: w.company.Exclusive()}
 }
 
-func (w *Worker) occupancyLocked() Occupancy {
-	o := Occupancy{Jobs: w.jobs, Accepts: queue.AcceptsShared, Exclusive: w.isolated == journal.Alone}
-	if w.jobs == 0 {
-		o.Accepts = queue.AcceptsAlone
-	} else if w.isolated == journal.Shared {
-		o.Accepts = queue.AcceptsSuspect
-	}
-	return o
-}
-
-// admit checks and counts in one step, because the members of several queues may offer jobs at the same time.
-func (w *Worker) admit(i journal.Isolation) bool {
-	if w == nil {
-		return true
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if o := w.occupancyLocked(); o.Exclusive || !o.Accepts.Allows(i) {
-		return false
-	}
-	w.jobs++
-	if i != journal.Shared {
-		w.isolated = i
-	}
-	return true
-}
-
-func (w *Worker) release(i journal.Isolation) {
+// HasRoom notes that the worker asks for n jobs beside those that it holds, and may hold most.
+func (w *Worker) HasRoom(n, most int) {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.jobs--
-	if i != journal.Shared {
-		w.isolated = journal.Shared
+	w.company.Slots = max(w.company.Slots, min(w.company.Jobs+n, most))
+}
+
+// Reserve keeps others than holder from giving the worker jobs until a time, so that it becomes empty. It does nothing while another
+// holder's reservation lasts. The zero time ends the holder's own.
+func (w *Worker) Reserve(holder any, now, until time.Time) {
+	if w == nil {
+		return
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.holder == holder || !now.Before(w.until) {
+		w.holder, w.until = holder, until
+	}
+}
+
+// ClosedTo reports whether the worker runs a job alone, or somebody else has reserved it.
+func (w *Worker) ClosedTo(asker any, now time.Time) bool {
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.company.Exclusive() || w.holder != asker && now.Before(w.until)
+}
+
+// admit checks and counts in one step, because the members of several queues may offer jobs at the same time.
+func (w *Worker) admit(r queue.Risk) bool {
+	if w == nil {
+		return true
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.company.Join(r)
+}
+
+func (w *Worker) release(r queue.Risk) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.company.Leave(r)
 }

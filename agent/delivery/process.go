@@ -1,0 +1,91 @@
+package delivery
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/inflight"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// blockedFor is how long a worker's report that it is blocked holds. Workers repeat it four times a second.
+const blockedFor = time.Second
+
+// process is the sessions whose jobs one crash takes down together. It is guarded by the book's lock.
+type process struct {
+	name     string // "": it has one session
+	worker   inflight.Worker
+	sessions map[*Session]bool
+	blocked  instant // until when its handlers are known to be unable to run
+}
+
+func (b *Book) joinLocked(s *Session, name string) {
+	p := b.processes[name]
+	if p == nil {
+		p = &process{name: name, sessions: map[*Session]bool{}}
+		if name != "" {
+			b.processes[name] = p
+		}
+	}
+	p.sessions[s] = true
+	s.process, s.Worker = p, &p.worker
+}
+
+// leaveLocked takes a session that ends out of its process. The sessions of a dead process end one by one, and the last one's job was
+// not alone.
+func (b *Book) leaveLocked(s *Session) {
+	p := s.process
+	b.noteCompanyLocked(p)
+	if delete(p.sessions, s); len(p.sessions) == 0 {
+		delete(b.processes, p.name)
+	}
+}
+
+// noteCompanyLocked marks the jobs that a process runs, if they are several. An adopted delivery has no session, and may be any process's.
+func (b *Book) noteCompanyLocked(p *process) {
+	var running []*entry
+	for s := range p.sessions { // in any order
+		for _, e := range s.held {
+			if e.state == live {
+				running = append(running, e)
+			}
+		}
+	}
+	if len(running) > 1 || len(running) == 1 && b.hasAdoptedLocked() {
+		for _, e := range running {
+			e.accompanied = true
+		}
+	}
+}
+
+func (b *Book) hasAdoptedLocked() bool {
+	for _, e := range b.byToken {
+		if e.state == live && e.owner == (nobody{}) {
+			return true
+		}
+	}
+	return false
+}
+
+// Stopping notes that a session's worker is about to stop on purpose: if the session ends with jobs, that is no crash.
+func (b *Book) Stopping(s *Session) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s.stopping = true
+}
+
+// Blocked notes that no handler of a session's process can run now. A job whose time limit or lease ends meanwhile is lost as in a
+// crash, because any other job may be the cause.
+func (b *Book) Blocked(s *Session) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s.process.blocked = b.now() + blockedFor
+	b.noteCompanyLocked(s.process)
+}
+
+// blockedSince reports whether the process of a delivery was blocked at a time, or later.
+func (e *entry) blockedSince(at instant) bool {
+	return e.session != nil && e.session.process.blocked > at
+}
+
+// crash marks a settlement as the result of a crash.
+func (e *entry) crash(how *queue.Settlement) { how.Crashed, how.Lone = true, !e.accompanied }

@@ -1,0 +1,94 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const (
+	// oneCrash is how far apart the losses of one crash arrive, at most.
+	oneCrash = 100 * time.Millisecond
+	// crashMemory is how long a crash counts against a tenant.
+	crashMemory = 10 * time.Minute
+
+	// A tenant's blame is warned after one guilty job. The next one, or a suspect while the tenant stands out, puts it into quarantine,
+	// until it has settled probation jobs in a row.
+	warned    = 1
+	probation = 8
+)
+
+// quarantines reports whether all jobs of an account's tenant run alone.
+func (q *Queue) quarantines(a *journal.Account) bool {
+	return a.Blame > warned && q.recent(a.Crashed)
+}
+
+func (q *Queue) recent(crash journal.Instant) bool {
+	return crash != 0 && q.at.Sub(crash) < crashMemory
+}
+
+// blame holds a crash against a tenant: once for each guilty job, and each time during a quarantine.
+func (q *Queue) blame(s *share, key string, newlyGuilty bool) {
+	a := q.accountOf(key)
+	known := q.quarantines(&a)
+	if !newlyGuilty && !known {
+		return
+	}
+	a.Blame = warned
+	if q.recent(a.Crashed) {
+		a.Blame += probation
+	}
+	a.Crashed = q.at
+	q.save(s.tenant, key, a)
+	q.refreshTenant(s.tenant)
+	if !known {
+		q.pardon()
+	}
+}
+
+// pardon lifts the suspicion from the waiting jobs of blameless tenants: a guilty job explains their losses.
+func (q *Queue) pardon() {
+	var pardoned []uint64
+	looked := 0
+	for j := range q.jobs.Ascend(jobs.Ready, 0) {
+		if looked++; looked > turnSteps {
+			break
+		}
+		past := q.state.Back[j.Seq].Past
+		if past.Losses >= suspectLosses && past.Crashes == 0 && !q.recent(q.accountOf(q.keyOf(shareOfJob(j), j.Subject)).Crashed) {
+			pardoned = append(pardoned, j.Seq)
+		}
+	}
+	for _, seq := range pardoned {
+		b, s := q.state.Back[seq], shareOfJob(q.jobs.Get(seq))
+		b.Past.Losses = suspectLosses - 1
+		b.Past.Isolation = q.isolationAfter(b.Attempt, b.Past)
+		q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: b.Plain})
+		q.refresh(s)
+	}
+}
+
+// survived notes that an app has settled a job that ran alone.
+func (q *Queue) survived(s *share, key string) {
+	if a := q.accountOf(key); q.quarantines(&a) {
+		a.Blame--
+		q.save(s.tenant, key, a)
+		q.refreshTenant(s.tenant)
+	}
+}
+
+// standsOut reports whether a job is a suspect, and its tenant loses unusually many deliveries.
+func (q *Queue) standsOut(s *share, past *journal.Past) bool {
+	return past.Losses >= suspectLosses && s.tenant.odds.exceed(q.isolation.odds)
+}
+
+// primeSuspect reports whether a job that was just lost should run alone before its past calls for that. One job of a crash may.
+func (q *Queue) primeSuspect(s *share, past journal.Past) bool {
+	i := &q.isolation
+	if q.at.Sub(i.accused) < oneCrash || !q.standsOut(s, &past) {
+		return false
+	}
+	i.accused = q.at
+	return true
+}
