@@ -44,6 +44,12 @@ def _setting(key: str) -> str:
     return str(ast.literal_eval(found[1]))
 
 
+def _extras() -> dict[str, list[str]]:
+    """Return the optional dependencies, each a list on one line."""
+    section = (ROOT / "pyproject.toml").read_text("utf-8").partition("[project.optional-dependencies]\n")[2].partition("\n\n")[0]
+    return {name: ast.literal_eval(listed) for name, listed in re.findall(r"^(\w+) = (.*)$", section, re.MULTILINE)}
+
+
 def _stem() -> str:
     return f"{PACKAGE}-{_setting('version')}"
 
@@ -64,6 +70,8 @@ def _license(folder: str) -> dict[str, bytes]:
 def _metadata() -> bytes:
     keys = {"Name": "name", "Version": "version", "Summary": "description", "License": "license", "Requires-Python": "requires-python"}
     lines = ["Metadata-Version: 2.2", *(f"{field}: {_setting(key)}" for field, key in keys.items()), "Description-Content-Type: text/markdown"]
+    for extra, requirements in _extras().items():
+        lines += [f"Provides-Extra: {extra}", *(f'Requires-Dist: {requirement}; extra == "{extra}"' for requirement in requirements)]
     return "\n".join([*lines, "", ""]).encode() + (ROOT / _setting("readme")).read_bytes()
 
 

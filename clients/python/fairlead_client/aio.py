@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any, Callable, TypeVar
 from .batch import publish_batch
 from .connection import PATIENCE, refusal, shared, socket_path
 from .errors import Duration, FairleadError
-from .lookup import Job, Waiting, cancel, job
+from .lookup import Job, Waiting, cancel, job, purge
 from .publishing import publish
+from .topics import broadcast
 from .values import Name
 from .waits import waits_of
 
@@ -38,6 +39,8 @@ publish_async = _awaitable(publish)
 publish_batch_async = _awaitable(publish_batch)
 job_async = _awaitable(job)
 cancel_async = _awaitable(cancel)
+purge_async = _awaitable(purge)
+broadcast_async = _awaitable(broadcast)
 
 
 async def wait_async(

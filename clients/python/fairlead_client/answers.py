@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from base64 import b64decode
 from decimal import Decimal
 from typing import Any
 
@@ -18,6 +19,13 @@ def parse(body: bytes) -> Any:
         return json.loads(body, parse_int=_integer)
     except RecursionError:
         return json.loads(_shallow(body), parse_int=_integer)
+
+
+def content(answer: dict[str, Any]) -> bytes | None:
+    """Return the payload in an answer, or None if it has none."""
+    if "data_base64" in answer:
+        return b64decode(answer["data_base64"])
+    return str(answer["data"]).encode() if "data" in answer else None
 
 
 def _integer(digits: str) -> int:

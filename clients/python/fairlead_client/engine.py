@@ -24,7 +24,7 @@ from urllib.parse import quote
 from .connection import Connection
 from .errors import FairleadError, spelled
 from .held import Handlers, Held, Settings
-from .messages import FRAMES, frames, moment
+from .messages import frames, moment
 from .settling import Settlement, Settler
 from .watchdog import LIMIT_SLACK, Watchdog
 
@@ -162,7 +162,7 @@ class Engine:
             lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
             path = f"/v1/capsules/{quote(self._capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait=30s&session={session}{lease}"
             try:
-                body = self._pulls.call("POST", path, headers={"Accept": FRAMES})
+                body = self._pulls.call("POST", path, headers=self._settings.pull_headers())
             except FairleadError as refused:
                 if self._stop.is_set():
                     return

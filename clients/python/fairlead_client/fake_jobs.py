@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -55,10 +56,10 @@ class History:
         return self._records.setdefault(message.seq, Record(message))
 
     def find(self, queue: str, query: Mapping[str, Any]) -> list[Record]:
-        """Return the jobs with the query's seq, id, key and state: newest first if it has an id."""
+        """Return the jobs with the query's seq, id, key, kind and state: newest first if it has an id."""
         if query.get("state", "done") not in STATES:
             raise FairleadError("bad_request", f"state {query['state']!r}: use one of {', '.join(sorted(STATES))}", status=400)
-        wanted = {"queue": queue, **{name: str(query[name]) for name in ("seq", "id", "key") if name in query}}
+        wanted = {"queue": queue, **{name: str(query[name]) for name in ("seq", "id", "key", "kind") if name in query}}
         found = [
             record
             for record in self._records.values()
@@ -69,15 +70,17 @@ class History:
     def holder(self, queue: str, key: str, id: str) -> Record | None:
         """Return the job of which a new one with this id would be a duplicate."""
         found = self.find(queue, {"id": id, "key": key}) if id else []
-        return found[0] if found and found[0].state != "cancelled" else None
+        return found[0] if found and found[0].state not in ("cancelled", "purged") else None
 
-    def view(self, record: Record) -> dict[str, Any]:
+    def view(self, record: Record, *, payload: bool = False) -> dict[str, Any]:
         """Return a job as an agent writes it."""
         message = record.message
-        job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "priority")}
+        job = {name: getattr(message, name) for name in ("queue", "seq", "id", "key", "kind", "priority")}
         job.update(state=record.state, attempt=len(record.attempts), attempts=record.attempts, enqueued_at=message.enqueued_at.isoformat())
         job.update(progress=record.progress, output=record.output, output_dropped=record.output_dropped)
         if record.state == "waiting":
             others = self.find(message.queue, {"key": message.key, "state": "waiting"})
             job["ahead"] = sum(other.message.priority == message.priority and other.message.seq < message.seq for other in others)
+        if payload and record.state in ("waiting", "running", "dead"):
+            job.update(data_base64=b64encode(message.data).decode(), content_type=message.content_type, headers=message.headers)
         return job

@@ -20,7 +20,7 @@ from .messages import FRAMES
 if TYPE_CHECKING:
     from .testing import FakeAgent
 
-_FIELDS = ("key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token", "cost", "snoozes", "max_attempts")
+_FIELDS = ("key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token", "cost", "snoozes", "max_attempts", "kind")
 
 
 def written(time: datetime) -> str:
@@ -64,12 +64,29 @@ class Exchange(BaseHTTPRequestHandler):
     def log_message(self, format: str, *_: object) -> None:
         pass
 
-    def session(self) -> None:
-        agent = self.server.agent
+    def begin_stream(self) -> None:
         self.send_response(200)
         self.send_header("Transfer-Encoding", "chunked")
         self.end_headers()
         self.close_connection = True
+
+    def subscription(self, topic: str) -> None:
+        agent = self.server.agent
+        self.begin_stream()
+        try:
+            with agent.changed:
+                agent.subscribers[self] = topic
+                self.event({"subscribed": topic})
+                agent.changed.notify_all()
+            self.connection.recv(1)
+        finally:
+            with agent.changed:
+                del agent.subscribers[self]
+                agent.changed.notify_all()
+
+    def session(self) -> None:
+        agent = self.server.agent
+        self.begin_stream()
         try:
             with agent.changed:
                 agent.sessions.add(self)
@@ -80,7 +97,7 @@ class Exchange(BaseHTTPRequestHandler):
                 agent.sessions.discard(self)
                 agent.changed.notify_all()
 
-    def event(self, event: dict[str, str]) -> None:
+    def event(self, event: dict[str, Any]) -> None:
         line = json.dumps(event).encode() + b"\n"
         self.wfile.write(b"%x\r\n%s\r\n" % (len(line), line))
 
@@ -97,8 +114,15 @@ class Exchange(BaseHTTPRequestHandler):
         query = dict(parse_qsl(url.query, keep_blank_values=True))
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         _, _, kind, name, call, detail, *_ = [unquote(part) for part in url.path.split("/")] + 3 * [""]
-        if kind == "session":
+        if kind == "session" and call == "stop":
+            self.answer(204, b"")
+        elif kind == "session":
             self.session()
+        elif kind == "topics" and self.command == "GET":
+            self.subscription(name)
+        elif kind == "topics":
+            agent.broadcast(name, body, self.headers.get("Content-Type", ""))
+            self.answer(204, b"")
         elif kind == "settle":
             results = [{"token": s["token"], "status": agent.settle(s)} for s in json.loads(body)]
             self.answer(200, json.dumps({"results": results}).encode())
@@ -112,6 +136,10 @@ class Exchange(BaseHTTPRequestHandler):
         elif detail == "wait":  # the client then gives each wait a connection
             self.close_connection = True
             raise FairleadError("not_found", "this agent has no such call", status=404)
+        elif not call:
+            self.answer(200, json.dumps(agent.describe(name)).encode())
+        elif detail == "purge":
+            self.answer(200, json.dumps(agent.purge(name)).encode())
         elif detail == "cancel":
             self.answer(200, json.dumps(agent.cancel(name, json.loads(body))).encode())
         elif not detail:

@@ -6,7 +6,7 @@ import math
 import time
 from typing import Any, NamedTuple, Protocol
 
-from .messages import moment
+from .messages import FRAMES, moment
 from .settling import Settlement
 
 Delivery = tuple[dict[str, Any], bytes]
@@ -22,6 +22,10 @@ class Settings(NamedTuple):
     abandon_after: float
     hang_up: float
     flush: float
+    declare_slots: bool = False  #: tell the agent the concurrency, which a capsule without one of its own then follows
+
+    def pull_headers(self) -> dict[str, str]:
+        return {"Accept": FRAMES, "Fairlead-Slots": str(self.concurrency)} if self.declare_slots else {"Accept": FRAMES}
 
 
 class Handlers(Protocol):

@@ -12,7 +12,7 @@ from datetime import datetime
 from typing import Any
 from urllib.parse import urlencode
 
-from .answers import parse
+from .answers import content, parse
 from .connection import queue_path, shared
 from .errors import Duration, FairleadError, seconds, spelled
 from .messages import moment
@@ -39,7 +39,7 @@ class Attempt:
 
 @dataclass(frozen=True)
 class Job:
-    """A job's state and history, without its payload."""
+    """A job's state and history."""
 
     queue: str
     state: str  #: delayed, waiting, running, retrying, or one that ends the job
@@ -60,6 +60,10 @@ class Job:
     output: Any = None
     output_dropped: bool = False
     snooze_reason: str = ""  #: why it was snoozed, until it starts again
+    kind: str = ""
+    data: bytes | None = None  #: the payload, if it was asked for and the job is unfinished or dead
+    content_type: str = ""  #: comes with the payload
+    headers: dict[str, str] = field(default_factory=dict)  #: come with the payload
 
     @property
     def ended(self) -> bool:
@@ -67,18 +71,30 @@ class Job:
         return self.state in ENDED
 
 
-def job(queue: str, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, socket: str | None = None) -> Job:
+def job(
+    queue: str, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, payload: bool = False, socket: str | None = None
+) -> Job:
     """Return the job with this ``seq``, or the newest with this ``id``: the tenant ``key``'s, or without a key any tenant's.
 
+    ``payload=True`` also fetches the ``data``, ``content_type`` and ``headers`` of a job that is unfinished or dead.
     Raises :class:`FairleadError` with the code ``unknown_job`` if there is none, or it has ended and is not in the queue's history.
     """
     reference = _reference(seq, id, key)
-    return _one(shared(socket).call("GET", _path(queue, reference)), reference)
+    return _one(shared(socket).call("GET", _path(queue, {**reference, **_given(payload="true" if payload else None)})), reference)
 
 
-def jobs(queue: str, *, state: str | None = None, key: Name | None = None, id: Name | None = None, socket: str | None = None) -> Iterator[Job]:
-    """Yield a queue's jobs, fetching pages as needed."""
-    query = _given(state=state, key=key, id=id)
+def jobs(
+    queue: str,
+    *,
+    state: str | None = None,
+    key: Name | None = None,
+    id: Name | None = None,
+    kind: str | None = None,
+    payload: bool = False,
+    socket: str | None = None,
+) -> Iterator[Job]:
+    """Yield a queue's jobs, fetching pages as needed. ``payload=True`` needs an ``id``."""
+    query = _given(state=state, key=key, id=id, kind=kind, payload="true" if payload else None)
     while True:
         page = parse(shared(socket).call("GET", _path(queue, query)))
         yield from map(_job, page["jobs"])
@@ -119,6 +135,11 @@ def cancel(queue: str, seq: int | None = None, *, id: Name | None = None, key: N
     body = json.dumps(_reference(seq, id, key)).encode()
     answer = json.loads(shared(socket).call("POST", f"{queue_path(queue)}/jobs/cancel", body))
     return bool(answer["waiting"] or answer["running"])
+
+
+def purge(queue: str, *, socket: str | None = None) -> int:
+    """Remove the waiting jobs of all tenants, and return how many there were. The queue needs ``app_cancel: true``."""
+    return int(json.loads(shared(socket).call("POST", f"{queue_path(queue)}/jobs/purge"))["removed"])
 
 
 class Waiting:
@@ -212,6 +233,8 @@ def _one(body: bytes, reference: dict[str, Any]) -> Job:
 def _job(answer: dict[str, Any]) -> Job:
     members = _known(Job, answer)
     members["attempts"] = [Attempt(**_known(Attempt, attempt)) for attempt in answer.get("attempts") or []]
+    members["data"] = content(answer)
+    members["headers"] = answer.get("headers") or {}
     return Job(**members)
 
 

@@ -26,7 +26,7 @@ class Message:
     __slots__ = (
         "data", "key", "priority", "queue", "seq", "attempt", "id", "headers", "content_type", "fence", "token",
         "enqueued_at", "revoked", "revoked_reason", "max_attempts", "snoozes", "timeout_at", "output",
-        "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned",
+        "_cost", "_corrected", "_progress", "_on_progress", "_delivery", "_warned", "kind",
     )  # fmt: skip
 
     data: bytes  #: the payload, byte for byte
@@ -36,6 +36,7 @@ class Message:
     seq: int  #: its number in the queue
     attempt: int  #: 1 at the first delivery
     id: str  #: "" without one
+    kind: str  #: what the job does; "" without one
     headers: Dict[str, str]  #: names in lower case
     content_type: str  #: "" without one
     fence: int  #: 0, unless the queue has a single active consumer: then it grows from one worker to the next
@@ -58,6 +59,7 @@ class Message:
         self.seq = delivery["seq"]
         self.attempt = delivery["attempt"]
         self.id = delivery.get("id", "")
+        self.kind = delivery.get("kind", "")
         self.headers = delivery["headers"]
         self.content_type = delivery.get("content_type", "")
         self.fence = delivery["fence"]

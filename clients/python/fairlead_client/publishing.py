@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from datetime import datetime
-from typing import Mapping, NamedTuple, Optional, Union
+from typing import Literal, Mapping, NamedTuple, Optional, Union
 from urllib.parse import quote
 
 from .connection import queue_path, shared
@@ -30,6 +30,8 @@ def publish(
     key: Optional[Name] = "",
     priority: Union[int, str, None] = None,
     id: Optional[Name] = "",
+    dedup: Optional[Literal["window", "unfinished", "none"]] = None,
+    kind: Optional[str] = "",
     delay: Optional[Duration] = None,
     at: Union[datetime, str, None] = None,
     ttl: Optional[Duration] = None,
@@ -50,11 +52,14 @@ def publish(
     place of the one that waits. ``compress="gzip"`` compresses this one, whatever the queue says. ``cost`` is what the job will use,
     such as tokens, and ``timeout`` the time limit of each attempt. Durations are seconds, timedeltas or text such as ``"5m"``.
 
+    ``dedup="unfinished"`` has the id block others until its job has ended, and with ``"none"`` it only names the job. ``kind`` says
+    what the job does, for lists and the dashboard.
+
     Raises :class:`FairleadError` when the message is not stored, or when that is not known; its ``code`` says which.
     """
     body, fields, own = draft(
         data, headers, key=key, priority=priority, id=id, delay=delay, at=at, ttl=ttl, replace=replace, plan=plan, weight=weight,
-        cost=cost, timeout=timeout, compress=compress, content_type=content_type,
+        cost=cost, timeout=timeout, compress=compress, content_type=content_type, dedup=dedup, kind=kind,
     )  # fmt: skip
     if "key" in fields:
         fields["key"] = quote(fields["key"], safe="")

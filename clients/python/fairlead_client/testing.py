@@ -15,6 +15,8 @@ import os
 import socket
 import tempfile
 import threading
+from base64 import b64encode
+from collections import deque
 from contextlib import suppress
 from copy import copy
 from datetime import datetime, timedelta, timezone
@@ -28,10 +30,11 @@ from .fake_jobs import History
 from .fake_server import Exchange, Server, written
 from .lookup import ENDED
 from .messages import MAX_COST, AsyncMessage, Message
-from .values import Payload, draft
+from .values import MAX_KIND, Payload, draft
 from .worker import Worker, run
 
 LEVELS = ("high", "medium", "low")
+NAMED_QUEUES = "queues:"
 
 
 def message(data: Payload = b"", **fields: Any) -> Message:
@@ -48,6 +51,7 @@ def _metadata(fields: Dict[str, Any]) -> Dict[str, Any]:
     standard = {
         "key": "", "priority": 0, "queue": "test", "seq": 1, "attempt": 1, "id": "", "headers": {}, "content_type": "", "fence": 0,
         "token": "test", "enqueued_at": datetime.now(timezone.utc), "cost": 1, "max_attempts": 5, "snoozes": 0, "timeout_at": None,
+        "kind": "",
     }  # fmt: skip
     unknown = fields.keys() - standard.keys()
     if unknown:
@@ -109,6 +113,8 @@ class FakeAgent:
         self.waiting: List[Message] = []
         self.running: Dict[str, Message] = {}
         self.sessions: Set[Exchange] = set()
+        self.subscribers: Dict[Exchange, str] = {}  # and their topics
+        self._turns: Dict[str, int] = {}  # how often each capsule that rotates has moved on
         self._history = History()
         self._numbers = count(1)
         self._folder = tempfile.TemporaryDirectory(prefix="fairlead-")
@@ -165,6 +171,8 @@ class FakeAgent:
         return any(message.queue in queues for message in [*self.waiting, *self.running.values()])
 
     def _queues(self, capsule: str) -> List[str]:
+        if capsule.startswith(NAMED_QUEUES):
+            return capsule[len(NAMED_QUEUES) :].split(",")
         return list(self.capsules.get(capsule, [capsule]))
 
     def revoke(self, message: Message, reason: str = "cancelled") -> None:
@@ -196,10 +204,16 @@ class FakeAgent:
             timeout = seconds(headers.get("fairlead-timeout", self.timeout))
         except ValueError as problem:
             raise FairleadError("bad_request", f"timeout: {problem}", status=400) from None
+        kind, dedup = headers.get("fairlead-kind", ""), headers.get("fairlead-dedup", "window")
+        if len(kind.encode()) > MAX_KIND:
+            raise FairleadError("bad_request", f"kind {kind!r}: use at most {MAX_KIND} bytes", status=400)
+        if dedup not in ("window", "unfinished", "none"):
+            raise FairleadError("bad_request", f"dedup {dedup!r}: use window, unfinished or none", status=400)
         prefix = "fairlead-header-"
         with self.changed:
             earlier = self._history.holder(queue, key, id)
-            if earlier and "fairlead-replace" not in headers:
+            blocks = earlier and (dedup == "window" or dedup == "unfinished" and earlier.state not in ENDED)
+            if earlier and blocks and "fairlead-replace" not in headers:
                 return {"queue": queue, "priority": level, "key": key, "seq": earlier.message.seq, "duplicate": True}
             if earlier and earlier.state == "waiting":
                 self._withdraw(earlier.message, "replaced")
@@ -211,6 +225,7 @@ class FakeAgent:
                 key=key,
                 priority=level,
                 id=id,
+                kind=kind,
                 cost=int(cost),
                 max_attempts=self.max_attempts,
                 content_type=headers.get("content-type", ""),
@@ -226,6 +241,8 @@ class FakeAgent:
         queues = self._queues(capsule)
         ready = [message for message in self.waiting if message.queue in queues]
         ready.sort(key=lambda message: (queues.index(message.queue), message.priority, message.seq))
+        if capsule.startswith(NAMED_QUEUES):
+            ready = self._in_turns(capsule, ready, most)
         for taken in ready[:most]:
             self.waiting.remove(taken)
             taken.token = f"{taken.seq}-{taken.attempt + taken.snoozes}"
@@ -238,6 +255,16 @@ class FakeAgent:
                 timer.start()
             self.running[taken.token] = taken
         return ready[:most]
+
+    def _in_turns(self, capsule: str, ready: List[Message], most: int) -> List[Message]:
+        lines = [deque(message for message in ready if message.queue == queue) for queue in self._queues(capsule)]
+        taken: List[Message] = []
+        while len(taken) < most and any(lines):
+            turn = self._turns.get(capsule, 0)
+            self._turns[capsule] = turn + 1
+            if line := lines[turn % len(lines)]:
+                taken.append(line.popleft())
+        return taken
 
     def settle(self, settlement: Mapping[str, Any]) -> str:
         """Carry out one settlement and return its status."""
@@ -268,7 +295,7 @@ class FakeAgent:
         with self.changed:
             found = self._history.find(queue, query)
             self.changed.wait_for(lambda: all(record.state in ENDED for record in found), seconds(query.get("wait", 0)))
-            return [self._history.view(record) for record in found]
+            return [self._history.view(record, payload="payload" in query) for record in found]
 
     def cancel(self, queue: str, reference: Mapping[str, Any]) -> Dict[str, int]:
         counts = {"waiting": 0, "running": 0}
@@ -278,6 +305,26 @@ class FakeAgent:
                     counts[record.state] += 1
                     self._withdraw(record.message, "cancelled")
         return counts
+
+    def purge(self, queue: str) -> Dict[str, int]:
+        with self.changed:
+            found = self._history.find(queue, {"state": "waiting"})
+            for record in found:
+                self._withdraw(record.message, "purged")
+        return {"removed": len(found)}
+
+    def describe(self, queue: str) -> Dict[str, Any]:
+        """Return as much of a queue's status as the frameworks' adapters read."""
+        with self.changed:
+            waiting = sum(message.queue == queue for message in self.waiting)
+        definition = {"default_priority": (len(self.levels) - 1) // 2, "fair_share": {"enabled": True}, "history": {"max_age": "24h"}}
+        return {"name": queue, "priority_levels": len(self.levels), "waiting": waiting, "definition": definition}
+
+    def broadcast(self, topic: str, data: bytes, content_type: str) -> None:
+        with self.changed:
+            for subscriber in [subscriber for subscriber, wanted in self.subscribers.items() if wanted == topic]:
+                with suppress(OSError):  # it has just left
+                    subscriber.event({"data_base64": b64encode(data).decode(), "content_type": content_type})
 
     def _withdraw(self, job: Message, state: str) -> None:
         self.waiting[:] = [message for message in self.waiting if message.seq != job.seq]

@@ -21,6 +21,8 @@ Name = Union[str, int, UUID, date, PurePath]
 
 Payload = Union[bytes, str, Mapping[str, Any], list[Any]]
 
+MAX_KIND = 128  # bytes
+
 HEADER_NAME = re.compile("[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 
 
@@ -73,6 +75,8 @@ _WRITERS: dict[str, Callable[[str, Any], str]] = {
     "key": text,
     "priority": text,
     "id": _optional,
+    "kind": _optional,
+    "dedup": _optional,
     "plan": _optional,
     "weight": text,
     "cost": text,

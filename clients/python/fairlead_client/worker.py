@@ -50,6 +50,8 @@ class Worker:
     Each of ``middleware`` takes the message and returns a context manager, which is entered around the handler, the first outermost.
     """
 
+    _declare_slots = False  # a framework's worker sets it
+
     def __init__(
         self,
         capsule: str,
@@ -100,7 +102,7 @@ class Worker:
     def _driver(self, stop: threading.Event) -> Driver:
         path = configured(self.socket)
         settings = Settings(self.capsule, self.concurrency, self.lease, path, self.abandon_after, engine.HANG_UP, engine.FLUSH)
-        return Driver(settings, self._crew(), stop, helper=self.helper)
+        return Driver(settings._replace(declare_slots=self._declare_slots), self._crew(), stop, helper=self.helper)
 
 
 def work(

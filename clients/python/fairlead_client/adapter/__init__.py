@@ -1,0 +1,1 @@
+"""What the adapters for Celery and Django share. It is not a public API."""

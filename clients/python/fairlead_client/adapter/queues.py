@@ -1,0 +1,145 @@
+"""A framework's queues as the agent knows them: their names and their levels."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from collections.abc import Iterable, Mapping
+from typing import Any, Callable, NamedTuple
+
+from ..connection import configured, queue_path, shared
+from ..errors import FairleadError
+from ..publishing import Published, publish
+from ..values import MAX_KIND, Payload
+
+MAX_NAME = 48
+REFRESH = 60.0  # seconds for which a queue's levels are remembered
+
+_FOREIGN = re.compile("[^A-Za-z0-9_-]")
+
+
+class Queue(NamedTuple):
+    """A queue of the agent."""
+
+    name: str
+    levels: int
+    default_level: int
+    definition: dict[str, Any]  #: its settings in force, as in the agent's file
+
+    def clamp(self, level: int) -> int:
+        """Return the nearest level that this queue has."""
+        return min(max(level, 0), self.levels - 1)
+
+
+# By socket and name. It outlives the Queues, of which frameworks make one for each thread or request.
+_known: dict[tuple[str, str], tuple[float, Queue]] = {}
+
+
+class Queues:
+    """Translates a framework's queue names. Safe for several threads, and across a fork.
+
+    A name keeps its letters, digits, ``_`` and ``-``, and has ``-`` for any other character, unless ``names`` maps it.
+    ``setting`` is where users write that mapping, for error messages.
+    """
+
+    def __init__(self, names: Mapping[str, str] | None, setting: str, socket: str | None = None) -> None:
+        if names is not None and not isinstance(names, Mapping):
+            raise ValueError(f"{setting} is {names!r}: use a dict from your queue names to Fairlead's")
+        self._names = dict(names or {})
+        self._setting = setting
+        self._socket = socket
+        for theirs, ours in self._names.items():
+            if not isinstance(ours, str) or not 0 < len(ours) <= MAX_NAME or _FOREIGN.search(ours):
+                raise ValueError(f"{setting} maps {theirs!r} to {ours!r}: use 1 to {MAX_NAME} of A-Z a-z 0-9 _ -")
+
+    def name(self, theirs: str) -> str:
+        """Return the agent's name for a queue, or raise ValueError if it can have none."""
+        ours = self._names.get(theirs) or _FOREIGN.sub("-", theirs)
+        if not 0 < len(ours) <= MAX_NAME:
+            raise ValueError(f"the queue {theirs!r} needs a name of 1 to {MAX_NAME} characters in Fairlead: give it one in {self._setting}")
+        return ours
+
+    def capsule(self, names: Iterable[str]) -> str:
+        """Return the capsule that serves these queues in turns."""
+        return "queues:" + ",".join(dict.fromkeys(map(self.name, names)))
+
+    def check(self, names: Iterable[str]) -> list[Queue]:
+        """Ask the agent for these queues. Raise one ``unknown_queue`` that names all that it lacks."""
+        found, missing = [], []
+        for theirs in names:
+            try:
+                found.append(self._fetch(theirs))
+            except FairleadError as error:
+                if error.code != "unknown_queue":
+                    raise
+                missing.append(theirs)
+        if missing:
+            raise self._undeclared(missing)
+        return found
+
+    def get(self, theirs: str) -> Queue:
+        """Return a queue, usually without asking the agent."""
+        place = self._place(theirs)
+        asked_at, known = _known.get(place, (0.0, None))
+        if known is not None and time.monotonic() < asked_at + REFRESH:
+            return known
+        try:
+            return self.check([theirs])[0]
+        except FairleadError as error:
+            if known is None or error.code == "unknown_queue":
+                raise
+            _known[place] = time.monotonic(), known  # the status needs the queue's leader, and a publish does not
+            return known
+
+    def waiting(self, theirs: str) -> int:
+        """Return how many jobs wait in a queue."""
+        return int(self._status(self.name(theirs))["waiting"])
+
+    def publish(self, theirs: str, data: Payload, *, kind: str = "", level: Callable[[Queue], int] | None = None, **options: Any) -> Published:
+        """Publish a task, with any options of :func:`publish`.
+
+        ``level`` picks its level, which is then clamped; without it the task has the queue's default. A long ``kind`` keeps its end.
+        """
+        options.update(kind=kind.encode()[-MAX_KIND:].decode(errors="ignore"), socket=self._socket)
+
+        def send(queue: Queue | None) -> Published:
+            return publish(self.name(theirs), data, priority=queue.clamp(level(queue)) if queue and level else None, **options)
+
+        try:
+            return send(self.get(theirs) if level else None)
+        except FairleadError as error:
+            if error.code == "unknown_queue":
+                raise self._undeclared([theirs]) from None
+            if error.code != "priority_out_of_range":
+                raise
+        return send(self._fetch(theirs))  # the queue has lost levels
+
+    def _place(self, theirs: str) -> tuple[str, str]:
+        return configured(self._socket), self.name(theirs)
+
+    def _fetch(self, theirs: str) -> Queue:
+        name = self.name(theirs)
+        status = self._status(name)
+        queue = Queue(name, status["priority_levels"], status["definition"]["default_priority"], status["definition"])
+        _known[self._place(theirs)] = time.monotonic(), queue
+        return queue
+
+    def _status(self, name: str) -> Any:
+        pool, path = shared(self._socket), queue_path(name)
+        try:
+            return json.loads(pool.call("GET", f"{path}?keys=0"))
+        except FairleadError as error:
+            if error.code != "unknown_queue":
+                raise
+        pool.call("POST", f"{path}/batch")  # a dev agent creates a queue for an empty batch, but not for a read
+        return json.loads(pool.call("GET", f"{path}?keys=0"))
+
+    def _undeclared(self, names: list[str]) -> FairleadError:
+        entries = ", ".join(f"{{name: {ours}, fair_share: true}}" for ours in dict.fromkeys(map(self.name, names)))
+        return FairleadError(
+            "unknown_queue",
+            f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its file, "
+            f"or name a queue that it has in {self._setting}",
+            status=404,
+        )
