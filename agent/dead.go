@@ -21,7 +21,7 @@ func (e engine) Dead(ctx context.Context, queue string, q api.DeadQuery) (*api.D
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(`after=%.64q is not a cursor of this list: pass the "next" of the previous page`, q.After)}
 	}
 	def, _ := e.group.Definition(queue)
-	page, err := e.deadLetters(ctx, def, deadletters.Filter{Key: q.Key, Reason: q.Reason, ID: q.ID}, from, q.Max+1)
+	page, err := e.deadLetters(ctx, def, deadletters.Filter{Key: q.Key, Reason: q.Reason, ID: q.ID, Kind: q.Kind}, from, q.Max+1)
 	if err != nil {
 		return nil, brokerError(err)
 	}

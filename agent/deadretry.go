@@ -27,7 +27,7 @@ const (
 func (e engine) RetryDead(ctx context.Context, queue string, r api.DeadRetry, level *int) (*api.DeadRetried, error) {
 	def, _ := e.group.Definition(queue)
 	t := &deadRetry{e: e, def: def, level: level, named: !r.All, done: api.DeadRetried{Failed: []api.DeadFailed{}}}
-	filter := deadletters.Filter{Key: r.Key, Reason: r.Reason, ID: r.ID}
+	filter := deadletters.Filter{Key: r.Key, Reason: r.Reason, ID: r.ID, Kind: r.Kind}
 	if r.ID == "" && !r.All {
 		t.some(ctx, r.Seqs)
 		return &t.done, nil

@@ -106,6 +106,8 @@ func delivery(meta []byte) api.Delivery {
 			d.Attempt = int(value.Num)
 		case "id":
 			d.ID = value.Str
+		case "kind":
+			d.Kind = value.Str
 		case "enqueued_at":
 			d.EnqueuedAt = value.Time()
 		case "deadline":

@@ -41,6 +41,8 @@ paths:
         - {$ref: "#/components/parameters/Plan"}
         - {$ref: "#/components/parameters/Weight"}
         - {$ref: "#/components/parameters/Id"}
+        - {$ref: "#/components/parameters/Dedup"}
+        - {$ref: "#/components/parameters/Kind"}
         - {$ref: "#/components/parameters/Replace"}
         - {$ref: "#/components/parameters/Delay"}
         - {$ref: "#/components/parameters/At"}
@@ -136,6 +138,7 @@ paths:
             Fairlead-Limited: {schema: {enum: [concurrency]}, required: false}
             Fairlead-Fence: {schema: {type: integer}, required: true}
             Fairlead-Id: {schema: {type: string}, required: false}
+            Fairlead-Kind: {schema: {type: string}, required: false}
             traceparent: {schema: {type: string}, required: false}
             tracestate: {schema: {type: string}, required: false}
           content: {"*/*": {schema: {type: string, format: binary}}}
@@ -327,6 +330,7 @@ paths:
         - {$ref: "#/components/parameters/OfId"}
         - {$ref: "#/components/parameters/OfKey"}
         - {$ref: "#/components/parameters/OfState"}
+        - {$ref: "#/components/parameters/OfKind"}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}
@@ -421,6 +425,7 @@ paths:
         - {$ref: "#/components/parameters/OfId"}
         - {$ref: "#/components/parameters/OfKey"}
         - {$ref: "#/components/parameters/OfReason"}
+        - {$ref: "#/components/parameters/OfKind"}
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
       responses:
@@ -669,7 +674,9 @@ components:
     MessageKey: {name: Fairlead-Key, in: header, description: "tenant key, percent-encoded UTF-8. Default: what the queue's key_from finds, else none. Application headers are Fairlead-Header-NAME: up to 64, 8 KiB together", schema: {type: string}}
     Plan: {name: Fairlead-Plan, in: header, description: "the tenant's plan from now on, a name under the queue's plans", schema: {type: string}}
     Weight: {name: Fairlead-Weight, in: header, schema: {$ref: "#/components/schemas/WeightValue"}}
-    Id: {name: Fairlead-Id, in: header, description: stored once per key within the queue's dedup_window, schema: {type: string, maxLength: 256}}
+    Id: {name: Fairlead-Id, in: header, description: "finds the job, and is stored once per key for as long as Fairlead-Dedup says", schema: {type: string, maxLength: 256}}
+    Dedup: {name: Fairlead-Dedup, in: header, schema: {$ref: "#/components/schemas/Dedup"}}
+    Kind: {name: Fairlead-Kind, in: header, schema: {$ref: "#/components/schemas/Kind"}}
     Replace: {name: Fairlead-Replace, in: header, description: "with an id: take the place of the message of that id and key that waits, instead of being dropped. true, or a duration after which the first one is delivered at the latest", schema: {type: string}}
     Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 8760h", schema: {$ref: "#/components/schemas/Duration"}}
     At: {name: Fairlead-At, in: header, description: "deliver not before this time, within a year; not with Fairlead-Delay", schema: {type: string, format: date-time}}
@@ -700,6 +707,7 @@ components:
     OfId: {name: id, in: query, description: "with this id only; without key, in every tenant", schema: {type: string, minLength: 1}}
     OfKey: {name: key, in: query, description: "of this tenant only; key= is the jobs without a key", schema: {type: string}}
     OfState: {name: state, in: query, schema: {$ref: "#/components/schemas/JobState"}}
+    OfKind: {name: kind, in: query, description: of this kind only, schema: {$ref: "#/components/schemas/Kind", minLength: 1}}
     OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {type: string}}
     After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
     JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
@@ -744,6 +752,8 @@ components:
     Duration: {type: string, description: "with units: 250ms, 30s, 1h30m, 7d; values.md has more spellings", pattern: "^([0-9]+(\\.[0-9]*)?(ns|us|µs|ms|s|m|h|d|w))+$"}
     Level: {description: "a level: its number, 0 the highest, or its name", anyOf: [{type: integer, minimum: 0, maximum: 99}, {type: string}]}
     WeightValue: {description: "above 0, at most 1000; three decimals count", anyOf: [{type: number, exclusiveMinimum: 0, maximum: 1000}, {type: string}]}
+    Kind: {type: string, maxLength: 128, description: "what a job does, such as billing.send_invoice"}
+    Dedup: {description: "when a second publish of the id is a duplicate. window: within the queue's dedup_window. unfinished: while a job of that id has not ended. none: never", enum: [window, unfinished, none], default: window}
     Headers: {type: object, description: names in lower case, additionalProperties: {type: string}}
     Base64: {type: string, contentEncoding: base64}
     Code:
@@ -789,6 +799,8 @@ components:
         plan: {type: string, description: "the tenant's from now on, a name under the queue's plans"}
         weight: {$ref: "#/components/schemas/WeightValue"}
         id: {type: [string, number], maxLength: 256}
+        dedup: {$ref: "#/components/schemas/Dedup"}
+        kind: {$ref: "#/components/schemas/Kind"}
         replace: {oneOf: [{type: boolean}, {$ref: "#/components/schemas/Duration"}], description: "with an id: take the place of the message of that id that waits"}
         delay: {$ref: "#/components/schemas/Duration"}
         at: {type: string, format: date-time}
@@ -819,6 +831,7 @@ components:
         seq: {type: integer}
         attempt: {type: integer, minimum: 1}
         id: {type: string}
+        kind: {$ref: "#/components/schemas/Kind"}
         enqueued_at: {type: string, format: date-time}
         deadline: {type: string, format: date-time, description: when the lease ends}
         fence: {type: integer, description: "0, unless the queue has a single active consumer: then the number of its tenure"}
@@ -1167,6 +1180,7 @@ components:
         key: {type: string}
         seq: {type: integer}
         id: {type: string}
+        kind: {$ref: "#/components/schemas/Kind"}
         enqueued_at: {type: string, format: date-time}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
@@ -1181,6 +1195,7 @@ components:
         seq: {type: integer, description: absent until a delayed job enters its queue}
         delayed: {type: string, description: "the handle of a job that is delayed, or was"}
         id: {type: string}
+        kind: {$ref: "#/components/schemas/Kind"}
         key: {type: string}
         priority: {type: integer}
         state: {$ref: "#/components/schemas/JobState"}
@@ -1336,6 +1351,7 @@ components:
         died_at: {type: string, format: date-time}
         agent: {type: string, description: that moved it}
         id: {type: string}
+        kind: {$ref: "#/components/schemas/Kind"}
         weight: {type: number}
         content_type: {type: string}
         headers: {$ref: "#/components/schemas/Headers"}
@@ -1360,6 +1376,7 @@ components:
         priority: {$ref: "#/components/schemas/Level"}
         key: {type: string, description: "with id or all: of this tenant"}
         reason: {type: string, description: "with id or all: with this reason"}
+        kind: {type: string, description: "with id or all: of this kind"}
         max: {type: integer, minimum: 0, description: "with id or all: try so many"}
         from: {type: integer, description: an earlier answer's next}
         until: {type: integer, description: an earlier answer's until}
@@ -1398,6 +1415,7 @@ components:
         priority: {type: integer}
         key: {type: string}
         id: {type: string}
+        kind: {$ref: "#/components/schemas/Kind"}
         bytes: {type: integer, description: of the payload as it is stored}
         published_at: {type: string, format: date-time}
         expires_at: {type: string, format: date-time}

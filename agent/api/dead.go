@@ -22,6 +22,7 @@ type DeadLetter struct {
 	DiedAt        time.Time `json:"died_at"`
 	Agent         string    `json:"agent,omitempty"` // that moved it
 	ID            string    `json:"id,omitempty"`
+	Kind          string    `json:"kind,omitempty"`
 	Weight        float64   `json:"weight,omitempty"` // in its own header
 	Size          int64     `json:"size"`             // of the payload, in bytes
 	Content
@@ -39,6 +40,7 @@ type DeadQuery struct {
 	ID     string
 	Key    *string // nil: of every tenant; "" are the messages without a key
 	Reason string
+	Kind   string // "": every kind
 	Max    int    // 1 to 1,000; 0 means 100
 	After  string // the Next of the page before
 }
@@ -49,9 +51,11 @@ type DeadRetry struct {
 	ID       string          `json:"id,omitempty"` // without Key, in every tenant
 	All      bool            `json:"all,omitempty"`
 	Priority json.RawMessage `json:"priority,omitempty"` // a number or a level's name; absent: the queue's retry_priority, or the old level
-	// Key and Reason narrow All or ID down to those of one tenant, where "" are the messages without a key, and to those that died for one reason.
+	// Key, Reason and Kind narrow All or ID down to those of one tenant, where "" are the messages without a key, to those that died for one
+	// reason, and to those of one kind.
 	Key    *string `json:"key,omitempty"`
 	Reason string  `json:"reason,omitempty"`
+	Kind   string  `json:"kind,omitempty"`
 	// Max and From are for clients that show how far they are: with All, look at this many at most (0: all), from where an
 	// earlier answer's Next says.
 	Max  int    `json:"max,omitempty"`

@@ -10,6 +10,7 @@ type Delayed struct {
 	Priority    int        `json:"priority"`
 	Key         string     `json:"key"`
 	ID          string     `json:"id,omitempty"`
+	Kind        string     `json:"kind,omitempty"`
 	Bytes       int        `json:"bytes"` // of the payload as it is stored
 	PublishedAt time.Time  `json:"published_at"`
 	ExpiresAt   *time.Time `json:"expires_at,omitempty"`

@@ -14,6 +14,7 @@ type Delivery struct {
 	Seq        uint64    `json:"seq"`
 	Attempt    int       `json:"attempt"`
 	ID         string    `json:"id,omitempty"`
+	Kind       string    `json:"kind,omitempty"`
 	EnqueuedAt time.Time `json:"enqueued_at"`
 	Deadline   time.Time `json:"deadline"`
 	Fence      uint64    `json:"fence"`
@@ -144,6 +145,8 @@ type BatchMessage struct {
 	Plan        string            `json:"plan,omitempty"`
 	Weight      json.RawMessage   `json:"weight,omitempty"` // a number, or the number as a string
 	ID          string            `json:"id,omitempty"`
+	Dedup       Dedup             `json:"dedup,omitempty"`
+	Kind        string            `json:"kind,omitempty"`
 	Replace     json.RawMessage   `json:"replace,omitempty"` // true, or a duration
 	Delay       string            `json:"delay,omitempty"`
 	At          string            `json:"at,omitempty"`

@@ -7,6 +7,8 @@ const (
 	HeaderPlan     = "Fairlead-Plan"
 	HeaderWeight   = "Fairlead-Weight"
 	HeaderID       = "Fairlead-Id"
+	HeaderDedup    = "Fairlead-Dedup"
+	HeaderKind     = "Fairlead-Kind"
 	HeaderReplace  = "Fairlead-Replace"
 	HeaderDelay    = "Fairlead-Delay"
 	HeaderAt       = "Fairlead-At"

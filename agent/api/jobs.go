@@ -55,6 +55,7 @@ type Job struct {
 	Seq        uint64    `json:"seq,omitempty"`     // 0 for a delayed job that has not entered its queue
 	Delayed    string    `json:"delayed,omitempty"` // the handle of a job that is delayed, or was
 	ID         string    `json:"id,omitempty"`
+	Kind       string    `json:"kind,omitempty"`
 	Key        string    `json:"key"`
 	Priority   int       `json:"priority"`
 	State      JobState  `json:"state"`
@@ -98,6 +99,7 @@ type JobQuery struct {
 	ID    string        // only jobs with this id, newest first
 	Key   *string       // only this tenant's, where "" is the jobs without a key; nil: every tenant's
 	State JobState      // "": every state
+	Kind  string        // "": every kind
 	Max   int           // 1 to MaxJobsPage; 0 means 100
 	After string        // the Next of the page before
 	Wait  time.Duration // with ID: answer when the jobs have ended, or after this long; at most 5 minutes

@@ -194,6 +194,7 @@ type Peeked struct {
 	Key        string    `json:"key"`
 	Seq        uint64    `json:"seq"`
 	ID         string    `json:"id,omitempty"`
+	Kind       string    `json:"kind,omitempty"`
 	EnqueuedAt time.Time `json:"enqueued_at"`
 	Content
 }

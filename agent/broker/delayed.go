@@ -44,6 +44,9 @@ func (c *Client) storeDelayed(q *config.Queue, m *nats.Msg, at, now time.Time, d
 			return
 		}
 		l := &later{c: c, queue: q, msg: m, own: own, job: delays.Describe(own, m.Header)}
+		if !claimsID(m.Header) {
+			l.job.ID = ""
+		}
 		if l.job.ID == "" && l.job.Plan == "" { // a duplicate can only be one of itself
 			done(l.stored(), nil)
 			return

@@ -48,7 +48,7 @@ type duplicates struct {
 
 // enterOnce is enter for a published message: it is a duplicate only of a job that was not withdrawn.
 func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	if c.Lead == nil || len(m.Header[headers.ID]) == 0 {
+	if c.Lead == nil || !claimsID(m.Header) {
 		c.enter(*q, m, done)
 		return
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/counters"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
@@ -26,6 +27,8 @@ type Publication struct {
 	Weight      fairshare.Weight // 0: none given
 	Plan        string           // the tenant's from now on; "": none given
 	ID          string           // for duplicate suppression, per key; "" is none
+	Dedup       api.Dedup        // of the ID; "": api.DedupWindow
+	Kind        string           // what the job does; "" is none
 	Replace     bool             // with an ID: what waits under it is replaced, instead of this one being dropped
 	Within      time.Duration    // of Replace: the first one waits no longer than this for the sake of later ones; 0: as long as they come
 	ContentType string
@@ -119,7 +122,7 @@ func (c *Client) store(q *config.Queue, m *nats.Msg, at, now time.Time, done fun
 			done(Receipt{}, err)
 			return
 		}
-		done(Receipt{Seq: ack.Sequence, Level: level, Duplicate: ack.Duplicate}, nil)
+		done(Receipt{Seq: ack.Sequence, Level: level, Duplicate: ack.Duplicate && claimsID(m.Header)}, nil) // else of its own first try
 	})
 }
 
@@ -142,6 +145,30 @@ func (c *Client) refused(queue string, err error) {
 // ownID is an id for JetStream that no other message has. "~" starts no encoded key, so that it cannot meet a publisher's id.
 func (c *Client) ownID() []string {
 	return []string{"~" + c.boot + strconv.FormatUint(c.serial.Add(1), 36)}
+}
+
+// identify writes a publication's id, and the one that JetStream tells duplicates by. A message that nothing may suppress gets an id of
+// its own there, so that the repeat of a write that timed out is still stored once.
+func (c *Client) identify(h nats.Header, p *Publication, keyToken string) {
+	if p.ID == "" {
+		h[headers.MsgID] = c.ownID()
+		return
+	}
+	h[headers.ID] = []string{p.ID}
+	if p.Dedup != "" && p.Dedup != api.DedupWindow {
+		h[headers.Dedup] = []string{string(p.Dedup)}
+	}
+	if p.Dedup == api.DedupNone && !p.Replace { // a replacement finds its predecessor as a duplicate
+		h[headers.MsgID] = c.ownID()
+		return
+	}
+	// One tenant's id must not swallow another's.
+	h[headers.MsgID] = []string{keyToken + ":" + p.ID}
+}
+
+// claimsID reports whether a message has an id for whose sake it can be a duplicate of another one.
+func claimsID(h nats.Header) bool {
+	return len(h[headers.ID]) > 0 && (headers.DedupOf(h) != api.DedupNone || len(h[headers.Replace]) > 0)
 }
 
 // message returns a publication as the stream stores it.
@@ -176,13 +203,10 @@ func (c *Client) message(q *config.Queue, p Publication, now time.Time) (*nats.M
 	if ttl := cmp.Or(p.TTL, q.TTL); ttl > 0 {
 		headers.SetExpiry(h, now.Add(ttl), now)
 	}
-	if p.ID != "" {
-		h[headers.ID] = []string{p.ID}
-		// One tenant's id must not swallow another's.
-		h[headers.MsgID] = []string{key + ":" + p.ID}
-	} else {
-		h[headers.MsgID] = c.ownID()
+	if p.Kind != "" {
+		h[headers.Kind] = []string{p.Kind}
 	}
+	c.identify(h, &p, key)
 	data := p.Data
 	if p.Compress || q.Compress != nil && int64(len(data)) >= q.Compress.MinBytes {
 		data = headers.Compress(data, h)

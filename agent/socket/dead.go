@@ -9,7 +9,7 @@ import (
 // deadList answers with a queue's dead letters.
 func (x *exchange) deadList() (any, error) {
 	q := api.DeadQuery{
-		ID: x.query.id(), Key: x.query.key(), Reason: x.query.Get("reason"),
+		ID: x.query.id(), Key: x.query.key(), Reason: x.query.Get("reason"), Kind: x.query.kind(),
 		Max: x.query.integer("max", 1, maxDead, 100), After: x.query.Get("after"),
 	}
 	if x.query.wrong != nil {
@@ -54,7 +54,7 @@ func (x *exchange) deadPurge() (any, error) { return x.Agent.PurgeDead(x.r.Conte
 
 // deadRetry puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
 func (x *exchange) deadRetry() (any, error) {
-	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}, with an optional "priority"; "id" and "all" with an optional "key" and "reason"`
+	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}, with an optional "priority"; "id" and "all" with an optional "key", "reason" and "kind"`
 	var r api.DeadRetry
 	if err := x.command(&r, hint); err != nil {
 		return nil, err
@@ -64,13 +64,19 @@ func (x *exchange) deadRetry() (any, error) {
 		return nil, badRequest("say which: %s", hint)
 	case len(r.Seqs) > maxDead:
 		return nil, badRequest("at most %d seqs at a time: name fewer, or use {\"all\":true}", maxDead)
-	case len(r.Seqs) > 0 && (r.Key != nil || r.Reason != "" || r.Max != 0 || r.From != 0 || r.Until != 0):
-		return nil, badRequest(`"key", "reason", "max", "from" and "until" go with "all": remove them`)
+	case len(r.Seqs) > 0 && (r.Key != nil || r.Reason != "" || r.Kind != "" || r.Max != 0 || r.From != 0 || r.Until != 0):
+		return nil, badRequest(`"key", "reason", "kind", "max", "from" and "until" go with "all": remove them`)
 	case r.Max < 0:
 		return nil, badRequest(`"max" has to be 1 or more, or 0 for all`)
 	}
 	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err
+	}
+	if r.Kind != "" {
+		var err error
+		if r.Kind, err = kindFilter(r.Kind); err != nil {
+			return nil, err
+		}
 	}
 	text, err := scalar("priority", r.Priority)
 	if err != nil {

@@ -62,6 +62,14 @@ func (d *draft) set(name, value string) (err error) {
 		d.Weight, err = parseWeight(value)
 	case "fairlead-id":
 		d.ID, err = value, checkText("id", value, maxID)
+	case "fairlead-dedup":
+		if d.Dedup, err = headers.ParseDedup(value); err != nil {
+			err = badRequest("%v", err)
+		}
+	case "fairlead-kind":
+		if d.Kind, err = headers.ParseKind(value); err != nil {
+			err = invalidHeader("%v", err)
+		}
 	case "fairlead-replace":
 		d.Replace, d.Within, err = parseReplace(value)
 	case "fairlead-cost":
@@ -173,6 +181,9 @@ func (d *draft) schedule(now time.Time) error {
 	}
 	if d.Replace && d.ID == "" {
 		return badRequest("only a message with an id can replace another one: give the id, too")
+	}
+	if d.Dedup == api.DedupUnfinished && d.ID == "" {
+		return badRequest("dedup unfinished keeps an id from being published twice: give the id, too")
 	}
 	// It counts from the publish, so that such a message would expire before anybody could get it.
 	if ttl := cmp.Or(d.TTL, d.queue.TTL); ttl > 0 && wait >= ttl {

@@ -38,6 +38,9 @@ func (e *encoder) delivery(d *delivery.Delivery, data []byte) {
 	if m.ID != "" {
 		e.text(`,"id":`, m.ID)
 	}
+	if m.Kind != "" {
+		e.text(`,"kind":`, m.Kind)
+	}
 	e.time(`,"enqueued_at":`, m.EnqueuedAt)
 	e.time(`,"deadline":`, d.Deadline)
 	e.number(`,"fence":`, m.Fence())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -50,7 +51,7 @@ func (x *exchange) job() (any, error) {
 // jobs answers with the jobs of an id, or with a page of a list.
 func (x *exchange) jobs() (any, error) {
 	q := api.JobQuery{
-		ID: x.query.id(), Key: x.query.key(), After: x.query.Get("after"),
+		ID: x.query.id(), Key: x.query.key(), Kind: x.query.kind(), After: x.query.Get("after"),
 		State: api.JobState(strings.ToLower(x.query.Get("state"))),
 		Max:   x.query.integer("max", 1, api.MaxJobsPage, 0),
 		Wait:  x.query.duration("wait", 0, maxWait, 0),
@@ -184,6 +185,28 @@ func (p *parameters) id() string {
 		p.wrong = checkFilter(&id, nil)
 	}
 	return id
+}
+
+// kind returns the parameter kind; "" if it is absent. An empty one is refused, as an empty id is.
+func (p *parameters) kind() string {
+	if p.wrong != nil || !p.Has("kind") {
+		return ""
+	}
+	var kind string
+	kind, p.wrong = kindFilter(p.Get("kind"))
+	return kind
+}
+
+// kindFilter checks a kind that selects jobs, and trims it as a publish does.
+func kindFilter(text string) (string, error) {
+	switch kind, err := headers.ParseKind(text); {
+	case err != nil:
+		return "", badRequest("%v", err)
+	case kind == "":
+		return "", badRequest("kind is empty: give the kind that the jobs were published with, or leave it out")
+	default:
+		return kind, nil
+	}
 }
 
 // key returns the parameter key: nil if it is absent, and "" for the jobs without a key.

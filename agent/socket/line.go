@@ -24,6 +24,8 @@ type lineMembers struct {
 	Plan        json.RawMessage `json:"plan"`
 	Weight      json.RawMessage `json:"weight"`
 	ID          json.RawMessage `json:"id"`
+	Dedup       json.RawMessage `json:"dedup"`
+	Kind        json.RawMessage `json:"kind"`
 	Replace     json.RawMessage `json:"replace"`
 	Delay       json.RawMessage `json:"delay"`
 	At          json.RawMessage `json:"at"`
@@ -49,6 +51,7 @@ func (d *draft) readMembers(m *lineMembers) error {
 		{"fairlead-priority", m.Priority}, {"fairlead-key", m.Key}, {"fairlead-plan", m.Plan}, {"fairlead-weight", m.Weight}, {"fairlead-id", m.ID},
 		{"fairlead-delay", m.Delay}, {"fairlead-at", m.At}, {"fairlead-ttl", m.TTL}, {"fairlead-cost", m.Cost}, {"fairlead-timeout", m.Timeout},
 		{"fairlead-replace", quoteBool(m.Replace)}, {"fairlead-compress", quoteBool(m.Compress)}, {"traceparent", m.Traceparent}, {"tracestate", m.Tracestate},
+		{"fairlead-dedup", m.Dedup}, {"fairlead-kind", m.Kind},
 	} {
 		if len(member.value) == 0 {
 			continue

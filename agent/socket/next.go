@@ -53,6 +53,9 @@ func (x *exchange) messageHeaders(d *delivery.Delivery) {
 		h.Set(api.HeaderTimeout, m.TimeLimit.String())
 	}
 	h.Set(api.HeaderID, m.ID)
+	if m.Kind != "" {
+		h.Set(api.HeaderKind, m.Kind)
+	}
 	h.Set(api.HeaderFence, strconv.FormatUint(m.Fence(), 10))
 	h["Content-Type"] = nil // none, rather than a guess
 	if m.ContentType != "" {

@@ -38,6 +38,10 @@ func (m *lineMembers) plainMember(name string) *json.RawMessage {
 		return &m.Key
 	case "id":
 		return &m.ID
+	case "dedup":
+		return &m.Dedup
+	case "kind":
+		return &m.Kind
 	case "plan":
 		return &m.Plan
 	case "weight":

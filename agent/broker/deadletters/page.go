@@ -23,11 +23,13 @@ type Filter struct {
 	Key    *string // nil: of every tenant
 	Reason string
 	ID     string
+	Kind   string
 }
 
 // Matches reports whether the filter selects a dead letter.
 func (f Filter) Matches(d *api.DeadLetter) bool {
-	return (f.Key == nil || *f.Key == d.Key) && (f.Reason == "" || f.Reason == d.Reason) && (f.ID == "" || f.ID == d.ID)
+	return (f.Key == nil || *f.Key == d.Key) && (f.Reason == "" || f.Reason == d.Reason) && (f.ID == "" || f.ID == d.ID) &&
+		(f.Kind == "" || f.Kind == d.Kind)
 }
 
 // Describe reads a stored dead letter, without its payload. ok is false for any other message.

@@ -105,7 +105,7 @@ func (d *Delays) List(ctx context.Context, q config.Queue, most int) (*api.Delay
 		key, _ := names.DecodeKey(one.Token)
 		shown := api.Delayed{
 			Handle: one.Handle, At: one.At, Due: one.Due, Priority: levelOf(q, one), Key: key, ID: m.Header.Get(headers.ID), Bytes: len(m.Data),
-			PublishedAt: m.Time.UTC(),
+			Kind: headers.KindOf(m.Header), PublishedAt: m.Time.UTC(),
 		}
 		if expires := headers.ParseExpiry(m.Header.Get(headers.Expires)); !expires.IsZero() {
 			shown.ExpiresAt = &expires

@@ -4,6 +4,8 @@
 //	Fairlead-Weight     the message's weight, a decimal number
 //	Fairlead-Plan       the tenant's plan, from then on
 //	Fairlead-Id         the publisher's id
+//	Fairlead-Dedup      for how long the id blocks another publish, unless that is the queue's window
+//	Fairlead-Kind       what the job does
 //	Fairlead-Expires    until when the message may be delivered
 //	Fairlead-Size       beside a compressed payload: how many bytes it had
 //	Fairlead-Delayed    the handle that the message had while it was delayed

@@ -37,6 +37,7 @@ type Fields struct {
 	Weight      fairshare.Weight // 0 when there is none, or an unusable one
 	Unusable    bool             // there is a weight that cannot be used
 	ID          string
+	Kind        string // "" when there is none, or an unusable one
 	ContentType string
 	Headers     map[string]string // of the application, names in lower case; never nil
 	Delayed     string            // the handle that it had when it was delayed
@@ -77,6 +78,8 @@ func Read(h nats.Header) Fields {
 			f.Timeout, f.BadTimeout = ParseTimeout(value)
 		case strings.EqualFold(name, ID):
 			f.ID = value
+		case strings.EqualFold(name, Kind):
+			f.Kind, _ = ParseKind(value)
 		case strings.EqualFold(name, size):
 			f.Size, _ = strconv.ParseInt(value, 10, 64)
 		case hasPrefixFold(name, originPrefix): // of a message that was moved

@@ -83,6 +83,10 @@ func Unheeded(name, value string) (err error) {
 		_, err = parse.Time(value)
 	case is(Lifetime):
 		_, err = ParseLifetime(value)
+	case is(Kind):
+		_, err = ParseKind(value)
+	case is(Dedup):
+		_, err = ParseDedup(value)
 	case is(Cost):
 		_, err = ParseCost(value)
 	case is(Timeout):
