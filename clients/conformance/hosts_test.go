@@ -199,6 +199,9 @@ func TestANodeWorkerRunsFromABundle(t *testing.T) {
 func TestAsTheFirstProcess(t *testing.T) {
 	t.Parallel()
 	unshare := []string{"unshare", "--map-root-user", "--pid", "--mount-proc", "--kill-child"}
+	if _, err := exec.LookPath(unshare[0]); err != nil {
+		unavailable(t, "unshare is missing: install util-linux")
+	}
 	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("this machine allows no process namespace: %v: %s", err, out)
 	}
