@@ -31,7 +31,7 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	feed := &feed{in: lines, line: 1}
-	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", feed)
+	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", nil, feed)
 	if err != nil {
 		return feed.explain(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -104,7 +105,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, []byte, err
 
 // stream sends a request whose answer is read while it goes on. A status of 400 or more becomes an *api.Error; otherwise the caller closes the
 // answer's body.
-func (c *Client) stream(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+func (c *Client) stream(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://fairlead"+path, body) // the host is never resolved
 	if err != nil {
 		return nil, fmt.Errorf("client: %s %s: %w", method, path, err)
@@ -112,6 +113,7 @@ func (c *Client) stream(ctx context.Context, method, path string, body io.Reader
 	if body != nil {
 		req.Header.Set("Content-Type", api.TypeNDJSON)
 	}
+	maps.Copy(req.Header, header)
 	req.Header.Set("Accept", api.TypeNDJSON)
 	res, err := c.streams.Do(req)
 	if err != nil {

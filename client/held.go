@@ -12,7 +12,7 @@ import (
 // keepSession keeps one session open after the other until ctx ends.
 func (w *worker) keepSession(ctx context.Context) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
-		s, err := w.client.Session(ctx)
+		s, err := w.client.openSession(ctx, ofThisProcess)
 		if err != nil {
 			w.post(func() { w.answered(err) })
 			pause = longer(pause)
@@ -24,12 +24,20 @@ func (w *worker) keepSession(ctx context.Context) {
 			w.answered(nil)
 			w.session = s
 			w.sessions++
+			w.announceStop(ctx)
 			// This may be another agent than the one that delivered what still runs.
 			w.extend(ctx, time.Now(), 0)
 		})
 		w.readSession(s)
 		s.Close()
 		w.post(w.sessionEnded)
+	}
+}
+
+// announceStop tells the agent of a worker that is stopping, so that a kill during the drain costs its jobs nothing.
+func (w *worker) announceStop(ctx context.Context) {
+	if s := w.session; s != nil && w.stopping {
+		w.calls.Go(func() { _ = s.AnnounceStop(ctx) }) // without it, the kill counts as a crash
 	}
 }
 

@@ -3,10 +3,12 @@ package client
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -29,9 +31,14 @@ type Session struct {
 }
 
 // Session opens a session. It lives until Close, until ctx ends or until the connection is lost, which Next tells.
-func (c *Client) Session(ctx context.Context) (*Session, error) {
+func (c *Client) Session(ctx context.Context) (*Session, error) { return c.openSession(ctx, nil) }
+
+// ofThisProcess marks the sessions of workers, whose jobs one crash takes down together.
+var ofThisProcess = http.Header{api.HeaderProcess: {rand.Text()}}
+
+func (c *Client) openSession(ctx context.Context, header http.Header) (*Session, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	res, err := c.stream(ctx, http.MethodGet, "/v1/session", nil)
+	res, err := c.stream(ctx, http.MethodGet, "/v1/session", header, nil)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -71,6 +78,13 @@ func (s *Session) Next() (api.Event, error) {
 		err = errors.New("the session ended")
 	}
 	return api.Event{}, s.client.transportError(s.ctx, err)
+}
+
+// AnnounceStop tells the agent that the app is about to stop on purpose. If the session then ends with jobs, that does not count as a
+// crash. An older agent answers not_found.
+func (s *Session) AnnounceStop(ctx context.Context) error {
+	_, _, err := s.client.do(ctx, request{method: http.MethodPost, path: "/v1/session/" + url.PathEscape(s.ID) + "/stop"})
+	return err
 }
 
 // Close ends the session: what it still holds is given back at once. It can be called twice.

@@ -122,7 +122,7 @@ func (s *waitStream) sendLocked(line api.JobWait) {
 
 // readWaits makes a stream's call, hands each answer to its caller, and returns why the call has ended.
 func (c *Client) readWaits(queue string, s *waitStream) error {
-	res, err := c.stream(s.ctx, http.MethodPost, queuePath(queue)+"/jobs/wait", waitLines{&c.waits, s})
+	res, err := c.stream(s.ctx, http.MethodPost, queuePath(queue)+"/jobs/wait", nil, waitLines{&c.waits, s})
 	if err != nil {
 		return err
 	}

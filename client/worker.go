@@ -164,6 +164,7 @@ func (w *worker) run(ctx context.Context) error {
 		case <-timer.C:
 		case <-stopped:
 			stopped, w.stopping = nil, true
+			w.announceStop(requests)
 			defer time.AfterFunc(hangUpLimit, abandonPull).Stop()
 		case <-giveUp:
 			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)-len(w.abandoned)))

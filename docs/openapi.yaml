@@ -250,9 +250,37 @@ paths:
       tags: [take]
       x-fairlead-sockets: [app]
       summary: "Open a session. It lasts as long as this answer, and what pulls of it hold is returned when it ends"
+      parameters:
+        - {name: Fairlead-Process, in: header, description: "a random name of the process. The jobs of all sessions with one name crash together", schema: {type: string, maxLength: 128}}
       responses:
         "200": {description: "the session, then events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Event"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/session/{session}/stop:
+    post:
+      operationId: announceStop
+      tags: [take]
+      x-fairlead-sockets: [app]
+      summary: "Announce that the worker stops, so that the end of its session is no crash"
+      parameters:
+        - {name: session, in: path, required: true, schema: {type: string}}
+      responses:
+        "204": {description: noted, headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "409": {$ref: "#/components/responses/UnknownSession"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/session/{session}/blocked:
+    post:
+      operationId: reportBlocked
+      tags: [take]
+      x-fairlead-sockets: [app]
+      summary: "Report that no handler of the process can run. It holds for a second"
+      parameters:
+        - {name: session, in: path, required: true, schema: {type: string}}
+      responses:
+        "204": {description: noted, headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "409": {$ref: "#/components/responses/UnknownSession"}
         default: {$ref: "#/components/responses/Other"}
   /v1/status:
     get:

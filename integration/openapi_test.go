@@ -235,6 +235,10 @@ func (c *caller) session(a *agent) {
 	c.call(200, "POST", "/v1/capsules/primary/pull?wait=5s&lease=10ms&session="+id, "")
 	for next().Event != "revoked" {
 	}
+	for _, report := range []string{"/stop", "/blocked"} {
+		c.call(204, "POST", "/v1/session/"+id+report, "")
+		c.call(409, "POST", "/v1/session/none"+report, "")
+	}
 	if err := c.doc.Check("GET", "/v1/session", 200, answer.Header.Get("Content-Type"), read.Bytes()); err != nil {
 		c.t.Error(err)
 	}

@@ -92,3 +92,20 @@ func TestAStoppingAgentTellsItsHandlers(t *testing.T) {
 	session.awaitRevoked(t, d, api.RevokedExpired)
 	equal(t, "the attempt at the other agent", stays.app("jobs").hold(1)[0].Attempt, 2)
 }
+
+func TestADrainUsesNoAttempt(t *testing.T) {
+	t.Parallel()
+	s := settings{nats: startNATS(t).url, yaml: "agent: {drain_timeout: 100ms}\nqueues: [{name: jobs, retry: {max_attempts: 1}}]\n"}
+	stays := startAgent(t, s)
+	stays.publish("jobs", "slow")
+	for attempt := 1; attempt <= 3; attempt++ {
+		stops := startAgent(t, s)
+		worker, _ := stops.sessionApp("jobs")
+		d := worker.hold(1)[0]
+		equal(t, "attempt and max_attempts", [2]int{d.Attempt, d.MaxAttempts}, [2]int{attempt, attempt})
+		stops.stop()
+	}
+	d := stays.app("jobs").hold(1)[0]
+	equal(t, "the nack of the first attempt that counts", stays.say(d, api.Settlement{Result: api.Nack}), api.StatusOK)
+	eventually(t, "it is a dead letter", patience, func() bool { return stays.queue("jobs").Dead == 1 })
+}

@@ -13,7 +13,7 @@
 //     when each queue was asked once. However slowly more messages trickle in, the first one waits a tenth of a second at most.
 //   - A queue with a single active consumer is taken from in a tenure only, one message at a time. Its lease is left to others when
 //     other queues have used all credit for a second.
-//   - A session gets at most one suspect job, and nothing beside a job that must run alone. To make room for such a job, at most one
+//   - A process gets only its share of suspects, and nothing beside a job that must run alone. To make room for such a job, at most one
 //     session of the capsule is kept waiting.
 //   - Messages that nobody wants any more go back, and that is no attempt.
 //

@@ -20,6 +20,9 @@
 //	 | the tenure of a queue with a single active consumer is over
 //	 +-------------> lease lost (and left to the next holder)
 //
+// Sessions with the same name belong to one process. When a delivery is lost, the book tells the leader whether that process crashed or
+// had announced its stop, and whether it had other jobs.
+//
 // A settlement whose token another book has made goes to the leader. An extend adopts the delivery: this book looks after it from then on.
 //
 // The words of the socket API (settlements and their statuses) are those of package api. The book remembers settled and expired tokens,

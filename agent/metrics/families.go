@@ -52,7 +52,7 @@ var (
 	delivered = counter("fairlead_delivered_total", "Deliveries of messages to apps.", "queue", "priority")
 	settled   = counter("fairlead_settled_total", "Deliveries that ended. By the app: ack, nack, reject, snooze. By the agent: timeout, expired, session_lost, unwritten (the app left before it got the answer), drained, revoked (the queue's lease was lost, or the message was cancelled), already_finished (another delivery was acked first).", "queue", "result")
 	costs     = counter("fairlead_delivered_cost_total", "The declared cost of deliveries.", "queue")
-	isolated  = counter("fairlead_isolated_total", "Deliveries of jobs that were lost with a worker before: as the only suspect of a session, or alone.", "queue", "isolation")
+	isolated  = counter("fairlead_isolated_total", "Deliveries of jobs that were lost with a worker before: as a suspect, or alone.", "queue", "isolation")
 	wait      = histogram("fairlead_wait_seconds", "Time from storing a message to its first delivery. Noisy tenants have far more backlog or worker time than the others.", waits, "queue", "tenants")
 	picking   = histogram("fairlead_pick_to_delivery_seconds", "Time from asking a queue's leader for a message to its delivery.", moments, "queue")
 	working   = histogram("fairlead_delivery_to_settle_seconds", "Time from a delivery to its end.", work, "queue")

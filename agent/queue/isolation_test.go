@@ -376,3 +376,17 @@ func TestALateDelayIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestARepeatedNackIsConfirmedAfterTheNextAttemptBegan(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a")
+	m := s.next(1)[0]
+	nack := Settlement{Seq: m.Seq, Delivery: s.q.state.Out[m.Seq].Delivery, Result: Nack, Timed: true}
+	s.say(m, nack)
+	s.next(1)
+	for again, want := range map[bool]Status{true: OK, false: Expired} {
+		if nack.Again = again; s.q.Settle(s.now, &nack) != want || s.q.jobs.InFlight() != 1 {
+			t.Errorf("repeated by its agent: %t; want %s, and the next attempt left alone", again, want)
+		}
+	}
+}

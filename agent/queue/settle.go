@@ -181,6 +181,9 @@ func (q *Queue) late(s *Settlement) Status {
 	if back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") && !overtaken {
 		return OK
 	}
+	if s.Again && s.Timed && s.Result == Nack && s.Delay == 0 { // the next attempt, for which it asked, has overtaken the repeat
+		return OK
+	}
 	return Expired
 }
 

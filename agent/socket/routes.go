@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/delivery"
 )
 
 // route is one call of the API. A {} in its path is a name.
@@ -39,8 +38,8 @@ var table = []route{
 	{method: "POST", path: "/v1/messages/{}/snooze", faces: onApp, takes: []string{"delay", "scope", "reason", "cost"}, serve: verb(api.Snooze)},
 	{method: "POST", path: "/v1/messages/{}/extend", faces: onApp, takes: []string{"lease", "progress"}, serve: verb(api.Extend)},
 	{method: "GET", path: "/v1/session", faces: onApp, serve: (*exchange).session},
-	{method: "POST", path: "/v1/session/{}/stop", faces: onApp, serve: report((*delivery.Book).Stopping)},
-	{method: "POST", path: "/v1/session/{}/blocked", faces: onApp, serve: report((*delivery.Book).Blocked)},
+	{method: "POST", path: "/v1/session/{}/stop", faces: onApp, serve: (*exchange).stopSession},
+	{method: "POST", path: "/v1/session/{}/blocked", faces: onApp, serve: (*exchange).blockSession},
 
 	{method: "GET", path: "/v1/status", faces: onBoth, serve: (*exchange).status},
 	{method: "GET", path: "/v1/overview", faces: onBoth, serve: (*exchange).overview},

@@ -12,17 +12,34 @@ import (
 // maxProcess bounds the name of a process, in bytes.
 const maxProcess = 128
 
-// report returns the handler of a call by which a worker says something about its session.
-func report(note func(*delivery.Book, *delivery.Session)) func(*exchange) (any, error) {
-	return func(x *exchange) (any, error) {
-		s, ok := x.Book.Session(x.names[0])
-		if !ok {
-			return nil, unknownSession()
-		}
-		note(x.Book, s)
-		x.noContent()
-		return nil, nil
+// reporting returns the session about which its worker says something.
+func (x *exchange) reporting() (*delivery.Session, error) {
+	if s, ok := x.Book.Session(x.names[0]); ok {
+		return s, nil
 	}
+	return nil, unknownSession()
+}
+
+func (x *exchange) stopSession() (any, error) {
+	s, err := x.reporting()
+	if err != nil {
+		return nil, err
+	}
+	if x.Book.Stopping(s); x.Book.Busy(s) {
+		x.Logger.Info("a worker is stopping, and finishes its jobs first")
+	}
+	x.noContent()
+	return nil, nil
+}
+
+func (x *exchange) blockSession() (any, error) {
+	s, err := x.reporting()
+	if err != nil {
+		return nil, err
+	}
+	x.Book.Blocked(s)
+	x.noContent()
+	return nil, nil
 }
 
 // session keeps a response open. Its end, whatever ends it, is the end of the session.

@@ -29,6 +29,7 @@ func (a *Agent) calls() map[string]call {
 		"POST capsules/*/pull":          a.pull,
 		"POST settle":                   a.settleAll,
 		"GET session":                   a.session,
+		"POST session/*/stop":           func(http.ResponseWriter, *http.Request, []string) (any, *api.Error) { return nil, nil },
 		"GET status":                    a.status,
 		"GET overview":                  a.overview,
 		"GET queues":                    a.queues,

@@ -18,6 +18,7 @@
 //	{"odd":3}                      end in the language's 3rd worst way, counted round and round
 //	{"busy_ms":200}                block as much of the process as a handler can
 //	{"hang":true}                  never return, whatever the handler is told
+//	{"crash":true}                 after the work, kill the process
 //	{"cleanup_ms":200}             go on for so long after a revocation
 //	{"report":true}                set progress "half", the cost 1000, and as output the declared cost
 //	{"reports":"ordinary"}         set a cost of 12.5 and an output with "at", a time, and "big", 20 digits, in the language's own types
@@ -34,7 +35,7 @@
 //	{"event":"stopped","handled":123}             the last line: how many handlers returned without an error
 //
 // "work-async CAPSULE CONCURRENCY", where a language has a second kind of handler, is the same with that, and so is "work-pool".
-// Workers abandon a handler one second past its time limit.
+// With "A+B" as the capsule, the process runs a worker for each. Workers abandon a handler one second past its time limit.
 //
 // "follow QUEUE" publishes, for the key "a&b", the jobs "first" ({"report":true,"ms":300}, cost 7, timeout 1m) and "second" (delayed
 // by an hour). It cancels the second, waits for the first, and prints both states and the output.

@@ -45,13 +45,20 @@ func goworker(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	var handled atomic.Int64
-	err = client.Work(ctx, args[1], concurrency, func(ctx context.Context, m *client.Message) error {
+	counted := func(ctx context.Context, m *client.Message) error {
 		err := handle(ctx, m)
 		if err == nil {
 			handled.Add(1)
 		}
 		return err
-	}, client.AbandonAfter(time.Second), client.Use(around("outer"), around("inner"), remember))
+	}
+	var workers errgroup.Group
+	for capsule := range strings.SplitSeq(args[1], "+") {
+		workers.Go(func() error {
+			return client.Work(ctx, capsule, concurrency, counted, client.AbandonAfter(time.Second), client.Use(around("outer"), around("inner"), remember))
+		})
+	}
+	err = workers.Wait()
 	say(event{Event: "stopped", Handled: int(handled.Load())})
 	return err
 }
@@ -74,6 +81,7 @@ type order struct {
 	Odd       *int
 	Quiet     bool
 	Hang      bool
+	Crash     bool
 	Report    bool
 	Reports   string
 	Wrap      bool
@@ -161,6 +169,9 @@ func handle(ctx context.Context, m *client.Message) error {
 		time.Sleep(time.Duration(job.CleanupMS) * time.Millisecond)
 	}
 	switch {
+	case job.Crash:
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		select {}
 	case job.Fail == "error", job.Fail == "once" && m.Attempt == 1:
 		return errors.New("as asked")
 	case job.Fail == "deep":

@@ -231,6 +231,8 @@ class FakeAgent {
       this.sessions.add(answer);
       answer.on('close', () => this.sessions.delete(answer));
       answer.write(line({ session: `s${this.sessions.size}` }));
+    } else if (pathname.startsWith('/v1/session/')) {
+      answer.writeHead(204).end();
     } else if (call === 'messages') {
       answer.statusCode = 201;
       answer.end(line(this.publish(name, body, headers)));

@@ -62,6 +62,7 @@ async function handle(message, { signal }) {
     await sleep(ms, undefined, { signal }).catch(() => say({ event: 'revoked', seq }));
     if (signal.aborted) await sleep(cleanup);
   }
+  if (order(data).crash) process.kill(process.pid, 'SIGKILL');
   const wrapped = (cause) => (order(data).wrap ? new AggregateError([new Error('a step failed', { cause })]) : cause);
   if (fail === 'deep') Runner.invoice_step();
   if (fail === 'reject') throw wrapped(new Reject('bad'));
@@ -74,7 +75,8 @@ async function handle(message, { signal }) {
 
 const [command, name, concurrency] = process.argv.slice(2);
 if (command === 'work') {
-  await work(name, handle, { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] });
+  const options = { concurrency: Number(concurrency), abandonAfter: 1000, middleware: [around('outer'), around('inner')] };
+  await Promise.all(name.split('+').map((capsule) => work(capsule, handle, options)));
   say({ event: 'stopped', handled });
 } else if (command === 'list') {
   for await (const { state } of jobs(name)) console.log(state);

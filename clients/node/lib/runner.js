@@ -88,6 +88,8 @@ class Runner {
   /** Answers after the next turn, in which revoked jobs that never started are settled. */
   probe() { setImmediate(() => this.#port.postMessage(['alive'])); }
 
+  ping() { this.#port.postMessage(['pong']); }
+
   /** @param {string} text */
   warn(text) { log('fairlead:', text); }
 

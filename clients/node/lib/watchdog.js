@@ -7,11 +7,13 @@ const { FairleadError } = require('./errors.js');
 const LIMIT_SLACK = 250; // ms past a time limit in which the agent's own revocation is expected
 const MIN_ABSENCE = 30_000; // ms without an agent until jobs are presumed lost: the default ack_wait, after which a leader hands them out again
 const MIN_PROBE = 3000; // ms that the handlers' thread has, at least, to answer a probe
+const STALL = 500; // ms without an answer to a ping after which the agent hears that the thread is blocked
 
 class Watchdog {
   /** @type {Set<Job>} */
   abandoned = new Set();
   probedAt = Infinity; // of the probe that is still unanswered
+  pingedAt = Infinity; // likewise
   awaySince = Infinity; // the end of the last session, until the next one
 
   /**
@@ -48,6 +50,22 @@ class Watchdog {
    * @param {number} now
    */
   blocked(now) { return now > this.probedAt + Math.max(this.grace, MIN_PROBE); }
+
+  /**
+   * Reports whether a ping is due. Only jobs with a time limit can time out because a neighbour blocks.
+   * @type {(running: Job[], now: number) => boolean}
+   */
+  pings(running, now) {
+    if (this.pingedAt < Infinity || running.every((job) => job.limit === Infinity)) return false;
+    this.pingedAt = now;
+    return true;
+  }
+
+  /**
+   * Reports whether no code has run in the handlers' thread for a while.
+   * @param {number} now
+   */
+  stalls(now) { return now > this.pingedAt + STALL; }
 
   names() { return [...this.abandoned].join(', '); }
 

@@ -1,6 +1,7 @@
 'use strict';
 const { builtin } = require('./builtin.js');
 const { setMaxListeners } = builtin('node:events');
+const { randomUUID } = builtin('node:crypto');
 const { constants } = builtin('node:os');
 const { MessageChannel } = builtin('node:worker_threads');
 const { connect } = require('./helper.js');
@@ -13,6 +14,8 @@ const SIGNALS = ['SIGTERM', 'SIGINT'];
 // Within this many ms another signal is the same request to stop: a terminal signals the whole group, and npm forwards it too.
 const ECHO = 500;
 const heeding = new Set(); // workers that stop at these signals
+// All copies of this package give the process the same name, by which the agent knows which jobs crash together.
+const PROCESS_NAME = Symbol.for('fairlead.process');
 
 async function work(capsule, handler, { signal, onError, middleware = [], ...options } = {}) {
   if (typeof handler !== 'function') throw new TypeError('work needs a function that handles a message');
@@ -43,7 +46,7 @@ function checked(capsule, { concurrency = 10, lease, socket, abandonAfter = 5000
     if (!(milliseconds(value ?? 0) >= 0)) throw new TypeError(`${name} is ${value}: write milliseconds, or text such as '30s'`);
   }
   return {
-    capsule: `${capsule}`, concurrency, helper, socket: pathOf(socket),
+    capsule: `${capsule}`, concurrency, helper, socket: pathOf(socket), processName: globalThis[PROCESS_NAME] ??= randomUUID(),
     lease: lease ? duration(milliseconds(lease)) : undefined, abandonAfter: milliseconds(abandonAfter),
   };
 }

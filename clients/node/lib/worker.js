@@ -29,8 +29,8 @@ class Worker {
   pull = undefined; // the request for messages, while there is one
   over = new AbortController();
 
-  constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper }) {
-    Object.assign(this, { port, capsule, concurrency, lease, socket, helper });
+  constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper, processName }) {
+    Object.assign(this, { port, capsule, concurrency, lease, socket, helper, processName });
     this.credit = concurrency; // slots that the runner has reported free
     this.watchdog = new Watchdog(concurrency, abandonAfter);
     this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?wait=30s${lease ? `&lease=${lease}` : ''}`;
@@ -53,11 +53,12 @@ class Worker {
     }
     // The program may exit as soon as it hears this, and Node aborts if that ends a thread which is still closing a request.
     await session;
+    await this.reporting;
     await sleep(0);
     this.port.postMessage(['over', this.problem && plain(this.problem)]);
   }
 
-  // The runner calls end, ready, progress, alive and stop.
+  // The runner calls end, ready, progress, alive, pong and stop.
 
   end(settlement) {
     const job = this.held.get(settlement.token);
@@ -86,7 +87,10 @@ class Worker {
     this.soon();
   }
 
+  pong() { this.watchdog.pingedAt = Infinity; }
+
   stop(problem) {
+    if (!this.stopped) this.report('stop');
     this.stopped = true;
     this.problem ??= problem;
     if (this.pull && !this.pull.destroyed) leave(this.pull);
@@ -115,6 +119,8 @@ class Worker {
   // watch enforces time limits, and has new progress sent.
   watch(now) {
     const running = [...this.held.values()].filter((job) => !job.settlement);
+    if (this.watchdog.pings(running, now)) this.port.postMessage(['ping']);
+    if (running.length > 0 && this.watchdog.stalls(now) && !this.reporting) this.report('blocked');
     for (const job of running) {
       const overdue = this.watchdog.overdue(job, now);
       if (overdue) {
@@ -139,6 +145,14 @@ class Worker {
     }
   }
 
+  // report tells the agent that this worker stops or is blocked, so that its jobs do not pay for that.
+  report(what) {
+    if (!this.session) return;
+    const request = { method: 'POST', path: `/v1/session/${this.session}/${what}`, signal: this.over.signal };
+    const sent = call(this.socket, request).catch(() => {}); // an older agent has no such call
+    this.reporting = Promise.all([this.reporting, sent]).then(() => { this.reporting = undefined; });
+  }
+
   extend = (job) => {
     if (job.revoked) return;
     this.extended.add(job);
@@ -156,7 +170,7 @@ class Worker {
     const { signal } = this.over;
     while (!signal.aborted) {
       try {
-        const events = await open(this.socket, { path: '/v1/session', signal });
+        const events = await open(this.socket, { path: '/v1/session', headers: { 'Fairlead-Process': this.processName }, signal });
         for await (const event of lines(events)) this.hear(event);
       } catch (problem) {
         if (problem instanceof FairleadError) this.suffer(problem); // else it broke off, and the next attempt tells why
@@ -173,6 +187,7 @@ class Worker {
     this.session = session;
     this.watchdog.awaySince = Infinity;
     this.suffered = false;
+    if (this.stopped) this.report('stop');
     for (const job of this.held.values()) this.extend(job); // they came from an agent that is gone
     this.soon();
   }

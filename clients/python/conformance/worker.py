@@ -3,6 +3,8 @@
 import asyncio
 import ctypes
 import json
+import os
+import signal
 import sys
 import time
 from base64 import b64decode, b64encode
@@ -96,6 +98,8 @@ def invoice_step():
 
 def end(message, order):
     fail = order.get("fail")
+    if order.get("crash"):
+        os.kill(os.getpid(), signal.SIGKILL)
     if order.pop("wrap", False):
         try:
             return end(message, order)
@@ -195,5 +199,6 @@ if __name__ == "__main__":
     else:
         handler = handle_async if command == "work-async" else handle
         middleware = [partial(around, "outer"), partial(around, "inner")]
-        run(Worker(name, handler, concurrency=int(rest[0]), processes=command == "work-pool", abandon_after=1, middleware=middleware))
+        options = {"concurrency": int(rest[0]), "processes": command == "work-pool", "abandon_after": 1, "middleware": middleware}
+        run(*(Worker(capsule, handler, **options) for capsule in name.split("+")))
         say(event="stopped", handled=next(handled))

@@ -85,9 +85,9 @@ class Connection:
         """Send a request, and return the body of the answer."""
         return b"".join(self._request(method, path, body, headers))
 
-    def lines(self, path: str, body: bytes = b"") -> Iterator[Any]:
+    def lines(self, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> Iterator[Any]:
         """Get an answer that goes on, or post a body, and yield each line of JSON when it comes."""
-        for line in _lines(self._request("POST" if body else "GET", path, body, {}, duplex=bool(body))):
+        for line in _lines(self._request("POST" if body else "GET", path, body, headers, duplex=bool(body))):
             yield json.loads(line)
 
     def converse(self, path: str, unsent: queue.Queue[bytes]) -> Iterator[Any]:

@@ -23,6 +23,9 @@ from .settling import Settlement
 
 log = logging.getLogger("fairlead_client")
 
+# With the pid, which differs after a fork, it names this process. The pid alone may be another container's too.
+_RUN = os.urandom(8).hex()
+
 # The helper imports this very copy of the package, without the package's __init__, the site packages or the working directory.
 _BOOTSTRAP = (
     "import sys; sys.path[:] = filter(None, sys.path); "
@@ -35,7 +38,7 @@ class Driver:
     """One worker at work."""
 
     def __init__(self, settings: Settings, crew: Crew, stop: threading.Event, *, helper: bool) -> None:
-        self._settings = settings
+        self._settings = settings._replace(process=f"{_RUN}-{os.getpid()}")
         self._crew = crew
         self._stop = stop
         self._helper = helper

@@ -7,7 +7,7 @@ Four kinds of threads, each with a connection of its own, so that none waits beh
 * *extend* prolongs the leases of what runs, at a third of the lease, and all at once when the agent is back;
 * *session* holds the connection by whose end the agent notices that this process is gone, and hears what is revoked.
 
-A fifth, *watch*, enforces time limits. A message is *held* from its pull until the agent has answered its settlement.
+A fifth, *watch*, enforces time limits, and a sixth reports a stop or a blocked process. A message is *held* from its pull until the agent has answered its settlement.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from .connection import Connection
 from .errors import FairleadError, spelled
 from .held import Handlers, Held, Settings
 from .messages import frames, moment
+from .reporter import Reporter
 from .settling import Settlement, Settler
 from .watchdog import LIMIT_SLACK, Watchdog
 
@@ -87,6 +88,7 @@ class Engine:
         self._limited = False  # the capsule's concurrency was logged
         self._pulls = Connection(self._path)
         self._events = Connection(self._path)
+        self._reporter = Reporter(self._path)
         self._look = threading.Event()  # extend: something is due earlier than it thinks
         self._error: Optional[FairleadError] = None
 
@@ -105,8 +107,10 @@ class Engine:
         session = self._spawn(self._keep_session)
         self._spawn(self._extend)
         self._spawn(self._watch)
+        self._spawn(self._reporter.run)
         pull = self._spawn(self._pull)
         self._stop.wait()
+        self._reporter.send(self._session, "stop")
         # Half of the connection stays open: either the pull ends without messages, or they are on their way already.
         self._end(pull, self._pulls, socket.SHUT_WR)
         with self._changed:
@@ -129,6 +133,7 @@ class Engine:
         for settler in settlers:
             settler.put(None)
         self._look.set()
+        self._reporter.close()
         self._events.shut(socket.SHUT_RDWR)
 
     def _end(self, thread: threading.Thread, connection: Connection, how: int) -> None:
@@ -240,7 +245,7 @@ class Engine:
 
     def alive(self) -> None:
         with self._changed:
-            self._watchdog.probed_at = math.inf
+            self._watchdog.probed_at = self._watchdog.pinged_at = math.inf
             self._changed.notify_all()
 
     # ---- settle ----
@@ -339,6 +344,10 @@ class Engine:
             with self._changed:
                 running = [held for held in self._held.values() if held.running]
                 self._stalled = frozen or self._watchdog.blocked(now)
+                if self._watchdog.pings(running, now):
+                    self._crew.probe()
+                if running and not frozen and self._watchdog.stalls(now):
+                    self._reporter.send(self._session, "blocked")
                 for held in running:
                     if frozen:  # the grace begins when the handler can run again
                         held.limit = max(held.limit, now)
@@ -365,7 +374,7 @@ class Engine:
         while not self._over:
             problem = "the agent is gone"
             try:
-                for event in self._events.lines("/v1/session"):
+                for event in self._events.lines("/v1/session", headers={"Fairlead-Process": self._settings.process}):
                     if "session" in event:
                         if away:
                             log.warning("%s: the agent is back", self._capsule)
@@ -394,3 +403,5 @@ class Engine:
                 held.extend_at = 0
             self._changed.notify_all()
         self._look.set()
+        if self._stop.is_set():
+            self._reporter.send(session, "stop")

@@ -114,7 +114,7 @@ class Exchange(BaseHTTPRequestHandler):
         query = dict(parse_qsl(url.query, keep_blank_values=True))
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         _, _, kind, name, call, detail, *_ = [unquote(part) for part in url.path.split("/")] + 3 * [""]
-        if kind == "session" and call == "stop":
+        if kind == "session" and call:
             self.answer(204, b"")
         elif kind == "session":
             self.session()

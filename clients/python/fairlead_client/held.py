@@ -23,6 +23,7 @@ class Settings(NamedTuple):
     hang_up: float
     flush: float
     declare_slots: bool = False  #: tell the agent the concurrency, which a capsule without one of its own then follows
+    process: str = ""  #: names the handlers' process, whose sessions crash together
 
     def pull_headers(self) -> dict[str, str]:
         return {"Accept": FRAMES, "Fairlead-Slots": str(self.concurrency)} if self.declare_slots else {"Accept": FRAMES}

@@ -16,6 +16,9 @@ MIN_ABSENCE = 30.0
 MIN_PROBE = 3.0
 """The least seconds that a process has to answer a probe."""
 
+STALL = 0.5
+"""Seconds without an answer to a probe after which the agent hears that the process is blocked."""
+
 
 class Watchdog:
     """Tracks abandoned handlers, and whether one of them blocks the whole process."""
@@ -25,6 +28,7 @@ class Watchdog:
         self._grace = grace
         self.abandoned: dict[str, Held] = {}
         self.probed_at = math.inf  # of the probe that is still unanswered
+        self.pinged_at = math.inf  # of the routine probe that is still unanswered
         self.away_since = math.inf  # the end of the last session, until the next one
 
     def overdue(self, held: Held, now: float) -> str:
@@ -46,6 +50,17 @@ class Watchdog:
     def blocked(self, now: float) -> bool:
         """Report whether no code has run in the handlers' process since one of them was abandoned."""
         return now > self.probed_at + max(self._grace, MIN_PROBE)
+
+    def pings(self, running: list[Held], now: float) -> bool:
+        """Report whether a routine probe is due. Only jobs with a time limit can time out because a neighbour blocks."""
+        if self.pinged_at < math.inf or all(held.limit == math.inf for held in running):
+            return False
+        self.pinged_at = now
+        return True
+
+    def stalls(self, now: float) -> bool:
+        """Report whether no code has run in the handlers' process for a while."""
+        return now > self.pinged_at + STALL
 
     def names(self) -> str:
         return ", ".join(map(repr, self.abandoned.values()))
