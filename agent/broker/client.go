@@ -76,6 +76,7 @@ type Client struct {
 	absent     sync.Map // queue -> time.Time since when nobody answers at its stream
 	replacing  turns
 	duplicates sync.Map // queue -> *duplicates
+	ruled      sync.Map // queues whose leader has given a ruling
 	unled      sync.Map // queues for whose leader a delayed publish has waited in vain
 	shedding   sync.Map // queues whose history was just asked for room
 

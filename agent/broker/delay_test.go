@@ -87,8 +87,8 @@ func TestADelayedMessageComesAsItWasPublished(t *testing.T) {
 		Data: []byte("hello"), TTL: time.Minute,
 	})
 	published := time.Now()
-	if r.stored() != 0 {
-		t.Error("it is in the queue at once")
+	if s, err := r.wire.Read(t.Context(), r.names.Stream(r.q.Name), wire.Look{Seq: 1, Filter: ">"}); err != nil || r.stored() != 1 || !isStandIn(s.Header) {
+		t.Errorf("the queue has more than the stand-in of its id: %v", err)
 	}
 	m := r.take(1)[0]
 	if took := time.Since(begin); took < after || took > after+5*time.Second { // JetStream has brought it, and no look for what is overdue

@@ -44,10 +44,7 @@ func (c *Client) storeDelayed(q *config.Queue, m *nats.Msg, at, now time.Time, d
 			return
 		}
 		l := &later{c: c, queue: q, msg: m, own: own, job: delays.Describe(own, m.Header)}
-		if !claimsID(m.Header) {
-			l.job.ID = ""
-		}
-		if l.job.ID == "" && l.job.Plan == "" { // a duplicate can only be one of itself
+		if l.job.Loose && l.job.Plan == "" { // a duplicate can only be one of itself
 			done(l.stored(), nil)
 			return
 		}
@@ -71,7 +68,7 @@ func (l *later) duplicateOf(r *leader.Ruling) Receipt {
 
 // complete takes JetStream's answer. Each round follows a newer job that was withdrawn.
 func (l *later) complete(ack wire.PubAck) (Receipt, error) {
-	for ack.Duplicate && l.job.ID != "" {
+	for ack.Duplicate && !l.job.Loose {
 		receipt, after, err := l.suppressed(ack.Sequence)
 		if err != nil {
 			return Receipt{}, fmt.Errorf("%w: the id was published before, and nobody can say whether that job was cancelled: %w", wire.ErrOutcomeUnknown, err)
@@ -110,7 +107,7 @@ func (l *later) suppressed(seq uint64) (r Receipt, after uint64, err error) {
 		l.job.Follows = gone
 		return r, mark, err
 	}
-	ruling, err := l.ask(leader.Delays{Suppressed: &leader.Suppressed{ID: delayed.Key(l.job.Line, l.job.ID), First: first.Handle}})
+	ruling, err := l.c.askBriefly(l.queue.Name, leader.Delays{Suppressed: &leader.Suppressed{ID: delayed.Key(l.job.Line, l.job.ID), First: first.Handle}})
 	switch {
 	case s != nil && (ruling == nil || ruling.Holder == first.Handle && !ruling.Entered && ruling.Taken):
 		return l.receipt(first.Handle, first.Line), 0, nil
@@ -128,23 +125,23 @@ func (l *later) announce() Receipt {
 	if l.job.Replaces != nil && l.job.Plan == "" { // its publisher tells the leader of the version
 		return l.stored()
 	}
-	if ruling, _ := l.ask(leader.Delays{Published: &l.job}); ruling != nil && ruling.Taken {
+	if ruling, _ := l.c.askBriefly(l.queue.Name, leader.Delays{Published: &l.job}); ruling != nil && ruling.Taken {
 		return l.duplicateOf(ruling)
 	}
 	return l.stored()
 }
 
-// ask asks the leader. While nobody leads, only the first publishes wait long for that.
-func (l *later) ask(d leader.Delays) (*leader.Ruling, error) {
-	ctx, name := context.Background(), l.queue.Name
-	if _, gone := l.c.unled.Load(name); gone {
+// askBriefly asks a queue's leader. While nobody leads, only the first publishes wait long for that.
+func (c *Client) askBriefly(name string, d leader.Delays) (*leader.Ruling, error) {
+	ctx := context.Background()
+	if _, gone := c.unled.Load(name); gone {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, brieflyLeaderless)
 		defer cancel()
 	}
-	ruling, err := l.c.askRuling(ctx, name, d)
+	ruling, err := c.askRuling(ctx, name, d)
 	if err != nil {
-		l.c.unled.Store(name, true)
+		c.unled.Store(name, true)
 	}
 	return ruling, err
 }
@@ -159,12 +156,16 @@ func (c *Client) askRuling(ctx context.Context, name string, d leader.Delays) (*
 		return nil, err
 	}
 	c.unled.Delete(name)
+	if answer.Ruling != nil {
+		c.ruled.Store(name, true)
+	}
 	return answer.Ruling, nil
 }
 
 // NewLeader says that a queue has a new leader. It does not block.
 func (c *Client) NewLeader(name string) {
 	c.unled.Delete(name)
+	c.ruled.Delete(name)
 	c.Jobs.Wake(name)
 }
 

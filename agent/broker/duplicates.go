@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -32,7 +33,7 @@ type duplicate struct {
 	queue *config.Queue
 	msg   *nats.Msg
 	ack   wire.PubAck
-	done  func(wire.PubAck, error)
+	done  func(Receipt, error)
 }
 
 // duplicates asks a queue's leader whether those earlier messages still hold their ids: JetStream does not know that one was
@@ -47,19 +48,25 @@ type duplicates struct {
 }
 
 // enterOnce is enter for a published message: it is a duplicate only of a job that was not withdrawn.
-func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	if c.Lead == nil || !claimsID(m.Header) {
-		c.enter(*q, m, done)
+func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, error)) {
+	level, standIn := c.levelOf(q, m.Subject), isStandIn(m.Header)
+	stored := func(ack wire.PubAck, err error) {
+		duplicated := ack.Duplicate && (standIn || headers.HasWindow(m.Header)) // else of its own first try
+		switch {
+		case err != nil:
+			done(Receipt{}, err)
+		case !duplicated || c.Lead == nil:
+			done(Receipt{Seq: ack.Sequence, Level: level, Duplicate: duplicated}, nil)
+		default:
+			list, _ := c.duplicates.LoadOrStore(q.Name, &duplicates{c: c})
+			list.(*duplicates).add(duplicate{q, m, ack, done})
+		}
+	}
+	if standIn { // it is worth no room
+		c.wire.Store(m, q.DedupWindow, stored)
 		return
 	}
-	c.enter(*q, m, func(ack wire.PubAck, err error) {
-		if err != nil || !ack.Duplicate {
-			done(ack, err)
-			return
-		}
-		list, _ := c.duplicates.LoadOrStore(q.Name, &duplicates{c: c})
-		list.(*duplicates).add(duplicate{q, m, ack, done})
-	})
+	c.enter(*q, m, stored)
 }
 
 func (ds *duplicates) add(d duplicate) {
@@ -93,30 +100,46 @@ func (ds *duplicates) check(list []duplicate) []duplicate {
 	for i := range holders {
 		m := list[i].msg
 		token := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
-		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: token + ":" + m.Header.Get(headers.ID)}
+		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: token + ":" + cmp.Or(m.Header.Get(headers.ID), m.Header.Get(headers.StandIn))}
 	}
 	standings, err := ds.c.Standings(context.Background(), list[0].queue.Name, holders)
 	if err != nil { // to say "duplicate" could lose the job
 		for _, d := range list {
-			d.done(wire.PubAck{}, fmt.Errorf("%w: the id was published before, and no leader can say whether that job was cancelled", wire.ErrOutcomeUnknown))
+			d.done(Receipt{}, fmt.Errorf("%w: the id was published before, and no leader can say whether that job was cancelled", wire.ErrOutcomeUnknown))
 		}
 		return nil
 	}
-	for i, s := range standings {
-		d, id := list[i], againMark+strconv.FormatUint(s.Withdrawn, 36)
-		if s.Withdrawn == 0 || d.msg.Header.Get(headers.MsgID) == id {
-			d.done(d.ack, nil)
-			continue
+	unread := ds.c.markStandIns(list[0].queue.Name, holders, standings)
+	for i := range standings {
+		if unread[i] != nil {
+			list[i].done(Receipt{}, fmt.Errorf("%w: the id was published before, and that message cannot be read: %w", wire.ErrOutcomeUnknown, unread[i]))
+		} else {
+			ds.decide(list[i], &standings[i])
 		}
-		if d.ack.Repeated {
-			d.done(wire.PubAck{}, errOwnWithdrawn)
-			continue
+	}
+	return list[len(holders):]
+}
+
+// decide answers a duplicate, or stores it under the next id.
+func (ds *duplicates) decide(d duplicate, s *queue.Standing) {
+	id := againMark + strconv.FormatUint(s.Withdrawn, 36)
+	r := Receipt{Level: ds.c.levelOf(d.queue, d.msg.Subject), Duplicate: true}
+	switch {
+	case s.Withdrawn == 0 || !s.Delayed.Taken && d.msg.Header.Get(headers.MsgID) == id:
+		r.Seq = d.ack.Sequence
+		d.done(r, nil)
+	case s.Delayed.Taken:
+		if !s.Delayed.Entered {
+			r.Delayed, r.Level = s.Delayed.Holder, queue.AddressOf(d.queue, s.Delayed.Line).Level
 		}
+		d.done(r, nil)
+	case d.ack.Repeated && !isStandIn(d.msg.Header):
+		d.done(Receipt{}, errOwnWithdrawn)
+	default:
 		again := &nats.Msg{Subject: d.msg.Subject, Header: maps.Clone(d.msg.Header), Data: d.msg.Data}
 		again.Header[headers.MsgID] = []string{id}
 		ds.c.enterOnce(d.queue, again, d.done)
 	}
-	return list[len(holders):]
 }
 
 // Standings asks a queue's leader about the holders of ids. An older leader knows nothing against any of them.

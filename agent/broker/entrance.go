@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -113,7 +114,7 @@ func (e *entrance) admitAll() {
 // no room.
 func (n *newcomer) like(first *newcomer) bool {
 	level, _, _ := strings.Cut(n.line, ".")
-	return strings.HasPrefix(first.line, level+".") && !claimsID(n.msg.Header) && !claimsID(first.msg.Header)
+	return strings.HasPrefix(first.line, level+".") && !headers.HasWindow(n.msg.Header) && !headers.HasWindow(first.msg.Header)
 }
 
 // admit stores messages, for which room may have to be made. It returns when each has an outcome.

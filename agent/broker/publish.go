@@ -20,6 +20,9 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
+// ownMark begins the ids that an agent makes up. No encoded key begins so.
+const ownMark = "~"
+
 // Publication is one message to be stored, as the socket's publish calls hand it over: checked, and with its key decoded.
 type Publication struct {
 	Level       int              // 0 is the highest; -1: none given, the queue's default applies
@@ -82,6 +85,15 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		c.replacing.take(q.Name+" "+p.Key+" "+p.ID, func() { done(c.replace(context.Background(), *q, p)) })
 		return
 	}
+	if p.Dedup == api.DedupUnfinished && p.ID != "" {
+		c.publishUnique(q, p, done)
+		return
+	}
+	c.storeAt(now, q, p, done)
+}
+
+// storeAt stores a publication, and waits for a stream that is being made.
+func (c *Client) storeAt(now time.Time, q *config.Queue, p Publication, done func(Receipt, error)) {
 	m, err := c.message(q, p, now)
 	if err != nil {
 		done(Receipt{}, err)
@@ -91,7 +103,7 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		if !errors.Is(err, wire.ErrNobody) {
 			c.absent.Delete(q.Name)
 		} else if c.mayCome(q.Name) {
-			time.AfterFunc(askAgain, func() { c.publishAt(now, q, p, done) })
+			time.AfterFunc(askAgain, func() { c.storeAt(now, q, p, done) })
 			return
 		}
 		done(r, err)
@@ -106,24 +118,17 @@ func (c *Client) mayCome(queue string) bool {
 
 // store stores a message in its queue, or, when it is to come later, among the delayed ones.
 func (c *Client) store(q *config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
-	if at.After(now) {
-		c.storeDelayed(q, m, at, now, func(r Receipt, err error) {
-			if err != nil {
-				c.refused(q.Name, err)
-			}
-			done(r, err)
-		})
-		return
-	}
-	level := c.levelOf(q, m.Subject)
-	c.enterOnce(q, m, func(ack wire.PubAck, err error) {
+	answer := func(r Receipt, err error) {
 		if err != nil {
 			c.refused(q.Name, err)
-			done(Receipt{}, err)
-			return
 		}
-		done(Receipt{Seq: ack.Sequence, Level: level, Duplicate: ack.Duplicate && claimsID(m.Header)}, nil) // else of its own first try
-	})
+		done(r, err)
+	}
+	if at.After(now) {
+		c.holdID(q, m, answer, func() { c.storeDelayed(q, m, at, now, answer) })
+		return
+	}
+	c.enterOnce(q, m, answer)
 }
 
 // levelOf returns the level at which a message on a subject is served.
@@ -144,7 +149,7 @@ func (c *Client) refused(queue string, err error) {
 
 // ownID is an id for JetStream that no other message has. "~" starts no encoded key, so that it cannot meet a publisher's id.
 func (c *Client) ownID() []string {
-	return []string{"~" + c.boot + strconv.FormatUint(c.serial.Add(1), 36)}
+	return []string{ownMark + c.boot + strconv.FormatUint(c.serial.Add(1), 36)}
 }
 
 // identify writes a publication's id, and the one that JetStream tells duplicates by. A message that nothing may suppress gets an id of
@@ -158,17 +163,12 @@ func (c *Client) identify(h nats.Header, p *Publication, keyToken string) {
 	if p.Dedup != "" && p.Dedup != api.DedupWindow {
 		h[headers.Dedup] = []string{string(p.Dedup)}
 	}
-	if p.Dedup == api.DedupNone && !p.Replace { // a replacement finds its predecessor as a duplicate
+	if headers.DedupOf(h) != api.DedupWindow && !p.Replace { // a replacement finds its predecessor as a duplicate
 		h[headers.MsgID] = c.ownID()
 		return
 	}
 	// One tenant's id must not swallow another's.
 	h[headers.MsgID] = []string{keyToken + ":" + p.ID}
-}
-
-// claimsID reports whether a message has an id for whose sake it can be a duplicate of another one.
-func claimsID(h nats.Header) bool {
-	return len(h[headers.ID]) > 0 && (headers.DedupOf(h) != api.DedupNone || len(h[headers.Replace]) > 0)
 }
 
 // message returns a publication as the stream stores it.

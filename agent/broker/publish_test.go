@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
@@ -285,8 +286,12 @@ func TestAWriteIsRepeatedInsideTheDedupWindow(t *testing.T) {
 			if _, err := r.Publish(within(t), r.q, p); !errors.Is(err, wire.ErrOutcomeUnknown) {
 				t.Errorf("without an answer: %v", err)
 			}
-			if n, _, err := silent.Pending(); err != nil || n != tt.want {
-				t.Errorf("it was written %d times, %v; want %d", n, err, tt.want)
+			n := 0
+			for m, err := silent.NextMsg(0); err == nil; m, err = silent.NextMsg(0) {
+				n += len(m.Header[headers.ID])
+			}
+			if n != tt.want {
+				t.Errorf("it was written %d times; want %d", n, tt.want)
 			}
 		})
 	}

@@ -33,6 +33,9 @@ func (b *Book) loseLocked(e *entry, f fate, how Result, reason string) giveBack 
 	case how == SessionLost, how == Expired && e.blockedSince(b.now()):
 		e.crash(&back.how)
 	}
+	if how == Expired && e.written && e.session != nil {
+		e.session.process.outlived = true
+	}
 	b.closeLocked(e, f, b.now())
 	return back
 }

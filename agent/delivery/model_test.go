@@ -63,6 +63,7 @@ type asked struct {
 type modelSession struct {
 	process  string
 	stopping bool
+	outlived *bool // of its process
 	s        *Session
 	ended    bool
 }
@@ -130,7 +131,7 @@ func (m *model) expire() {
 		return cmp.Or(x.deadline.Compare(y.deadline), cmp.Compare(x.m.Seq, y.m.Seq))
 	})
 	for _, d := range due {
-		m.back([]modelReturn{m.lose(d)})
+		m.outlive(d)
 	}
 }
 
@@ -331,8 +332,16 @@ func (m *model) loseOne(rt *rapid.T) {
 	d := m.pick(rt, func(*modelDelivery) bool { return true })
 	m.b.Lose("q", []queue.Holding{{Seq: d.m.Seq}})
 	if d.state == "live" {
-		m.back([]modelReturn{m.lose(d)})
+		m.outlive(d)
 	}
+}
+
+// outlive loses a delivery whose handler may go on.
+func (m *model) outlive(d *modelDelivery) {
+	if d.written && d.session != nil {
+		*d.session.outlived = true
+	}
+	m.back([]modelReturn{m.lose(d)})
 }
 
 func (m *model) sleep(rt *rapid.T) {
@@ -344,7 +353,13 @@ func (m *model) sleep(rt *rapid.T) {
 
 func (m *model) session(rt *rapid.T) {
 	process := rapid.SampledFrom([]string{"", "p", "q"}).Draw(rt, "process")
-	m.sessions = append(m.sessions, &modelSession{s: m.b.OpenSessionOf(process), process: process})
+	s := &modelSession{s: m.b.OpenSessionOf(process), process: process, outlived: new(bool)}
+	for _, o := range m.sessions {
+		if process != "" && o.process == process && !o.ended {
+			s.outlived = o.outlived
+		}
+	}
+	m.sessions = append(m.sessions, s)
 }
 
 func (m *model) end(rt *rapid.T) {
@@ -362,7 +377,7 @@ func (m *model) end(rt *rapid.T) {
 		return d.state != "live" || o == nil || s.ended || o.ended || o != s && (s.process == "" || o.process != s.process)
 	})
 	for _, d := range running {
-		d.accompanied = d.accompanied || len(running) > 1
+		d.accompanied = d.accompanied || len(running) > 1 || *s.outlived
 	}
 	s.ended = true
 	var rs []modelReturn
@@ -449,7 +464,9 @@ func (m *model) crash(d *modelDelivery) modelReturn {
 	if d.written && d.session.stopping {
 		r.how.Stop = queue.WorkerStop
 	} else if d.written {
-		r.how.Crashed, r.how.Lone = true, !d.accompanied
+		if r.how.Crashed, r.how.Witness = true, queue.SawNobody; d.accompanied {
+			r.how.Witness = queue.SawOthers
+		}
 	}
 	return r
 }

@@ -15,6 +15,8 @@ type process struct {
 	name     string // "": it has one session
 	worker   inflight.Worker
 	sessions map[*Session]bool
+	// outlived is true once a lease of it has run out. That job's handler may still run.
+	outlived bool
 	blocked  instant // until when its handlers are known to be unable to run
 }
 
@@ -50,7 +52,7 @@ func (b *Book) noteCompanyLocked(p *process) {
 			}
 		}
 	}
-	if len(running) > 1 || len(running) == 1 && b.hasAdoptedLocked() {
+	if len(running) > 1 || len(running) == 1 && (p.outlived || b.hasAdoptedLocked()) {
 		for _, e := range running {
 			e.accompanied = true
 		}
@@ -88,4 +90,8 @@ func (e *entry) blockedSince(at instant) bool {
 }
 
 // crash marks a settlement as the result of a crash.
-func (e *entry) crash(how *queue.Settlement) { how.Crashed, how.Lone = true, !e.accompanied }
+func (e *entry) crash(how *queue.Settlement) {
+	if how.Crashed, how.Witness = true, queue.SawNobody; e.accompanied {
+		how.Witness = queue.SawOthers
+	}
+}

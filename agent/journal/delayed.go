@@ -14,6 +14,7 @@ const Superfluous = "superfluous"
 type Delayed struct {
 	Line      string  `json:"line"`
 	ID        string  `json:"id,omitempty"`        // its publisher's
+	Kind      string  `json:"kind,omitempty"`      // of one that has ended
 	Published Instant `json:"published,omitempty"` // 0: unknown, or not needed
 	Holds     Instant `json:"holds,omitempty"`     // until when it holds its id; 0: it does not
 

@@ -146,7 +146,8 @@ func (e *Encoder) ids(ids IDs) {
 	words := func(open string, bits Bits) step {
 		return table(e, open, '}', freeze(bits), nil, func(word, set uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, set) })
 	}
-	e.steps = append(e.steps, e.literal(`,"ids":{"v":1`), words(`,"withdrawn":{`, ids.Withdrawn), words(`,"superseded":{`, ids.Superseded), e.literal("}"))
+	e.steps = append(e.steps, e.literal(`,"ids":{"v":1`), words(`,"withdrawn":{`, ids.Withdrawn), words(`,"superseded":{`, ids.Superseded),
+		object(e, `,"reserved":{`, freeze(ids.Reserved), nil), e.literal("}"))
 }
 
 func (e *Encoder) ledger(l Ledger) {

@@ -6,21 +6,42 @@ import (
 	"slices"
 )
 
-// IDs is what duplicate suppression and retries must know of finished messages. It follows from operations that every version
-// writes. A version without it drops it from its snapshots, and nothing else changes.
+// IDs is what duplicate suppression and retries must know of finished messages. Most of it follows from operations that every
+// version writes. A version without it drops it from its snapshots, and nothing else changes.
 type IDs struct {
 	// Withdrawn has the messages that were cancelled, purged, evicted or found expired. Their ids may be published again. A leader
 	// drops those that are older than the dedup window.
 	Withdrawn Bits `json:"withdrawn,omitempty"`
 	// Superseded has the dead letters of which a newer version was published. They must not run again.
 	Superseded Bits `json:"superseded,omitempty"`
+	// Reserved has the ids, with their tenants, that a publisher is about to store a job under. They are few.
+	Reserved map[string]Reservation `json:"reserved,omitempty"`
+}
+
+// Reservation keeps other publishers of an id waiting while one stores its job.
+type Reservation struct {
+	By    string  `json:"by"` // names the publish
+	Until Instant `json:"until"`
+}
+
+func (i *IDs) reserve(op *Op) {
+	if op.At == 0 {
+		delete(i.Reserved, op.Line)
+		return
+	}
+	if i.Reserved == nil {
+		i.Reserved = map[string]Reservation{}
+	}
+	i.Reserved[op.Line] = Reservation{op.Why, op.At}
 }
 
 // IsZero reports whether there is nothing to store.
-func (i IDs) IsZero() bool { return len(i.Withdrawn)+len(i.Superseded) == 0 }
+func (i IDs) IsZero() bool { return len(i.Withdrawn)+len(i.Superseded)+len(i.Reserved) == 0 }
 
 // Clone returns a copy that does not change with i.
-func (i IDs) Clone() IDs { return IDs{maps.Clone(i.Withdrawn), maps.Clone(i.Superseded)} }
+func (i IDs) Clone() IDs {
+	return IDs{maps.Clone(i.Withdrawn), maps.Clone(i.Superseded), maps.Clone(i.Reserved)}
+}
 
 // Withdraws reports whether a message that is finished for this reason gives its id back.
 func Withdraws(why string) bool {

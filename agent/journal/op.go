@@ -21,6 +21,7 @@ const (
 	Revoke
 	Release
 	Delay
+	ReserveID
 )
 
 // Why a message is finished.
@@ -48,7 +49,7 @@ type Op struct {
 	Seq uint64
 	// Line is the message's subject behind the queue's prefix: its level and its key, such as "p0.acme". A Done needs it only for
 	// a message that nobody had. Of a Clean it limits Seq to subjects that it covers; "" is all. Of a Begin it is such a filter, of a Plan
-	// the tenant's key, of a Replace the tenant and the id, of a Delay the handle.
+	// the tenant's key, of a Replace and a ReserveID the tenant and the id, of a Delay the handle.
 	Line string
 	Delivery
 	// Origin is the delivery that the message's token names, where another run of an agent speaks for it since: Out.
@@ -56,7 +57,7 @@ type Op struct {
 	Attempt int       // Out: 1 for the first; Back: how many it has had
 	Fence   uint64    // Out, Fence: the tenure of a single active consumer
 	Until   time.Time // Back: not to be handed out before; the zero time is at once
-	Why     string    // Done: why; Back: the last error; Plan: its name
+	Why     string    // Done: why; Back: the last error; Plan: its name; ReserveID: who
 	Final   string    // Back: why it is given up, such as "max_attempts"; "" when it is not
 	Seqs    []uint64  // Clean: single messages
 	Newest  *Newest   // Replace
@@ -65,11 +66,13 @@ type Op struct {
 	Usage   *Usage    // Use; Line is the tenant's key
 	Delayed *Delayed  // Delay; nil forgets the job
 	// At is, for Plan, when that was published. For Out and Back it is when the message expires, if that is news. A message that only has
-	// its queue's TTL, which can change, has its stored time here, negated.
+	// its queue's TTL, which can change, has its stored time here, negated. For ReserveID it is until when; 0 ends the reservation.
 	At Instant
 	// Plain is true when a message is known to have no id of its publisher's. It is not written: after a recovery every message
 	// may have one.
 	Plain bool
+	// Unseen is true for the Done of a message that never was a job. It is not written.
+	Unseen bool
 }
 
 // Upper bounds of encoded sizes, in bytes.
@@ -86,7 +89,7 @@ func (op *Op) Size() int {
 		size += 2*fixedBytes + textSize(n.Line, n.Handle, n.Kept)
 	}
 	if d := op.Delayed; d != nil {
-		size += fixedBytes + textSize(d.Line, d.ID, d.Why)
+		size += fixedBytes + textSize(d.Line, d.ID, d.Why, d.Kind)
 	}
 	if op.At != 0 {
 		size += 2 * seqBytes

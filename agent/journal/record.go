@@ -185,6 +185,9 @@ func appendGroup(b []byte, ops []Op) []byte {
 		b = appendString(append(b, `,"id":`...), op.Line)
 	case Delay:
 		b = appendDelay(b, op)
+	case ReserveID:
+		b = appendString(append(b, `{"reserve":`...), op.Line)
+		b = appendAt(appendString(append(b, `,"why":`...), op.Why), op)
 	case Stale:
 		b = strconv.AppendUint(append(b, `{"stale":`...), op.Seq, 10)
 	case Begin:
@@ -308,6 +311,7 @@ type group struct {
 	At       Instant    `json:"at"`
 	Delayed  string     `json:"delayed"`
 	Is       *Delayed   `json:"is"`
+	Reserve  string     `json:"reserve"`
 	Terms
 	Past
 }
@@ -397,6 +401,8 @@ func (g *group) ops(list []Op) []Op {
 		list = append(list, Op{Kind: Delay, Line: g.Delayed, Delayed: g.Is})
 	case g.Newest != nil:
 		list = append(list, Op{Kind: Replace, Line: g.ID, Newest: g.Newest})
+	case g.Reserve != "":
+		list = append(list, Op{Kind: ReserveID, Line: g.Reserve, Why: g.Why, At: g.At})
 	case g.Use != nil:
 		list = append(list, Op{Kind: Use, Line: g.Key, Usage: g.Use})
 	case g.Revoke > 0:

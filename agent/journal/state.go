@@ -162,6 +162,8 @@ func (s *State) Apply(op *Op) {
 		s.applyIsolation(op)
 	case Delay:
 		s.applyDelay(op)
+	case ReserveID:
+		s.IDs.reserve(op)
 	case Fence:
 		s.Fence = max(s.Fence, op.Fence)
 	case Clean:

@@ -96,6 +96,7 @@ func (l *leader) standings(holders []queue.Holder, reply func(*Answer)) {
 	list := make([]queue.Standing, len(holders))
 	for i, h := range holders {
 		list[i] = l.q.IDs(l.w.Now()).StandingOf(h)
+		list[i].Unread = !list[i].Superseded && l.q.Waits(h.Seq) && !l.notices.admitted(h.Seq)
 	}
 	l.commit(func() { reply(l.answer(Answer{Standings: list})) })
 }

@@ -14,9 +14,11 @@ const unbroken = 100 * time.Millisecond
 // A stream that has lost its end gives sequences again. The evidence is the journal's newest mark, so that must not move past the old
 // end before the term has ended. The zero value has heard nothing.
 type notices struct {
-	last  journal.Mark
-	led   time.Time // when a notice last extended the known messages
-	doubt bool      // something may have gone unheard since the stream was last checked
+	last journal.Mark
+	led  time.Time // when a notice last extended the known messages
+	// The queue has been shown every message from first up to and with next-1.
+	first, next uint64
+	doubt       bool // something may have gone unheard since the stream was last checked
 }
 
 // hear takes a notice, and reports whether it proves that sequences are given again. newest is the journal's mark.
@@ -37,3 +39,13 @@ func (n *notices) hear(m, newest journal.Mark) (reused bool) {
 
 // flowing reports whether notices come so steadily that a read may run ahead of them.
 func (n *notices) flowing(now time.Time) bool { return now.Sub(n.led) < unbroken }
+
+// admit notes that the queue is shown a message.
+func (n *notices) admit(seq uint64) {
+	if seq != n.next {
+		n.first = seq
+	}
+	n.next = seq + 1
+}
+
+func (n *notices) admitted(seq uint64) bool { return n.first <= seq && seq < n.next }

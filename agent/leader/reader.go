@@ -76,6 +76,7 @@ func (l *leader) count(m *queue.Message) {
 	if m.Seq > l.q.Known() {
 		l.notices.led = l.w.Now()
 	}
+	l.notices.admit(m.Seq)
 	l.q.Stored(m.Line, m.Mark(), m.Plan)
 	l.q.Admit(l.w.Now(), m)
 	l.newest = m

@@ -55,7 +55,7 @@ func (l *leader) commit(then func()) {
 func (l *leader) collect() queue.Effects {
 	e := l.q.Effects()
 	for i := range e.Ops {
-		if o := &e.Ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && l.m.o.Finished != nil {
+		if o := &e.Ops[i]; o.Kind == journal.Done && o.Why != journal.Acked && !o.Unseen && l.m.o.Finished != nil {
 			l.m.o.Finished(o.Why, queue.AddressOf(l.q.Definition(), o.Line))
 		}
 	}

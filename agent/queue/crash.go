@@ -30,6 +30,15 @@ const (
 	AgentStop                  // its agent's drain ended
 )
 
+// Witness is what an agent knows of the other jobs in a process that crashed.
+type Witness uint8
+
+// The zero value knows nothing: the agent is an older one, or has died too.
+const (
+	SawNobody Witness = iota + 1
+	SawOthers
+)
+
 // AttemptLimit returns the attempt after whose failure a job is given up; 0 is never.
 func AttemptLimit(maxAttempts, excused int) int {
 	if maxAttempts == 0 {
@@ -59,7 +68,7 @@ func (q *Queue) judge(s *share, r *journal.Running, how *Settlement) bool {
 		q.isolation.odds.note(how.Crashed, queueMemory)
 	}
 	switch {
-	case how.Crashed && (how.Lone || isolated):
+	case how.Crashed && (how.Witness == SawNobody || isolated && how.Witness != SawOthers):
 		q.crashedAlone(s, r)
 	case how.Crashed:
 		count(&past.Losses)

@@ -16,7 +16,8 @@ func TestWhatAnAttemptCosts(t *testing.T) {
 		'n': {Result: Nack, Delay: Backoff},
 		'e': {Result: Lost},
 		'b': {Result: Lost, Crashed: true},
-		'l': {Result: Lost, Crashed: true, Lone: true},
+		'l': {Result: Lost, Crashed: true, Witness: SawNobody},
+		'o': {Result: Lost, Crashed: true, Witness: SawOthers},
 		't': {Result: TimedOut, Crashed: true},
 		'w': {Result: Lost, Stop: WorkerStop},
 		'd': {Result: Lost, Stop: AgentStop},
@@ -37,6 +38,7 @@ func TestWhatAnAttemptCosts(t *testing.T) {
 		{"a crasher keeps the excuses of deploys", 3, "wwwwbbll", "1/3 2/4 3/5 4/6 5/7 6/8 7/9s 8/9a+ dead"},
 		{"one crash alone may be bad luck", 3, "bbln", "1/3 2/4 3/5s 4/5a+"},
 		{"timeouts in a blocked process", 3, "tttttt", "1/3 2/4 3/5s 4/6s 5/7a 6/7a+ dead"},
+		{"alone, but beside an abandoned handler", 3, "oooooo", "5/7a 6/8a"},
 		{"no limit", 0, "bbw", "1/0 2/0 3/0s"},
 		{"no excuses left", 3, strings.Repeat("d", 23), "20/22 21/23 22/23 23/23a dead"},
 	} {

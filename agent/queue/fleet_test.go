@@ -19,7 +19,7 @@ type fleet struct {
 	length   func(Taken) time.Duration
 	outcome  func(Taken) Settlement // Crashed ends the whole session
 	started  func(Taken)
-	naive    bool                // sessions claim to be empty
+	naive    bool                // sessions claim to be empty, and to have had one job when they crash
 	restart  time.Duration       // of a worker that has crashed
 	emptying map[string]*session // by boot
 	crashes  int
@@ -141,7 +141,9 @@ func (f *fleet) end(w *session, h handling, how Settlement) {
 
 // kill ends a worker with all its jobs.
 func (f *fleet) kill(w *session, how Settlement) {
-	how.Lone = how.Crashed && len(w.jobs) == 1
+	if how.Witness = SawOthers; len(w.jobs) == 1 || f.naive {
+		how.Witness = SawNobody
+	}
 	for _, h := range w.jobs {
 		f.end(w, h, how)
 	}

@@ -20,13 +20,15 @@ type Message struct {
 	Expires   time.Time        // not to be handed out from then on; the zero time is never
 	ByQueue   bool             // Expires follows from the queue's TTL, and changes with it
 	ID        string           // of its publisher's; "": none
-	Delayed   string           // the handle that it had while it was delayed; "": none
-	Published time.Time        // of one that was delayed; zero: unknown
-	Retried   bool             // it is the copy of a dead letter
-	Size      int              // of what is kept in memory
-	Cost      *int64           // declared by its publisher; nil: 1
-	Timeout   time.Duration    // of one attempt; 0: the queue's
-	Delay     time.Duration    // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
+	Kind      string
+	StandIn   bool          // it is no job, and only holds the id of a delayed one; it has expired
+	Delayed   string        // the handle that it had while it was delayed; "": none
+	Published time.Time     // of one that was delayed; zero: unknown
+	Retried   bool          // it is the copy of a dead letter
+	Size      int           // of what is kept in memory
+	Cost      *int64        // declared by its publisher; nil: 1
+	Timeout   time.Duration // of one attempt; 0: the queue's
+	Delay     time.Duration // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
 	// Replaces is set for a message that is to replace others of its id.
 	Replaces *Replacement
 	Content  any // for whoever hands it out

@@ -34,11 +34,11 @@ type Settlement struct {
 	Result   Result
 	Delay    time.Duration // of a Nack; or Backoff
 	Reason   string
-	WholeKey bool   // of a Snooze: no job of the tenant starts for Delay
-	Cost     *int64 // what the attempt really used; nil: as declared
-	Crashed  bool   // of Lost and TimedOut: its process ended or froze, so any job of that process may be the cause
-	Lone     bool   // with Crashed: its agent knows that the process had no other job
-	Stop     Stop   // of Lost
+	WholeKey bool    // of a Snooze: no job of the tenant starts for Delay
+	Cost     *int64  // what the attempt really used; nil: as declared
+	Crashed  bool    // of Lost and TimedOut: its process ended or froze, so any job of that process may be the cause
+	Witness  Witness // with Crashed
+	Stop     Stop    // of Lost
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was one, too large to keep.
 	Output        api.JSON
 	OutputDropped bool

@@ -24,6 +24,7 @@ func Describe(one names.Delayed, h nats.Header) queue.DelayedJob {
 	return queue.DelayedJob{
 		Job: delayed.Job{
 			Handle: one.Handle, Line: one.Class + "." + one.Token, ID: h.Get(headers.ID), Published: headers.ParseExpiry(h.Get(headers.Published)), Due: one.Due,
+			Kind: headers.KindOf(h), Loose: !headers.HasWindow(h),
 		},
 		Plan: h.Get(headers.Plan), Expires: headers.ParseExpiry(h.Get(headers.Expires)), Replaces: ReplacementOf(h),
 	}
@@ -98,6 +99,7 @@ func Show(q *config.Queue, job *delayed.Job) api.Job {
 		enqueued = at
 	}
 	return api.Job{
-		Queue: q.Name, Delayed: job.Handle, ID: job.ID, Key: where.Key, Priority: where.Level, State: api.JobDelayed, EnqueuedAt: enqueued.UTC(), NextAt: at,
+		Queue: q.Name, Delayed: job.Handle, ID: job.ID, Kind: job.Kind, Key: where.Key, Priority: where.Level, State: api.JobDelayed,
+		EnqueuedAt: enqueued.UTC(), NextAt: at,
 	}
 }

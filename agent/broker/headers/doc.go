@@ -5,6 +5,7 @@
 //	Fairlead-Plan       the tenant's plan, from then on
 //	Fairlead-Id         the publisher's id
 //	Fairlead-Dedup      for how long the id blocks another publish, unless that is the queue's window
+//	Fairlead-Stand-In   on a message that only holds a delayed job's id
 //	Fairlead-Kind       what the job does
 //	Fairlead-Expires    until when the message may be delivered
 //	Fairlead-Size       beside a compressed payload: how many bytes it had

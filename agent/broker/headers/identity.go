@@ -56,3 +56,12 @@ func DedupOf(h nats.Header) api.Dedup {
 	dedup, _ := ParseDedup(h[Dedup][0])
 	return dedup
 }
+
+// HasWindow reports whether JetStream suppresses the id of a message that an agent has stored.
+func HasWindow(h nats.Header) bool {
+	return len(h[ID]) > 0 && (DedupOf(h) == api.DedupWindow || len(h[Replace]) > 0)
+}
+
+// StandIn marks a message that is no job. It has the id of a delayed job, holds that in the queue's stream, and has expired, so that
+// every version drops it.
+const StandIn = "Fairlead-Stand-In"

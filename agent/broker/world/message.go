@@ -61,6 +61,10 @@ func readOwnHeaders(q *queue.Message, h nats.Header) {
 			q.Plan = values[0]
 		case strings.EqualFold(name, headers.ID):
 			q.ID = values[0]
+		case strings.EqualFold(name, headers.Kind):
+			q.Kind, _ = headers.ParseKind(values[0])
+		case name == headers.StandIn:
+			q.StandIn = true
 		case strings.EqualFold(name, headers.Delayed):
 			q.Delayed = values[0]
 		case strings.EqualFold(name, headers.Published):

@@ -3,7 +3,6 @@ package delayed
 import (
 	"strings"
 
-	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -31,21 +30,19 @@ func (t *Table) holdsUntil(published journal.Instant) journal.Instant {
 // vacant reports whether a job has an id that no entry holds.
 func (t *Table) vacant(job *Job) bool {
 	holder, _ := t.Holder(Key(job.Line, job.ID))
-	return job.ID != "" && holder == ""
+	return job.ID != "" && !job.Loose && holder == ""
 }
 
-// Hold passes an id to a job that was just published. The window counts from the id's first publish. A first job needs no entry if it
-// stays stored for that long: JetStream rebuilds its window from it.
+// Hold passes an id to a job that was just published. The window counts from the id's first publish.
 func (t *Table) Hold(job *Job) {
-	if job.ID == "" || t.Get(job.Handle).Line != "" {
+	if job.ID == "" || job.Loose || t.Get(job.Handle).Line != "" {
 		return
 	}
 	d := journal.Delayed{Line: job.Line, ID: job.ID, Holds: t.holdsUntil(journal.InstantOf(job.Published))}
-	due, _ := names.ParseHandle(job.Handle)
 	if before, had := t.Holder(Key(job.Line, job.ID)); before != "" {
 		d.Holds, had.Holds = had.Holds, 0
 		t.set(before, had)
-	} else if journal.InstantOf(due) >= d.Holds {
+	} else if d.Holds == 0 {
 		return
 	}
 	t.set(job.Handle, d)

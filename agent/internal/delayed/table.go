@@ -15,6 +15,8 @@ type Job struct {
 	Handle    string    `json:"handle"`
 	Line      string    `json:"line"` // its subject in the queue, behind the prefix
 	ID        string    `json:"id,omitempty"`
+	Kind      string    `json:"kind,omitempty"`
+	Loose     bool      `json:"loose,omitempty"`    // its id only finds it, and is not held for a window
 	Published time.Time `json:"published,omitzero"` // zero: an older agent has published it
 	// Due is true once JetStream has found it due. Until then, JetStream may store it again after it was deleted.
 	Due bool `json:"due,omitempty"`
@@ -154,7 +156,7 @@ func (t *Table) End(job *Job, why string) bool {
 	due, _ := names.ParseHandle(job.Handle)
 	d.At, d.Rank = t.owner.Now(), t.owner.Known()
 	d.Doubt = d.Doubt || d.Entering || !job.Due && journal.InstantOf(due) < d.At.Add(nearlyDue)
-	d.Why, d.Removed, d.ID, d.Published = why, false, job.ID, journal.InstantOf(job.Published)
+	d.Why, d.Removed, d.ID, d.Kind, d.Published = why, false, job.ID, job.Kind, journal.InstantOf(job.Published)
 	switch {
 	case why == journal.Superfluous:
 		d.Holds = 0

@@ -93,9 +93,12 @@ func TestAnIDIsHeldForItsWindow(t *testing.T) {
 	r := newRig()
 	soon, late := r.job("soon", time.Second), r.job("late", time.Hour)
 	r.Hold(soon)
-	r.Hold(late) // JetStream remembers that one
+	r.Hold(late)
+	loose := r.job("loose", time.Second)
+	loose.Loose = true
+	r.Hold(loose)
 	r.failover(t)
-	if r.pass(window - time.Second); len(r.state.Delayed) != 1 {
+	if r.pass(window - time.Second); len(r.state.Delayed) != 2 {
 		t.Errorf("%d entries", len(r.state.Delayed))
 	}
 	if holder, _ := r.Holder("a:soon"); holder != soon.Handle {

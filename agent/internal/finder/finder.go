@@ -83,6 +83,9 @@ func (f *Finder) gather(ctx context.Context, queue string, q tracker.Query) (all
 		all.Cancelled.Waiting += r.Cancelled.Waiting
 		all.Cancelled.Running += r.Cancelled.Running
 		for _, found := range r.Found {
+			if q.Kind != "" && found.Job.Kind != q.Kind || q.Unfinished && found.Job.State.Ended() { // an older leader has no such filters
+				continue
+			}
 			if n := len(all.Found); n == most || size > pageBytes {
 				all.Next = new(all.Found[n-1].At)
 				return all, nil
@@ -175,7 +178,7 @@ func (f *Finder) Jobs(ctx context.Context, def config.Queue, q api.JobQuery) (*a
 		return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf(
 			`after=%.64q is not a cursor of this list: pass the "next" of the previous page, with the same filters`, q.After)}
 	}
-	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Max: cmp.Or(q.Max, defaultPage), After: after}
+	query := tracker.Query{ID: q.ID, Key: q.Key, State: q.State, Kind: q.Kind, Max: cmp.Or(q.Max, defaultPage), After: after}
 	r, err := f.await(ctx, def.Name, query, q.Wait)
 	if err != nil {
 		return nil, err
@@ -234,4 +237,45 @@ func retention(def *config.Queue) string {
 		return "jobs that have ended are not kept: set history on the queue to keep them, such as history: 24h"
 	}
 	return fmt.Sprintf("the history keeps the latest %d ended jobs, for %s", def.History.MaxJobs, def.History.MaxAge)
+}
+
+// Unfinished returns an unfinished job of a tenant's id; nil if there is none.
+func (f *Finder) Unfinished(ctx context.Context, queue, key, id string) (*api.Job, error) {
+	r, err := f.gather(ctx, queue, tracker.Query{ID: id, Key: &key, Unfinished: true, Max: defaultPage})
+	if err != nil || len(r.Found) == 0 {
+		return nil, err
+	}
+	return &r.Found[0].Job, nil
+}
+
+// Reserve is Unfinished for a publisher, whose publish by names. After nil, other publishers that reserve the id wait until Release.
+func (f *Finder) Reserve(ctx context.Context, queue, key, id, by string) (*api.Job, error) {
+	for q := (tracker.Query{ID: id, Key: &key, Unfinished: true, Reserve: by, Max: 1}); ctx.Err() == nil; {
+		r, err := f.ask(ctx, queue, q)
+		switch {
+		case err != nil:
+			return nil, err
+		case r.Reserved && len(r.Found) > 0:
+			return &r.Found[0].Job, nil
+		case r.Next != nil && *r.Next == q.After:
+			time.Sleep(stuckPause)
+		case !r.Reserved:
+			return nil, errNoReservations
+		case r.Next == nil:
+			return nil, nil
+		default:
+			q.After = *r.Next
+		}
+	}
+	return nil, &api.Error{Code: api.CodeOverloaded, Message: "the leader of queue " + queue + " is still looking for a job of this id: try again"}
+}
+
+var errNoReservations = &api.Error{
+	Code:    api.CodeBroker,
+	Message: "the queue's leader runs an older version of Fairlead, which does not know Fairlead-Dedup: unfinished; finish the upgrade",
+}
+
+// Release ends a reservation. If that fails, it ends by itself.
+func (f *Finder) Release(ctx context.Context, queue, key, id, by string) {
+	_, _ = f.ask(ctx, queue, tracker.Query{ID: id, Key: &key, Reserve: by, Release: true})
 }

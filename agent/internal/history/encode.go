@@ -15,6 +15,7 @@ func appendJob(b []byte, j *api.Job) []byte {
 	b = strconv.AppendUint(append(b, `{"seq":`...), j.Seq, 10)
 	b = appendText(b, `,"state":`, string(j.State))
 	b = appendText(b, `,"id":`, j.ID)
+	b = appendText(b, `,"kind":`, j.Kind)
 	b = appendText(b, `,"key":`, j.Key)
 	b = appendText(b, `,"delayed":`, j.Delayed)
 	b = appendText(b, `,"reason":`, j.Reason)

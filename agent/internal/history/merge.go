@@ -21,7 +21,7 @@ func Merge(job, older *api.Job) {
 		return
 	}
 	if job.EnqueuedAt.IsZero() && older.State.Ended() && !older.EnqueuedAt.IsZero() {
-		job.ID, job.Key, job.Delayed = older.ID, older.Key, older.Delayed
+		job.ID, job.Kind, job.Key, job.Delayed = older.ID, older.Kind, older.Key, older.Delayed
 		job.Priority, job.EnqueuedAt = older.Priority, older.EnqueuedAt
 	}
 	if job.State == api.JobDone && job.Attempt == 0 { // the end of a repeated ack knows only the output

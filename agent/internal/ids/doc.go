@@ -6,6 +6,7 @@
 //     hands out and which never repeat.
 //   - that a job was withdrawn, so that its id is free again.
 //   - that a delayed job holds its id although JetStream has forgotten it.
+//   - whose turn it is, of the publishers that want an id to have one unfinished job.
 //
 // A version also replaces the jobs of its id that were published without that wish. The leader has no list of those, so the version
 // stands in the journal with a sweep. Until the id index has shown all jobs of the id to [Registry.Judge], the same call replaces each

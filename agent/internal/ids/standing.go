@@ -21,6 +21,10 @@ type Standing struct {
 	Superseded bool `json:"superseded,omitempty"`
 	// Turn is that of the id's newest version.
 	Turn uint64 `json:"turn,omitempty"`
+	// Unread is true if the leader may not have seen the holder, which may be the stand-in of a delayed job. One that it has seen is withdrawn.
+	Unread bool `json:"unread,omitempty"`
+	// Delayed says whether a delayed job has the id, if the holder has not.
+	Delayed Claim `json:"delayed,omitzero"`
 }
 
 // StandingOf returns the standing of a message.
@@ -32,6 +36,9 @@ func (r *Registry) StandingOf(h Holder) Standing {
 		s.Withdrawn = last
 	} else if h.Seq <= newest.Freed && state.Finished.Has(h.Seq) {
 		s.Withdrawn = h.Seq
+	}
+	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.free(h.ID, handle, &d) {
+		s.Delayed = takenBy(handle, &d)
 	}
 	return s
 }
@@ -81,7 +88,7 @@ func (r *Registry) Claim(job *delayed.Job, gone string) Claim {
 	handle, d := r.delayed.Holder(key)
 	switch own := r.delayed.Get(job.Handle); {
 	case own.Why == journal.Superfluous:
-	case own.Line != "" || job.ID == "":
+	case own.Line != "" || job.ID == "" || job.Loose:
 		return Claim{}
 	case handle == "" || handle == gone || r.free(key, handle, &d):
 		r.delayed.Hold(job)
@@ -130,6 +137,7 @@ func (r *Registry) Supersede(seq uint64) {
 
 // ForgetWithdrawn forgets which messages below a sequence were withdrawn, once JetStream has forgotten their ids.
 func (r *Registry) ForgetWithdrawn(below uint64) {
+	r.forgetReservations()
 	r.state.IDs.Withdrawn.DropBelow(below)
 	maps.DeleteFunc(r.state.Newest, func(_ string, n journal.Newest) bool { return n.Turn == 0 && n.Freed <= below })
 }

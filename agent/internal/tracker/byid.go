@@ -13,7 +13,7 @@ import (
 func (s *search) pageOfID() (page, error) {
 	var refs []ref
 	for from := fromDelayed; from <= fromHistory; from++ {
-		if !s.reads(from) || s.Cancel && from > fromQueue {
+		if !s.reads(from) || (s.Cancel || s.Unfinished) && from > fromQueue {
 			continue
 		}
 		if err := s.syncSource(from, nil); err != nil {

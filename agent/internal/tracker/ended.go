@@ -64,7 +64,7 @@ func (s *search) readDead(pos uint64) (*api.Job, error) {
 
 func deadJob(d *api.DeadLetter) *api.Job {
 	job := &api.Job{
-		Seq: d.Seq, ID: d.ID, Key: d.Key, Priority: d.Priority, State: api.JobDead, Reason: d.Reason,
+		Seq: d.Seq, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDead, Reason: d.Reason,
 		Attempt: d.Attempts, EnqueuedAt: d.EnqueuedAt, EndedAt: d.DiedAt,
 	}
 	history.MergeAttempt(job, api.JobAttempt{Attempt: d.Attempts, EndedAt: d.DiedAt, Error: d.LastError})

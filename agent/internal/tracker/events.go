@@ -77,7 +77,7 @@ func (t *Tracker) ended(c *queue.Transition) {
 	if op.Why == journal.Dead {
 		t.dead.outdate()
 	}
-	if op.Why == journal.Superfluous {
+	if op.Why == journal.Superfluous || op.Unseen {
 		return
 	}
 	if t.q.Definition().History == nil && len(t.watches.all) == 0 && !journal.Withdraws(op.Why) {
@@ -109,7 +109,7 @@ func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
 }
 
 func endedDelayed(def *config.Queue, handle string, d *journal.Delayed) api.Job {
-	job := delays.Show(def, &delayed.Job{Handle: handle, Line: d.Line, ID: d.ID, Published: d.Published.Time()})
+	job := delays.Show(def, &delayed.Job{Handle: handle, Line: d.Line, ID: d.ID, Kind: d.Kind, Published: d.Published.Time()})
 	job.State, job.NextAt, job.EndedAt = api.JobState(d.Why), time.Time{}, d.At.Time()
 	return job
 }

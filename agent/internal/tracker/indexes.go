@@ -42,25 +42,28 @@ type indexes struct {
 }
 
 type queuedRow struct {
-	line string
-	id   jobindex.ID
+	line, kindName string
+	id             jobindex.ID
 	summary
 }
 
 // queuedIndex holds the unfinished jobs of the queue's own stream, grouped by tenant and level.
 type queuedIndex struct {
 	jobindex.Index[summary]
-	q          *queue.Queue
-	lines      map[jobindex.Group]string // the first subject seen in each group
-	unfinished int                       // rows
-	counted    time.Time                 // of the last recount
-	recount    *recount                  // nil unless one is under way
+	q           *queue.Queue
+	lines       map[jobindex.Group]string // the first subject seen in each group
+	kinds       []string
+	kindNumbers map[string]kindNumber
+	unfinished  int       // rows
+	counted     time.Time // of the last recount
+	recount     *recount  // nil unless one is under way
 }
 
 func (x *queuedIndex) Add(seq uint64, r queuedRow) {
 	if !x.q.State().Finished.Has(seq) {
 		at := queue.AddressOf(x.q.Definition(), r.line)
 		group := jobindex.GroupOf(at.Key, at.Level)
+		r.kind = x.numberOf(r.kindName)
 		x.Index.Add(jobindex.Row[summary]{Pos: seq, Group: group, ID: r.id, Value: r.summary})
 		x.keepLine(group, r.line)
 		x.unfinished++

@@ -153,8 +153,11 @@ func (s *search) unfinishedRows(after uint64) iter.Seq2[ref, bool] {
 	}
 }
 
-// mayMatch reports whether an unfinished job can be in the query's state, which is waiting, delayed or any.
+// mayMatch reports whether an unfinished job can be of the query's kind and in its state, which is waiting, delayed or any.
 func (s *search) mayMatch(now time.Time, r jobindex.Row[summary]) bool {
+	if s.Kind != "" && r.Value.kind != otherKind && s.queuedRows.kindOf(r.Value.kind) != s.Kind {
+		return false
+	}
 	switch s.State {
 	case api.JobDelayed:
 		return r.Value.delay

@@ -16,12 +16,19 @@ type Query struct {
 	ID    string       `json:"id,omitempty"`
 	Key   *string      `json:"key,omitempty"`
 	State api.JobState `json:"state,omitempty"`
+	Kind  string       `json:"kind,omitempty"`
 	Max   int          `json:"max,omitempty"`
 	After Cursor       `json:"after,omitzero"`
 	// Watch asks for a [Notice] when a job of the answer ends.
 	Watch *Watch `json:"watch,omitempty"`
 	// Cancel, with ID, cancels the jobs instead of showing them.
 	Cancel bool `json:"cancel,omitempty"`
+	// Reserve names a publish. With ID and Key, it asks for the unfinished jobs of the id, and if there are none, keeps other such
+	// publishes waiting until the same query comes with Release.
+	Reserve string `json:"reserve,omitempty"`
+	Release bool   `json:"release,omitempty"`
+	// Unfinished, with ID, leaves out the jobs that have ended.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Delayed cancels delayed jobs, and leaves those in the queue alone. Older leaders do not know it.
 	Delayed *Selection `json:"delayed,omitempty"`
 	// Ended is no question: an older agent reports delayed jobs that it has deleted by itself.
@@ -47,6 +54,8 @@ type Result struct {
 	Error     string        `json:"error,omitempty"`
 	// Selected answers Query.Delayed. An older leader takes that query for a list.
 	Selected bool `json:"selected,omitempty"`
+	// Reserved answers Query.Reserve. An older leader takes that query for a lookup.
+	Reserved bool `json:"reserved,omitempty"`
 }
 
 // Found is a job in a result.

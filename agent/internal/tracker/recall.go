@@ -16,11 +16,42 @@ type summary struct {
 	stored      int64 // in Unix nanoseconds; 0 if the summary cannot stand in for the message
 	fingerprint jobindex.Fingerprint
 	delay       bool // the message has a delay header
+	kind        kindNumber
+}
+
+// kindNumber is the place of a kind in the index's list, from 1; 0 is no kind.
+type kindNumber uint16
+
+// otherKind stands for all that came when the list was full.
+const otherKind kindNumber = 1 << 12
+
+func (x *queuedIndex) numberOf(kind string) kindNumber {
+	n, known := x.kindNumbers[kind]
+	switch {
+	case known || kind == "":
+		return n
+	case len(x.kinds)+1 == int(otherKind):
+		return otherKind
+	case x.kindNumbers == nil:
+		x.kindNumbers = map[string]kindNumber{}
+	}
+	x.kinds = append(x.kinds, strings.Clone(kind))
+	n = kindNumber(len(x.kinds))
+	x.kindNumbers[x.kinds[n-1]] = n
+	return n
+}
+
+// kindOf is the inverse of numberOf, but for otherKind.
+func (x *queuedIndex) kindOf(n kindNumber) string {
+	if n == 0 {
+		return ""
+	}
+	return x.kinds[n-1]
 }
 
 // rowOf summarizes a message. Any field that a lookup or a cancellation needs, and a summary lacks, must rule out its use here.
 func rowOf(m *queue.Message) queuedRow {
-	row := queuedRow{line: m.Line, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
+	row := queuedRow{line: m.Line, kindName: m.Kind, id: jobindex.IDOf(m.ID), summary: summary{delay: m.Delay > 0}}
 	if m.ID != "" && !m.Stored.IsZero() && m.Expires.IsZero() && m.Delayed == "" && !m.Retried && m.Replaces == nil {
 		row.stored, row.fingerprint = m.Stored.UnixNano(), jobindex.FingerprintOf(m.Line, m.ID)
 	}
@@ -40,7 +71,7 @@ func (x *queuedIndex) keepLine(group jobindex.Group, line string) {
 func (x *queuedIndex) DropBelow(seq uint64) {
 	x.Index.DropBelow(seq)
 	if x.Len() == 0 {
-		x.lines, x.unfinished, x.recount = nil, 0, nil
+		x.lines, x.kinds, x.kindNumbers, x.unfinished, x.recount = nil, nil, nil, 0, nil
 	}
 }
 
@@ -48,13 +79,13 @@ func (x *queuedIndex) DropBelow(seq uint64) {
 // the server load and decompress a block of several MiB. recall runs on the loop, after a sync.
 func (t *Tracker) recall(r jobindex.Row[summary], id string) *queue.Message {
 	line := t.queuedRows.lines[r.Group]
-	if r.Value.stored == 0 || r.Value.delay || r.Value.fingerprint != jobindex.FingerprintOf(line, id) {
+	if r.Value.stored == 0 || r.Value.delay || r.Value.kind == otherKind || r.Value.fingerprint != jobindex.FingerprintOf(line, id) {
 		return nil
 	}
 	if t.q.Definition().TTL > 0 || !t.q.Waits(r.Pos) || !t.accountedFor() {
 		return nil
 	}
-	return &queue.Message{Seq: r.Pos, Stored: time.Unix(0, r.Value.stored).UTC(), Line: line, ID: id}
+	return &queue.Message{Seq: r.Pos, Stored: time.Unix(0, r.Value.stored).UTC(), Line: line, ID: id, Kind: t.queuedRows.kindOf(r.Value.kind)}
 }
 
 // messageAt returns the message at a place in the queue; nil if there is none.

@@ -76,6 +76,9 @@ func (s *search) answer() (Result, error) {
 		r.Selected = true
 		return r, err
 	}
+	if s.Reserve != "" {
+		return s.reserve()
+	}
 	switch p, err := s.page(); {
 	case err != nil:
 		return Result{}, err
@@ -140,7 +143,8 @@ func (s *search) readAll(refs []ref) ([]*Found, error) {
 
 // matches confirms what the indexes know only by hashes, or knew a moment ago.
 func (s *search) matches(job *api.Job) bool {
-	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State)
+	return (s.ID == "" || s.ID == job.ID) && (s.Key == nil || *s.Key == job.Key) && (s.State == "" || s.State == job.State) &&
+		(s.Kind == "" || s.Kind == job.Kind) && !(s.Unfinished && job.State.Ended())
 }
 
 // finish completes a job for the result, and returns its size there.

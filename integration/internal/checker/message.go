@@ -17,6 +17,8 @@ type message struct {
 	name    string // unique in its queue; the payload begins with it
 	padding int    // bytes that follow the name
 	key, id string
+	kind    string
+	dedup   api.Dedup
 	level   int
 	plan    string
 	replace bool
@@ -29,6 +31,7 @@ type message struct {
 type style struct {
 	queue                  definition
 	keys, ids              []string
+	dedup                  api.Dedup
 	replaceOdds, delayOdds int
 	ttlOdds, anonymousOdds int
 	epoch                  int // of the ids
@@ -40,6 +43,7 @@ func drawStyle(t *rapid.T, queue definition) *style {
 		queue:         queue,
 		keys:          oneOf(t, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"", "a", "b"}),
 		ids:           oneOf(t, []string{"x"}, []string{"x", "y"}, []string{"u", "v", "w", "x", "y", "z"}),
+		dedup:         oneOf(t, "", "", "", api.DedupUnfinished, api.DedupUnfinished, api.DedupNone),
 		replaceOdds:   oneOf(t, 0, 0, 1, 2, 4),
 		delayOdds:     oneOf(t, 0, 2, 2, 4),
 		ttlOdds:       oneOf(t, 0, 0, 2, 5),
@@ -53,8 +57,9 @@ func (s *style) drawMessage(t *rapid.T) message {
 	if !chance(t, s.anonymousOdds) {
 		// Ids change now and then, or all later publishes would be duplicates.
 		m.id = fmt.Sprint(oneOf(t, s.ids...), s.epoch)
-		m.replace = chance(t, s.replaceOdds)
+		m.replace, m.dedup = chance(t, s.replaceOdds), s.dedup
 	}
+	m.kind = oneOf(t, "", "mail", "sync")
 	if chance(t, s.delayOdds) {
 		m.delay = oneOf(t, 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 700*time.Millisecond, far)
 		if m.replace && chance(t, 6) {
@@ -78,7 +83,7 @@ func (m message) payload() string { return m.name + strings.Repeat(".", m.paddin
 // line returns the message as a line of a batch.
 func (m message) line() api.BatchMessage {
 	line := api.BatchMessage{Data: json.RawMessage(strconv.Quote(m.payload())), Priority: json.RawMessage(strconv.Itoa(m.level)),
-		Key: m.key, ID: m.id, Plan: m.plan, Delay: optional(m.delay), TTL: optional(m.ttl)}
+		Key: m.key, ID: m.id, Kind: m.kind, Dedup: m.dedup, Plan: m.plan, Delay: optional(m.delay), TTL: optional(m.ttl)}
 	if m.maxWait > 0 {
 		line.Replace = json.RawMessage(strconv.Quote(m.maxWait.String()))
 	} else if m.replace {
@@ -91,6 +96,7 @@ func (m message) line() api.BatchMessage {
 func (m message) headers() map[string]string {
 	line := m.line()
 	return map[string]string{api.HeaderKey: m.key, api.HeaderID: m.id, api.HeaderPlan: m.plan, api.HeaderPriority: string(line.Priority),
+		api.HeaderKind: m.kind, api.HeaderDedup: string(m.dedup),
 		api.HeaderDelay: line.Delay, api.HeaderTTL: line.TTL, api.HeaderReplace: strings.Trim(string(line.Replace), `"`)}
 }
 

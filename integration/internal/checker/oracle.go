@@ -133,8 +133,8 @@ func (o *oracle) addDeliveries() {
 			case j == nil:
 				o.report(promiseStored, p.to, o.find(func(j *job) bool { return j.name == name }), "delivery %d of %s belongs to no accepted publish or retry", d.Seq, name)
 				continue
-			case string(d.Payload()) != j.payload() || d.Key != j.key || d.ID != j.id || d.Priority != j.level:
-				o.report(promiseIntact, p.to, j, "was delivered as %s with key %q, id %q and level %d", name, d.Key, d.ID, d.Priority)
+			case string(d.Payload()) != j.payload() || d.Key != j.key || d.ID != j.id || d.Priority != j.level || d.Kind != j.kind:
+				o.report(promiseIntact, p.to, j, "was delivered as %s with key %q, id %q, kind %q and level %d", name, d.Key, d.ID, d.Kind, d.Priority)
 			}
 			j.seq, j.deliveries = d.Seq, append(j.deliveries, d)
 			if len(j.deliveries) == 1 { // only a job that was delivered is ever retried
@@ -162,8 +162,8 @@ func (o *oracle) addSightings() {
 			if shown.Seq != 0 && shown.Seq != j.seq {
 				o.report(promiseStored, r.to, j, "has the sequences %d and %d", j.seq, shown.Seq)
 			}
-			if shown.Key != j.key || shown.ID != j.id || shown.Priority != j.level {
-				o.report(promiseIntact, r.to, j, "is shown with key %q, id %q and level %d", shown.Key, shown.ID, shown.Priority)
+			if shown.Key != j.key || shown.ID != j.id || shown.Priority != j.level || shown.Kind != j.kind && !shown.EnqueuedAt.IsZero() {
+				o.report(promiseIntact, r.to, j, "is shown with key %q, id %q, kind %q and level %d", shown.Key, shown.ID, shown.Kind, shown.Priority)
 			}
 			j.sightings = append(j.sightings, sighting{r, shown})
 		}

@@ -46,14 +46,23 @@ func (o *oracle) checkNewest() {
 	}
 }
 
-// checkIDOnce wants an accepted id to have been free. Ids suppress duplicates among delayed jobs and among the others, but not between the two.
+// checkIDOnce wants an accepted id to have been free.
 func (o *oracle) checkIDOnce(j *job) {
-	if !j.certain || j.replace || j.parent != nil {
+	if !j.certain || j.replace || j.parent != nil || j.dedup == api.DedupNone {
+		return
+	}
+	if j.dedup == api.DedupUnfinished {
+		o.checkUnique(j)
 		return
 	}
 	namesakes := o.namesakes(j)
 	for _, holder := range namesakes {
-		if !holder.certain || holder.parent != nil || (holder.handle == "") != (j.handle == "") || j.before(holder) || holder.replace && !holder.before(j) {
+		if !holder.certain || holder.parent != nil || j.before(holder) || holder.replace && !holder.before(j) {
+			continue
+		}
+		// Between a delayed job and another, an id holds once its publish is answered, if the queue had a leader and room.
+		crossing := (holder.handle == "") != (j.handle == "")
+		if crossing && (!holder.before(j) || !o.calm(holder.origin) || !o.calm(j.origin) || o.queue.bounded()) {
 			continue
 		}
 		t := max(j.origin.to, holder.origin.to)
@@ -66,6 +75,17 @@ func (o *oracle) checkIDOnce(j *job) {
 			continue
 		}
 		o.report(promiseIDOnce, t, j, "was accepted although %v had its id", holder)
+	}
+}
+
+// checkUnique wants no other job of the id to have been unfinished all through an accepted publish.
+func (o *oracle) checkUnique(j *job) {
+	for _, other := range o.namesakes(j) {
+		t := max(j.origin.to, other.origin.to)
+		rival := !other.replace && other.parent == nil && !j.before(other) && o.unfinished(j, t)
+		if other.certain && (other.before(j) || rival) && o.unfinished(other, t) {
+			o.report(promiseIDOnce, t, j, "was accepted although %v had not ended", other)
+		}
 	}
 }
 
@@ -85,7 +105,8 @@ func (o *oracle) checkDuplicates() {
 			withdrawn := j.overBy() < p.from && !slices.ContainsFunc(j.agreedEnds(), func(state api.JobState) bool {
 				return !isWithdrawal(state) && o.mayEnd(j, state, j.overBy())
 			})
-			return !second.before(j) && !withdrawn
+			over := p.dedup == api.DedupNone || p.dedup == api.DedupUnfinished && j.overBy() < p.from
+			return !second.before(j) && !withdrawn && !over
 		}
 		if namesakes := o.namesakes(second); p.replace || !slices.ContainsFunc(namesakes, holds) {
 			o.report(promiseDuplicate, p.to, second, "was dropped as a duplicate of one of %v", namesakes)
