@@ -64,7 +64,7 @@ type Agent struct {
 	admin    *socket.Server
 	defs     *definer
 	leases   *candidates
-	roster   atomic.Pointer[roster] // never nil; replaced by grow
+	roster   atomic.Pointer[roster] // never nil; replaced under reloading
 
 	balance   agentwide.Balance   // shared by the seats
 	readAhead agentwide.ReadAhead // likewise
@@ -92,7 +92,7 @@ type Agent struct {
 	fatal context.Context         // until the agent cannot go on
 	die   context.CancelCauseFunc // says why
 
-	reloading sync.Mutex // orders changes of the roster with each other, and with the beginning of a drain
+	reloading sync.Mutex // orders changes of the roster with each other, with the definer, and with the beginning of a drain
 
 	reviewing sync.Mutex
 	backOff   map[capsuleQueue]string // for whom a capsule backs off; none has no entry. Guarded by reviewing
@@ -181,6 +181,7 @@ func (a *Agent) start(ctx context.Context) error {
 	a.loops.Go(a.defs.run)
 	a.moveDue(cfg.Queues)
 	a.loops.Go(a.watchProblems)
+	a.loops.Go(a.sweepAdHoc)
 	select {
 	case <-a.defs.ready:
 	case <-a.fatal.Done():

@@ -2,6 +2,8 @@ package agent
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/fairlead/fairlead/config"
 )
@@ -13,7 +15,9 @@ type capsuleQueue struct{ capsule, queue string }
 func (a *Agent) reviewBackOff() {
 	a.reviewing.Lock()
 	defer a.reviewing.Unlock()
-	for _, cc := range a.settings().Capsules {
+	written := a.settings().Capsules
+	r := a.roster.Load() // second, because it has all that the settings have
+	for _, cc := range slices.Concat(written, r.adHoc) {
 		for _, queue := range cc.Queues {
 			key := capsuleQueue{cc.Name, queue}
 			now, before := a.backsOffFor(cc, queue), a.backOff[key]
@@ -26,9 +30,16 @@ func (a *Agent) reviewBackOff() {
 			} else {
 				log.Info("at full speed: no peer with a higher consumer priority serves the queue any more", "peer", before)
 			}
-			a.capsule(cc.Name).SetBackOff(queue, now != "")
+			r.capsules[cc.Name].SetBackOff(queue, now != "")
 		}
 	}
+}
+
+// forgetBackOff forgets a capsule that has left the roster.
+func (a *Agent) forgetBackOff(capsule string) {
+	a.reviewing.Lock()
+	defer a.reviewing.Unlock()
+	maps.DeleteFunc(a.backOff, func(key capsuleQueue, _ string) bool { return key.capsule == capsule })
 }
 
 // backsOffFor names the capsule to which cc leaves a queue: the highest one with a priority above that of cc; "" is none.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/adhoc"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
@@ -137,8 +138,13 @@ func (d *definer) define(ctx context.Context) error {
 	}
 	var errs []error
 	for _, def := range defs {
-		readers := d.a.readers(def.Name)
-		hash := fmt.Sprint(def.Hash(), " ", len(readers)) // readers are only ever added
+		written := 0
+		for cc := range d.a.readers(def.Name) {
+			if !adhoc.Is(cc.Name) { // an ad hoc one takes what is in effect when it is made
+				written++
+			}
+		}
+		hash := fmt.Sprint(def.Hash(), " ", written) // those are only ever added
 		if d.effective[def.Name] == hash {
 			continue
 		}
@@ -157,13 +163,20 @@ func (d *definer) define(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		for _, cc := range readers {
-			d.a.leases.define(def, cc)
-			d.a.capsule(cc.Name).Define(def)
-		}
-		d.a.applied.Store(def.Name, new(def))
+		d.a.defineReaders(def)
 		d.effective[def.Name] = hash
 	}
 	d.a.reviewBackOff() // a queue may have got a lease, or have none any more
 	return errors.Join(errs...)
+}
+
+// defineReaders has the capsules of a queue follow a definition. None comes or goes meanwhile.
+func (a *Agent) defineReaders(def config.Queue) {
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
+	for cc, c := range a.readers(def.Name) {
+		a.leases.define(def, *cc)
+		c.Define(def)
+	}
+	a.applied.Store(def.Name, new(def))
 }

@@ -7,12 +7,14 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/adhoc"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
 
 // engine is the agent as its parts see it: a socket.Agent, a delivery.Leaders, an overview.Source and a metrics.Source, where its methods are
-// described. The sockets ask only for queues and capsules of the file, which has the same ones as long as the agent runs.
+// described. The sockets ask only for queues and capsules of the file, which loses none while the agent runs, and for ad hoc capsules of
+// those queues.
 type engine struct{ *Agent }
 
 func (e engine) Definition(queue string) (config.Queue, bool) { return e.followed(queue) }
@@ -56,21 +58,28 @@ func (e engine) stored(queue string, r broker.Receipt, err error) {
 		return
 	}
 	e.seat(queue).Post(func(m *leader.Member) { m.Stored(r.Seq) })
-	for _, cc := range e.readers(queue) {
-		e.capsule(cc.Name).Stored(queue)
+	for _, c := range e.readers(queue) {
+		c.Stored(queue)
 	}
 }
 
 func (e engine) Pull(ctx context.Context, name string, r capsule.Request) ([]*broker.Message, delivery.Owner, error) {
-	c := e.capsule(name)
-	messages, err := c.Pull(ctx, r)
-	if errors.Is(err, capsule.ErrStopped) {
-		return nil, c, nil
+	for c := (*capsule.Capsule)(nil); ; {
+		var err error
+		if c, err = e.capsuleFor(name, c); c == nil {
+			return nil, nil, err
+		}
+		messages, err := c.Pull(ctx, r)
+		switch stopped := errors.Is(err, capsule.ErrStopped); {
+		case stopped && adhoc.Is(name) && !closed(e.drainBegan):
+			continue // it was removed as unused a moment ago
+		case stopped:
+			return nil, c, nil
+		case err != nil && ctx.Err() == nil:
+			err = brokerError(err)
+		}
+		return messages, c, err
 	}
-	if err != nil && ctx.Err() == nil {
-		err = brokerError(err)
-	}
-	return messages, c, err
 }
 
 func (e engine) Capsules() []config.Capsule { return e.settings().Capsules }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -79,17 +80,7 @@ func (c *candidates) define(def config.Queue, cc config.Capsule) {
 	switch {
 	case def.SingleActiveConsumer == (have != nil):
 	case have != nil:
-		delete(c.list, key)
-		have.retire()
-		c.retiring.Go(func() {
-			select {
-			case <-time.After(retireAfter):
-			case <-c.stopping:
-			}
-			ctx, cancel := context.WithTimeout(context.Background(), releaseLimit)
-			defer cancel()
-			_ = have.runner.Stop(ctx) // what is not released, others wait for
-		})
+		c.retireLocked(key, retireAfter)
 	default:
 		c.list[key] = c.a.newCandidate(cc, def.Name)
 		c.tellPeersLocked(key)
@@ -97,6 +88,34 @@ func (c *candidates) define(def config.Queue, cc config.Capsule) {
 			c.list[key].runner.Tell((*leases.Machine).Want)
 		}
 	}
+}
+
+// forget ends the candidates of a capsule that has stopped.
+func (c *candidates) forget(capsule string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.wanted, func(key capsuleQueue, _ bool) bool { return key.capsule == capsule })
+	for key := range c.list { // order does not matter: the entries are independent
+		if key.capsule == capsule {
+			c.retireLocked(key, 0)
+		}
+	}
+}
+
+// retireLocked ends a candidate, which releases its lease after a time.
+func (c *candidates) retireLocked(key capsuleQueue, after time.Duration) {
+	one := c.list[key]
+	delete(c.list, key)
+	one.retire()
+	c.retiring.Go(func() {
+		select {
+		case <-time.After(after):
+		case <-c.stopping:
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), releaseLimit)
+		defer cancel()
+		_ = one.runner.Stop(ctx) // what is not released, others wait for
+	})
 }
 
 func (a *Agent) newCandidate(cc config.Capsule, queue string) *candidate {

@@ -23,9 +23,15 @@ func (e engine) Status() *api.AgentStatus {
 	}
 	s.Problems = a.allProblems()
 	s.Warnings = append(s.Warnings, problemWarnings(s.Problems)...)
-	for _, cc := range a.settings().Capsules {
-		st := a.capsule(cc.Name).Status()
+	written := a.settings().Capsules
+	r := a.roster.Load() // second, because it has all that the settings have
+	for _, cc := range slices.Concat(written, r.adHoc) {
+		st := r.capsules[cc.Name].Status()
 		st.Queues = a.capsuleQueues(cc, st)
+		if last := len(s.Capsules) - 1; last >= 0 && s.Capsules[last].Name == cc.Name { // another part of an ad hoc one
+			s.Capsules[last].Queues = append(s.Capsules[last].Queues, st.Queues...)
+			continue
+		}
 		s.Capsules = append(s.Capsules, st.CapsuleStatus)
 	}
 	for _, p := range a.group.Peers() {

@@ -54,7 +54,7 @@ func (a *Agent) applyLocked(cfg *config.Config) (added []config.Queue, err error
 	a.group.SetCapsules(cfg.Capsules)
 	a.cfg.Store(cfg)
 	for _, c := range cfg.Capsules {
-		a.capsule(c.Name).SetConcurrency(c.Concurrency)
+		configure(a.capsule(c.Name), &c)
 	}
 	a.group.Reload(cfg.Queues)
 	loop.Signal(a.defs.changed) // new capsules need the definitions of old queues, too

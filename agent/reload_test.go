@@ -108,7 +108,7 @@ func changes() map[string]any {
 		"queues[].ttl": "7s", "queues[].dedup_window": "7s", "queues[].concurrency_per_key": 7, "queues[].ordered_keys": true,
 		"queues[].plans": map[string]any{"free": map[string]any{"weight": 7}}, "queues[].tenants": map[string]any{"a": "free"},
 		"queues[].sources": []any{map[string]any{"stream": "S", "subject": "s"}}, "queues[].schedules": []any{map[string]any{"name": "s", "every": "7s"}},
-		"capsules": []any{map[string]any{"name": "c", "queues": []any{"a", "b"}}}, "capsules[].name": "c", "capsules[].queues": []any{"a", "b"}, "capsules[].concurrency": 7, "capsules[].lease": "7s",
+		"capsules": []any{map[string]any{"name": "c", "queues": []any{"a", "b"}}}, "capsules[].name": "c", "capsules[].queues": []any{"a", "b"}, "capsules[].order": "turns", "capsules[].concurrency": 7, "capsules[].lease": "7s",
 		"capsules[].consumer_priority": 7, "capsules[].single_active_consumer": true,
 	}
 }

@@ -21,6 +21,9 @@ type seat struct {
 	*leader.Seat
 	world    *world.World
 	counting sync.WaitGroup // counts of delayed messages that are under way
+
+	advising sync.Mutex
+	advice   queue.Advice // the leader's latest, for capsules that are made later
 }
 
 // joinQueues takes part in all queues of the file.
@@ -72,8 +75,11 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 			})
 		},
 		Advised: func(advice queue.Advice) {
-			for _, cc := range a.readers(q.Name) {
-				a.capsule(cc.Name).Advise(q.Name, advice)
+			s.advising.Lock()
+			defer s.advising.Unlock()
+			s.advice = advice
+			for _, c := range a.readers(q.Name) {
+				c.Advise(q.Name, advice)
 			}
 		},
 		Problem: func(reason, message string) { a.problems.Report(q.Name, reason, message) },
@@ -97,7 +103,7 @@ func (a *Agent) newCapsule(cc config.Capsule, all map[string]*seat) *capsule.Cap
 	for _, q := range cc.Queues {
 		seats[q] = all[q]
 	}
-	return capsule.New(capsule.Options{
+	c := capsule.New(capsule.Options{
 		Name: name, Queues: cc.Queues, Concurrency: cc.Concurrency, PollInterval: a.settings().Agent.PollInterval, Seats: seats,
 		Message: a.message,
 		Unused: func(m *broker.Message) {
@@ -118,13 +124,21 @@ func (a *Agent) newCapsule(cc config.Capsule, all map[string]*seat) *capsule.Cap
 			}
 		},
 	})
+	configure(c, &cc)
+	return c
+}
+
+// configure gives a capsule the settings that can change while it serves.
+func configure(c *capsule.Capsule, cc *config.Capsule) {
+	c.SetCapacity(cc.Concurrency, cc.FollowsSlots)
+	c.SetTurns(cc.Order == config.OrderTurns)
 }
 
 // work tells the capsules that a queue's leader has called.
 func (a *Agent) work(queue string) {
 	a.counters.Wakeups.Add(queue, "")
-	for _, cc := range a.readers(queue) {
-		a.capsule(cc.Name).Work(queue)
+	for _, c := range a.readers(queue) {
+		c.Work(queue)
 	}
 }
 

@@ -182,9 +182,11 @@ type Readiness struct {
 type Capsule struct {
 	// The capsule's name, by which an app pulls.
 	Name string `yaml:"name" as:"name" required:"'name: primary'"`
-	// The queues, in strict order: a later one waits while an earlier one has work.
+	// The queues that the capsule serves.
 	Queues []string `yaml:"queues" as:"name" items:"1 1000 queue names" required:"the queues to work through, such as 'queues: [orders]'"`
-	// The most messages that apps of this agent hold together.
+	// With strict, a later queue waits while an earlier one has work. With turns, all queues that have work get equally many starts.
+	Order string `yaml:"order" oneof:"strict turns" default:"strict"` // one of the Order constants; "" is strict
+	// The most messages that apps of this agent hold together. If it is not written, it grows to the slots that workers declare.
 	Concurrency int `yaml:"concurrency" default:"10" range:"1 100000"`
 	// How long an app has to settle or extend each message.
 	Lease time.Duration `yaml:"lease" default:"60s" range:"100ms 24h"`
@@ -196,4 +198,7 @@ type Capsule struct {
 	AllowUIDs []uint32 `yaml:"allow_uids" items:"0 1000 numbers" range:"0 4294967294"`
 	// Primary groups whose members may pull from the capsule and peek at its queues.
 	AllowGIDs []uint32 `yaml:"allow_gids" items:"0 1000 numbers" range:"0 4294967294"`
+
+	// FollowsSlots is true if the file has no concurrency for the capsule. Concurrency is then only the least.
+	FollowsSlots bool `json:"-"`
 }

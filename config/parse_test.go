@@ -83,7 +83,7 @@ func defaultConfig() *Config {
 		Log:          Log{Level: "info", Format: "json"},
 		Readiness:    Readiness{Broker: true},
 		Queues:       []Queue{defaultQueue("q")},
-		Capsules:     []Capsule{{Name: "c", Queues: []string{"q"}, Concurrency: 10, Lease: time.Minute}},
+		Capsules:     []Capsule{{Name: "c", Queues: []string{"q"}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FollowsSlots: true}},
 	}
 }
 
@@ -161,7 +161,7 @@ func TestEveryValueOfAFullFile(t *testing.T) {
 			Storage: Storage{Type: "memory", Replicas: 3, Compression: "none"},
 		}},
 		Capsules: []Capsule{{
-			Name: "primary", Queues: []string{"critical", "orders"}, Concurrency: 12, Lease: 61 * time.Second, ConsumerPriority: -10,
+			Name: "primary", Queues: []string{"critical", "orders"}, Order: OrderTurns, Concurrency: 12, Lease: 61 * time.Second, ConsumerPriority: -10,
 		}},
 	})
 }
@@ -212,9 +212,9 @@ capsules:
 // A queue that no capsule names has one of its own name, with the defaults, after those of the file.
 func TestQueuesHaveACapsule(t *testing.T) {
 	own := func(name string) Capsule {
-		return Capsule{Name: name, Queues: []string{name}, Concurrency: 10, Lease: time.Minute}
+		return Capsule{Name: name, Queues: []string{name}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FollowsSlots: true}
 	}
-	both := Capsule{Name: "both", Queues: []string{"b", "d"}, Concurrency: 3, Lease: time.Minute}
+	both := Capsule{Name: "both", Queues: []string{"b", "d"}, Order: OrderStrict, Concurrency: 3, Lease: time.Minute}
 	for name, c := range map[string]struct {
 		capsules string
 		want     []Capsule
@@ -222,7 +222,7 @@ func TestQueuesHaveACapsule(t *testing.T) {
 		"no capsules":         {"", []Capsule{own("a"), own("b"), own("c"), own("d")}},
 		"an empty list":       {"capsules:", []Capsule{own("a"), own("b"), own("c"), own("d")}},
 		"some queues named":   {"capsules: [{name: both, queues: [b, d], concurrency: 3}]", []Capsule{both, own("a"), own("c")}},
-		"as if it were there": {"capsules: [{name: a, queues: [a]}, {name: b, queues: [b, c, d]}]", []Capsule{own("a"), {Name: "b", Queues: []string{"b", "c", "d"}, Concurrency: 10, Lease: time.Minute}}},
+		"as if it were there": {"capsules: [{name: a, queues: [a]}, {name: b, queues: [b, c, d]}]", []Capsule{own("a"), {Name: "b", Queues: []string{"b", "c", "d"}, Order: OrderStrict, Concurrency: 10, Lease: time.Minute, FollowsSlots: true}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, warnings, err := Parse("f.yaml", []byte("nats: {url: nats://n}\nqueues: [{name: a}, {name: b}, {name: c}, {name: d}]\n"+c.capsules+"\n"), nil)

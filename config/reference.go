@@ -38,7 +38,7 @@ func collectMeanings(schema any, f field, meanings map[string]string) {
 // changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
 func changesLive(path string) bool {
 	switch path {
-	case "agent.drain_timeout", "capsules[].queues", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
+	case "agent.drain_timeout", "capsules[].queues", "capsules[].order", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
 	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
 		return false

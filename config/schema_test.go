@@ -169,7 +169,9 @@ func TestSchemaDefaultsAreTheParsersDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	diff(t, mustParse(t, string(text)), defaultConfig())
+	want := defaultConfig()
+	want.Capsules[0].FollowsSlots = false // its concurrency is written
+	diff(t, mustParse(t, string(text)), want)
 }
 
 func withDefaults(root map[string]any, list string, into map[string]any) map[string]any {

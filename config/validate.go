@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -216,6 +215,7 @@ func (d *decoder) checkCapsules(c *Config) {
 	}
 	read, mistaken := map[string]bool{"": true}, false // a queue without a name needs no capsule
 	for i, capsule := range c.Capsules {
+		c.Capsules[i].FollowsSlots = !d.isSet(index("capsules", i) + ".concurrency")
 		for j, name := range capsule.Queues {
 			at, n := index(index("capsules", i)+".queues", j), slices.Index(names, name)
 			if n < 0 || name == "" {
@@ -242,10 +242,7 @@ func (d *decoder) checkCapsules(c *Config) {
 			d.check(true, index("capsules", same)+".queues", "no capsule names the queue %s, and this one has its name: add %s here, or to another capsule", name, name)
 			continue
 		}
-		own := Capsule{}
-		newDecoder("", 0, nil).set(value{Node: *root.init.Content[0]}, "", root.at("capsules"), reflect.ValueOf(&own).Elem())
-		own.Name, own.Queues = name, []string{name}
-		c.Capsules = append(c.Capsules, own)
+		c.Capsules = append(c.Capsules, NewCapsule(name, name))
 	}
 }
 

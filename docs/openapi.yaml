@@ -89,6 +89,7 @@ paths:
         - {$ref: "#/components/parameters/Wait"}
         - {$ref: "#/components/parameters/Lease"}
         - {$ref: "#/components/parameters/Session"}
+        - {$ref: "#/components/parameters/Slots"}
         - {$ref: "#/components/parameters/Accept"}
       requestBody: {$ref: "#/components/requestBodies/OptionalSettlements"}
       responses:
@@ -119,6 +120,7 @@ paths:
         - {$ref: "#/components/parameters/Wait"}
         - {$ref: "#/components/parameters/Lease"}
         - {$ref: "#/components/parameters/Session"}
+        - {$ref: "#/components/parameters/Slots"}
       responses:
         "200":
           description: the payload. Application headers are Fairlead-Header-NAME
@@ -665,7 +667,7 @@ components:
     State: {description: "active or draining", required: true, schema: {enum: [active, draining]}}
   parameters:
     Queue: {name: queue, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
-    Capsule: {name: capsule, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
+    Capsule: {name: capsule, in: path, required: true, description: "a capsule of the file, or a list of queues to serve in turns, such as queues:mail,reports", schema: {anyOf: [{$ref: "#/components/schemas/Name"}, {type: string, pattern: "^queues:", maxLength: 2048}]}}
     Token: {name: token, in: path, required: true, description: of a delivery, schema: {type: string}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
     Handle: {name: handle, in: path, required: true, description: of a delayed message, schema: {type: string}}
@@ -691,6 +693,7 @@ components:
     Wait: {name: wait, in: query, description: "how long to wait for the first message, at most 5m; 0s is one full round", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
     Lease: {name: lease, in: query, description: "how long a delivery may take until it is settled or extended, 10ms to 24h. Default: the capsule's, for extend the delivery's own", schema: {$ref: "#/components/schemas/Duration"}}
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
+    Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, minimum: 1, maximum: 100000}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
     SnoozeDelay: {name: delay, in: query, required: true, description: at most 8760h, schema: {$ref: "#/components/schemas/Duration"}}
     Scope: {name: scope, in: query, description: key holds back all jobs of the tenant, schema: {enum: [job, key], default: job}}
@@ -729,7 +732,7 @@ components:
     BadKey: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key]}}}}}}}}
     BadWeight: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key, invalid_weight]}}}}}}}}
     UnknownQueue: {description: "the agent's file has no such queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue]}}}}}}}}
-    UnknownCapsule: {description: "the agent's file has no such capsule", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_capsule]}}}}}}}}
+    UnknownCapsule: {description: "the agent's file has no such capsule, or lacks a queue of the list", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_capsule, unknown_queue]}}}}}}}}
     UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
     UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or its time has come", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
     UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}

@@ -27,11 +27,19 @@ const (
 
 	HeaderMaxAttempts = "Fairlead-Max-Attempts"
 	HeaderSnoozes     = "Fairlead-Snoozes"
+	// HeaderSlots, on a pull with a session, declares how many jobs that session can run at once: 1 to MaxSlots.
+	HeaderSlots = "Fairlead-Slots"
 	// HeaderConcurrency is on every answer to a pull: the capsule's concurrency, which all its workers at this agent share.
 	HeaderConcurrency = "Fairlead-Concurrency"
 	// HeaderLimited is on the answer to a pull, with the value "concurrency", while workers have free handlers and the capsule has no free slot.
 	HeaderLimited = "Fairlead-Limited"
 )
+
+// MaxSlots bounds what one session declares, and what the sessions of a capsule add up to.
+const MaxSlots = 100_000
+
+// QueuesPrefix begins the name of a capsule that needs no entry in the file: "queues:mail,reports" serves these two in turns.
+const QueuesPrefix = "queues:"
 
 // Content types.
 const (

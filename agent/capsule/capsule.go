@@ -45,7 +45,7 @@ type Seat interface {
 // Options configure a capsule. Its functions must not block, and must not call the capsule.
 type Options struct {
 	Name         string
-	Queues       []string // in strict order; each is served from its first Define on
+	Queues       []string // in strict order, unless SetTurns says otherwise; each is served from its first Define on
 	Concurrency  int      // the most messages in the app's hands; at least 1
 	PollInterval time.Duration
 	Seats        map[string]Seat
@@ -71,7 +71,9 @@ type Capsule struct {
 
 	mu          sync.Mutex
 	sources     []*source
-	concurrency int
+	rotation    rotation
+	capacity    capacity
+	concurrency int // in force; derived from capacity
 	pulls       []*pull
 	working     bool             // jobs were in flight after the last change
 	worked      time.Time        // when that was last so
@@ -116,6 +118,7 @@ type source struct {
 	accepted queue.Accepts // as its last take said
 	passed   time.Time     // since when the app gets jobs of other queues, and this one has had no turn; zero: it has
 	calls    int           // how often it has called
+	quota    int           // how many jobs it may still be asked for in this round of turns
 	silent   bool          // nobody led it when it was asked last
 	since    time.Time     // of silent
 	// What the owner was told last.
@@ -140,7 +143,7 @@ type pull struct {
 
 // New makes a capsule that serves no queue yet: see Define.
 func New(o Options) *Capsule {
-	c := &Capsule{o: o, calls: loop.New(), concurrency: o.Concurrency}
+	c := &Capsule{o: o, calls: loop.New(), concurrency: o.Concurrency, capacity: capacity{configured: o.Concurrency}}
 	for _, name := range o.Queues {
 		c.sources = append(c.sources, &source{name: name, seat: o.Seats[name]})
 	}
@@ -196,6 +199,7 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 		}
 		c.lastPull = now
 		c.pulls = append(c.pulls, p)
+		c.declare(&r)
 	})
 	if stopped {
 		return nil, ErrStopped
@@ -262,7 +266,11 @@ func (c *Capsule) pump(now time.Time) {
 	if c.draining || len(c.pulls) == 0 {
 		return
 	}
-	c.askFirst(now)
+	if c.takesTurns() {
+		c.askInTurn(now)
+	} else {
+		c.askFirst(now)
+	}
 	if c.asking != nil {
 		return
 	}

@@ -1,5 +1,5 @@
-// Package capsule serves the pulls of apps: it asks the leaders of the capsule's queues, in the order of the list, for as many
-// messages as apps want and have slots for.
+// Package capsule serves the pulls of apps: it asks the leaders of the capsule's queues, in the order of the list or in turns, for as
+// many messages as apps want and have slots for.
 //
 //	pull ──credit──> Capsule ──take──> critical: dry ──take──> orders: 3 messages ──> pull
 //	                    ^                 │
@@ -7,8 +7,9 @@
 //
 // # Guarantees
 //
-//   - The list is strict: a queue is asked only after those before it have said that they have nothing.
-//   - No more is taken than apps have asked for and the capsule's concurrency allows.
+//   - A strict list asks a queue only after those before it have said that they have nothing.
+//   - In turns, queues with a backlog get equally many jobs, to within the credit of one round.
+//   - No more is taken than apps have asked for and the capsule's concurrency allows. That can follow the slots of its live sessions.
 //   - A pull is answered as soon as there is a message for it and nothing else is about to arrive. One that does not wait is answered
 //     when each queue was asked once. However slowly more messages trickle in, the first one waits a tenth of a second at most.
 //   - A queue with a single active consumer is taken from in a tenure only, one message at a time. Its lease is left to others when
@@ -19,6 +20,6 @@
 //
 // # Non-guarantees
 //
-//   - A queue without a leader holds up those behind it for a second and a half, in which another agent should lead. Then it counts as one that
+//   - A queue without a leader holds up those behind it in a strict list for a second and a half, in which another agent should lead. Then it counts as one that
 //     has nothing, until there is one.
 package capsule

@@ -1,6 +1,7 @@
 package capsule
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -25,6 +26,9 @@ type Request struct {
 	After <-chan struct{}
 	// Worker is the load of the pull's session; nil without a session.
 	Worker *inflight.Worker
+	// Slots is how many jobs Worker can run at once; 0 leaves that as it was. It counts until Session ends.
+	Slots   int
+	Session context.Context
 }
 
 // Status is a capsule as it is now.

@@ -28,7 +28,9 @@ func (c *Capsule) askFirst(now time.Time) {
 			s.dry = time.Time{} // it was dry only for busier workers
 		}
 		if c.worthAsking(s, now) {
-			c.ask(s, offer, now)
+			if !c.awaitsSettlements(s) { // else later queues wait too: busy workers always have settlements under way
+				c.ask(s, offer, now)
+			}
 			return
 		}
 		if s == c.asking || s.silent && now.Sub(s.since) < leaderless {
@@ -46,10 +48,13 @@ func (c *Capsule) worthAsking(s *source, now time.Time) bool {
 		return false
 	case s.def.SingleActiveConsumer:
 		return s.tenure != nil && !s.handOver && s.out.Jobs() == 0 && s.tenure.Trusted(now)
-	case !s.loose && !c.settledAll():
-		return false // what is being settled may make room for a message that comes first
 	}
 	return true
+}
+
+// awaitsSettlements reports whether a queue cannot be asked yet: what is being settled may make room for a message that comes first.
+func (c *Capsule) awaitsSettlements(s *source) bool {
+	return !s.loose && !s.def.SingleActiveConsumer && !c.settledAll()
 }
 
 // overlaps reports whether a queue may be asked again before it has answered. A take costs several round trips, and handlers that became
@@ -72,6 +77,9 @@ func (c *Capsule) ask(s *source, o offer, now time.Time) {
 	}
 	if s.def.SingleActiveConsumer {
 		o.credit = 1
+	}
+	if c.takesTurns() {
+		o.credit = c.useTurn(s, o.credit)
 	}
 	c.promised += o.credit
 	s.accepted = o.accepts

@@ -47,7 +47,7 @@ func (c *Capsule) wants(s *source, there bool, now time.Time) bool {
 	}
 	busy := c.working && len(c.pulls) == 0 && now.Sub(c.open) > elsewhere
 	// A flooded app pulls all the time, but other queues use up its credit.
-	flooded := !s.passed.IsZero() && now.Sub(s.passed) > elsewhere && (c.working || now.Sub(c.worked) <= elsewhere)
+	flooded := !c.takesTurns() && !s.passed.IsZero() && now.Sub(s.passed) > elsewhere && (c.working || now.Sub(c.worked) <= elsewhere)
 	return s.out.Jobs() > 0 || c.asking == s || there && !c.draining && !busy && !flooded
 }
 
@@ -88,9 +88,6 @@ func (c *Capsule) SetBehind(queue string, on bool) {
 	c.withSource(queue, func(s *source, _ time.Time) { s.behind = on })
 }
 
-// SetConcurrency changes the number of slots. Slots in use stay in use.
-func (c *Capsule) SetConcurrency(n int) { c.with(func(time.Time) { c.concurrency = n }) }
-
 // Released notes how the app's work on some messages ended, and uses the slots that they have freed.
 func (c *Capsule) Released(_ string, _ int, how queue.Result) {
 	c.with(func(now time.Time) { c.failing.note(how, now) })
@@ -109,8 +106,37 @@ func (c *Capsule) Stop() {
 			c.stopped = true
 			c.timer.Stop()
 		}
+		for worker := range c.capacity.sessions { // order does not matter: the entries are independent
+			c.undeclare(worker)
+		}
 	})
 	c.calls.Close()
+}
+
+// UnusedSince returns when an app was there last. ok is false while a pull is open, or a job is out or on its way.
+func (c *Capsule) UnusedSince() (since time.Time, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastPull, c.unusedLocked()
+}
+
+func (c *Capsule) unusedLocked() bool {
+	return len(c.pulls) == 0 && c.asking == nil && c.inFlight() == 0
+}
+
+// StopUnused is Stop for a capsule that nobody uses at this moment. It reports whether that was so.
+func (c *Capsule) StopUnused() bool {
+	c.mu.Lock()
+	unused := c.unusedLocked()
+	if unused && !c.stopped {
+		c.stopped = true
+		c.timer.Stop()
+	}
+	c.mu.Unlock()
+	if unused {
+		c.Stop()
+	}
+	return unused
 }
 
 // Status reports the capsule as it is now.

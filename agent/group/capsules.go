@@ -20,3 +20,22 @@ func (g *Group) SetCapsules(capsules []config.Capsule) {
 	}
 	loop.Signal(g.heartbeatDue)
 }
+
+// AddCapsule announces a capsule that the file does not have. Its parts have one name, and each has the queues of one consumer priority.
+func (g *Group) AddCapsule(parts []config.Capsule) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, c := range parts {
+		g.capsules = append(g.capsules, Capsule{Name: c.Name, Queues: c.Queues, ConsumerPriority: c.ConsumerPriority})
+	}
+	loop.Signal(g.heartbeatDue)
+}
+
+// RemoveCapsule takes AddCapsule back.
+func (g *Group) RemoveCapsule(name string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.capsules = slices.DeleteFunc(g.capsules, func(c Capsule) bool { return c.Name == name })
+	loop.Signal(g.heartbeatDue)
+	loop.Signal(g.notifyDue)
+}

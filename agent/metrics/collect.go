@@ -96,7 +96,7 @@ func (m *Metrics) collectAgent(out sink) {
 	out.add(warnings, float64(len(s.Warnings)))
 	m.collectHealth(out, s.Problems)
 	isPaused := map[string]bool{}
-	for _, c := range s.Capsules {
+	for _, c := range foldAdHoc(s.Capsules) {
 		out.add(concurrency, float64(c.Concurrency), c.Name)
 		out.add(credit, float64(c.Credit), c.Name)
 		out.add(inHand, float64(c.InFlight), c.Name)

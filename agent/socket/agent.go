@@ -21,10 +21,11 @@ type Agent interface {
 	// Definition returns the definition in force.
 	Definition(queue string) (config.Queue, bool)
 
-	// Capsules returns the settings of all capsules.
+	// Capsules returns the settings of the file's capsules.
 	Capsules() []config.Capsule
 	// Pull blocks until there is at least one message, the request's wait is over or the capsule drains (no messages, no
-	// error), or ctx ends. Messages that it returns are the caller's, whatever became of ctx.
+	// error), or ctx ends. Messages that it returns are the caller's, whatever became of ctx. The capsule is one of
+	// Capsules, or an ad hoc one of existing queues, under the name that package adhoc gives it.
 	Pull(ctx context.Context, capsule string, r capsule.Request) (msgs []*broker.Message, owner delivery.Owner, err error)
 
 	JobFinder

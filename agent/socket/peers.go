@@ -53,9 +53,12 @@ func (x *exchange) mayPull(c *config.Capsule) error {
 }
 
 // mayPeek refuses to show the queue's payloads to a peer that could not pull them from any capsule.
-func (x *exchange) mayPeek() (refusal error) {
+func (x *exchange) mayPeek() error { return x.mayRead(x.queue.Name) }
+
+// mayRead refuses a peer that may pull from no capsule of the file that has a queue.
+func (x *exchange) mayRead(queue string) (refusal error) {
 	for _, c := range x.Agent.Capsules() {
-		if !slices.Contains(c.Queues, x.queue.Name) {
+		if !slices.Contains(c.Queues, queue) {
 			continue
 		}
 		if refusal = x.mayPull(&c); refusal == nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
-	"github.com/fairlead/fairlead/config"
 )
 
 const (
@@ -27,6 +26,7 @@ const (
 
 // take holds the parameters of a pull.
 type take struct {
+	capsule string
 	request capsule.Request
 	lease   time.Duration
 	session *delivery.Session
@@ -36,24 +36,14 @@ type take struct {
 
 // readTake reads the parameters of a pull.
 func (x *exchange) readTake() (*take, error) {
-	all := x.Agent.Capsules()
-	i := slices.IndexFunc(all, func(c config.Capsule) bool { return c.Name == x.names[0] })
-	if i < 0 {
-		hint := "fairlead status lists those of this agent"
-		for _, c := range all {
-			if slices.Contains(c.Queues, x.names[0]) {
-				hint = "the queue of this name is in capsule " + c.Name
-			}
-		}
-		return nil, refuse(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", x.names[0], hint)
-	}
-	if err := x.mayPull(&all[i]); err != nil {
+	settings, err := x.findCapsule()
+	if err != nil {
 		return nil, err
 	}
-	t := &take{settled: func() []api.SettleResult { return nil }}
+	t := &take{capsule: settings.Name, settled: func() []api.SettleResult { return nil }}
 	t.request.Max = x.query.integer("max", 1, maxPull, 1)
 	t.request.Wait = x.query.duration("wait", 0, maxWait, 0)
-	t.lease = x.query.duration("lease", delivery.MinLease, delivery.MaxLease, all[i].Lease)
+	t.lease = x.query.duration("lease", delivery.MinLease, delivery.MaxLease, settings.Lease)
 	if x.query.wrong != nil {
 		return nil, x.query.wrong
 	}
@@ -70,7 +60,10 @@ func (x *exchange) readTake() (*take, error) {
 	if t.session != nil {
 		t.request.Worker = &t.session.Worker
 	}
-	x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(all[i].Concurrency)}
+	if err := x.readSlots(t); err != nil {
+		return nil, err
+	}
+	x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(settings.Concurrency)}
 	return t, nil
 }
 
@@ -153,7 +146,10 @@ func (x *exchange) ask(t *take) ([]*broker.Message, delivery.Owner, error) {
 		<-pause.Done()
 		return nil, nil, nil
 	}
-	msgs, owner, err := x.Agent.Pull(ctx, x.names[0], t.request)
+	msgs, owner, err := x.Agent.Pull(ctx, t.capsule, t.request)
+	if c, ok := owner.(interface{ Concurrency() int }); ok { // it can follow the sessions' slots
+		x.w.Header()[api.HeaderConcurrency] = []string{strconv.Itoa(c.Concurrency())}
+	}
 	if c, ok := owner.(interface{ Limited() bool }); ok && c.Limited() {
 		x.w.Header()[api.HeaderLimited] = []string{"concurrency"}
 	}

@@ -83,14 +83,14 @@ func (x *exchange) call() (any, error) {
 		x.unseatReader()
 	}
 	if x.Create != nil && slices.Contains(firstUses, route.path) {
-		if err := x.Create(x.r.Context(), x.names[0]); err != nil {
+		if err := x.createNamed(strings.HasPrefix(route.path, "/v1/capsules/")); err != nil {
 			return nil, err
 		}
 	}
 	if strings.HasPrefix(route.path, "/v1/queues/{}") {
 		q, ok := x.Agent.Definition(x.names[0])
 		if !ok {
-			return nil, refuse(api.CodeUnknownQueue, "there is no queue %.64q: fairlead queues lists those of this agent", x.names[0])
+			return nil, unknownQueue(x.names[0])
 		}
 		x.queue = &q
 	}

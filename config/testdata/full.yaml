@@ -57,6 +57,7 @@ queues:
 capsules:
   - name: primary
     queues: [critical, orders]
+    order: turns
     concurrency: 12
     lease: 61s
     consumer_priority: -10

@@ -1,0 +1,132 @@
+package agent
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/capsule"
+	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	// maxAdHoc bounds the ad hoc capsules of an agent.
+	maxAdHoc = 64
+	// adHocIdle is how long an unused one stays, unless another one needs its place.
+	adHocIdle = 30 * time.Second
+)
+
+var errTooManyAdHoc = &api.Error{Code: api.CodeOverloaded, Message: fmt.Sprintf(
+	"workers of this agent pull from %d different lists of queues, which is the most: let them share lists, or write capsules into the file", maxAdHoc)}
+
+// capsuleFor returns the capsule that a pull names, and makes an ad hoc one that is missing. It returns neither a capsule nor an error
+// if the agent drains. stopped, unless nil, is one that is just being removed.
+func (a *Agent) capsuleFor(name string, stopped *capsule.Capsule) (*capsule.Capsule, error) {
+	if c := a.capsule(name); c != nil && c != stopped {
+		return c, nil
+	}
+	queues, err := adhoc.Queues(name)
+	if err != nil {
+		return nil, err
+	}
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
+	if c := a.capsule(name); c != nil || closed(a.drainBegan) {
+		return c, nil
+	}
+	if len(a.roster.Load().capsules)-len(a.settings().Capsules) >= maxAdHoc && !a.evictAdHocLocked() {
+		return nil, errTooManyAdHoc
+	}
+	return a.addAdHocLocked(queues), nil
+}
+
+// addAdHocLocked makes the ad hoc capsule of some queues. Those that are not in effect yet are left to the definer.
+func (a *Agent) addAdHocLocked(queues []string) *capsule.Capsule {
+	written, next := a.settings().Capsules, *a.roster.Load()
+	whole := adhoc.Capsule(written, queues)
+	parts, c := adhoc.Parts(written, whole), a.newCapsule(whole, next.seats)
+	next.capsules, next.adHoc = maps.Clone(next.capsules), slices.Concat(next.adHoc, parts)
+	next.capsules[whole.Name] = c
+	next.index(written)
+	a.roster.Store(&next)
+	a.group.AddCapsule(parts)
+	a.reviewBackOff()
+	for _, part := range parts {
+		for _, queue := range part.Queues {
+			s := next.seats[queue]
+			s.advising.Lock()
+			c.Advise(queue, s.advice)
+			s.advising.Unlock()
+			if def, ok := a.applied.Load(queue); ok {
+				a.leases.define(*def.(*config.Queue), part)
+				c.Define(*def.(*config.Queue))
+			}
+		}
+	}
+	a.log.Debug("a pull has named queues: their capsule serves until it is unused", "capsule", whole.Name)
+	return c
+}
+
+// removeAdHocLocked removes an ad hoc capsule, unless it is in use. It reports whether it did.
+func (a *Agent) removeAdHocLocked(name string) bool {
+	next := *a.roster.Load()
+	if !next.capsules[name].StopUnused() {
+		return false
+	}
+	next.capsules = maps.Clone(next.capsules)
+	delete(next.capsules, name)
+	next.adHoc = slices.DeleteFunc(slices.Clone(next.adHoc), func(part config.Capsule) bool { return part.Name == name })
+	next.index(a.settings().Capsules)
+	a.roster.Store(&next)
+	a.group.RemoveCapsule(name)
+	a.leases.forget(name)
+	a.forgetBackOff(name)
+	return true
+}
+
+// evictAdHocLocked removes the ad hoc capsule that has been unused for longest. It reports whether there was one.
+func (a *Agent) evictAdHocLocked() bool {
+	for _, name := range a.unusedAdHoc(0) {
+		if a.removeAdHocLocked(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// unusedAdHoc names the ad hoc capsules that no app has used for so long, the longest unused first.
+func (a *Agent) unusedAdHoc(idle time.Duration) []string {
+	r, since := a.roster.Load(), map[string]time.Time{}
+	for _, part := range r.adHoc {
+		if at, unused := r.capsules[part.Name].UnusedSince(); unused && time.Since(at) >= idle {
+			since[part.Name] = at
+		}
+	}
+	return slices.SortedFunc(maps.Keys(since), func(x, y string) int { return since[x].Compare(since[y]) })
+}
+
+// removeUnusedAdHoc removes the ad hoc capsules that no app has used for so long.
+func (a *Agent) removeUnusedAdHoc(idle time.Duration) {
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
+	for _, name := range a.unusedAdHoc(idle) {
+		a.removeAdHocLocked(name)
+	}
+}
+
+// sweepAdHoc removes unused ad hoc capsules until the agent stops.
+func (a *Agent) sweepAdHoc() {
+	tick := time.NewTicker(adHocIdle / 3)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			a.removeUnusedAdHoc(adHocIdle)
+		case <-a.background.Done():
+			return
+		}
+	}
+}

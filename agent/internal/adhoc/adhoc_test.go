@@ -1,0 +1,32 @@
+package adhoc
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/config"
+)
+
+func TestACapsuleTakesAfterThoseOfTheFile(t *testing.T) {
+	written := []config.Capsule{
+		{Name: "fast", Queues: []string{"a", "c"}, ConsumerPriority: 10, Lease: time.Second},
+		{Name: "spare", Queues: []string{"a", "b"}, ConsumerPriority: -1, Lease: 5 * time.Second},
+		{Name: "other", Queues: []string{"d"}, Lease: time.Hour},
+	}
+	queues, err := Queues("queues:c, b,a,b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	whole := Capsule(written, queues)
+	if whole.Name != "queues:a,b,c" || whole.Lease != 5*time.Second || whole.Order != config.OrderTurns || !whole.FollowsSlots {
+		t.Errorf("the capsule is %+v", whole)
+	}
+	got := ""
+	for _, part := range Parts(written, whole) {
+		got += fmt.Sprintln(part.Name, part.Queues, part.ConsumerPriority)
+	}
+	if want := "queues:a,b,c [a b] -1\nqueues:a,b,c [c] 10\n"; got != want {
+		t.Errorf("the parts are\n%swant\n%s", got, want)
+	}
+}

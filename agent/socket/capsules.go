@@ -1,0 +1,97 @@
+package socket
+
+import (
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// findCapsule returns the settings of the capsule that the path names, if the peer may pull from it.
+func (x *exchange) findCapsule() (*config.Capsule, error) {
+	name, all := x.names[0], x.Agent.Capsules()
+	if adhoc.Is(name) {
+		return x.capsuleOfQueues(name, all)
+	}
+	i := slices.IndexFunc(all, func(c config.Capsule) bool { return c.Name == name })
+	if i < 0 {
+		hint := "fairlead status lists those of this agent"
+		for _, c := range all {
+			if slices.Contains(c.Queues, name) {
+				hint = "the queue of this name is in capsule " + c.Name
+			}
+		}
+		return nil, refuse(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", name, hint)
+	}
+	return &all[i], x.mayPull(&all[i])
+}
+
+// capsuleOfQueues is findCapsule for a name that lists queues. The peer must be allowed to pull each of them from a capsule of the file.
+func (x *exchange) capsuleOfQueues(name string, written []config.Capsule) (*config.Capsule, error) {
+	queues, err := adhoc.Queues(name)
+	if err != nil {
+		return nil, badRequest("%v", err)
+	}
+	var refusal error
+	for i := range written {
+		if adhoc.Replaces(&written[i], queues) {
+			if refusal = x.mayPull(&written[i]); refusal == nil {
+				return &written[i], nil
+			}
+		}
+	}
+	if refusal != nil {
+		return nil, refusal
+	}
+	for _, queue := range queues {
+		if !slices.ContainsFunc(written, func(c config.Capsule) bool { return slices.Contains(c.Queues, queue) }) { // each queue has a capsule
+			return nil, unknownQueue(queue)
+		}
+		if err := x.mayRead(queue); err != nil {
+			return nil, err
+		}
+	}
+	return new(adhoc.Capsule(written, queues)), nil
+}
+
+func unknownQueue(name string) *api.Error {
+	return refuse(api.CodeUnknownQueue, "there is no queue %.64q: fairlead queues lists those of this agent", name)
+}
+
+// createNamed creates the queues that a publish or a pull is the first to name.
+func (x *exchange) createNamed(isPull bool) error {
+	names := x.names[:1]
+	if isPull && adhoc.Is(names[0]) {
+		var err error
+		if names, err = adhoc.Queues(names[0]); err != nil {
+			return badRequest("%v", err)
+		}
+	}
+	for _, name := range names {
+		if err := x.Create(x.r.Context(), name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readSlots reads how many jobs the pull's session can run.
+func (x *exchange) readSlots(t *take) error {
+	values := x.r.Header[api.HeaderSlots]
+	if len(values) == 0 {
+		return nil
+	}
+	slots, err := parse.Int(values[0])
+	switch {
+	case len(values) > 1:
+		return badRequest("%s is given %d times: give it once", api.HeaderSlots, len(values))
+	case err != nil || slots < 1 || slots > api.MaxSlots:
+		return badRequest("%s %.32q: %suse a number from 1 to %d", api.HeaderSlots, values[0], parse.Cause(err), api.MaxSlots)
+	case t.session == nil:
+		return badRequest("%s counts for as long as a session lasts: add session= to the pull, or leave the header out", api.HeaderSlots)
+	}
+	t.request.Slots, t.request.Session = int(slots), t.session.Context
+	return nil
+}
