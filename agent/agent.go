@@ -41,7 +41,7 @@ type Options struct {
 	Version string
 	// NoSetup is for an agent whose identity may not create streams: they were made before, by Setup.
 	NoSetup bool
-	// CreateQueues is for development: a publish or a pull with an unknown name creates a queue and a capsule like those of [config.Dev].
+	// CreateQueues is for development: a publish or a pull with an unknown name creates a queue and a capsule like those of [config.DevAgent].
 	CreateQueues bool
 	// Tracer gets the spans of messages; nil is none. It is stopped by whoever made it, after the agent.
 	Tracer *tracing.Tracer

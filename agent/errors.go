@@ -34,7 +34,7 @@ func publishError(queue string, err error) error {
 	case errors.Is(err, wire.ErrTooLarge):
 		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send less, or raise max_payload of the NATS server (of an embedded one: limits.max_payload of the queue)"}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the message may have been stored; publishing it again is safe with a Fairlead-Id"}
+		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the message may have been stored; publishing it again is safe with a Fairlead-Id, unless its Fairlead-Dedup is none"}
 	case errors.Is(err, delays.ErrUnsupported):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, delays.ErrNoStream):

@@ -21,3 +21,10 @@ capsules: [{name: fixed, queues: [a], concurrency: 10, order: turns}, {name: fre
 		t.Errorf("without one: %+v, want %+v", c.Capsules[1:], want)
 	}
 }
+
+func TestADevAgentsQueueCanBeWritten(t *testing.T) {
+	written := mustParse(t, `
+nats: {embedded: {}}
+queues: [{name: default, priority_levels: [high, medium, low], fair_share: true, history: 24h, app_cancel: true}]`)
+	diff(t, DevAgent("").Queues, written.Queues)
+}

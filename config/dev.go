@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // LoadDev reads a production file for a trial run in dir. Queues and capsules are
@@ -28,8 +29,16 @@ func (d *decoder) replaced(f field) bool {
 	return d.dev && (slices.Contains(deployment, f.path) || strings.HasPrefix(f.path, "nats.") && f.path != "nats.prefix")
 }
 
+// DevAgent is [Dev] for developing an app: its queue also has a day of history, and lets apps cancel jobs.
+func DevAgent(dir string) *Config {
+	c := Dev(dir)
+	q := &c.Queues[0]
+	q.History, q.AppCancel = &History{MaxAge: 24 * time.Hour, MaxJobs: 100_000, MaxOutput: 64 << 10}, true
+	return c
+}
+
 // WithDevQueue returns a copy of c with one more queue and its capsule, both like
-// those of [Dev]. The name must not be in use.
+// those of [DevAgent]. The name must not be in use.
 func (c *Config) WithDevQueue(name string) (*Config, error) {
 	if err := kinds["name"].text(name); err != nil {
 		return nil, err
@@ -37,7 +46,7 @@ func (c *Config) WithDevQueue(name string) (*Config, error) {
 	if _, most, _ := root.at("queues").items(); len(c.Queues) >= most {
 		return nil, fmt.Errorf("an agent may have %d queues", most)
 	}
-	next, dev := *c, Dev("")
+	next, dev := *c, DevAgent("")
 	queue, capsule := dev.Queues[0], dev.Capsules[0]
 	queue.Name, capsule.Name, capsule.Queues = name, name, []string{name}
 	next.Queues = append(slices.Clip(c.Queues), queue)

@@ -22,6 +22,7 @@ servers:
 tags:
   - {name: publish, description: Store messages}
   - {name: take, description: Take messages and settle them}
+  - {name: topics, description: "Broadcasts, which are not stored"}
   - {name: read, description: Look at the agent and its queues}
   - {name: jobs, description: "Find, await and cancel single jobs"}
   - {name: control, description: What operators do}
@@ -256,6 +257,33 @@ paths:
         "200": {description: "the session, then events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Event"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/topics/{topic}:
+    parameters: [{$ref: "#/components/parameters/Topic"}]
+    post:
+      operationId: broadcast
+      tags: [topics]
+      x-fairlead-sockets: [app]
+      summary: "Send the body, of at most 1 MiB, to the topic's subscribers at all agents"
+      parameters:
+        - {$ref: "#/components/parameters/ContentType"}
+      requestBody: {$ref: "#/components/requestBodies/Payload"}
+      responses:
+        "204": {description: "NATS has it, whether or not anybody subscribes", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "400": {$ref: "#/components/responses/BadPublish"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+    get:
+      operationId: subscribe
+      tags: [topics]
+      x-fairlead-sockets: [app]
+      summary: "Subscribe to a topic, for as long as this answer lasts"
+      responses:
+        "200": {description: "the confirmation, then broadcasts and events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/TopicLine"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/status:
     get:
       operationId: status
@@ -336,6 +364,7 @@ paths:
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}
+        - {$ref: "#/components/parameters/WithPayload"}
       responses:
         "200": {description: "of an id, and from the history: newest first. Else oldest first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -351,6 +380,7 @@ paths:
       summary: "Show one job, or wait for its end"
       parameters:
         - {$ref: "#/components/parameters/JobWait"}
+        - {$ref: "#/components/parameters/WithPayload"}
       responses:
         "200": {description: "the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -382,6 +412,24 @@ paths:
       responses:
         "200": {description: "zeros if there is no such unfinished job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Cancelled"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
+        "403": {$ref: "#/components/responses/NoAppCancel"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs/purge:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: purgeJobs
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "Remove the waiting messages of a queue; on the app socket only with app_cancel"
+      parameters:
+        - {$ref: "#/components/parameters/PurgeMax"}
+        - {$ref: "#/components/parameters/PurgeUntil"}
+      responses:
+        "200": {description: "how many were removed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Purged"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
         "403": {$ref: "#/components/responses/NoAppCancel"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -670,6 +718,7 @@ components:
     Capsule: {name: capsule, in: path, required: true, description: "a capsule of the file, or a list of queues to serve in turns, such as queues:mail,reports", schema: {anyOf: [{$ref: "#/components/schemas/Name"}, {type: string, pattern: "^queues:", maxLength: 2048}]}}
     Token: {name: token, in: path, required: true, description: of a delivery, schema: {type: string}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
+    Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
     Handle: {name: handle, in: path, required: true, description: of a delayed message, schema: {type: string}}
     Seq: {name: seq, in: path, required: true, description: that the message had in its queue, schema: {type: integer, minimum: 1}}
     Priority: {name: Fairlead-Priority, in: header, description: "level: a number, 0 the highest, or its name. Default: the queue's default_priority", schema: {$ref: "#/components/schemas/Level"}}
@@ -714,6 +763,7 @@ components:
     OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {type: string}}
     After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
     JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
+    WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter; for peers that may pull from the queue", schema: {type: boolean, default: false}}
     PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, minimum: 1, maximum: 2147483647}}
     PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, minimum: 1}}
     DrainWait: {name: wait, in: query, description: "answer after this long even if it is not over, at most 24h. Default: answer when it is over", schema: {$ref: "#/components/schemas/Duration"}}
@@ -876,6 +926,16 @@ components:
       description: what is not listed is ok
       required: [settle_failed]
       properties: {settle_failed: {type: array, minItems: 1, items: {$ref: "#/components/schemas/SettleResult"}}}
+    TopicLine:
+      type: object
+      description: "the confirmation, an event or a broadcast"
+      properties:
+        subscribed: {type: string, description: "the first line only: the topic"}
+        event: {enum: [ping, dropped]}
+        count: {type: integer, description: "of dropped: how many broadcasts the subscriber has missed here, because it read too slowly"}
+        content_type: {type: string}
+        data: {type: string, description: the payload when it is valid UTF-8}
+        data_base64: {$ref: "#/components/schemas/Base64"}
     Event:
       type: object
       description: the first line has session only, the others have event
@@ -1214,6 +1274,10 @@ components:
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
+        content_type: {type: string, description: "this and the next three only with payload=true"}
+        headers: {$ref: "#/components/schemas/Headers"}
+        data: {type: string}
+        data_base64: {$ref: "#/components/schemas/Base64"}
     JobWait:
       type: object
       additionalProperties: false

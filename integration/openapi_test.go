@@ -114,6 +114,8 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 	c.reading()
 	c.findingJobs(a)
 	c.controlling()
+	c.topics(a)
+	c.call(200, "POST", "/v1/queues/orders/jobs/purge", "")
 	c.call(202, "POST", "/v1/drain?wait=0s", "")
 	c.call(200, "POST", "/v1/drain", "")
 	for _, op := range c.doc.Operations {
@@ -135,6 +137,7 @@ func (c *caller) findingJobs(a *agent) {
 	seq := a.publish("orders", "x", "Fairlead-Id", "found").Seq
 	c.call(200, "GET", fmt.Sprintf("/v1/queues/orders/jobs/%d?wait=1ms", seq), "")
 	c.call(200, "GET", "/v1/queues/orders/jobs", "")
+	c.call(200, "GET", "/v1/queues/orders/jobs?id=found&payload=true", "")
 	c.call(200, "POST", "/v1/queues/orders/jobs/wait", fmt.Sprintf(`{"ref":1,"seq":%d,"wait":"1ms"}`, seq))
 	c.call(200, "POST", "/v1/queues/orders/jobs/cancel", `{"id":"found"}`)
 	c.call(200, "GET", "/v1/queues/orders/jobs?id=found", "")

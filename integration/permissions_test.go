@@ -277,6 +277,10 @@ func everything(t *testing.T, server *natsServer, a *agent, probes string) {
 		a.publish("jobs", "indexed", api.HeaderID, fmt.Sprint("indexed-", i))
 	}
 	a.must("job", "jobs", "--id", "indexed-0")
+	a.get("/v1/queues/jobs/jobs?id=indexed-0&payload=true", new(api.JobList))
+	news := a.subscribe("news")
+	a.broadcast("news", "x")
+	news.next()
 	app.take(many, 1)
 
 	a.publish("jobs", "low", api.HeaderPriority, "2", api.HeaderKey, "acme")

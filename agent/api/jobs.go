@@ -49,7 +49,7 @@ const (
 	MaxJobsPage    = 1000 // the largest page of a list
 )
 
-// Job is GET /v1/queues/{queue}/jobs/{seq}, and an entry of a [JobList]. It never has the payload.
+// Job is GET /v1/queues/{queue}/jobs/{seq}, and an entry of a [JobList]. It has the payload only if that was asked for.
 type Job struct {
 	Queue      string    `json:"queue"`
 	Seq        uint64    `json:"seq,omitempty"`     // 0 for a delayed job that has not entered its queue
@@ -76,6 +76,20 @@ type Job struct {
 	// Output is the value that came with the ack. OutputDropped says that it could not be kept, or not be sent.
 	Output        json.RawMessage `json:"output,omitempty"`
 	OutputDropped bool            `json:"output_dropped,omitempty"`
+
+	// The rest is as in [Content]. A lookup with payload=true sets it for a job that has not ended, or is a dead letter.
+	ContentType string            `json:"content_type,omitempty"`
+	Headers     map[string]string `json:"headers,omitzero"`
+	Data        *string           `json:"data,omitempty"`
+	DataBase64  []byte            `json:"data_base64,omitempty"`
+}
+
+// Payload returns the payload's bytes, whichever field holds them; nil if the job came without its payload.
+func (j *Job) Payload() []byte { return (&Content{Data: j.Data, DataBase64: j.DataBase64}).Payload() }
+
+// SetContent adds what the job carries.
+func (j *Job) SetContent(c *Content) {
+	j.ContentType, j.Headers, j.Data, j.DataBase64 = c.ContentType, c.Headers, c.Data, c.DataBase64
 }
 
 // JobAttempt is one run of a job. Without history, times and agents do not survive a change of leader.
@@ -96,13 +110,14 @@ type JobList struct {
 
 // JobQuery holds the parameters of GET /v1/queues/{queue}/jobs. The zero value asks for the first page of all jobs.
 type JobQuery struct {
-	ID    string        // only jobs with this id, newest first
-	Key   *string       // only this tenant's, where "" is the jobs without a key; nil: every tenant's
-	State JobState      // "": every state
-	Kind  string        // "": every kind
-	Max   int           // 1 to MaxJobsPage; 0 means 100
-	After string        // the Next of the page before
-	Wait  time.Duration // with ID: answer when the jobs have ended, or after this long; at most 5 minutes
+	ID      string        // only jobs with this id, newest first
+	Key     *string       // only this tenant's, where "" is the jobs without a key; nil: every tenant's
+	State   JobState      // "": every state
+	Kind    string        // "": every kind
+	Max     int           // 1 to MaxJobsPage; 0 means 100
+	After   string        // the Next of the page before
+	Wait    time.Duration // with ID: answer when the jobs have ended, or after this long; at most 5 minutes
+	Payload bool          // with the payloads of the jobs that still have one
 }
 
 // JobWait is one line of the body of POST /v1/queues/{queue}/jobs/wait. It names a job by Seq, or the newest of an ID.

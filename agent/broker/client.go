@@ -28,6 +28,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/broker/world"
 	"github.com/fairlead/fairlead/agent/internal/finder"
+	"github.com/fairlead/fairlead/agent/internal/topics"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
@@ -49,11 +50,12 @@ type Options struct {
 // Client is one agent's connection to NATS: a server elsewhere, or the one embedded in its own process. It reconnects for
 // ever. It is safe for several goroutines.
 type Client struct {
-	// Streams, Dead, Delays and Jobs are its parts: they do not change.
+	// Streams, Dead, Delays, Jobs and Topics are its parts: they do not change.
 	Streams *streams.Streams
 	Dead    *deadletters.Letters
 	Delays  *delays.Delays
 	Jobs    *finder.Finder
+	Topics  *topics.Hub
 
 	// Room asks a queue's leader for room; done gets nil when there is no answer. It is set before the first publish, and does not block.
 	Room func(queue string, r leader.Room, done func(*leader.Answer))
@@ -151,6 +153,7 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	c.Streams.Expect(o.Queues)
 	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterAndWait}
 	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Ask: c.askRuling, Warn: c.throttled.Warn}
+	c.Topics = topics.New(c.wire, c.names)
 	return c.initJobs()
 }
 

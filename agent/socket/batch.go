@@ -36,8 +36,9 @@ type batch struct {
 	window *window             // for lines under way
 	lines  chan *line          // written by read, read by answer
 
-	begun bool // a line was read
-	array bool // the first one opened a JSON array
+	packed bool // the body expands while it is read
+	begun  bool // a line was read
+	array  bool // the first one opened a JSON array
 }
 
 // batch stores the lines of the body, and answers them in order, while it reads on.
@@ -48,7 +49,8 @@ func (x *exchange) batch() (any, error) {
 	if err := x.mayPublish(); err != nil {
 		return nil, err
 	}
-	if _, foreign := x.unpackBody(); foreign != "" {
+	packed, foreign := x.unpackBody()
+	if foreign != "" {
 		x.throttled.Warn("a batch has a Content-Encoding other than gzip or deflate, and is read as plain text", "queue", x.queue.Name)
 	}
 	if err := x.rc.EnableFullDuplex(); err != nil {
@@ -64,7 +66,7 @@ func (x *exchange) batch() (any, error) {
 	if x.r.ContentLength >= 0 {
 		ahead = min(ahead, x.r.ContentLength/2) // a line has two bytes
 	}
-	b := &batch{exchange: x, room: semaphore.NewWeighted(batchBytes), window: newWindow(), lines: make(chan *line, ahead)}
+	b := &batch{exchange: x, packed: packed, room: semaphore.NewWeighted(batchBytes), window: newWindow(), lines: make(chan *line, ahead)}
 	ctx, gone := context.WithCancel(x.base)
 	defer gone()
 	var notAnswered error
@@ -84,20 +86,20 @@ func (x *exchange) batch() (any, error) {
 func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 	for {
 		l := &line{done: make(chan struct{})}
-		end := l.read(in, int(2*b.payloadLimit())+lineOverhead, b.bodies)
+		end := b.readLine(ctx, l, in)
 		if end != nil && !errors.Is(end, io.EOF) {
-			b.bodies.Release(l.held)
+			b.free(l)
 			return b.broken(end)
 		}
 		if len(l.text) > 0 || l.err != nil {
 			if err := b.admit(ctx, l); err != nil {
-				b.bodies.Release(l.held)
+				b.free(l)
 				return err
 			}
 			b.lines <- l
 			b.publish(l)
 		} else {
-			b.bodies.Release(l.held) // nothing but white space
+			b.free(l) // nothing but white space
 		}
 		if end != nil {
 			b.bodyDone()
@@ -127,7 +129,7 @@ func (b *batch) publish(l *line) {
 		l.text = nil
 		b.window.leave(l.ticket, err == nil && !receipt.Duplicate)
 		b.room.Release(l.size)
-		b.bodies.Release(l.held)
+		b.free(l)
 		close(l.done)
 	}
 	b.array = b.array || !b.begun && parse.OpensArray(l.text)
@@ -181,42 +183,56 @@ func (b *batch) answer(gone func()) (err error) {
 
 // line is one line of a batch, and its place in the answer.
 type line struct {
-	text   []byte
-	held   int64 // of the memory for all bodies
-	size   int64 // of the room for bytes under way
-	ticket ticket
+	text     []byte
+	held     int64 // of the memory for all bodies
+	expanded int64 // of the memory for what compressed bodies expand to
+	size     int64 // of the room for bytes under way
+	ticket   ticket
 
 	done    chan struct{} // closed when the rest is set
 	receipt broker.Receipt
 	err     *api.Error
 }
 
-// read reads the line, without surrounding white space. The error is the input's, io.EOF with the last line. When something is wrong with
+// readLine reads a line, without surrounding white space. The error is the input's, io.EOF with the last line. When something is wrong with
 // the line itself that is in l.err, and the next one can be read.
 //
 // The line's size is checked while it arrives, before it is assembled or parsed.
-func (l *line) read(in *bufio.Reader, most int, bodies *semaphore.Weighted) error {
+func (b *batch) readLine(ctx context.Context, l *line, in *bufio.Reader) error {
 	var pieces [][]byte
-	size, escapes := 0, 0
+	size, escapes, most := 0, 0, int(2*b.payloadLimit())+lineOverhead
 	for {
 		piece, err := in.ReadSlice('\n')
 		goesOn := errors.Is(err, bufio.ErrBufferFull) // what fits into the buffer is not counted
 		size += len(piece)
 		escapes += bytes.Count(piece, []byte(`\u`))
+		if goesOn && b.packed && size == len(piece) {
+			// A few bytes on the wire can become the longest line. Reserving piece by piece would let two lines wait for each other.
+			l.expanded, l.err = b.expanded.take(ctx, int64(most+escapeExtra*(most/2)))
+		}
 		switch {
 		case l.err != nil: // its rest
 		case size > most+escapeExtra*min(escapes, most/2):
 			l.err = refuse(api.CodePayloadTooLarge, "the line has more than %d bytes: publish smaller messages, or this one by itself", most)
 		case !goesOn:
 			l.text = bytes.TrimSpace(bytes.Join(append(pieces, piece), nil))
-		case !bodies.TryAcquire(int64(len(piece))):
+		case !b.bodies.TryAcquire(int64(len(piece))):
 			l.err = overloaded("too many large requests at the same time: publish this message again")
 		default:
 			pieces = append(pieces, bytes.Clone(piece))
 			l.held += int64(len(piece))
 		}
 		if !goesOn {
+			unused := max(l.expanded-int64(len(l.text)), 0)
+			b.expanded.Release(unused)
+			l.expanded -= unused
 			return err
 		}
 	}
+}
+
+// free gives back the memory that a line counts for.
+func (b *batch) free(l *line) {
+	b.bodies.Release(l.held)
+	b.expanded.Release(l.expanded)
 }

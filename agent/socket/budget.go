@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 // budgetPatience is how long a request waits for its part of a budget.
@@ -18,14 +20,28 @@ type budget struct {
 
 func newBudget(size int64) *budget { return &budget{semaphore.NewWeighted(size), size} }
 
-// reserve takes bytes of a budget until the request ends. It waits while other requests have them.
+// reserve takes bytes of a budget until the request ends. It waits while other requests have them. What the request has reserved before is
+// given back first: two that wait while they hold a part could wait for each other.
 func (x *exchange) reserve(b *budget, bytes int64) error {
+	if x.unreserve != nil {
+		x.unreserve()
+		x.unreserve = nil
+	}
+	taken, refusal := b.take(x.r.Context(), bytes)
+	if refusal != nil {
+		return refusal
+	}
+	x.unreserve = func() { b.Release(taken) }
+	return nil
+}
+
+// take waits for so many bytes, or for the whole budget if that is less, and returns how many it took.
+func (b *budget) take(ctx context.Context, bytes int64) (int64, *api.Error) {
 	bytes = min(bytes, b.size)
-	ctx, cancel := context.WithTimeout(x.r.Context(), budgetPatience)
+	ctx, cancel := context.WithTimeout(ctx, budgetPatience)
 	defer cancel()
 	if b.Acquire(ctx, bytes) != nil {
-		return overloaded("too many large requests at the same time: try again")
+		return 0, overloaded("too many large requests at the same time: try again")
 	}
-	x.unreserve = func() { b.Release(bytes) }
-	return nil
+	return bytes, nil
 }

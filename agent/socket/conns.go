@@ -77,7 +77,7 @@ func (s *Server) setState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// Connections returns how many connections are served, apart from those that read jobs.
+// Connections returns how many connections are served, apart from those that read jobs or subscribe to a topic.
 func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -36,25 +36,36 @@ func (x *exchange) job() (any, error) {
 		return nil, badRequest("%.64q is not a sequence: use the seq that publish answered, or look an id up with /jobs?id=", x.names[1])
 	}
 	wait := x.query.duration("wait", 0, maxWait, 0)
-	return x.findJobs(func(ctx context.Context, guest bool) (any, error) {
-		if !guest || wait == 0 {
-			return x.Agent.Job(ctx, x.queue.Name, seq, wait)
+	payload := x.query.flag("payload")
+	return x.findJobs(payload, func(ctx context.Context, guest bool) (any, error) {
+		job, err := x.awaitJob(ctx, seq, wait, guest)
+		if err != nil || !payload {
+			return job, err
 		}
-		job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
-		if err == nil && isOpen(*job) {
-			return nil, errTooManyReaders
-		}
-		return job, err
+		return x.jobWithPayload(job)
 	})
+}
+
+// awaitJob finds a job, and waits for its end. A guest does not wait.
+func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, guest bool) (*api.Job, error) {
+	if !guest || wait == 0 {
+		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
+	}
+	job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
+	if err == nil && isOpen(*job) {
+		return nil, errTooManyReaders
+	}
+	return job, err
 }
 
 // jobs answers with the jobs of an id, or with a page of a list.
 func (x *exchange) jobs() (any, error) {
 	q := api.JobQuery{
 		ID: x.query.id(), Key: x.query.key(), Kind: x.query.kind(), After: x.query.Get("after"),
-		State: api.JobState(strings.ToLower(x.query.Get("state"))),
-		Max:   x.query.integer("max", 1, api.MaxJobsPage, 0),
-		Wait:  x.query.duration("wait", 0, maxWait, 0),
+		State:   api.JobState(strings.ToLower(x.query.Get("state"))),
+		Max:     x.query.integer("max", 1, api.MaxJobsPage, 0),
+		Wait:    x.query.duration("wait", 0, maxWait, 0),
+		Payload: x.query.flag("payload"),
 	}
 	if q.State == "canceled" {
 		q.State = api.JobCancelled
@@ -66,7 +77,7 @@ func (x *exchange) jobs() (any, error) {
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("wait needs an id and no state: it waits until the jobs with that id have ended")
 	}
-	return x.findJobs(func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
+	return x.findJobs(q.Payload, func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
 }
 
 // list answers a query. A guest does not wait.
@@ -87,6 +98,11 @@ func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
 	if cutShort && slices.ContainsFunc(list.Jobs, isOpen) {
 		return errTooManyReaders
 	}
+	if q.Payload {
+		if list, err = x.pageWithPayloads(q, list); err != nil {
+			return err
+		}
+	}
 	x.writePage(list)
 	return nil
 }
@@ -101,13 +117,19 @@ func (x *exchange) mayFind() error {
 	return nil
 }
 
-// findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops.
-func (x *exchange) findJobs(find func(ctx context.Context, guest bool) (any, error)) (any, error) {
+// findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops. Payloads are only for a peer
+// that may pull.
+func (x *exchange) findJobs(payload bool, find func(ctx context.Context, guest bool) (any, error)) (any, error) {
 	if x.query.wrong != nil {
 		return nil, x.query.wrong
 	}
 	if err := x.mayFind(); err != nil {
 		return nil, err
+	}
+	if payload {
+		if err := x.mayPeek(); err != nil {
+			return nil, err
+		}
 	}
 	guest, err := x.seatReader()
 	if err != nil {
@@ -119,13 +141,26 @@ func (x *exchange) findJobs(find func(ctx context.Context, guest bool) (any, err
 	return find(ctx, guest)
 }
 
+// mayCancel refuses an app unless the queue lets apps cancel, and this one may publish.
+func (x *exchange) mayCancel() error {
+	if x.Face == App && !x.queue.AppCancel {
+		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: set app_cancel: true on it, or use the admin socket", x.queue.Name)
+	}
+	return x.mayPublish()
+}
+
+// purgeJobs is purge for whoever could cancel each of the jobs.
+func (x *exchange) purgeJobs() (any, error) {
+	if err := x.mayCancel(); err != nil {
+		return nil, err
+	}
+	return x.purge()
+}
+
 // cancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
 func (x *exchange) cancelJob() (any, error) {
 	const hint = `send {"id":"order-17","key":"acme"} or {"seq":17}`
-	if x.Face == App && !x.queue.AppCancel {
-		return nil, refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: set app_cancel: true on it, or use the admin socket", x.queue.Name)
-	}
-	if err := x.mayPublish(); err != nil {
+	if err := x.mayCancel(); err != nil {
 		return nil, err
 	}
 	var body struct {

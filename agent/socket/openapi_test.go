@@ -67,7 +67,7 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 	app := newRig(t)
 	admin := newRig(t, func(o *Options) { o.Face = Admin })
 	for _, op := range openAPI(t).Operations {
-		path := strings.NewReplacer("{queue}", "orders", "{capsule}", "work", "{token}", "t", "{key}", "acme", "{handle}", "h", "{seq}", "1").Replace(op.Path)
+		path := strings.NewReplacer("{queue}", "orders", "{capsule}", "work", "{token}", "t", "{topic}", "news", "{key}", "acme", "{handle}", "h", "{seq}", "1").Replace(op.Path)
 		r := app
 		if op.Sockets[0] == "admin" {
 			r = admin
@@ -234,7 +234,7 @@ func TestOpenAPIHasEveryMember(t *testing.T) {
 		api.QueueSummary{}, api.QueueList{}, api.QueueStatus{}, api.LevelStat{}, api.KeyStat{}, api.Peeked{}, api.PeekList{}, api.Said{},
 		api.Paused{}, api.KeyWeight{}, api.Purged{}, api.CancelRequest{}, api.Cancelled{}, api.DashboardLink{}, api.QueueControls{}, api.PausedKey{}, api.SetWeight{}, api.DeadLetter{}, api.DeadList{},
 		api.DeadRetry{}, api.DeadRetried{}, api.DeadFailed{}, api.DeadPurged{}, api.Delayed{}, api.DelayedList{}, api.Overview{}, api.QueueOverview{}, api.LevelOverview{}, api.TenantOverview{}, api.TenantsOverview{}, api.Error{}, api.ErrorBody{},
-		api.Job{}, api.JobAttempt{}, api.JobList{}, api.JobWait{}, api.JobWaited{}, api.RetriedJob{},
+		api.Job{}, api.JobAttempt{}, api.JobList{}, api.JobWait{}, api.JobWaited{}, api.RetriedJob{}, api.TopicLine{},
 	} {
 		typ := reflect.TypeOf(v)
 		schema, ok := schemas[typ.Name()].(map[string]any)

@@ -20,9 +20,11 @@ const (
 
 // Options configure a server. Its fields must not be changed after New.
 type Options struct {
-	Face  Face
-	Agent Agent
-	Book  *delivery.Book
+	Face     Face
+	Agent    Agent
+	Topics   Topics
+	Payloads Payloads
+	Book     *delivery.Book
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}
 	// Allow is who is answered.
@@ -43,6 +45,7 @@ type limits struct {
 	connections   int           // open at the same time; each has at most one request in work
 	readers       int           // further connections, whose last request read jobs
 	guests        int           // requests for jobs that found no room among the readers
+	subscribers   int           // further connections, each with a subscription to a topic
 	waits         int           // in all calls of jobs/wait
 	unreadBytes   int64         // of the jobs that those calls have yet to write
 	pageBytes     int64         // of all lists of jobs in memory
@@ -55,13 +58,14 @@ type limits struct {
 	headerTimeout time.Duration // for a request's head
 	bodyTimeout   time.Duration // without a byte of a body
 	writeTimeout  time.Duration // without a byte of an answer taken
-	pingInterval  time.Duration // of sessions
+	pingInterval  time.Duration // of sessions and subscriptions
 }
 
 var standard = limits{
 	connections:   1024,
 	readers:       1024,
 	guests:        512,
+	subscribers:   1024,
 	waits:         12_000,
 	unreadBytes:   8 << 20,
 	pageBytes:     2 * pageCost,

@@ -3,6 +3,7 @@ package socket
 import (
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,6 +55,18 @@ func (p *parameters) integer(name string, lowest, highest, fallback int) int {
 // duration returns a duration from lowest to highest; absent or empty, it is fallback.
 func (p *parameters) duration(name string, lowest, highest, fallback time.Duration) time.Duration {
 	return bounded(p, name, parse.Duration, "a duration with a unit, such as 30s,", lowest, highest, fallback)
+}
+
+// flag returns a parameter that is true or false; absent, it is false.
+func (p *parameters) flag(name string) bool {
+	if !p.Has(name) {
+		return false
+	}
+	on, err := strconv.ParseBool(p.Get(name))
+	if p.wrong == nil && err != nil {
+		p.wrong = badRequest("%s=%.64q: use true or false", name, p.Get(name))
+	}
+	return on
 }
 
 func bounded[T int64 | time.Duration](p *parameters, name string, read func(string) (T, error), kind string, lowest, highest, fallback T) T {

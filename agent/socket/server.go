@@ -26,6 +26,7 @@ type Server struct {
 	expanded              *budget             // bytes that compressed payloads have expanded to
 	pages                 *budget             // bytes of lists of jobs
 	guests, waits, unread *semaphore.Weighted // see limits
+	subscribers           *semaphore.Weighted // likewise
 
 	throttled *logthrottle.Log // for what can happen with every message
 
@@ -52,6 +53,7 @@ func New(l *Listener, o Options) *Server {
 	s.expanded, s.pages = newBudget(o.limits.bodyBytes), newBudget(o.limits.pageBytes)
 	s.guests, s.waits = semaphore.NewWeighted(int64(o.limits.guests)), semaphore.NewWeighted(int64(o.limits.waits))
 	s.unread = semaphore.NewWeighted(o.limits.unreadBytes)
+	s.subscribers = semaphore.NewWeighted(int64(o.limits.subscribers))
 	s.throttled = logthrottle.New(o.Logger)
 	s.stopping, s.beginStop = context.WithCancel(context.Background())
 	s.base, s.abandon = context.WithCancel(context.Background())

@@ -13,6 +13,7 @@
 //	fl.j.<queue>                                a journal's records
 //	fl.lead.<queue>                             where its leader is asked
 //	fl.new.<queue>.<class>.<key>                headers of new messages
+//	fl.topic.<topic>                            a broadcast, which no stream stores
 //
 // The names of queues come out of the file, which allows nothing in them that means something in a subject.
 //

@@ -1,6 +1,7 @@
 package names
 
 import (
+	"net/url"
 	"strconv"
 	"strings"
 )
@@ -59,6 +60,14 @@ func (n Names) Lead(queue string) string { return n.prefix + ".lead." + queue }
 
 // NewPrefix begins the subjects on which the headers of new messages are published.
 func (n Names) NewPrefix(queue string) string { return n.prefix + ".new." + queue + "." }
+
+// TopicPrefix begins the subjects of broadcasts.
+func (n Names) TopicPrefix() string { return n.prefix + ".topic." }
+
+// Topic is the subject of a topic, which must not be empty. It is encoded as a key is, so it is one token and no wildcard.
+func (n Names) Topic(topic string) string {
+	return n.TopicPrefix() + escape.Replace(url.QueryEscape(topic))
+}
 
 // InboxPrefix begins the subjects on which agents get answers. An account's other clients use other ones, so that an agent
 // need not be allowed to hear the answers that those get.

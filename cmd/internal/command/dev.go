@@ -87,7 +87,7 @@ func (a *app) runDev(ctx context.Context, t trial) error {
 func (t trial) loader(dir string) loader {
 	return func(path string) (cfg *config.Config, warnings []config.Problem, err error) {
 		if path == "" {
-			cfg = config.Dev(dir)
+			cfg = config.DevAgent(dir)
 			cfg.Log.Level = "warn"
 		} else if cfg, warnings, err = config.LoadDev(path, dir); err != nil {
 			return nil, warnings, err

@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -34,14 +35,14 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 			return err
 		}
 		n := names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket)
-		list := append(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n)...)
+		list := slices.Concat(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n), rights.ForTopics(n))
 		if *leaf || cfg.NATS.Domain != "" {
 			list = append(list, rights.BehindLeaf(n, cfg.Queues)...)
 		}
 		if *setup {
 			list = rights.OfSetup(n, cfg.Queues)
 		} else if !cfg.Coordination.Lead {
-			list = rights.Following(list)
+			list = append(rights.Following(list), rights.ForPayloads(n, cfg.Queues)...)
 		}
 		list = rights.InDomain(list, names.Domain(cfg.NATS.Domain))
 		return show(a, format, allowed(list), func(w io.Writer, _ userPermissions) { printPermissions(w, list) })

@@ -1,0 +1,167 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/loop"
+)
+
+// confirmWait is how long NATS may take to confirm a broadcast or a subscription.
+const confirmWait = 5 * time.Second
+
+// Hub is the topics of one agent. It is safe for several goroutines.
+type Hub struct {
+	wire  *wire.Wire
+	names names.Names
+
+	mu       sync.Mutex
+	topics   map[string]*topic // those with subscribers
+	buffered int               // bytes in all buffers
+}
+
+// topic is the NATS subscription that the subscribers of one name share. A copy for each could flood the connection that jobs need.
+type topic struct {
+	name  string
+	ready chan struct{} // closed when sub and err are set
+	sub   *wire.Subscription
+	err   error
+
+	subscribers map[*Subscriber]struct{} // guarded by the hub's lock
+}
+
+// Subscriber is one app's subscription. Close it.
+type Subscriber struct {
+	// Signal receives when there may be something to take.
+	Signal chan struct{}
+
+	hub    *Hub
+	topic  *topic
+	buffer buffer // guarded by the hub's lock
+}
+
+// New returns a hub on a connection. Its subscriptions end with that.
+func New(w *wire.Wire, n names.Names) *Hub {
+	return &Hub{wire: w, names: n, topics: map[string]*topic{}}
+}
+
+// Publish sends a broadcast, and blocks until NATS has it. Errors wrap [wire.ErrTooLarge] or [wire.ErrUnavailable]: nothing was sent;
+// or [wire.ErrOutcomeUnknown].
+func (h *Hub) Publish(ctx context.Context, name string, b Broadcast) error {
+	m := &nats.Msg{Subject: h.names.Topic(name), Data: b.Data}
+	if b.ContentType != "" {
+		m.Header = nats.Header{headers.ContentType: {b.ContentType}}
+	}
+	if !h.wire.Connected() {
+		return wire.ErrUnavailable
+	}
+	if err := h.wire.CheckSize(m, 0); err != nil {
+		return err
+	}
+	return h.confirm(ctx, rights.Publish, m.Subject, func() error { return h.wire.NC.PublishMsg(m) })
+}
+
+// confirm sends something about a subject, and waits until the server has read it. The server refuses without an answer, by an error on
+// the connection, which comes before the answer to a flush.
+func (h *Hub) confirm(ctx context.Context, dir rights.Direction, subject string, send func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmWait)
+	defer cancel()
+	nc := h.wire.NC.Current()
+	before := nc.LastError()
+	if err := send(); err != nil {
+		return fmt.Errorf("%w: %w", wire.ErrUnavailable, err)
+	}
+	if err := nc.FlushWithContext(ctx); err != nil {
+		return fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, err)
+	}
+	if last := nc.LastError(); !errors.Is(last, before) { // each refusal is a new value
+		if refused := h.wire.Deny(last); refused != nil && refused.Direction == dir && refused.Subject == subject {
+			return refused
+		}
+	}
+	return nil
+}
+
+// Subscribe subscribes to a topic, and blocks until NATS has confirmed that, for a few seconds at most. Errors wrap
+// [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]; nothing is left of the subscription then.
+func (h *Hub) Subscribe(name string) (*Subscriber, error) {
+	if !h.wire.Connected() {
+		return nil, wire.ErrUnavailable
+	}
+	h.mu.Lock()
+	t, known := h.topics[name]
+	if !known {
+		t = &topic{name: name, ready: make(chan struct{}), subscribers: map[*Subscriber]struct{}{}}
+		h.topics[name] = t
+	}
+	s := &Subscriber{Signal: make(chan struct{}, 1), hub: h, topic: t, buffer: buffer{total: &h.buffered}}
+	t.subscribers[s] = struct{}{}
+	h.mu.Unlock()
+	if !known {
+		h.open(t)
+	}
+	if <-t.ready; t.err != nil {
+		s.Close()
+		return nil, t.err
+	}
+	return s, nil
+}
+
+// open makes a topic's NATS subscription. After a failure, the next subscriber starts afresh.
+func (h *Hub) open(t *topic) {
+	defer close(t.ready)
+	subject := h.names.Topic(t.name)
+	t.err = h.confirm(context.Background(), rights.Subscribe, subject, func() (err error) {
+		t.sub, err = h.wire.NC.Listen(subject, func(m *nats.Msg) { h.spread(t, m) })
+		return err
+	})
+	if t.err != nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.topics, t.name)
+	}
+}
+
+// spread gives a message to each subscriber of its topic. It never waits for one.
+func (h *Hub) spread(t *topic, m *nats.Msg) {
+	b := &Broadcast{ContentType: m.Header.Get(headers.ContentType), Data: m.Data}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for s := range t.subscribers { // order does not matter: the buffers are independent
+		s.buffer.push(b)
+		loop.Signal(s.Signal)
+	}
+}
+
+// Take returns the oldest broadcast that waits, or nil, and how many were dropped before it. It does not block.
+func (s *Subscriber) Take() (b *Broadcast, dropped int) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	dropped, s.buffer.dropped = s.buffer.dropped, 0
+	return s.buffer.pop(), dropped
+}
+
+// Close ends the subscription. Call it once.
+func (s *Subscriber) Close() {
+	h, t := s.hub, s.topic
+	h.mu.Lock()
+	s.buffer.clear()
+	delete(t.subscribers, s)
+	last := len(t.subscribers) == 0
+	if last && h.topics[t.name] == t {
+		delete(h.topics, t.name)
+	}
+	h.mu.Unlock()
+	if last {
+		_ = t.sub.Unsubscribe() // fails only if the subscription is gone anyway
+	}
+}

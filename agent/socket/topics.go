@@ -1,0 +1,167 @@
+package socket
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/topics"
+	"github.com/fairlead/fairlead/config"
+)
+
+// farewell is how long a subscriber has, once the server stops, to read what is being written to it.
+const farewell = 200 * time.Millisecond
+
+// Topics passes broadcasts on. It is safe for several goroutines. Errors that clients can act on are *api.Error.
+type Topics interface {
+	// Broadcast blocks until NATS has the broadcast.
+	Broadcast(ctx context.Context, topic string, b topics.Broadcast) error
+	// Subscribe blocks until NATS has the subscription, for a few seconds at most.
+	Subscribe(topic string) (*topics.Subscriber, error)
+}
+
+// topic returns the topic that the path names.
+func (x *exchange) topic() (string, error) {
+	switch topic := x.names[0]; {
+	case len(topic) > api.MaxTopic:
+		return "", badRequest("the topic has %d bytes, and %d is the most", len(topic), api.MaxTopic)
+	case !utf8.ValidString(topic):
+		return "", badRequest("topic %.64q is not valid UTF-8", topic)
+	default:
+		return topic, nil
+	}
+}
+
+// broadcast sends the body to whoever subscribes to a topic at this moment.
+func (x *exchange) broadcast() (any, error) {
+	if err := x.mayPublish(); err != nil {
+		return nil, err
+	}
+	topic, err := x.topic()
+	if err != nil {
+		return nil, err
+	}
+	b, err := x.readBroadcast()
+	if err != nil {
+		return nil, err
+	}
+	if err := x.Topics.Broadcast(x.base, topic, b); err != nil {
+		return nil, err
+	}
+	x.noContent()
+	return nil, nil
+}
+
+func (x *exchange) readBroadcast() (b topics.Broadcast, err error) {
+	for name := range x.r.Header { // which of several mistakes is told first does not matter
+		if strings.HasPrefix(name, "Fairlead-") {
+			return b, invalidHeader("header %.64q does not go with a broadcast, which has only a payload and a Content-Type: leave it out", name)
+		}
+	}
+	b.ContentType = x.r.Header.Get("Content-Type")
+	if err := checkText("content-type", b.ContentType, maxValue); err != nil {
+		return b, err
+	}
+	if _, foreign := x.unpackBody(); foreign != "" {
+		return b, invalidHeader("Content-Encoding %.32q would not reach the subscribers: use gzip, deflate or none", foreign)
+	}
+	b.Data, err = x.publishedBody(api.MaxBroadcast, func() *api.Error {
+		return refuse(api.CodePayloadTooLarge, "a broadcast may have %d bytes: store the data elsewhere, and broadcast where it is", api.MaxBroadcast)
+	})
+	return b, err
+}
+
+// subscribe keeps a response open, and writes a topic's broadcasts into it.
+func (x *exchange) subscribe() (any, error) {
+	if err := x.maySubscribe(); err != nil {
+		return nil, err
+	}
+	topic, err := x.topic()
+	if err != nil {
+		return nil, err
+	}
+	if err := x.seatSubscriber(); err != nil {
+		return nil, err
+	}
+	defer x.subscribers.Release(1)
+	s, err := x.Topics.Subscribe(topic)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	// A subscriber that has stopped reading must not hold up the agent's stop.
+	c := x.conn()
+	defer context.AfterFunc(x.stopping, func() { time.AfterFunc(farewell, func() { _ = c.Close() }) })()
+	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	ping := time.NewTicker(x.limits.pingInterval)
+	defer ping.Stop()
+	for open := x.writeLine(api.TopicLine{Subscribed: topic}); open && x.rc.Flush() == nil; {
+		select {
+		case <-ping.C:
+			open = x.writeLine(api.TopicLine{Event: api.TopicPing})
+		case <-s.Signal:
+			open = x.writeBroadcasts(s, topic)
+		case <-x.stopping.Done():
+			open = false
+		case <-x.r.Context().Done():
+			open = false
+		}
+	}
+	return nil, nil
+}
+
+// maySubscribe refuses a peer that may neither publish nor pull.
+func (x *exchange) maySubscribe() error {
+	refusal := x.mayPublish()
+	if refusal != nil && slices.ContainsFunc(x.Agent.Capsules(), func(c config.Capsule) bool { return x.mayPull(&c) == nil }) {
+		return nil
+	}
+	return refusal
+}
+
+// seatSubscriber counts the request's connection among the subscribers. They have an allowance of their own, so that no crowd of them
+// keeps workers and publishers out. The connection closes after the answer, whatever that is.
+func (x *exchange) seatSubscriber() error {
+	x.w.Header()["Connection"] = []string{"close"}
+	if !x.subscribers.TryAcquire(1) {
+		return overloaded("this agent has %d subscribers of topics, which is the most: close some, or share one in each process", x.limits.subscribers)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.conns, x.conn())
+	return nil
+}
+
+// writeBroadcasts writes all that waits for a subscriber. It reports whether the subscription goes on.
+func (x *exchange) writeBroadcasts(s *topics.Subscriber, topic string) bool {
+	for x.stopping.Err() == nil {
+		b, dropped := s.Take()
+		if dropped > 0 {
+			x.throttled.Warn("a subscriber reads too slowly, and has missed broadcasts", "topic", topic, "missed", dropped)
+			if !x.writeLine(api.TopicLine{Event: api.TopicDropped, Count: dropped}) {
+				return false
+			}
+		}
+		if b == nil {
+			return true
+		}
+		line := api.TopicLine{ContentType: b.ContentType}
+		line.Data, line.DataBase64 = api.Text(b.Data)
+		if !x.writeLine(line) {
+			return false
+		}
+	}
+	return false
+}
+
+// writeLine reports whether the client is still there.
+func (x *exchange) writeLine(line api.TopicLine) bool {
+	out := json.NewEncoder(x.w)
+	out.SetEscapeHTML(false)
+	return out.Encode(line) == nil
+}
