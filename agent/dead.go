@@ -89,6 +89,15 @@ func (e engine) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, e
 	return &api.DeadPurged{Purged: n}, nil
 }
 
+func (e engine) PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error) {
+	n, err := e.client.Dead.PurgeOf(ctx, queue, key)
+	if err != nil {
+		return nil, brokerError(err)
+	}
+	e.log.Info("the dead letters of a tenant were purged", "queue", queue, "key", key, "messages", n)
+	return &api.DeadPurged{Purged: n}, nil
+}
+
 // deadError translates the broker's errors for the operator who named a dead letter.
 func deadError(queue string, seq uint64, err error) error {
 	if errors.Is(err, deadletters.ErrNotFound) {

@@ -19,7 +19,7 @@ func (c *Client) Dead(ctx context.Context, queue string, most int) (*api.DeadLis
 
 // DeadPage is Dead with filters. For the next page, pass the answer's Next as q.After.
 func (c *Client) DeadPage(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
-	query := jobQuery(api.JobQuery{ID: q.ID, Key: q.Key, Max: q.Max, After: q.After})
+	query := jobQuery(api.JobQuery{ID: q.ID, Key: q.Key, Kind: q.Kind, Max: q.Max, After: q.After})
 	if q.Reason != "" {
 		query += "&reason=" + url.QueryEscape(q.Reason)
 	}
@@ -44,7 +44,16 @@ func (c *Client) DropDead(ctx context.Context, queue string, seq uint64) error {
 
 // PurgeDead deletes all dead letters of a queue and returns how many.
 func (c *Client) PurgeDead(ctx context.Context, queue string) (uint64, error) {
-	out, err := call[api.DeadPurged](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/dead/purge"})
+	return c.purgeDead(ctx, queuePath(queue)+"/dead/purge")
+}
+
+// PurgeDeadOf is PurgeDead for one tenant, where "" are the messages without a key.
+func (c *Client) PurgeDeadOf(ctx context.Context, queue, key string) (uint64, error) {
+	return c.purgeDead(ctx, queuePath(queue)+"/dead/purge?key="+url.QueryEscape(key))
+}
+
+func (c *Client) purgeDead(ctx context.Context, path string) (uint64, error) {
+	out, err := call[api.DeadPurged](ctx, c, request{method: http.MethodPost, path: path})
 	if err != nil {
 		return 0, err
 	}

@@ -37,6 +37,12 @@ func (c *Client) Job(ctx context.Context, queue string, ref JobRef) (*api.Job, e
 	return c.lookUp(ctx, queue, ref, 0)
 }
 
+// JobWithPayload is Job with the payload, its content type and its headers, if the job has not ended or is a dead letter. It is for
+// those who may pull from the queue.
+func (c *Client) JobWithPayload(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
+	return c.find(ctx, queue, ref, api.JobQuery{Payload: true})
+}
+
 // Wait blocks until a job has ended, in whatever state, or ctx ends. It does not poll, and once it has found the job it waits through
 // an outage of the agent or of NATS. Give the queue a history: without one, a job that ended before the call is unknown_job.
 // Any number of goroutines may wait: beyond the first few, they share a connection.
@@ -79,13 +85,19 @@ func isOverloaded(err error) bool {
 }
 
 func (c *Client) lookUp(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
+	return c.find(ctx, queue, ref, api.JobQuery{Wait: wait})
+}
+
+// find looks one job up, with the options of a query.
+func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQuery) (*api.Job, error) {
 	if err := ref.check(); err != nil {
 		return nil, err
 	}
 	if ref.Seq != 0 {
-		return get[api.Job](ctx, c, queuePath(queue)+"/jobs/"+strconv.FormatUint(ref.Seq, 10)+"?"+jobQuery(api.JobQuery{Wait: wait}))
+		return get[api.Job](ctx, c, queuePath(queue)+"/jobs/"+strconv.FormatUint(ref.Seq, 10)+"?"+jobQuery(q))
 	}
-	list, err := c.Jobs(ctx, queue, api.JobQuery{ID: ref.ID, Key: ref.Key, Wait: wait})
+	q.ID, q.Key = ref.ID, ref.Key
+	list, err := c.Jobs(ctx, queue, q)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +115,7 @@ func (c *Client) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.J
 
 func jobQuery(q api.JobQuery) string {
 	query := url.Values{}
-	for name, value := range map[string]string{"id": q.ID, "state": string(q.State), "max": given(q.Max), "after": q.After} {
+	for name, value := range map[string]string{"id": q.ID, "state": string(q.State), "kind": q.Kind, "max": given(q.Max), "after": q.After} {
 		if value != "" {
 			query.Set(name, value)
 		}
@@ -113,6 +125,9 @@ func jobQuery(q api.JobQuery) string {
 	}
 	if q.Wait > 0 {
 		query.Set("wait", q.Wait.String())
+	}
+	if q.Payload {
+		query.Set("payload", "true")
 	}
 	return query.Encode()
 }
@@ -125,6 +140,12 @@ func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.
 	}
 	body := api.CancelRequest{Seq: ref.Seq, ID: ref.ID, Key: ref.Key}
 	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/cancel", json: body})
+}
+
+// PurgeJobs removes all waiting jobs through the app socket, which the queue must allow with app_cancel: true. Delayed and running jobs
+// stay. Operators use Purge.
+func (c *Client) PurgeJobs(ctx context.Context, queue string) (*api.Purged, error) {
+	return call[api.Purged](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/purge"})
 }
 
 // Job is Client.Job with the agent that Publish uses.

@@ -12,12 +12,20 @@ import (
 // ZeroCost is the Cost with which to publish a job that uses nothing. A Cost of 0 means the default.
 const ZeroCost int64 = math.MinInt64
 
+// The values of a Message's Dedup.
+const (
+	DedupWindow     = api.DedupWindow     // within the queue's dedup_window; the default
+	DedupUnfinished = api.DedupUnfinished // while a job of that ID has not ended
+	DedupNone       = api.DedupNone       // never
+)
+
 // Message is what Publish sends and a Handler gets.
 type Message struct {
 	Data        []byte
 	Key         string            // the tenant: any UTF-8, at most 128 bytes once the agent has encoded it; "" is none
 	Priority    string            // the level: its number, 0 the highest, or its name. A Handler gets the number
-	ID          string            // for duplicate suppression within the queue's dedup window, per key
+	ID          string            // finds the job, and suppresses duplicates of the same key: see Dedup
+	Kind        string            // what the job does, such as "billing.send_invoice": at most 128 bytes
 	ContentType string            //
 	Headers     map[string]string // of the application; a Handler gets the names in lower case
 	Cost        int64             // what the job will use, such as tokens: at most 10⁹. Publish takes 0 for the default, 1; see ZeroCost
@@ -26,6 +34,7 @@ type Message struct {
 
 	Plan     string        // of the tenant, from now on: a name under the queue's plans
 	Weight   string        // 0 < weight ≤ 1000; three decimals count
+	Dedup    api.Dedup     // when the ID makes this one a duplicate: DedupWindow, DedupUnfinished or DedupNone
 	Replace  string        // with an ID: "true" takes the place of the waiting message of that ID; a duration bounds how long that can go on
 	Delay    time.Duration // deliver not before this long from now
 	At       time.Time     // or not before then
@@ -52,7 +61,7 @@ type Message struct {
 // delivered makes a Message of d. It copies the payload, so that a slow message does not keep the others of its answer in memory.
 func delivered(d *api.Delivery) *Message {
 	return &Message{
-		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, ContentType: d.ContentType, Headers: d.Headers,
+		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, Kind: d.Kind, ContentType: d.ContentType, Headers: d.Headers,
 		Queue: d.Queue, Seq: d.Seq, Attempt: d.Attempt, EnqueuedAt: d.EnqueuedAt, Fence: d.Fence, Token: d.Token,
 		Cost: d.Cost, MaxAttempts: d.MaxAttempts, Snoozes: d.Snoozes, TimeoutAt: d.TimeoutAt,
 	}

@@ -34,6 +34,8 @@ func (m *Message) header() (http.Header, error) {
 	set(api.HeaderPlan, m.Plan)
 	set(api.HeaderWeight, m.Weight)
 	set(api.HeaderID, m.ID)
+	set(api.HeaderDedup, string(m.Dedup))
+	set(api.HeaderKind, m.Kind)
 	set(api.HeaderReplace, m.Replace)
 	set(api.HeaderCompress, m.Compress)
 	if m.Delay != 0 {
@@ -83,7 +85,7 @@ func Publish(ctx context.Context, queue string, m Message) (api.Published, error
 }
 
 // Publish stores m in queue and returns once JetStream has confirmed it. An *api.Error with outcome_unknown, and
-// ErrConnectionLost, mean that it may have been stored; publishing again is safe with an ID.
+// ErrConnectionLost, mean that it may have been stored; publishing again is safe with an ID, but for DedupNone.
 func (c *Client) Publish(ctx context.Context, queue string, m Message) (api.Published, error) {
 	header, err := m.header()
 	if err != nil {

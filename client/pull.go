@@ -21,11 +21,12 @@ const (
 
 // PullRequest asks for deliveries. Its zero value, but for Capsule, asks for one that is waiting now.
 type PullRequest struct {
-	Capsule string
+	Capsule string        // its name, or "queues:a,b" for these queues in turns
 	Max     int           // the credit; 0 means 1
 	Wait    time.Duration // how long to wait for the first, at most 5 minutes; 0 means one full round
 	Lease   time.Duration // how long each may take before it is settled or extended; 0 means the capsule's
 	Session string        // whose connection they depend on; "" means only the lease decides
+	Slots   int           // with Session: how many jobs it can run at once, which raises a concurrency that the file does not set
 	Format  Format
 
 	// Settle holds settlements of earlier deliveries. They run beside the take. Those that did not end as ok are in
@@ -58,6 +59,9 @@ func (c *Client) pullUntil(ctx, until context.Context, r PullRequest) (*PullResu
 	if r.Format == NDJSON {
 		q.header.Set("Accept", api.TypeNDJSON)
 		decode = decodeLines
+	}
+	if r.Slots != 0 {
+		q.header.Set(api.HeaderSlots, strconv.Itoa(r.Slots))
 	}
 	if len(r.Settle) > 0 {
 		q.json = r.Settle

@@ -532,10 +532,12 @@ paths:
       operationId: purgeDead
       tags: [dead letters]
       x-fairlead-sockets: [admin]
-      summary: "Delete all dead letters"
+      summary: "Delete all dead letters, or one tenant's"
+      parameters:
+        - {$ref: "#/components/parameters/OfKey"}
       responses:
         "200": {description: "how many", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadPurged"}}}}
-        "400": {$ref: "#/components/responses/BadRequest"}
+        "400": {$ref: "#/components/responses/BadKey"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}

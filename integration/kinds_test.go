@@ -98,3 +98,30 @@ func TestAppsPurgeWhereTheyMayCancel(t *testing.T) {
 	}
 	equal(t, "jobs in the dev agent's history", len(dev.listJobs("state=purged")), 3)
 }
+
+func TestCommandsShowAndFilterKinds(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t, settings{yaml: "queues: [{name: q}, {name: r}]"})
+	for _, job := range [][]string{{"acme", "mail"}, {"acme", "report"}, {"a.*", "mail"}, {"", "report"}} {
+		wantText(t, a.must("publish", "q", "--key", job[0], "--kind", job[1], "--id", "task", "--dedup", "none", "x"), `"duplicate":false`)
+	}
+	a.must("publish", "q", "--kind", "later", "--delay", "1h", "x")
+	wantText(t, a.must("peek", "q"), "KIND", "report")
+	wantText(t, a.must("delayed", "list", "q"), "KIND", "later")
+	for range 4 {
+		a.runNext(api.Settlement{Result: api.Reject})
+	}
+	rows := func(args ...string) int {
+		return strings.Count(a.must(append([]string{"dead", "list", "q"}, args...)...), "rejected")
+	}
+	eventually(t, "all are dead", patience, func() bool { return rows() == 4 })
+	equal(t, "dead letters of one kind", rows("--kind", "mail"), 2)
+	wantText(t, a.must("dead", "show", "q", "--id", "task", "--key", "a.*"), "kind          mail")
+
+	wantText(t, a.must("dead", "purge", "q", "--key", "a.*"), `"purged":1`)
+	wantText(t, a.must("dead", "purge", "q", "--key", ""), `"purged":1`)
+	equal(t, "the other tenant's dead letters", rows("--key", "acme"), 2)
+	equal(t, "dead jobs of the id", len(a.listJobs("id=task&state=dead")), 2)
+	wantText(t, a.must("dead", "retry", "q", "--kind", "report"), `"retried":1`)
+	wantText(t, a.must("work", "queues:q,r", "--exit-when-empty", "--", "sh", "-c", "echo kind=$FAIRLEAD_KIND"), "kind=report")
+}

@@ -57,7 +57,7 @@ func (h *handler) tenant(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, row)
 }
 
-// jobs answers /jobs?queue= with seq, or with any of id, key, state and after. Errors, output and progress are the app's data, like a
+// jobs answers /jobs?queue= with seq, or with any of id, key, kind, state and after. Errors, output and progress are the app's data, like a
 // payload: only a browser with a session gets them, and the last two only for one job at a time.
 func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTime)
@@ -100,7 +100,7 @@ func (h *handler) find(ctx context.Context, query url.Values) (*api.JobList, err
 	if query.Has("seq") {
 		return h.findOne(ctx, queue, query.Get("seq"))
 	}
-	q := api.JobQuery{ID: query.Get("id"), State: api.JobState(query.Get("state")), After: query.Get("after"), Max: jobsPerPage}
+	q := api.JobQuery{ID: query.Get("id"), Kind: query.Get("kind"), State: api.JobState(query.Get("state")), After: query.Get("after"), Max: jobsPerPage}
 	if q.State != "" && !q.State.Valid() {
 		return nil, badRequest("state=%.64q is not a state of a job: use one of %v", q.State, api.JobStates())
 	}

@@ -63,6 +63,8 @@ type Agent interface {
 	DropDead(ctx context.Context, queue string, seq uint64) error
 	// PurgeDead deletes all of them.
 	PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error)
+	// PurgeDeadOf deletes those of one tenant.
+	PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error)
 	// Delayed lists up to most delayed messages of a queue, the next to come first.
 	Delayed(ctx context.Context, queue string, most int) (*api.DelayedList, error)
 	// CancelDelayed removes a delayed message that has not come yet.

@@ -49,8 +49,17 @@ func (x *exchange) deadSeq() (uint64, error) {
 	return seq, nil
 }
 
-// deadPurge deletes a queue's dead letters.
-func (x *exchange) deadPurge() (any, error) { return x.Agent.PurgeDead(x.r.Context(), x.queue.Name) }
+// deadPurge deletes a queue's dead letters, or one tenant's.
+func (x *exchange) deadPurge() (any, error) {
+	switch key := x.query.key(); {
+	case x.query.wrong != nil:
+		return nil, x.query.wrong
+	case key != nil:
+		return x.Agent.PurgeDeadOf(x.r.Context(), x.queue.Name, *key)
+	default:
+		return x.Agent.PurgeDead(x.r.Context(), x.queue.Name)
+	}
+}
 
 // deadRetry puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
 func (x *exchange) deadRetry() (any, error) {

@@ -22,6 +22,8 @@ func TestDeadLetterCalls(t *testing.T) {
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"priority":null,"max":5,"from":9}`, `["retry","orders",{"all":true,"max":5,"from":9},null]`},
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"key":"","reason":"rejected"}`, `["retry","orders",{"all":true,"key":"","reason":"rejected"},null]`},
 		{"POST", "/v1/queues/orders/dead/purge", "", `["purge","orders"]`},
+		{"POST", "/v1/queues/orders/dead/purge?key=", "", `["purge","orders",""]`},
+		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"kind":" mail "}`, `["retry","orders",{"all":true,"kind":"mail"},null]`},
 	} {
 		r.reads = nil
 		a := r.call(c.method, c.path, c.body)

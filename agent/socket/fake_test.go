@@ -238,6 +238,11 @@ func (f *fakeAgent) PurgeDead(_ context.Context, queue string) (*api.DeadPurged,
 	return &api.DeadPurged{Purged: 3}, nil
 }
 
+func (f *fakeAgent) PurgeDeadOf(_ context.Context, queue, key string) (*api.DeadPurged, error) {
+	f.note("purge", queue, key)
+	return &api.DeadPurged{}, nil
+}
+
 func (f *fakeAgent) Status() *api.AgentStatus {
 	return &api.AgentStatus{Agent: "a1", State: "active"}
 }

@@ -32,6 +32,8 @@ func TestMalformedJobCallsAreNamed(t *testing.T) {
 		{"GET", "?state=busy", "", "state="},
 		{"GET", "?max=0", "", "max="},
 		{"GET", "?id=", "", "id is empty"},
+		{"GET", "?kind=", "", "kind is empty"},
+		{"GET", "?kind=%ff", "", "UTF-8"},
 		{"GET", "?id=%20", "", "id is blank"},
 		{"POST", "/cancel", `{"id":" ","key":"acme"}`, "id is blank"},
 		{"POST", "/cancel", `{"id":17,"key":42,"seq":1}`, "name one job"},

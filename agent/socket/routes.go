@@ -61,7 +61,7 @@ var table = []route{
 	{method: "GET", path: "/v1/queues/{}/dead/{}", faces: onAdmin, serve: (*exchange).deadShow},
 	{method: "DELETE", path: "/v1/queues/{}/dead/{}", faces: onAdmin, serve: (*exchange).deadDrop},
 	{method: "POST", path: "/v1/queues/{}/dead/retry", faces: onAdmin, body: true, serve: (*exchange).deadRetry},
-	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, serve: (*exchange).deadPurge},
+	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, takes: []string{"key"}, serve: (*exchange).deadPurge},
 	{method: "POST", path: "/v1/drain", faces: onAdmin, takes: []string{"wait"}, serve: (*exchange).drain},
 	{method: "POST", path: "/v1/dashboard", faces: onAdmin, serve: (*exchange).dashboard},
 	{method: "POST", path: "/v1/queues/{}/pause", faces: onAdmin, serve: (*exchange).pause},

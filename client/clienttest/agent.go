@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 type Message struct {
 	api.Delivery
 	Weight   float64
+	dedup    api.Dedup
 	taken    bool
 	finished bool
 	session  string
@@ -50,20 +52,22 @@ type Agent struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced at every change
-	messages []*Message
-	byToken  map[string]*Message
-	served   map[string]float64
-	ids      map[string]bool
-	sessions map[string]chan api.Event
-	settled  []api.Settlement
-	delayed  []api.Delayed
-	requests int
-	draining bool
-	broken   *api.Error
-	deaf     int // settlements
-	set      settings
+	mu          sync.Mutex
+	changed     chan struct{} // closed and replaced at every change
+	messages    []*Message
+	byToken     map[string]*Message
+	served      map[string]float64
+	ids         map[string]bool
+	sessions    map[string]chan api.Event
+	subscribers map[*subscriber]struct{}
+	settled     []api.Settlement
+	delayed     []api.Delayed
+	later       map[string]api.Content // of the delayed ones, by handle
+	requests    int
+	draining    bool
+	broken      *api.Error
+	deaf        int // settlements
+	set         settings
 }
 
 // New starts an agent with the queue and capsule "default" and the levels high, medium and low. It ends with the test.
@@ -92,12 +96,14 @@ func Start(path string) (*Agent, error) {
 	a := &Agent{
 		Socket: path, Queue: "default", Levels: []string{"high", "medium", "low"},
 		ctx: ctx, cancel: cancel,
-		changed:  make(chan struct{}),
-		byToken:  map[string]*Message{},
-		served:   map[string]float64{},
-		ids:      map[string]bool{},
-		sessions: map[string]chan api.Event{},
-		set:      settings{keys: map[string]bool{}, weight: map[string]float64{}},
+		changed:     make(chan struct{}),
+		byToken:     map[string]*Message{},
+		served:      map[string]float64{},
+		ids:         map[string]bool{},
+		sessions:    map[string]chan api.Event{},
+		subscribers: map[*subscriber]struct{}{},
+		later:       map[string]api.Content{},
+		set:         settings{keys: map[string]bool{}, weight: map[string]float64{}},
 	}
 	a.server = &http.Server{Handler: http.HandlerFunc(a.serve), BaseContext: func(net.Listener) context.Context { return ctx }, ReadHeaderTimeout: time.Minute}
 	go func() { _ = a.server.Serve(listener) }()
@@ -214,12 +220,12 @@ func (a *Agent) Put(level int, key, data string) {
 // store returns the sequence, and whether it was a duplicate.
 func (a *Agent) store(m *Message) (seq uint64, duplicate bool) {
 	a.update(func() {
-		id := m.Key + "\x00" + m.ID
-		if m.ID != "" && a.ids[id] {
-			duplicate = true
+		if duplicate = a.duplicateLocked(m); duplicate {
 			return
 		}
-		a.ids[id] = true
+		if m.dedup != api.DedupNone {
+			a.ids[m.Key+"\x00"+m.ID] = true
+		}
 		if m.Weight == 0 {
 			m.Weight = 1
 		}
@@ -228,6 +234,18 @@ func (a *Agent) store(m *Message) (seq uint64, duplicate bool) {
 		seq = m.Seq
 	})
 	return seq, duplicate
+}
+
+func (a *Agent) duplicateLocked(m *Message) bool {
+	switch {
+	case m.ID == "" || m.dedup == api.DedupNone:
+		return false
+	case m.dedup == api.DedupUnfinished:
+		return slices.ContainsFunc(a.messages, func(o *Message) bool { return o.Key == m.Key && o.ID == m.ID && !o.finished }) ||
+			slices.ContainsFunc(a.delayed, func(d api.Delayed) bool { return d.Key == m.Key && d.ID == m.ID })
+	default:
+		return a.ids[m.Key+"\x00"+m.ID]
+	}
 }
 
 // take hands out up to limit messages, and reports whether the agent drains.

@@ -3,6 +3,7 @@ package clienttest
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -47,7 +48,9 @@ func (a *Agent) calls() map[string]call {
 		"DELETE queues/*/keys/*/weight": a.weight,
 		"GET queues/*/jobs":             a.jobs,
 		"GET queues/*/jobs/*":           a.job,
-		"POST queues/*/jobs/*":          a.cancelJobs,
+		"POST queues/*/jobs/*":          a.changeJobs,
+		"POST topics/*":                 a.broadcast,
+		"GET topics/*":                  a.subscribe,
 		"POST queues/*/cancel":          a.cancelJobs,
 		"POST drain":                    a.drain,
 		"POST dashboard": func(http.ResponseWriter, *http.Request, []string) (any, *api.Error) {
@@ -63,6 +66,10 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	for i := 1; i < len(words); i += 2 {
 		name, _ := url.PathUnescape(words[i])
 		names, words[i] = append(names, name), "*"
+	}
+	listed := false
+	if words[0] == "capsules" && len(names) > 0 && strings.HasPrefix(names[0], api.QueuesPrefix) {
+		names[0], listed = a.firstUnknown(names[0]), true
 	}
 	state, fault := api.StateActive, (*api.Error)(nil)
 	a.update(func() {
@@ -87,7 +94,9 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	case fault != nil:
 	case answer == nil:
 		fault = &api.Error{Code: api.CodeNotFound, Message: "this agent has no such call"}
-	case len(names) > 0 && names[0] != a.Queue && words[0] == "queues":
+	case words[0] == "topics":
+		out, fault = answer(w, r, names)
+	case len(names) > 0 && names[0] != a.Queue && (words[0] == "queues" || listed):
 		fault = &api.Error{Code: api.CodeUnknownQueue, Message: "no queue is called " + strconv.Quote(names[0])}
 	case len(names) > 0 && names[0] != a.Queue:
 		fault = &api.Error{Code: api.CodeUnknownCapsule, Message: "no capsule is called " + strconv.Quote(names[0])}
@@ -101,6 +110,16 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	if out != nil {
 		_ = json.NewEncoder(w).Encode(out)
 	}
+}
+
+// firstUnknown returns the first queue of a list such as queues:a,b that is not the agent's, or else the agent's.
+func (a *Agent) firstUnknown(list string) string {
+	for name := range strings.SplitSeq(strings.TrimPrefix(list, api.QueuesPrefix), ",") {
+		if name = strings.TrimSpace(name); name != a.Queue {
+			return name
+		}
+	}
+	return a.Queue
 }
 
 func badRequest(err error) *api.Error {
@@ -134,6 +153,9 @@ func (a *Agent) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 		Content: api.Content{ContentType: r.Header.Get("Content-Type"), DataBase64: data, Headers: map[string]string{}},
 	}}
 	if bad := m.declare(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
+		return nil, bad
+	}
+	if bad := m.identify(r.Header.Get(api.HeaderKind), r.Header.Get(api.HeaderDedup)); bad != nil {
 		return nil, bad
 	}
 	for name, values := range r.Header {
@@ -187,7 +209,7 @@ func (a *Agent) batchLine(line []byte) api.BatchResult {
 	m := &Message{Weight: weight, Delivery: api.Delivery{
 		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{DataBase64: []byte(text), Headers: map[string]string{}},
 	}}
-	if bad := m.declare(strings.Trim(string(in.Cost), `"`), in.Timeout); bad != nil {
+	if bad := cmp.Or(m.declare(strings.Trim(string(in.Cost), `"`), in.Timeout), m.identify(in.Kind, string(in.Dedup))); bad != nil {
 		return api.BatchResult{Error: bad}
 	}
 	seq, duplicate := a.store(m)

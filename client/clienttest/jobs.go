@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -39,6 +40,20 @@ func (m *Message) declare(cost, timeout string) *api.Error {
 	m.timeout, err = parse.Duration(cmp.Or(timeout, "0s"))
 	if err != nil || m.timeout < 0 {
 		return badRequest(fmt.Errorf("timeout %q: use a duration such as 30s", timeout))
+	}
+	return nil
+}
+
+// identify reads the kind and the dedup of a publish; "" is not given.
+func (m *Message) identify(kind, dedup string) *api.Error {
+	m.Kind, m.dedup = strings.TrimSpace(kind), api.Dedup(strings.ToLower(dedup))
+	switch {
+	case len(m.Kind) > api.MaxKind:
+		return &api.Error{Code: api.CodeInvalidHeader, Message: fmt.Sprintf("kind has %d bytes, and %d is the most", len(m.Kind), api.MaxKind)}
+	case !slices.Contains([]api.Dedup{"", api.DedupWindow, api.DedupUnfinished, api.DedupNone}, m.dedup):
+		return badRequest(fmt.Errorf("dedup %q: use window, unfinished or none", dedup))
+	case m.dedup == api.DedupUnfinished && m.ID == "":
+		return badRequest(errors.New("dedup unfinished needs an id"))
 	}
 	return nil
 }
@@ -117,14 +132,14 @@ func (a *Agent) withdrawLocked(m *Message, outcome api.JobState) {
 }
 
 // snapshot returns all jobs: those of the queue by sequence, then the delayed ones.
-func (a *Agent) snapshot() []api.Job {
+func (a *Agent) snapshot(payloads bool) []api.Job {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all := []api.Job{}
 	ahead := map[string]int{}
 	for _, m := range a.messages {
 		j := api.Job{
-			Queue: a.Queue, Seq: m.Seq, ID: m.ID, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
+			Queue: a.Queue, Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
 		}
@@ -138,12 +153,25 @@ func (a *Agent) snapshot() []api.Job {
 			j.Ahead = new(ahead[m.lane()])
 			ahead[m.lane()]++
 		}
+		if payloads && (!m.finished || m.outcome == api.JobDead) {
+			j.SetContent(shown(m.Content))
+		}
 		all = append(all, j)
 	}
 	for _, d := range a.delayed {
-		all = append(all, api.Job{Queue: a.Queue, Delayed: d.Handle, ID: d.ID, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At})
+		j := api.Job{Queue: a.Queue, Delayed: d.Handle, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At}
+		if payloads {
+			j.SetContent(shown(a.later[d.Handle]))
+		}
+		all = append(all, j)
 	}
 	return all
+}
+
+// shown returns stored content as JSON carries it.
+func shown(c api.Content) *api.Content {
+	c.Data, c.DataBase64 = api.Text(c.DataBase64)
+	return &c
 }
 
 // find returns the jobs that match, once they have ended or the request's wait is over.
@@ -152,7 +180,7 @@ func (a *Agent) find(r *http.Request, match func(api.Job) bool) (found []api.Job
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	a.until(ctx, func() bool {
-		found = slices.DeleteFunc(a.snapshot(), func(j api.Job) bool { return !match(j) })
+		found = slices.DeleteFunc(a.snapshot(r.URL.Query().Get("payload") == "true"), func(j api.Job) bool { return !match(j) })
 		return !slices.ContainsFunc(found, func(j api.Job) bool { return !j.State.Ended() })
 	})
 	return found
@@ -176,7 +204,7 @@ func (a *Agent) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		return nil, badRequest(errors.New("after is not a cursor: pass the next of the page before"))
 	}
 	found := a.find(r, func(j api.Job) bool {
-		return allows(query, "id", j.ID) && allows(query, "key", j.Key) && allows(query, "state", string(j.State))
+		return allows(query, "id", j.ID) && allows(query, "key", j.Key) && allows(query, "state", string(j.State)) && allows(query, "kind", j.Kind)
 	})
 	if query.Has("id") {
 		slices.Reverse(found)
@@ -193,6 +221,14 @@ func (a *Agent) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 
 func allows(query url.Values, name, value string) bool {
 	return !query.Has(name) || query.Get(name) == value
+}
+
+// changeJobs answers jobs/purge and jobs/cancel.
+func (a *Agent) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	if names[1] == "purge" {
+		return a.purge(w, r, names[:1])
+	}
+	return a.cancelJobs(w, r, names)
 }
 
 // cancelJobs answers the cancellations of apps and of operators.

@@ -199,7 +199,7 @@ func (a *Agent) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		if m.taken || m.finished || len(out.Messages) == most || query.Has("priority") && m.Priority != level || query.Has("key") && m.Key != query.Get("key") {
 			continue
 		}
-		p := api.Peeked{Queue: a.Queue, Priority: m.Priority, Key: m.Key, Seq: m.Seq, ID: m.ID, EnqueuedAt: m.EnqueuedAt, Content: api.Content{Headers: m.Headers}}
+		p := api.Peeked{Queue: a.Queue, Priority: m.Priority, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt, Content: api.Content{Headers: m.Headers}}
 		p.Data, p.DataBase64 = api.Text(m.DataBase64)
 		out.Messages = append(out.Messages, p)
 	}
@@ -211,10 +211,10 @@ func (a *Agent) delay(m *Message, after time.Duration) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	d := api.Delayed{
-		Handle: fmt.Sprintf("00000000000-%012x", len(a.delayed)+1), At: time.Now().Add(after).UTC(),
-		Priority: m.Priority, Key: m.Key, ID: m.ID, Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(),
+		Handle: fmt.Sprintf("00000000000-%012x", len(a.later)+1), At: time.Now().Add(after).UTC(),
+		Priority: m.Priority, Key: m.Key, ID: m.ID, Kind: m.Kind, Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(),
 	}
-	a.delayed = append(a.delayed, d)
+	a.delayed, a.later[d.Handle] = append(a.delayed, d), m.Content
 	return d.Handle
 }
 

@@ -34,20 +34,40 @@ export interface Message {
   progress?: unknown;
   /** Assign the job's result. It is stored when the handler returns, if the queue has a history. A value that cannot be sent is dropped. */
   output?: unknown;
-  // Patterns, so that a literal in a test may leave these out and a handler can still use them. Delivery describes them.
-  [member: `cost${string}` | `maxAttempts${string}` | `snoozes${string}`]: number;
-  [member: `json${string}`]: <T = any>() => T;
+  /** What the job does, if its publisher said so. */
+  kind?: string;
+  /** The job is given up when this attempt fails; 0 is never. */
+  // @ts-ignore: see the next declaration
+  maxAttempts: number;
+  /** How often it was snoozed. */
+  // @ts-ignore: likewise
+  snoozes: number;
+  /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
+  // @ts-ignore: likewise
+  cost: number;
+  /** Decodes the payload as JSON. */
+  // @ts-ignore: likewise
+  json: <T = any>() => T;
+}
+
+// A literal in a test may leave these members out, while a handler reads them without a check. TypeScript has no word for that, but it takes
+// a merged member's type from its first declaration, and lets literals omit it if any declaration is optional.
+export interface Message {
+  // @ts-ignore: optional here only
+  maxAttempts?: number;
+  // @ts-ignore: likewise
+  snoozes?: number;
+  // @ts-ignore: likewise
+  cost?: number;
+  // @ts-ignore: likewise
+  json?: <T = any>() => T;
 }
 
 /** A message from a worker, which has every member. */
 export interface Delivery extends Message {
-  /** The job is given up when this attempt fails; 0 is never. */
   maxAttempts: number;
-  /** How often it was snoozed. */
   snoozes: number;
-  /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
   cost: number;
-  /** Decodes the payload as JSON. */
   json<T = any>(): T;
 }
 
@@ -111,8 +131,12 @@ export interface PublishOptions {
   plan?: string;
   /** This message's weight, above 0, at most 1000. */
   weight?: number;
-  /** Within the queue's `dedup_window`, a message with the same id and key is stored once. */
+  /** Finds the job. A message with the same id and key is stored once, for as long as `dedup` says. */
   id?: string | number | bigint;
+  /** When the id makes this a duplicate: within the queue's `dedup_window` (the default), while a job of that id has not ended, or never. */
+  dedup?: 'window' | 'unfinished' | 'none';
+  /** What the job does, such as `billing.send_invoice`: at most 128 bytes. */
+  kind?: string;
   /** With an id: replace the waiting message of that id. A number is the milliseconds after which the first one is delivered at the latest. */
   replace?: boolean | Duration;
   /** Milliseconds from now before which it is not delivered. */
@@ -175,13 +199,14 @@ export function publishBatch(queue: string, messages: Iterable<BatchMessage>, op
 
 export type JobState = 'delayed' | 'waiting' | 'running' | 'retrying' | 'done' | 'dead' | 'cancelled' | 'expired' | 'evicted' | 'purged' | 'replaced';
 
-/** A job's state and history, without its payload. */
+/** A job's state and history. */
 export interface Job {
   queue: string;
   /** A delayed job has none yet, but a handle in `delayed`. */
   seq?: number;
   delayed?: string;
   id?: string;
+  kind?: string;
   key: string;
   priority: number;
   state: JobState;
@@ -206,6 +231,15 @@ export interface Job {
   output?: any;
   /** The output was larger than the history keeps, or its worker could not send it. */
   outputDropped?: boolean;
+  /** This and the next two come with the option `payload`, for a job that has not ended or is a dead letter. */
+  data?: Buffer;
+  contentType?: string;
+  headers?: Record<string, string>;
+}
+
+export interface LookupOptions extends CallOptions {
+  /** Also fetch the payload. It needs the right to pull from the queue. */
+  payload?: boolean;
 }
 
 /** A sequence number, what {@link publish} resolved with, or `{ id, key }`: the newest job with that id. */
@@ -215,16 +249,38 @@ export type JobRef = number | ({ seq?: number } & Pick<PublishOptions, 'id' | 'k
  * Looks a job up; an id without a key, in every tenant. Rejects with the code `unknown_job` if there is none, or it has ended and is not in the
  * queue's history.
  */
-export function job(queue: string, ref: JobRef, options?: CallOptions): Promise<Job>;
+export function job(queue: string, ref: JobRef, options?: LookupOptions): Promise<Job>;
 
 /** Yields a queue's jobs, fetching pages as needed. */
-export function jobs(queue: string, options?: CallOptions & Pick<PublishOptions, 'id' | 'key'> & { state?: JobState }): AsyncGenerator<Job>;
+export function jobs(queue: string, options?: LookupOptions & Pick<PublishOptions, 'id' | 'key' | 'kind'> & { state?: JobState }): AsyncGenerator<Job>;
 
 /** Resolves with a job once it has ended, or as it is after `timeout`: check `ended`. A restart of the agent does not end the wait. */
 export function wait(queue: string, ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }): Promise<Job>;
 
 /** Cancels one job, and resolves with whether there was one. The queue needs `app_cancel: true`. An id without a key means the job without one. */
 export function cancel(queue: string, ref: JobRef, options?: CallOptions): Promise<boolean>;
+
+/** Removes a queue's waiting jobs, and resolves with how many. Delayed and running ones stay. The queue needs `app_cancel: true`. */
+export function purge(queue: string, options?: CallOptions): Promise<number>;
+
+/** Sends data, as {@link publish} takes it, to whoever subscribes to a topic at this moment, at any agent. Nothing is stored. */
+export function broadcast(topic: string, data: unknown, options?: CallOptions & Pick<PublishOptions, 'contentType'>): Promise<void>;
+
+export interface Broadcast {
+  data: Buffer;
+  /** `""` when there is none. */
+  contentType: string;
+  /** How many broadcasts before this one were lost, because the subscriber read too slowly. */
+  dropped: number;
+}
+
+/** Iterate it once. The loop ends after `close`, and throws a {@link FairleadError} with the code `no_agent` when the agent goes away. */
+export interface Subscription extends AsyncIterable<Broadcast> {
+  close(): void;
+}
+
+/** Resolves once NATS has the subscription. */
+export function subscribe(topic: string, options?: CallOptions): Promise<Subscription>;
 
 /** The agent refused, or did not answer. */
 export class FairleadError extends Error {

@@ -14,6 +14,8 @@ const { milliseconds } = require('./lib/values.js');
 const { work } = require('./lib/work.js');
 
 const LEVELS = ['high', 'medium', 'low'];
+const MAX_KIND = 128; // bytes
+const QUEUES = 'queues:'; // begins the name of a capsule that lists its queues
 let messages = 0;
 
 function message(data = '', { priority = 0, seq = ++messages, cost, ...fields } = {}) {
@@ -43,6 +45,8 @@ class FakeAgent {
   pulls = new Set(); // functions that try to answer
   conditions = new Set(); // functions that try to resolve
   #history = new History();
+  #turns = []; // queues, the one that was served last at the end
+  #subscribers = new Map(); // answer that stays open -> topic
 
   constructor({ levels = LEVELS, capsules = {}, lease = 60_000, maxAttempts = 5, timeout = 0 } = {}) {
     Object.assign(this, { levels, capsules, lease, maxAttempts, timeout });
@@ -103,24 +107,30 @@ class FakeAgent {
     const { 'fairlead-cost': cost = 1, 'fairlead-timeout': timeout = this.timeout } = headers;
     if (!/^\d+$/.test(cost) || cost > MAX_COST) throw refusal(`cost ${cost}: use a whole number from 0 to ${MAX_COST}`);
     if (!(milliseconds(timeout) >= 0)) throw refusal(`timeout ${timeout}: use a duration such as 30s`);
+    const { 'fairlead-kind': kind = '', 'fairlead-dedup': dedup = 'window' } = headers;
+    if (Buffer.byteLength(kind) > MAX_KIND) throw refusal(`kind has ${Buffer.byteLength(kind)} bytes, and ${MAX_KIND} is the most`, 'invalid_header');
+    if (!['window', 'unfinished', 'none'].includes(dedup)) throw refusal(`dedup ${dedup}: use window, unfinished or none`);
+    if (dedup === 'unfinished' && !id) throw refusal('dedup unfinished needs an id');
     const stored = message(data, {
-      queue, id, key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,
+      ...(kind && { kind }), queue, id, key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,
       contentType: headers['content-type'] ?? '', headers: Object.fromEntries(own.map(([name, value]) => [name.replace('fairlead-header-', ''), value])),
     });
-    const [earlier] = id ? this.#history.find(queue, { id, key: stored.key }) : [];
-    if (earlier && earlier.state !== 'cancelled' && !headers['fairlead-replace']) {
-      return { queue, priority: stored.priority, key: stored.key, seq: earlier.message.seq, duplicate: true };
+    if (headers['fairlead-replace']) {
+      for (const earlier of id ? this.#history.find(queue, { id, key: stored.key, state: 'waiting' }) : []) this.#withdraw(earlier, 'replaced');
+    } else {
+      const holder = this.#history.holder(stored, dedup);
+      if (holder) return { queue, priority: stored.priority, key: stored.key, seq: holder.message.seq, duplicate: true };
     }
-    if (earlier?.state === 'waiting') this.#withdraw(earlier, 'replaced');
-    this.#history.of(stored).timeout = milliseconds(timeout);
+    Object.assign(this.#history.of(stored), { dedup, timeout: milliseconds(timeout) });
     this.waiting.push(stored);
     return { queue, priority: stored.priority, key: stored.key, seq: stored.seq, duplicate: false };
   }
 
   take(capsule, most) {
     const queues = this.#queues(capsule);
-    const taken = this.waiting.filter(({ queue }) => queues.includes(queue))
-      .sort((a, b) => queues.indexOf(a.queue) - queues.indexOf(b.queue) || a.priority - b.priority || a.seq - b.seq).slice(0, most);
+    const ready = this.waiting.filter(({ queue }) => queues.includes(queue))
+      .sort((a, b) => queues.indexOf(a.queue) - queues.indexOf(b.queue) || a.priority - b.priority || a.seq - b.seq);
+    const taken = capsule.startsWith(QUEUES) ? this.#inTurns(ready, most) : ready.slice(0, most);
     this.waiting = this.waiting.filter((one) => !taken.includes(one));
     for (const one of taken) this.#start(one);
     return taken;
@@ -138,6 +148,18 @@ class FakeAgent {
     this.settled.push({ message: done, delay: '', ...settlement, reason, ...(frames.length > 0 && { stack: frames.join('\n') }) });
     this.#history.settled(done, settlement, this.#nextState(done, settlement.result));
     return 'ok';
+  }
+
+  // inTurns takes each next message from the queue that has waited longest for its turn.
+  #inTurns(ready, most) {
+    const taken = [];
+    const last = ({ queue }) => this.#turns.lastIndexOf(queue);
+    while (taken.length < most && ready.length > 0) {
+      const next = ready.reduce((best, one) => (last(one) < last(best) ? one : best));
+      this.#turns = [...this.#turns.filter((queue) => queue !== next.queue), next.queue];
+      taken.push(...ready.splice(ready.indexOf(next), 1));
+    }
+    return taken;
   }
 
   #start(one) {
@@ -177,14 +199,14 @@ class FakeAgent {
     }
   }
 
-  async #jobs(queue, { wait = 0, ...query }) {
+  async #jobs(queue, { wait = 0, payload: withPayload, ...query }) {
     const found = this.#history.find(queue, query);
     if (query.seq && found.length === 0) throw new FairleadError('unknown_job', `queue ${queue} has no job ${query.seq}`, { status: 404 });
     if (wait) {
       const late = new Promise((resolve) => { setTimeout(resolve, milliseconds(wait)).unref(); });
       await Promise.race([late, this.until(() => found.every(({ state }) => ENDED.has(state)))]);
     }
-    const jobs = found.map((entry) => this.#history.view(entry));
+    const jobs = found.map((entry) => this.#history.view(entry, withPayload === 'true'));
     return query.seq ? jobs[0] : { jobs };
   }
 
@@ -198,13 +220,32 @@ class FakeAgent {
     return counts;
   }
 
+  #purge(queue) {
+    const waiting = this.#history.find(queue, { state: 'waiting' });
+    for (const entry of waiting) this.#withdraw(entry, 'purged');
+    return { queue, removed: waiting.length, more: false };
+  }
+
+  #subscribe(topic, answer) {
+    this.#subscribers.set(answer, topic);
+    answer.on('close', () => this.#subscribers.delete(answer));
+    answer.write(line({ subscribed: topic }));
+  }
+
+  #broadcast(topic, body, type) {
+    for (const [answer, wanted] of this.#subscribers) if (wanted === topic) answer.write(line({ data_base64: body.toString('base64'), content_type: type }));
+  }
+
   #withdraw(entry, state) {
     this.waiting = this.waiting.filter(({ seq }) => seq !== entry.message.seq);
     for (const one of this.running.values()) if (one.seq === entry.message.seq) this.revoke(one);
     entry.state = state;
   }
 
-  #queues(capsule) { return this.capsules[capsule] ?? [capsule]; }
+  #queues(capsule) {
+    if (capsule.startsWith(QUEUES)) return capsule.slice(QUEUES.length).split(',').map((queue) => queue.trim());
+    return this.capsules[capsule] ?? [capsule];
+  }
 
   #changed() {
     for (const attempt of [...this.pulls, ...this.conditions]) attempt();
@@ -231,6 +272,11 @@ class FakeAgent {
       this.sessions.add(answer);
       answer.on('close', () => this.sessions.delete(answer));
       answer.write(line({ session: `s${this.sessions.size}` }));
+    } else if (pathname.startsWith('/v1/topics/') && request.method === 'GET') {
+      this.#subscribe(name, answer);
+    } else if (pathname.startsWith('/v1/topics/')) {
+      this.#broadcast(name, body, headers['content-type']);
+      answer.writeHead(204).end();
     } else if (call === 'messages') {
       answer.statusCode = 201;
       answer.end(line(this.publish(name, body, headers)));
@@ -238,6 +284,8 @@ class FakeAgent {
       answer.end(`${body}`.trim().split('\n').map((text) => line(this.#publishLine(name, JSON.parse(text)))).join(''));
     } else if (detail === 'cancel') {
       answer.end(line(this.#cancel(name, JSON.parse(body))));
+    } else if (detail === 'purge') {
+      answer.end(line(this.#purge(name)));
     } else if (call === 'jobs') {
       answer.end(line(await this.#jobs(name, { ...Object.fromEntries(searchParams), seq: detail })));
     } else if (call === 'pull') {

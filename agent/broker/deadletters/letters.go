@@ -177,7 +177,20 @@ func (l *Letters) Drop(ctx context.Context, queue string, seq uint64) error {
 
 // Purge deletes all dead letters of a queue and returns how many. Errors wrap [wire.ErrUnavailable].
 func (l *Letters) Purge(ctx context.Context, queue string) (uint64, error) {
-	n, err := l.Wire.Purge(ctx, l.Names.DeadStream(queue), 0, "")
+	return l.purge(ctx, queue, "")
+}
+
+// PurgeOf is Purge for one tenant. Its errors may also wrap [names.ErrInvalidKey].
+func (l *Letters) PurgeOf(ctx context.Context, queue, key string) (uint64, error) {
+	token, err := names.EncodeKey(key)
+	if err != nil {
+		return 0, err
+	}
+	return l.purge(ctx, queue, l.Names.DeadPrefix(queue)+"*."+token+".*")
+}
+
+func (l *Letters) purge(ctx context.Context, queue, filter string) (uint64, error) {
+	n, err := l.Wire.Purge(ctx, l.Names.DeadStream(queue), 0, filter)
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return 0, nil
 	}

@@ -48,8 +48,13 @@ function ask(url, fresh) {
   return answer;
 }
 
-/** @type {(query: Record<string, string>, fresh?: number) => Answer<JobPage>} */
-export const findJobs = (query, fresh = FRESH.list) => ask(`/jobs?${new URLSearchParams(query)}`, fresh);
+/** The state "all" is the same as none. @type {(query: Record<string, string>, fresh?: number) => Answer<JobPage>} */
+export function findJobs(query, fresh = FRESH.list) {
+  const parameters = new URLSearchParams(query);
+  if (query.state === 'all') parameters.delete('state');
+  return ask(`/jobs?${parameters}`, fresh);
+}
+
 /** @type {(queue: string, key: string) => Answer<Tenant | null>} */
 export const findTenant = (queue, key) => ask(`/tenant?${new URLSearchParams({ queue, key })}`, FRESH.live);
 

@@ -17,6 +17,12 @@ export const queueLink = (queue) => link(queueURL(queue), queue);
 /** @type {(queue: string, key: string) => HTMLElement} */
 export const tenantLink = (queue, key) => link(`${queueURL(queue)}/tenant?${new URLSearchParams({ key })}`, keyName(key));
 
+/** A link to the jobs of a kind: within the list that is shown, or else to all of the queue's. @type {(queue: string, kind: string) => HTMLElement} */
+export function kindLink(queue, kind) {
+  const inList = [`${queueURL(queue)}/jobs`, `${queueURL(queue)}/tenant`].includes(location.pathname);
+  return link(inList ? hereWith({ kind, after: '' }) : `${queueURL(queue)}/jobs?${new URLSearchParams({ kind, state: 'all' })}`, visible(kind));
+}
+
 /** @type {(job: Pick<Job, 'id' | 'seq' | 'delayed'>) => string} */
 export const jobName = (job) => visible(job.id || (job.seq ? `#${job.seq}` : job.delayed ?? ''));
 
@@ -27,6 +33,7 @@ export const jobName = (job) => visible(job.id || (job.seq ? `#${job.seq}` : job
 export function jobLink(job) {
   if (job.seq) return link(jobURL(job.queue, job.seq), jobName(job));
   const query = new URLSearchParams(job.id ? { id: job.id, key: job.key } : location.search);
+  if (!job.id && !query.has('state')) query.set('state', 'delayed');
   query.set('handle', job.delayed ?? '');
   return link(`${queueURL(job.queue)}/delayed?${query}`, jobName(job));
 }

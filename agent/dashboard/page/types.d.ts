@@ -11,7 +11,7 @@ export interface Tenant extends Shares {
 }
 export interface Tenants extends Shares { tenants: number; deliveries: number }
 export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; usage?: { failed: number } }
-export interface DeadLetter { queue: string; seq: number; id?: string; key: string; reason: string; last_error: string; died_at: string }
+export interface DeadLetter { queue: string; seq: number; id?: string; kind?: string; key: string; reason: string; last_error: string; died_at: string }
 
 export interface Queue extends Figures {
   name: string; leader?: string; paused?: boolean; local?: boolean; share_by?: string; as_of: string; window_seconds: number;
@@ -33,7 +33,7 @@ export interface Moment { at: string; waiting: number; in_flight: number; delive
 
 export interface Attempt { attempt: number; started_at?: string; ended_at?: string; agent?: string; error?: string }
 export interface Job {
-  queue: string; seq?: number; delayed?: string; id?: string; key: string; priority: number; state: string; reason?: string;
+  queue: string; seq?: number; delayed?: string; id?: string; kind?: string; key: string; priority: number; state: string; reason?: string;
   attempt: number; attempts: Attempt[]; enqueued_at?: string; next_at?: string; ended_at?: string;
   ahead?: number; held_back?: HeldBack; progress?: unknown; output?: unknown; output_dropped?: boolean; snooze_reason?: string;
 }

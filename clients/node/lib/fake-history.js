@@ -6,8 +6,8 @@ const { ENDED } = require('./lookup.js');
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
 /** @typedef {import('../index.js').Message} Message */
-/** @typedef {{ message: Message, state: string, attempts: object[], timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
-/** @typedef {{ seq?: number | string, id?: string, key?: string, state?: string }} Query */
+/** @typedef {{ message: Message, state: string, attempts: object[], dedup?: string, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
+/** @typedef {{ seq?: number | string, id?: string, key?: string, kind?: string, state?: string }} Query */
 
 class History {
   /** @type {Map<number, Entry>} */
@@ -38,22 +38,39 @@ class History {
    * Returns the jobs that match: newest first if the query has an id.
    * @type {(queue: string, query: Query) => Entry[]}
    */
-  find(queue, { seq, id, key, state }) {
+  find(queue, { seq, id, key, kind, state }) {
     if (state && !STATES.includes(state)) throw new FairleadError('bad_request', `state ${state}: use one of ${STATES.join(', ')}`, { status: 400 });
     /** @type {(wanted: unknown, value: unknown) => boolean} */
     const allows = (wanted, value) => wanted === undefined || `${wanted}` === `${value}`;
     const found = [...this.#entries.values()].filter(({ message, state: now }) => (
       message.queue === queue && allows(seq, message.seq) && allows(id, message.id) && allows(key, message.key) && allows(state, now)
+      && allows(kind, message.kind)
     ));
     return id ? found.reverse() : found;
   }
 
   /**
+   * Returns the job, if any, of which a message would be a duplicate.
+   * @type {(message: Message, dedup: string) => Entry | undefined}
+   */
+  holder({ queue, id, key }, dedup) {
+    const earlier = id && dedup !== 'none' ? this.find(queue, { id, key }) : [];
+    if (dedup === 'unfinished') return earlier.find(({ state }) => !ENDED.has(state));
+    const newest = earlier.find((entry) => entry.dedup !== 'none');
+    return newest && !['cancelled', 'purged'].includes(newest.state) ? newest : undefined;
+  }
+
+  /**
    * Returns a job as an agent writes it.
    * @param {Entry} entry
+   * @param {boolean} [payload]
    */
-  view({ message: { queue, seq, id, key, priority, enqueuedAt }, state, attempts, progress, output, dropped }) {
-    const job = { queue, seq, id, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output, output_dropped: dropped };
+  view({ message: stored, state, attempts, progress, output, dropped }, payload = false) {
+    const { queue, seq, id, kind, key, priority, enqueuedAt, data, contentType, headers } = stored;
+    const job = {
+      queue, seq, id, kind, key, priority, enqueued_at: enqueuedAt, state, attempt: attempts.length, attempts, progress, output, output_dropped: dropped,
+      ...(payload && (state === 'dead' || !ENDED.has(state)) && { data_base64: data.toString('base64'), content_type: contentType || undefined, headers }),
+    };
     if (state !== 'waiting') return job;
     return { ...job, ahead: this.find(queue, { key, state }).filter(({ message }) => message.priority === priority && message.seq < seq).length };
   }

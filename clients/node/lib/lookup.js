@@ -1,10 +1,10 @@
 'use strict';
-// Finding, awaiting and cancelling jobs.
+// Finding, awaiting, cancelling and purging jobs.
 const { builtin } = require('./builtin.js');
 const { setTimeout: sleep } = builtin('node:timers/promises');
 const { FairleadError } = require('./errors.js');
 const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
-const { milliseconds, refuseOptions, text } = require('./values.js');
+const { bytesOf, milliseconds, refuseOptions, text } = require('./values.js');
 const { ask } = require('./waits.js');
 
 /** @typedef {import('../index.js').Job} Job */
@@ -15,15 +15,15 @@ const LONGEST_REQUEST = 45_000; // ms: less than a connection's patience
 const SHORTEST_ROUND = 500; // ms between requests that come back early
 
 /** @type {typeof import('../index.js').job} */
-async function job(queue, ref, { socket, ...unknown } = {}) {
+async function job(queue, ref, { payload, socket, ...unknown } = {}) {
   refuseOptions('job', unknown);
-  return readJob(await lookUp(queue, reference(ref), socket));
+  return readJob(await lookUp(queue, { ...reference(ref), ...given({ payload: payload || undefined }) }, socket));
 }
 
 /** @type {typeof import('../index.js').jobs} */
-async function* jobs(queue, { state, key, id, socket, ...unknown } = {}) {
+async function* jobs(queue, { state, key, id, kind, payload, socket, ...unknown } = {}) {
   refuseOptions('jobs', unknown);
-  const query = given({ state, key, id });
+  const query = given({ state, key, id, kind, payload: payload || undefined });
   do {
     const page = await get(queue, query, socket);
     yield* page.jobs.map(readJob);
@@ -71,6 +71,12 @@ async function cancel(queue, ref, { socket, ...unknown } = {}) {
   return waiting + running > 0;
 }
 
+/** @type {typeof import('../index.js').purge} */
+async function purge(queue, { socket, ...unknown } = {}) {
+  refuseOptions('purge', unknown);
+  return JSON.parse(await call(pathOf(socket), { pool: pools.publish, method: 'POST', path: `${queuePath(queue)}/jobs/purge` })).removed;
+}
+
 /** @type {(options: object) => Query} */
 const given = (options) => Object.fromEntries(
   Object.entries(options).filter(([, value]) => value !== undefined && value !== null).map(([name, value]) => [name, text(value, name)]),
@@ -104,7 +110,11 @@ async function lookUp(queue, query, socket, signal) {
 }
 
 /** @type {(answer: any) => Job} */
-const readJob = (answer) => ({ ...rename(answer), attempts: (answer.attempts ?? []).map(rename), ended: ENDED.has(answer.state) });
+function readJob({ data, data_base64: base64, ...answer }) {
+  const found = { ...rename(answer), attempts: (answer.attempts ?? []).map(rename), ended: ENDED.has(answer.state) };
+  const bytes = bytesOf({ data, data_base64: base64 });
+  return bytes ? { ...found, data: bytes } : found;
+}
 
 /**
  * Gives an object's own members camel-case names and Dates. The values of progress and output stay as they are.
@@ -115,4 +125,4 @@ const rename = (answer) => Object.fromEntries(Object.entries(answer).map(([name,
   name.endsWith('_at') ? new Date(value) : value,
 ]));
 
-module.exports = { ENDED, cancel, job, jobs, wait };
+module.exports = { ENDED, cancel, job, jobs, purge, wait };

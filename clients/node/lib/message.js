@@ -33,6 +33,7 @@ class Message {
     this.seq = delivery.seq;
     this.attempt = delivery.attempt;
     this.id = delivery.id ?? '';
+    if (delivery.kind) this.kind = delivery.kind;
     this.headers = delivery.headers;
     this.contentType = delivery.content_type ?? '';
     this.fence = delivery.fence;

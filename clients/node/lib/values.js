@@ -67,6 +67,8 @@ const WRITERS = {
   plan: text,
   weight: text,
   id: text,
+  dedup: text,
+  kind: text,
   cost: text,
   contentType: text,
   delay: span,
@@ -99,4 +101,13 @@ function refuseOptions(call, unknown) {
   if (name) throw new TypeError(`${call} has no option ${name}`);
 }
 
-module.exports = { metadata, milliseconds, refuseOptions, text };
+/**
+ * Returns the payload that an answer carries, if it has one.
+ * @type {(content: { data?: string, data_base64?: string }) => Buffer | undefined}
+ */
+function bytesOf({ data, data_base64: base64 }) {
+  if (base64 !== undefined) return Buffer.from(base64, 'base64');
+  return data === undefined ? undefined : Buffer.from(data);
+}
+
+module.exports = { bytesOf, metadata, milliseconds, refuseOptions, text };

@@ -1,5 +1,5 @@
 // What programs write, for the compiler alone: npm run types.
-import { FairleadError, publish, publishBatch, Reject, RetryAfter, Snooze, wait, work, type Handler, type Message } from 'fairlead';
+import { FairleadError, job, publish, publishBatch, Reject, RetryAfter, Snooze, subscribe, wait, work, type Handler, type Message } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 await work('orders', async ({ data }: Message, { signal }) => {
@@ -33,6 +33,23 @@ await work('orders', handler, { middleware: [(got, next) => priced(got) > 0 && n
 priced(message('17', { cost: 2 }));
 // @ts-expect-error: a cost is a number
 literal.cost = 'high';
+
+// A class can stand in for a message.
+class Stub implements Message {
+  data = Buffer.from('17'); key = ''; priority = 0; queue = 'q'; seq = 1; attempt = 1; id = ''; headers = {}; contentType = ''; fence = 0; token = 't';
+  enqueuedAt = new Date(); maxAttempts = 5; snoozes = 0; cost = 1;
+  json<T>(): T { return JSON.parse(this.data.toString()); }
+}
+priced(new Stub());
+await work('orders', ({ cost, json }: Message) => json<number[]>().map((price) => price * cost));
+await agent.work('orders', handler);
+
+await publish('orders', '17', { id: 17, kind: 'bill', dedup: 'none' });
+await work('queues:orders,mail', (got) => got.kind?.length);
+console.log((await job('orders', 17, { payload: true })).data?.length);
+for await (const { data, dropped } of await subscribe('news')) console.log(data.length + dropped);
+// @ts-expect-error: there is no such dedup
+await publish('orders', '17', { dedup: 'always' });
 
 // @ts-expect-error: there is no such option
 await work('orders', () => {}, { concurency: 1 });

@@ -56,11 +56,12 @@ func (a *app) deadListCommand() *cobra.Command {
 
 // printDead prints a page. Only for the first of an unfiltered list is it known how many follow.
 func printDead(w io.Writer, list *api.DeadList, first bool) {
-	t := newTable(w, "SEQ", "LEVEL", "KEY", "ID", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
+	t := newJobTable(w, list.Dead, func(d *api.DeadLetter) string { return d.Kind },
+		"SEQ", "LEVEL", "KEY", "ID", "KIND", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
 	for i := range list.Dead {
 		d := &list.Dead[i]
-		t.row(d.Seq, d.Priority, keyName(d.Key), cmp.Or(d.ID, "-"), d.Reason, d.Attempts, seconds(time.Since(d.DiedAt).Seconds())+" ago", sizeOf(uint64(d.Size)),
-			shorten(summaryLine(d.LastError), 60))
+		t.row(d.Seq, d.Priority, keyName(d.Key), cmp.Or(d.ID, "-"), cmp.Or(d.Kind, "-"), d.Reason, d.Attempts, seconds(time.Since(d.DiedAt).Seconds())+" ago",
+			sizeOf(uint64(d.Size)), shorten(summaryLine(d.LastError), 60))
 	}
 	t.flush()
 	if more := list.Total - uint64(len(list.Dead)); first && more > 0 {
@@ -116,7 +117,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	line("last error", d.LastError)
 	line("enqueued at", d.EnqueuedAt.Format(time.RFC3339Nano))
 	line("died at", d.DiedAt.Format(time.RFC3339Nano))
-	for _, v := range []struct{ name, value string }{{"agent", d.Agent}, {"id", d.ID}, {"content type", d.ContentType}} {
+	for _, v := range []struct{ name, value string }{{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"content type", d.ContentType}} {
 		if v.value != "" {
 			line(v.name, v.value)
 		}
@@ -158,23 +159,24 @@ full for instance, is told and stays a dead letter; then the exit code is 1. Tha
 		Example: `  fairlead dead retry orders 1796000000000017
   fairlead dead retry orders 1796000000000017 1796000000000018 --priority 2
   fairlead dead retry orders --id order-17 --key acme
-  fairlead dead retry orders --all --key acme --reason max_attempts`,
+  fairlead dead retry orders --all --key acme --reason max_attempts
+  fairlead dead retry orders --kind billing.send_invoice`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	all := command.Flags().Bool("all", false, "all dead letters of the queue, or all that --key and --reason select")
+	all := command.Flags().Bool("all", false, "all dead letters of the queue, or all that --key, --kind and --reason select")
 	filter := addDeadFilter(command)
 	priority := command.Flags().String("priority", "", "level: a number, 0 the highest, or a name")
 	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		q := filter()
 		selected := *all || q != api.DeadQuery{}
 		if selected == (len(args) > 1) || command.Flags().Changed("id") && q.ID == "" {
-			return usagef("say which: either the SEQs of dead letters, or --all, --id, --key or --reason")
+			return usagef("say which: either the SEQs of dead letters, or --all, --id, --key, --kind or --reason")
 		}
 		seqs, err := sequences(args[1:])
 		if err != nil {
 			return err
 		}
-		r := api.DeadRetry{Seqs: seqs, All: selected && q.ID == "", ID: q.ID, Key: q.Key, Reason: q.Reason}
+		r := api.DeadRetry{Seqs: seqs, All: selected && q.ID == "", ID: q.ID, Key: q.Key, Reason: q.Reason, Kind: q.Kind}
 		if command.Flags().Changed("priority") {
 			if r.Priority, err = json.Marshal(*priority); err != nil {
 				return err
@@ -210,7 +212,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 	if total == 0 {
 		r.Max, total = retryPage, -1
 	}
-	if r.All && r.Key == nil && r.Reason == "" {
+	if r.All && r.Key == nil && r.Reason == "" && r.Kind == "" {
 		if list, err := c.Dead(ctx, queue, 1); err == nil {
 			total = int64(list.Total)
 		}
@@ -256,21 +258,28 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 
 func (a *app) deadPurgeCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "purge QUEUE [SEQ...]",
+		Use:   "purge QUEUE [SEQ... | --key KEY]",
 		Short: "Delete all dead letters of a queue, or some",
 		Example: `  fairlead dead purge orders
+  fairlead dead purge orders --key acme
   fairlead dead purge orders 1796000000000017`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	yes := command.Flags().Bool("yes", false, "do not ask; nobody is asked when stdin is no terminal")
+	key := addKeyFlag(command)
 	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		seqs, err := sequences(args[1:])
 		if err != nil {
 			return err
 		}
 		which := "all dead letters"
-		if len(seqs) > 0 {
+		switch {
+		case len(seqs) > 0 && key() != nil:
+			return usagef("say which: either the SEQs of dead letters, or --key")
+		case len(seqs) > 0:
 			which = count(len(seqs), "dead letter")
+		case key() != nil:
+			which += " with the key " + quote(*key())
 		}
 		if !*yes && isTerminal(a.in) && !confirm(a.in, a.errs, "Delete "+which+" of queue "+args[0]+", for good?") {
 			return errNotConfirmed
@@ -283,7 +292,9 @@ func (a *app) deadPurgeCommand() *cobra.Command {
 				return err
 			}
 		}
-		if n == 0 {
+		if key() != nil {
+			n, err = c.PurgeDeadOf(ctx, args[0], *key())
+		} else if n == 0 {
 			n, err = c.PurgeDead(ctx, args[0])
 		}
 		if err != nil {

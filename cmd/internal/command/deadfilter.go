@@ -15,7 +15,9 @@ func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	key := addKeyFlag(command)
 	id := command.Flags().String("id", "", "only this id; without --key, in every tenant")
 	reason := command.Flags().String("reason", "", "only this reason, such as max_attempts, rejected or evicted")
-	return func() api.DeadQuery { return api.DeadQuery{ID: *id, Key: key(), Reason: *reason} }
+	var kind string
+	addKindFlag(command, &kind)
+	return func() api.DeadQuery { return api.DeadQuery{ID: *id, Key: key(), Reason: *reason, Kind: kind} }
 }
 
 // oneDeadLetter returns the sequence of the dead letter that a command line names: of one tenant's with an id, the latest.

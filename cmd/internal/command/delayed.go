@@ -44,14 +44,14 @@ func (a *app) delayedListCommand() *cobra.Command {
 }
 
 func printDelayed(w io.Writer, list *api.DelayedList) {
-	t := newTable(w, "HANDLE", "AT", "IN", "LEVEL", "KEY", "ID", "SIZE")
+	t := newJobTable(w, list.Delayed, func(d *api.Delayed) string { return d.Kind }, "HANDLE", "AT", "IN", "LEVEL", "KEY", "ID", "KIND", "SIZE")
 	for i := range list.Delayed {
 		d := &list.Delayed[i]
 		in := seconds(time.Until(d.At).Seconds())
 		if d.Due {
 			in = "due"
 		}
-		t.row(d.Handle, d.At.Format(time.RFC3339), in, d.Priority, keyName(d.Key), d.ID, sizeOf(uint64(max(d.Bytes, 0))))
+		t.row(d.Handle, d.At.Format(time.RFC3339), in, d.Priority, keyName(d.Key), d.ID, d.Kind, sizeOf(uint64(max(d.Bytes, 0))))
 	}
 	t.flush()
 	if more := list.Total - uint64(len(list.Delayed)); more > 0 && list.Total > more {

@@ -114,3 +114,13 @@ func addKeyFlag(command *cobra.Command) (key func() *string) {
 		return nil
 	}
 }
+
+// addKindFlag adds --kind. It refuses an empty one, which is likely an unset variable and would select every kind.
+func addKindFlag(command *cobra.Command, kind *string) {
+	command.Flags().Func("kind", "only jobs of this `kind`", func(value string) error {
+		if *kind = strings.TrimSpace(value); *kind == "" {
+			return errors.New("give the kind that the jobs were published with, or leave the flag out")
+		}
+		return nil
+	})
+}

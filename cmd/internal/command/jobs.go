@@ -110,6 +110,7 @@ func printJob(w io.Writer, j *api.Job) {
 	line("queue", j.Queue)
 	line("seq", seqOf(j))
 	line("id", j.ID)
+	line("kind", j.Kind)
 	line("key", keyName(j.Key))
 	line("level", strconv.Itoa(j.Priority))
 	line("state", string(j.State))
@@ -174,11 +175,12 @@ func aheadOf(j *api.Job) string {
 func (a *app) jobsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "jobs QUEUE",
-		Short: "List a queue's jobs, by state and tenant",
+		Short: "List a queue's jobs, by state, tenant and kind",
 		Long: `List a queue's jobs, a page at a time. Unfinished jobs and dead letters come oldest first, and the history newest first.
 The states are delayed, waiting, running, retrying and dead, and with a history done, cancelled, expired, evicted, purged and replaced.`,
 		Example: `  fairlead jobs orders --state running
-  fairlead jobs orders --state retrying --key acme -o json`,
+  fairlead jobs orders --state retrying --key acme -o json
+  fairlead jobs orders --kind billing.send_invoice`,
 		Args: cobra.ExactArgs(1),
 	}
 	var q api.JobQuery
@@ -186,6 +188,7 @@ The states are delayed, waiting, running, retrying and dead, and with a history 
 	most := addNumberFlag(command, "max", 100, api.MaxJobsPage, "how many on a page")
 	state := command.Flags().String("state", "", "only jobs in this state")
 	command.Flags().StringVar(&q.ID, "id", "", "only jobs with this id")
+	addKindFlag(command, &q.Kind)
 	command.Flags().StringVar(&q.After, "after", "", "the cursor that the previous page printed")
 	command.ValidArgsFunction = completeQueue(socket)
 	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
@@ -197,13 +200,13 @@ The states are delayed, waiting, running, retrying and dead, and with a history 
 
 func printJobs(w io.Writer, list *api.JobList) {
 	const detailWidth = 70
-	t := newTable(w, "SEQ", "STATE", "LEVEL", "KEY", "ID", "ATTEMPT", "AGE", "DETAIL")
+	t := newJobTable(w, list.Jobs, func(j *api.Job) string { return j.Kind }, "SEQ", "STATE", "LEVEL", "KEY", "ID", "KIND", "ATTEMPT", "AGE", "DETAIL")
 	for i := range list.Jobs {
 		j, age := &list.Jobs[i], "-"
 		if !j.EnqueuedAt.IsZero() {
 			age = seconds(time.Since(j.EnqueuedAt).Seconds())
 		}
-		t.row(seqOf(j), j.State, j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), j.Attempt, age, shorten(detailOf(j), detailWidth))
+		t.row(seqOf(j), j.State, j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), j.Attempt, age, shorten(detailOf(j), detailWidth))
 	}
 	t.flush()
 	if list.Next != "" {

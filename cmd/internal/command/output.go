@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"text/tabwriter"
 	"unicode/utf8"
@@ -56,16 +57,34 @@ func writeJSON(w io.Writer, v any, indent string) error {
 // table writes rows in aligned columns. Cells are made printable, so that no key or payload can move the cursor.
 type table struct {
 	columns *tabwriter.Writer
+	hidden  int // the index of a column that is left out; -1: none
 }
 
 func newTable(w io.Writer, heads ...any) *table {
-	t := &table{columns: tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
+	return newTableWithout(w, -1, heads)
+}
+
+// newJobTable is newTable for jobs. It leaves the column KIND out unless one of them has a kind.
+func newJobTable[T any](w io.Writer, jobs []T, kind func(*T) string, heads ...any) *table {
+	for i := range jobs {
+		if kind(&jobs[i]) != "" {
+			return newTable(w, heads...)
+		}
+	}
+	return newTableWithout(w, slices.Index(heads, "KIND"), heads)
+}
+
+func newTableWithout(w io.Writer, hidden int, heads []any) *table {
+	t := &table{columns: tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), hidden: hidden}
 	t.row(heads...)
 	return t
 }
 
 func (t *table) row(cells ...any) {
 	for i, cell := range cells {
+		if i == t.hidden {
+			continue
+		}
 		if i > 0 {
 			_, _ = io.WriteString(t.columns, "\t")
 		}

@@ -32,14 +32,14 @@ func (a *app) peekCommand() *cobra.Command {
 }
 
 func printPeeked(w io.Writer, list *api.PeekList, now time.Time) {
-	t := newTable(w, "SEQ", "LEVEL", "KEY", "AGE", "ID", "DATA")
+	t := newJobTable(w, list.Messages, func(m *api.Peeked) string { return m.Kind }, "SEQ", "LEVEL", "KEY", "AGE", "ID", "KIND", "DATA")
 	for i := range list.Messages {
 		m := &list.Messages[i]
 		data := "base64:" + base64.StdEncoding.EncodeToString(m.DataBase64)
 		if m.Data != nil {
 			data = *m.Data
 		}
-		t.row(m.Seq, m.Priority, keyName(m.Key), seconds(now.Sub(m.EnqueuedAt).Seconds()), m.ID, shorten(data, 60))
+		t.row(m.Seq, m.Priority, keyName(m.Key), seconds(now.Sub(m.EnqueuedAt).Seconds()), m.ID, m.Kind, shorten(data, 60))
 	}
 	t.flush()
 }

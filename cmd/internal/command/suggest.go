@@ -41,11 +41,12 @@ func sayWhat(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// closestFlag returns the flag whose name is at most two edits away, the first of them in alphabetical order.
+// closestFlag returns the flag whose name is at most two edits away, the first of them in alphabetical order. It never names one that
+// skips a question or selects everything: whoever meant a filter would delete or retry far more with it.
 func closestFlag(command *cobra.Command, name string) string {
 	best, found := 3, ""
 	command.Flags().VisitAll(func(f *pflag.Flag) {
-		if d := spelling.Distance(name, f.Name); d < best && d < len(f.Name) {
+		if d := spelling.Distance(name, f.Name); d < best && d < len(f.Name) && f.Name != "yes" && f.Name != "all" {
 			best, found = d, f.Name
 		}
 	})

@@ -94,6 +94,7 @@ func environ(m *client.Message) []string {
 		"FAIRLEAD_SNOOZES=" + strconv.Itoa(m.Snoozes),
 		"FAIRLEAD_COST=" + strconv.FormatInt(m.Cost, 10),
 		"FAIRLEAD_ID=" + m.ID,
+		"FAIRLEAD_KIND=" + m.Kind,
 		"FAIRLEAD_FENCE=" + strconv.FormatUint(m.Fence, 10),
 		"FAIRLEAD_CONTENT_TYPE=" + m.ContentType,
 		"FAIRLEAD_ENQUEUED_AT=" + m.EnqueuedAt.UTC().Format(time.RFC3339Nano),

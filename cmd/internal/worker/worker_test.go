@@ -113,7 +113,7 @@ func TestMetadataIsInTheEnvironment(t *testing.T) {
 	c := client.New(agent.Socket)
 	defer c.Close()
 	if _, err := c.Publish(t.Context(), "default", client.Message{
-		Data: []byte("x"), Priority: "low", Key: "te nant=ü\n", ID: "i 1", ContentType: "text/plain", Headers: map[string]string{"X-Re.gion": "e u"},
+		Data: []byte("x"), Priority: "low", Key: "te nant=ü\n", ID: "i 1", Kind: "mail", ContentType: "text/plain", Headers: map[string]string{"X-Re.gion": "e u"},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -130,6 +130,7 @@ FAIRLEAD_FENCE=0
 FAIRLEAD_HEADER_X_RE_GION=e u
 FAIRLEAD_ID=i 1
 FAIRLEAD_KEY=te nant=ü
+FAIRLEAD_KIND=mail
 FAIRLEAD_MAX_ATTEMPTS=0
 FAIRLEAD_PRIORITY=2
 FAIRLEAD_QUEUE=default

@@ -3,7 +3,7 @@
 import { call, openDead, retryOne, tell } from '../acts.js';
 import { findJobs, FRESH } from '../data.js';
 import { h, redraw } from '../dom.js';
-import { go, jobName, jobURL, queueLink, queueURL, tenantLink } from '../links.js';
+import { go, jobName, jobURL, kindLink, queueLink, queueURL, tenantLink } from '../links.js';
 import { block, button, card, empty, facts, heading, levelName, notice } from '../parts.js';
 import { keyName, visible } from '../words.js';
 import { jobTable, stateBadge, TONES } from './jobs.js';
@@ -73,6 +73,7 @@ export function jobView({ at }, queue, query) {
   if (job.seq && !query.seq) history.replaceState(null, '', jobURL(queue.name, job.seq));
   const details = facts({
     Id: visible(job.id ?? ''),
+    Kind: job.kind && kindLink(queue.name, job.kind),
     Sequence: job.seq?.toString(),
     Queue: queueLink(queue.name),
     Tenant: tenantLink(queue.name, job.key),

@@ -1,11 +1,15 @@
-// Lists of jobs. The state and the page are part of the address.
-/** @import { Job, Queue } from '../types.js' */
+// Lists of jobs. The state, the kind and the page are part of the address.
+/** @import { Child, Job, Queue } from '../types.js' */
+/** @import { Column } from '../table.js' */
 import { findJobs } from '../data.js';
 import { h } from '../dom.js';
-import { hereWith, jobLink, queueLink, tenantLink } from '../links.js';
+import { hereWith, jobLink, kindLink, queueLink, tenantLink } from '../links.js';
 import { badge, between, card, empty, notice, tab } from '../parts.js';
 import { table } from '../table.js';
 import { short, visible } from '../words.js';
+
+/** What a list shows unless its address names a state, in this order. */
+const UNFINISHED = ['running', 'waiting', 'retrying', 'delayed'];
 
 /** The states of a job, with their colours. @type {Record<string, string>} */
 export const TONES = {
@@ -17,26 +21,59 @@ export const stateBadge = (job) => badge(job.state, TONES[job.state]);
 /** @type {(error: string) => string} */
 export const errorLine = (error) => short(visible(error.trim().split(/\r?\n/)[0]), 120);
 
+/** The column of kinds, if any row has one. @type {<T extends Pick<Job, 'queue' | 'kind'>>(rows: T[]) => Column<T>[]} */
+export const kindColumn = (rows) => (rows.some((row) => row.kind) ? [{ name: 'Kind', cell: (row) => (row.kind ? kindLink(row.queue, row.kind) : '–') }] : []);
+
+/** The column of the times at which jobs may start, if any has one. @type {(jobs: Job[], now: string) => Column<Job>[]} */
+const dueColumn = (jobs, now) => (jobs.some((job) => job.next_at) ? [{ name: 'Due', cell: (job) => (job.next_at ? `in ${between(now, job.next_at)}` : '–') }] : []);
+
 /** @type {(jobs: Job[], now: string) => HTMLElement} */
 export const jobTable = (jobs, now) => table('jobs', jobs, [
   { name: 'Job', kind: 'name', cell: jobLink },
+  ...kindColumn(jobs),
   { name: 'State', cell: stateBadge },
   { name: 'Queue', kind: 'minor', cell: (job) => queueLink(job.queue) },
   { name: 'Tenant', cell: (job) => tenantLink(job.queue, job.key) },
   { name: 'Published', cell: (job) => (job.enqueued_at ? `${between(job.enqueued_at, now)} ago` : '–') },
+  ...dueColumn(jobs, now),
   { name: 'Attempts', kind: 'minor', cell: (job) => String(job.attempt) },
   { name: 'Last error', kind: 'wide', cell: (job) => errorLine(job.attempts.findLast((attempt) => attempt.error)?.error ?? '') },
 ], (job) => ({ 'data-row': `${job.queue} ${job.seq ?? job.delayed}` }));
 
-/** @type {(queue: Queue, query: Record<string, string>, now: string) => HTMLElement} */
-export function jobList(queue, query, now) {
-  const { value: page, error } = findJobs({ ...query, queue: queue.name });
-  const filters = ['', ...Object.keys(TONES)].map((state) => tab(hereWith({ state, after: '' }), state || 'all', state === (query.state ?? '')));
-  return card('Jobs', query.id ? `With the id ${visible(query.id)}.` : '',
-    h('nav.chips', { 'aria-label': 'State' }, ...filters),
+/** The first page of each unfinished state. @type {(query: Record<string, string>, now: string) => Child[]} */
+function unfinished(query, now) {
+  const answers = UNFINISHED.map((state) => ({ state, ...findJobs({ ...query, state }) }));
+  const error = answers.find((answer) => answer.error)?.error;
+  // A job that has moved on between two answers is in both.
+  const jobs = [...new Map(answers.flatMap(({ value }) => value?.jobs ?? []).map((job) => [job.delayed ?? job.seq, job])).values()];
+  const complete = answers.every(({ value }) => value);
+  return [
+    error && notice(error, 'bad'),
+    jobs.length > 0 ? jobTable(jobs, now) : !error && empty(complete ? 'No job is running or waiting.' : 'Looking…'),
+    h('nav.chips', { 'aria-label': 'Pages' },
+      ...answers.map(({ state, value }) => value?.next && h('a', { href: hereWith({ state, after: value.next }), rel: 'next' }, `More ${state} jobs`))),
+  ];
+}
+
+/** One page of one state, or of all. @type {(query: Record<string, string>, now: string) => Child[]} */
+function onePage(query, now) {
+  const { value: page, error } = findJobs(query);
+  return [
     error ? notice(error, 'bad') : !page && empty('Looking…'),
     page && (page.jobs.length ? jobTable(page.jobs, now) : empty(page.note ? `No jobs; ${page.note}.` : 'No jobs.')),
     h('nav.chips', { 'aria-label': 'Pages' },
       query.after && h('a', { href: hereWith({ after: '' }) }, 'First page'),
-      page?.next && h('a', { href: hereWith({ after: page.next }), rel: 'next' }, 'Next page')));
+      page?.next && h('a', { href: hereWith({ state: query.state, after: page.next }), rel: 'next' }, 'Next page')),
+  ];
+}
+
+/** A list opens on the unfinished jobs, but that of an id on all. @type {(queue: Queue, query: Record<string, string>, now: string) => HTMLElement} */
+export function jobList(queue, query, now) {
+  const shown = query.state || (query.id || query.after ? 'all' : '');
+  const states = [...(query.id ? [] : ['']), 'all', ...Object.keys(TONES)];
+  const asked = { ...query, queue: queue.name };
+  return card('Jobs', query.id ? `With the id ${visible(query.id)}.` : '',
+    query.kind && h('p.hint', {}, 'Of the kind ', h('bdi', {}, visible(query.kind)), '. ', h('a', { href: hereWith({ kind: '', after: '' }) }, 'Show all kinds')),
+    h('nav.chips', { 'aria-label': 'State' }, ...states.map((state) => tab(hereWith({ state, after: '' }), state || 'unfinished', state === shown))),
+    ...(shown ? onePage({ ...asked, state: shown }, now) : unfinished(asked, now)));
 }

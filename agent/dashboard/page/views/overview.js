@@ -6,7 +6,7 @@ import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
 import { between, button, card, failureRate, oldest, queueBadges, runningTime, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
-import { errorLine } from './jobs.js';
+import { errorLine, kindColumn } from './jobs.js';
 import { verdict } from './queue.js';
 
 const DEAD_SHOWN = 8;
@@ -31,6 +31,7 @@ function deadLetters({ queues, at }) {
   const latest = queues.flatMap((q) => q.latest ?? []).sort((a, b) => Date.parse(b.died_at) - Date.parse(a.died_at)).slice(0, DEAD_SHOWN);
   return latest.length > 0 && card('Latest dead letters', 'These jobs will not run again unless you retry them.', table('dead', latest, [
     { name: 'Job', kind: 'name', cell: jobLink },
+    ...kindColumn(latest),
     { name: 'Queue', cell: (d) => queueLink(d.queue) },
     { name: 'Tenant', cell: (d) => tenantLink(d.queue, d.key) },
     { name: 'Died', cell: (d) => `${between(d.died_at, at)} ago` },

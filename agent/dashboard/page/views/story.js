@@ -15,7 +15,7 @@ const ENDINGS = {
   cancelled: 'This job was cancelled.',
   expired: "This job's time to live ran out.",
   evicted: 'The queue was full, and evicted this job to make room.',
-  purged: 'An operator purged this job.',
+  purged: 'This job was purged.',
   replaced: 'A newer job replaced this one.',
 };
 
