@@ -46,7 +46,7 @@ type Subscription struct {
 // Subscribe returns once NATS has the subscription. That lives until Close, until ctx ends or until the agent goes away, which Next tells.
 func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	res, err := c.stream(ctx, http.MethodGet, topicPath(topic), nil)
+	res, err := c.stream(ctx, http.MethodGet, topicPath(topic), nil, nil)
 	if err != nil {
 		cancel()
 		return nil, err

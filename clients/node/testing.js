@@ -272,6 +272,8 @@ class FakeAgent {
       this.sessions.add(answer);
       answer.on('close', () => this.sessions.delete(answer));
       answer.write(line({ session: `s${this.sessions.size}` }));
+    } else if (pathname.startsWith('/v1/session/')) {
+      answer.writeHead(204).end();
     } else if (pathname.startsWith('/v1/topics/') && request.method === 'GET') {
       this.#subscribe(name, answer);
     } else if (pathname.startsWith('/v1/topics/')) {
