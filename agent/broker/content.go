@@ -19,24 +19,44 @@ func (c *Client) Content(ctx context.Context, q *config.Queue, job *api.Job) (*a
 	var err error
 	switch {
 	case job.State == api.JobDead:
-		letter, err := c.Dead.Get(ctx, q.Name, job.Seq)
-		if errors.Is(err, deadletters.ErrNotFound) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		return &letter.Content, nil
+		return c.deadContent(ctx, q, job.Seq)
 	case job.State.Ended():
 	case job.Seq > 0:
 		stored, err = c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: job.Seq})
 	default:
 		stored, err = c.readDelayed(ctx, q.Name, job)
 	}
-	if stored == nil {
-		return nil, err
+	return contentOf(q, stored), err
+}
+
+// deadContent follows a message on its way: a job is dead before its letter is stored, and leaves the queue's stream only after that.
+func (c *Client) deadContent(ctx context.Context, q *config.Queue, seq uint64) (*api.Content, error) {
+	if content, err := c.letterContent(ctx, q.Name, seq); content != nil || err != nil {
+		return content, err
 	}
-	return new(headers.Show(stored.Data, headers.Read(stored.Header), q.Limits.MaxPayload)), nil
+	if stored, err := c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: seq}); stored != nil || err != nil {
+		return contentOf(q, stored), err
+	}
+	return c.letterContent(ctx, q.Name, seq)
+}
+
+func (c *Client) letterContent(ctx context.Context, queue string, seq uint64) (*api.Content, error) {
+	switch letter, err := c.Dead.Get(ctx, queue, seq); {
+	case errors.Is(err, deadletters.ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	default:
+		return &letter.Content, nil
+	}
+}
+
+// contentOf returns nil for a message that is not there.
+func contentOf(q *config.Queue, stored *wire.Stored) *api.Content {
+	if stored == nil {
+		return nil
+	}
+	return new(headers.Show(stored.Data, headers.Read(stored.Header), q.Limits.MaxPayload))
 }
 
 // readDelayed reads a delayed job. It tries the likely subjects first, because a wildcard makes the server search all delayed messages.
