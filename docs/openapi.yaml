@@ -22,6 +22,7 @@ servers:
 tags:
   - {name: publish, description: Store messages}
   - {name: take, description: Take messages and settle them}
+  - {name: topics, description: "Broadcasts, which are not stored"}
   - {name: read, description: Look at the agent and its queues}
   - {name: jobs, description: "Find, await and cancel single jobs"}
   - {name: control, description: What operators do}
@@ -89,6 +90,7 @@ paths:
         - {$ref: "#/components/parameters/Wait"}
         - {$ref: "#/components/parameters/Lease"}
         - {$ref: "#/components/parameters/Session"}
+        - {$ref: "#/components/parameters/Slots"}
         - {$ref: "#/components/parameters/Accept"}
       requestBody: {$ref: "#/components/requestBodies/OptionalSettlements"}
       responses:
@@ -119,6 +121,7 @@ paths:
         - {$ref: "#/components/parameters/Wait"}
         - {$ref: "#/components/parameters/Lease"}
         - {$ref: "#/components/parameters/Session"}
+        - {$ref: "#/components/parameters/Slots"}
       responses:
         "200":
           description: the payload. Application headers are Fairlead-Header-NAME
@@ -282,6 +285,33 @@ paths:
         "400": {$ref: "#/components/responses/BadRequest"}
         "409": {$ref: "#/components/responses/UnknownSession"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/topics/{topic}:
+    parameters: [{$ref: "#/components/parameters/Topic"}]
+    post:
+      operationId: broadcast
+      tags: [topics]
+      x-fairlead-sockets: [app]
+      summary: "Send the body, of at most 1 MiB, to the topic's subscribers at all agents"
+      parameters:
+        - {$ref: "#/components/parameters/ContentType"}
+      requestBody: {$ref: "#/components/requestBodies/Payload"}
+      responses:
+        "204": {description: "NATS has it, whether or not anybody subscribes", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}}
+        "400": {$ref: "#/components/responses/BadPublish"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+    get:
+      operationId: subscribe
+      tags: [topics]
+      x-fairlead-sockets: [app]
+      summary: "Subscribe to a topic, for as long as this answer lasts"
+      responses:
+        "200": {description: "the confirmation, then broadcasts and events; it stays open", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/TopicLine"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
   /v1/status:
     get:
       operationId: status
@@ -362,6 +392,7 @@ paths:
         - {$ref: "#/components/parameters/ListMax"}
         - {$ref: "#/components/parameters/After"}
         - {$ref: "#/components/parameters/JobWait"}
+        - {$ref: "#/components/parameters/WithPayload"}
       responses:
         "200": {description: "of an id, and from the history: newest first. Else oldest first", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -377,6 +408,7 @@ paths:
       summary: "Show one job, or wait for its end"
       parameters:
         - {$ref: "#/components/parameters/JobWait"}
+        - {$ref: "#/components/parameters/WithPayload"}
       responses:
         "200": {description: "the job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -408,6 +440,24 @@ paths:
       responses:
         "200": {description: "zeros if there is no such unfinished job", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Cancelled"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
+        "403": {$ref: "#/components/responses/NoAppCancel"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/jobs/purge:
+    parameters: [{$ref: "#/components/parameters/Queue"}]
+    post:
+      operationId: purgeJobs
+      tags: [jobs]
+      x-fairlead-sockets: [app, admin]
+      summary: "Remove the waiting messages of a queue; on the app socket only with app_cancel"
+      parameters:
+        - {$ref: "#/components/parameters/PurgeMax"}
+        - {$ref: "#/components/parameters/PurgeUntil"}
+      responses:
+        "200": {description: "how many were removed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Purged"}}}}
+        "400": {$ref: "#/components/responses/BadRequest"}
         "403": {$ref: "#/components/responses/NoAppCancel"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -510,10 +560,12 @@ paths:
       operationId: purgeDead
       tags: [dead letters]
       x-fairlead-sockets: [admin]
-      summary: "Delete all dead letters"
+      summary: "Delete all dead letters, or one tenant's"
+      parameters:
+        - {$ref: "#/components/parameters/OfKey"}
       responses:
         "200": {description: "how many", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/DeadPurged"}}}}
-        "400": {$ref: "#/components/responses/BadRequest"}
+        "400": {$ref: "#/components/responses/BadKey"}
         "404": {$ref: "#/components/responses/UnknownQueue"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
@@ -693,9 +745,10 @@ components:
     State: {description: "active or draining", required: true, schema: {enum: [active, draining]}}
   parameters:
     Queue: {name: queue, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
-    Capsule: {name: capsule, in: path, required: true, schema: {$ref: "#/components/schemas/Name"}}
+    Capsule: {name: capsule, in: path, required: true, description: "a capsule of the file, or a list of queues to serve in turns, such as queues:mail,reports", schema: {anyOf: [{$ref: "#/components/schemas/Name"}, {type: string, pattern: "^queues:", maxLength: 2048}]}}
     Token: {name: token, in: path, required: true, description: of a delivery, schema: {type: string}}
     Key: {name: key, in: path, required: true, description: "tenant key, percent-encoded; nothing at all (keys//pause) is the tenant of messages without a key", schema: {type: string}}
+    Topic: {name: topic, in: path, required: true, description: "percent-encoded UTF-8 of up to 256 bytes; no character is a wildcard", schema: {type: string, minLength: 1}}
     Handle: {name: handle, in: path, required: true, description: of a delayed message, schema: {type: string}}
     Seq: {name: seq, in: path, required: true, description: that the message had in its queue, schema: {type: integer, minimum: 1}}
     Priority: {name: Fairlead-Priority, in: header, description: "level: a number, 0 the highest, or its name. Default: the queue's default_priority", schema: {$ref: "#/components/schemas/Level"}}
@@ -719,6 +772,7 @@ components:
     Wait: {name: wait, in: query, description: "how long to wait for the first message, at most 5m; 0s is one full round", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
     Lease: {name: lease, in: query, description: "how long a delivery may take until it is settled or extended, 10ms to 24h. Default: the capsule's, for extend the delivery's own", schema: {$ref: "#/components/schemas/Duration"}}
     Session: {name: session, in: query, description: "the session that holds what is pulled, or connection: this connection is the session", schema: {type: string}}
+    Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, minimum: 1, maximum: 100000}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
     SnoozeDelay: {name: delay, in: query, required: true, description: at most 8760h, schema: {$ref: "#/components/schemas/Duration"}}
     Scope: {name: scope, in: query, description: key holds back all jobs of the tenant, schema: {enum: [job, key], default: job}}
@@ -739,6 +793,7 @@ components:
     OfReason: {name: reason, in: query, description: "given up for this reason only", schema: {type: string}}
     After: {name: after, in: query, description: "the next of the previous page, with the same filters", schema: {type: string}}
     JobWait: {name: wait, in: query, description: "with a sequence or an id: answer when the job has ended, or after this long; at most 5m", schema: {$ref: "#/components/schemas/Duration", default: 0s}}
+    WithPayload: {name: payload, in: query, description: "add the content of each job that has not ended, or is a dead letter; for peers that may pull from the queue", schema: {type: boolean, default: false}}
     PurgeMax: {name: max, in: query, description: "how many one call removes at most. Default: all", schema: {type: integer, minimum: 1, maximum: 2147483647}}
     PurgeUntil: {name: until, in: query, description: "remove up to this sequence, as an earlier answer has it. Default: the newest one", schema: {type: integer, minimum: 1}}
     DrainWait: {name: wait, in: query, description: "answer after this long even if it is not over, at most 24h. Default: answer when it is over", schema: {$ref: "#/components/schemas/Duration"}}
@@ -757,7 +812,7 @@ components:
     BadKey: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key]}}}}}}}}
     BadWeight: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, invalid_key, invalid_weight]}}}}}}}}
     UnknownQueue: {description: "the agent's file has no such queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue]}}}}}}}}
-    UnknownCapsule: {description: "the agent's file has no such capsule", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_capsule]}}}}}}}}
+    UnknownCapsule: {description: "the agent's file has no such capsule, or lacks a queue of the list", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_capsule, unknown_queue]}}}}}}}}
     UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
     UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or its time has come", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
     UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}
@@ -901,6 +956,16 @@ components:
       description: what is not listed is ok
       required: [settle_failed]
       properties: {settle_failed: {type: array, minItems: 1, items: {$ref: "#/components/schemas/SettleResult"}}}
+    TopicLine:
+      type: object
+      description: "the confirmation, an event or a broadcast"
+      properties:
+        subscribed: {type: string, description: "the first line only: the topic"}
+        event: {enum: [ping, dropped]}
+        count: {type: integer, description: "of dropped: how many broadcasts the subscriber has missed here, because it read too slowly"}
+        content_type: {type: string}
+        data: {type: string, description: the payload when it is valid UTF-8}
+        data_base64: {$ref: "#/components/schemas/Base64"}
     Event:
       type: object
       description: the first line has session only, the others have event
@@ -1239,6 +1304,10 @@ components:
         snooze_reason: {type: string, description: "why the app snoozed it, until it starts again; it need not survive a change of leader"}
         output: {description: "done: the JSON value of the ack"}
         output_dropped: {type: boolean, description: "the output was too large to keep, or its worker could not send it"}
+        content_type: {type: string, description: "this and the next three only with payload=true"}
+        headers: {$ref: "#/components/schemas/Headers"}
+        data: {type: string}
+        data_base64: {$ref: "#/components/schemas/Base64"}
     JobWait:
       type: object
       additionalProperties: false

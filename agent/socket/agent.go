@@ -21,10 +21,11 @@ type Agent interface {
 	// Definition returns the definition in force.
 	Definition(queue string) (config.Queue, bool)
 
-	// Capsules returns the settings of all capsules.
+	// Capsules returns the settings of the file's capsules.
 	Capsules() []config.Capsule
 	// Pull blocks until there is at least one message, the request's wait is over or the capsule drains (no messages, no
-	// error), or ctx ends. Messages that it returns are the caller's, whatever became of ctx.
+	// error), or ctx ends. Messages that it returns are the caller's, whatever became of ctx. The capsule is one of
+	// Capsules, or an ad hoc one of existing queues, under the name that package adhoc gives it.
 	Pull(ctx context.Context, capsule string, r capsule.Request) (msgs []*broker.Message, owner delivery.Owner, err error)
 
 	JobFinder
@@ -62,6 +63,8 @@ type Agent interface {
 	DropDead(ctx context.Context, queue string, seq uint64) error
 	// PurgeDead deletes all of them.
 	PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error)
+	// PurgeDeadOf deletes those of one tenant.
+	PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error)
 	// Delayed lists up to most delayed messages of a queue, the next to come first.
 	Delayed(ctx context.Context, queue string, most int) (*api.DelayedList, error)
 	// CancelDelayed removes a delayed message that has not come yet.

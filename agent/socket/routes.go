@@ -40,16 +40,19 @@ var table = []route{
 	{method: "GET", path: "/v1/session", faces: onApp, serve: (*exchange).session},
 	{method: "POST", path: "/v1/session/{}/stop", faces: onApp, serve: (*exchange).stopSession},
 	{method: "POST", path: "/v1/session/{}/blocked", faces: onApp, serve: (*exchange).blockSession},
+	{method: "POST", path: "/v1/topics/{}", faces: onApp, body: true, serve: (*exchange).broadcast},
+	{method: "GET", path: "/v1/topics/{}", faces: onApp, serve: (*exchange).subscribe},
 
 	{method: "GET", path: "/v1/status", faces: onBoth, serve: (*exchange).status},
 	{method: "GET", path: "/v1/overview", faces: onBoth, serve: (*exchange).overview},
 	{method: "GET", path: "/v1/queues", faces: onBoth, serve: (*exchange).queues},
 	{method: "GET", path: "/v1/queues/{}", faces: onBoth, takes: []string{"keys"}, serve: (*exchange).show},
 	{method: "GET", path: "/v1/queues/{}/peek", faces: onBoth, takes: []string{"max", "priority", "key"}, serve: (*exchange).peek},
-	{method: "GET", path: "/v1/queues/{}/jobs", faces: onBoth, takes: []string{"id", "key", "state", "kind", "max", "after", "wait"}, reads: true, serve: (*exchange).jobs},
-	{method: "GET", path: "/v1/queues/{}/jobs/{}", faces: onBoth, takes: []string{"wait"}, reads: true, serve: (*exchange).job},
+	{method: "GET", path: "/v1/queues/{}/jobs", faces: onBoth, takes: []string{"id", "key", "state", "kind", "max", "after", "wait", "payload"}, reads: true, serve: (*exchange).jobs},
+	{method: "GET", path: "/v1/queues/{}/jobs/{}", faces: onBoth, takes: []string{"wait", "payload"}, reads: true, serve: (*exchange).job},
 	{method: "POST", path: "/v1/queues/{}/jobs/wait", faces: onBoth, body: true, reads: true, serve: (*exchange).waitForJobs},
 	{method: "POST", path: "/v1/queues/{}/jobs/cancel", faces: onBoth, body: true, serve: (*exchange).cancelJob},
+	{method: "POST", path: "/v1/queues/{}/jobs/purge", faces: onBoth, takes: []string{"max", "until"}, serve: (*exchange).purgeJobs},
 
 	{method: "GET", path: "/v1/queues/{}/delayed", faces: onAdmin, takes: []string{"max"}, serve: (*exchange).delayed},
 	{method: "DELETE", path: "/v1/queues/{}/delayed/{}", faces: onAdmin, serve: (*exchange).cancelDelayed},
@@ -57,7 +60,7 @@ var table = []route{
 	{method: "GET", path: "/v1/queues/{}/dead/{}", faces: onAdmin, serve: (*exchange).deadShow},
 	{method: "DELETE", path: "/v1/queues/{}/dead/{}", faces: onAdmin, serve: (*exchange).deadDrop},
 	{method: "POST", path: "/v1/queues/{}/dead/retry", faces: onAdmin, body: true, serve: (*exchange).deadRetry},
-	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, serve: (*exchange).deadPurge},
+	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, takes: []string{"key"}, serve: (*exchange).deadPurge},
 	{method: "POST", path: "/v1/drain", faces: onAdmin, takes: []string{"wait"}, serve: (*exchange).drain},
 	{method: "POST", path: "/v1/dashboard", faces: onAdmin, serve: (*exchange).dashboard},
 	{method: "POST", path: "/v1/queues/{}/pause", faces: onAdmin, serve: (*exchange).pause},
@@ -85,14 +88,14 @@ func (x *exchange) call() (any, error) {
 		x.unseatReader()
 	}
 	if x.Create != nil && slices.Contains(firstUses, route.path) {
-		if err := x.Create(x.r.Context(), x.names[0]); err != nil {
+		if err := x.createNamed(strings.HasPrefix(route.path, "/v1/capsules/")); err != nil {
 			return nil, err
 		}
 	}
 	if strings.HasPrefix(route.path, "/v1/queues/{}") {
 		q, ok := x.Agent.Definition(x.names[0])
 		if !ok {
-			return nil, refuse(api.CodeUnknownQueue, "there is no queue %.64q: fairlead queues lists those of this agent", x.names[0])
+			return nil, unknownQueue(x.names[0])
 		}
 		x.queue = &q
 	}

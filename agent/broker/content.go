@@ -1,0 +1,75 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/deadletters"
+	"github.com/fairlead/fairlead/agent/broker/headers"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Content reads what a job carries, from the stream that its state points to. It returns nil if the job has left that stream, or has
+// ended without a dead letter. Errors wrap [wire.ErrUnavailable] or [wire.ErrStreamMissing].
+func (c *Client) Content(ctx context.Context, q *config.Queue, job *api.Job) (*api.Content, error) {
+	var stored *wire.Stored
+	var err error
+	switch {
+	case job.State == api.JobDead:
+		return c.deadContent(ctx, q, job.Seq)
+	case job.State.Ended():
+	case job.Seq > 0:
+		stored, err = c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: job.Seq})
+	default:
+		stored, err = c.readDelayed(ctx, q.Name, job)
+	}
+	return contentOf(q, stored), err
+}
+
+// deadContent follows a message on its way: a job is dead before its letter is stored, and leaves the queue's stream only after that.
+func (c *Client) deadContent(ctx context.Context, q *config.Queue, seq uint64) (*api.Content, error) {
+	if content, err := c.letterContent(ctx, q.Name, seq); content != nil || err != nil {
+		return content, err
+	}
+	if stored, err := c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: seq}); stored != nil || err != nil {
+		return contentOf(q, stored), err
+	}
+	return c.letterContent(ctx, q.Name, seq)
+}
+
+func (c *Client) letterContent(ctx context.Context, queue string, seq uint64) (*api.Content, error) {
+	switch letter, err := c.Dead.Get(ctx, queue, seq); {
+	case errors.Is(err, deadletters.ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	default:
+		return &letter.Content, nil
+	}
+}
+
+// contentOf returns nil for a message that is not there.
+func contentOf(q *config.Queue, stored *wire.Stored) *api.Content {
+	if stored == nil {
+		return nil
+	}
+	return new(headers.Show(stored.Data, headers.Read(stored.Header), q.Limits.MaxPayload))
+}
+
+// readDelayed reads a delayed job. It tries the likely subjects first, because a wildcard makes the server search all delayed messages.
+func (c *Client) readDelayed(ctx context.Context, queue string, job *api.Job) (*wire.Stored, error) {
+	token, err := names.EncodeKey(job.Key)
+	if err != nil {
+		return nil, err
+	}
+	for _, class := range []string{names.Class(job.Priority), names.NoPriority} {
+		subject := c.names.DelayPrefix(queue) + names.Delayed{Class: class, Token: token, Handle: job.Delayed}.Subject()
+		if stored, err := c.wire.Read(ctx, c.names.DelayStream(queue), wire.Look{Seq: 1, Filter: subject}); stored != nil || err != nil {
+			return stored, err
+		}
+	}
+	return c.Delays.Next(ctx, queue, token, job.Delayed, 1)
+}
