@@ -171,10 +171,14 @@ func (a *Agent) start(ctx context.Context) error {
 	a.client.Streams.Fixed, a.client.Streams.Follows = a.o.NoSetup, !cfg.Coordination.Lead
 	a.leases = newCandidates(a)
 	a.defs = &definer{a: a, ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1), effective: map[string]string{}}
+	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
+	a.controls.FollowPlans(a.replan)
 	if err := a.joinQueues(); err != nil {
 		return err
 	}
-	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
+	for _, q := range cfg.Queues {
+		a.control(q.Name) // it had no seat when the store told of it
+	}
 	a.group.Notify(a.groupChanged)
 	a.defs.takeover = newTakeover(a)
 	a.loops.Go(a.defs.takeover.run)

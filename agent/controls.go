@@ -21,18 +21,27 @@ func (e engine) Pause(ctx context.Context, queue string, key *string) (*api.Paus
 }
 
 func (e engine) Resume(ctx context.Context, queue string, key *string) (*api.Paused, error) {
-	return &api.Paused{Queue: queue, Key: key}, controlError(e.controls.Unset(ctx, controls.Pause(queue, key)))
+	if err := e.controls.Unset(ctx, controls.Pause(queue, key)); err != nil {
+		return nil, controlError(err)
+	}
+	done := &api.Paused{Queue: queue, Key: key}
+	if answer, err := e.askAbout(ctx, queue, leader.Tenant{Key: key, Unsnooze: true}); err != nil { // the pause is over all the same
+		done.Note = "a snooze, if there is one, goes on: " + err.Error()
+	} else {
+		done.Unsnoozed = answer.Unsnoozed
+	}
+	return done, nil
 }
 
 func (e engine) Weight(ctx context.Context, queue, key string) (*api.KeyWeight, error) {
 	def, _ := e.group.Definition(queue)
 	w := e.weightOf(def, key, "")
-	if w.From != api.WeightOverride && len(def.Plans) > 0 { // the leader knows which one a publisher has named
-		answer, err := e.askLeader(ctx, queue, leader.Do{Plan: &key})
+	if w.From != api.WeightOverride && len(def.Plans) > 0 {
+		plan, err := e.Plan(ctx, queue, key)
 		if err != nil {
-			return nil, brokerError(err)
+			return nil, err
 		}
-		w = e.weightOf(def, key, answer.Plan)
+		w = e.weightOf(def, key, plan.Plan)
 	}
 	return &w, nil
 }
@@ -121,6 +130,9 @@ func (a *Agent) keyStat(def config.Queue, k queue.KeyNumbers) api.KeyStat {
 	w := a.weightOf(def, k.Key, k.Plan)
 	s := api.KeyStat{Key: k.Key, Waiting: uint64(max(k.Waiting, 0)), InFlight: uint64(k.InFlight), Plan: k.Plan, Weight: w.Weight, From: w.From}
 	s.Retrying, s.Runnable, s.Usage = uint64(k.Later), uint64(k.Runnable), k.Usage
+	if s.CostLeft = k.CostLeft; w.From == api.WeightMessages && k.Weight > 0 && def.FairShare.Enabled {
+		s.Weight = float64(k.Weight) / 1000
+	}
 	if def.KeysApart() {
 		_, s.Paused = a.controls.Get(controls.Pause(def.Name, &k.Key))
 	}

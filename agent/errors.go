@@ -26,6 +26,9 @@ func publishError(queue string, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.As(err, &full) && full.Reason == delays.LimitPerKey:
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+			"this key has as many delayed jobs in queue %s as it may (%s): publish again when some are due, or raise the limit", queue, full.Reason)}
 	case errors.As(err, &full) && errors.As(err, new(*delays.FullError)):
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
 			"the stream of delayed messages of queue %s cannot keep this one (%s): publish it again later, or raise that stream's limit", queue, full.Reason)}

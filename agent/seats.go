@@ -82,8 +82,9 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 				c.Advise(q.Name, advice)
 			}
 		},
-		Problem: func(reason, message string) { a.problems.Report(q.Name, reason, message) },
-		Balance: &a.balance, ReadAhead: &a.readAhead,
+		Assigned: func(key string) string { return a.assignedPlan(q.Name, key).Plan },
+		Problem:  func(reason, message string) { a.problems.Report(q.Name, reason, message) },
+		Balance:  &a.balance, ReadAhead: &a.readAhead,
 		Finished: func(why string, at queue.Address) {
 			a.counters.Finished.Add(1)
 			switch level := strconv.Itoa(at.Level); why {
@@ -146,6 +147,13 @@ func (a *Agent) work(queue string) {
 func (a *Agent) control(name string) {
 	if s := a.seat(name); s != nil {
 		s.Post(func(m *leader.Member) { m.Control(a.controls.Queue(name)) })
+	}
+}
+
+// replan tells this agent's member of a queue that a tenant's assigned plan has changed.
+func (a *Agent) replan(name, key string) {
+	if s := a.seat(name); s != nil {
+		s.Post(func(m *leader.Member) { m.Replan(key) })
 	}
 }
 

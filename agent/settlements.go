@@ -114,6 +114,8 @@ func (a *Agent) logReturn(m *broker.Message, how *queue.Settlement) {
 		warn("a worker's session ended while it held a job: the attempt is lost")
 	case how.Stop == queue.WorkerStop:
 		warn("a worker stopped before it had finished a job: give it more time to stop")
+	case how.WholeQueue:
+		warn("the queue is snoozed: no job starts until the delay is over", "delay", how.Delay.String())
 	case how.WholeKey:
 		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", how.Delay.String())
 	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts && how.Delay > 0:

@@ -127,6 +127,8 @@ type Limits struct {
 	MaxBytes int64 `yaml:"max_bytes" as:"size" default:"0" range:"0 1048576GiB"`
 	// The most messages of each key in each level. 0: no limit.
 	MaxMessagesPerKey int64 `yaml:"max_messages_per_key" default:"0" range:"0 9007199254740992"`
+	// The most delayed messages of each key. Absent: no limit.
+	MaxDelayedPerKey int64 `yaml:"max_delayed_per_key" range:"0 9007199254740992"`
 	// The largest payload, as published. 0: as large as the server takes.
 	MaxPayload int64 `yaml:"max_payload" as:"size" default:"0" range:"0 64MiB"`
 	// What a full queue does. reject: refuses new messages. ring: drops the oldest waiting message of the lowest level. none: the queue has no limit.

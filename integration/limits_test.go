@@ -157,10 +157,10 @@ func TestPlansAreLive(t *testing.T) {
 		t.Fatal(complaint)
 	}
 	more("named by a publisher", 2)
-	if table, _, _ := command(t, second, "queues", "jobs"); !strings.Contains(table, "\n18 of acme wait: 3 of 3 in flight\n") {
+	if table, _, _ := command(t, second, "queues", "jobs"); !strings.Contains(table, "\nacme has 18 jobs waiting: 3 of 3 in flight\n") {
 		t.Errorf("it is not said why work waits:\n%s", table)
 	}
-	second.saysWhy("a limit holds back", "18 of acme wait: 3 of 3 in flight")
+	second.saysWhy("a limit holds back", "acme has 18 jobs waiting: 3 of 3 in flight")
 	_, complaint, code := command(t, first, "publish", "jobs", "--key", "acme", "--plan", "gold", "m")
 	if code == 0 || !strings.Contains(complaint, "default, premium") {
 		t.Errorf("a plan that there is not: exit code %d, %s", code, complaint)

@@ -13,6 +13,9 @@ type Paused struct {
 	Queue  string  `json:"queue"`
 	Key    *string `json:"key,omitempty"` // nil: the whole queue; "" are the messages without a key
 	Paused bool    `json:"paused"`
+	// Unsnoozed says that a resume has ended a snooze. Note says why it could not look for one.
+	Unsnoozed bool   `json:"unsnoozed,omitempty"`
+	Note      string `json:"note,omitempty"`
 	Said
 }
 

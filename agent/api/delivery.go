@@ -60,8 +60,9 @@ const (
 
 // The scopes of a snooze.
 const (
-	ScopeJob = "job" // the default: only this job waits
-	ScopeKey = "key" // no job of its tenant starts in this queue until the delay is over
+	ScopeJob   = "job"   // the default: only this job waits
+	ScopeKey   = "key"   // no job of its tenant starts in this queue until the delay is over
+	ScopeQueue = "queue" // no job starts in this queue until the delay is over
 )
 
 // Bounds and defaults of what apps say about a job.
@@ -78,7 +79,7 @@ type Settlement struct {
 	Delay  string `json:"delay,omitempty"`  // nack: a duration such as "5s"; absent = the queue's backoff. snooze: required
 	Reason string `json:"reason,omitempty"` // nack, reject, snooze
 	Lease  string `json:"lease,omitempty"`  // extend: a duration; absent = the delivery's lease
-	Scope  string `json:"scope,omitempty"`  // snooze: ScopeJob or ScopeKey
+	Scope  string `json:"scope,omitempty"`  // snooze: ScopeJob, ScopeKey or ScopeQueue
 	// Cost corrects the job's declared cost, from 0 to MaxCost. It goes with every result but extend.
 	Cost *int64 `json:"cost,omitempty"`
 	// Output is the job's result. It goes with ack, and is kept if the queue has a history.

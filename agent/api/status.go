@@ -165,7 +165,7 @@ type HeldBack struct {
 	Limit   int       `json:"limit"`
 	Per     string    `json:"per,omitempty"`  // of a rate: second | minute | hour | day
 	Says    string    `json:"says"`           // all of it in a sentence, with the key as it is
-	Until   time.Time `json:"until,omitzero"` // of a snooze
+	Until   time.Time `json:"until,omitzero"` // when a snooze ends, or a rate allows the next start
 }
 
 // KeyStat is one tenant of a queue.
@@ -179,7 +179,9 @@ type KeyStat struct {
 	Paused   bool    `json:"paused,omitempty"`
 	Retrying uint64  `json:"retrying,omitempty"` // back off or are snoozed
 	Runnable uint64  `json:"runnable,omitempty"`
-	Usage    *Usage  `json:"usage,omitempty"` // nil unless it has run jobs under this leader
+	// CostLeft is what is left of its plan's cost_rate; below zero, a debt. nil: it has no such budget.
+	CostLeft *int64 `json:"cost_left,omitempty"`
+	Usage    *Usage `json:"usage,omitempty"` // nil unless it has run jobs under this leader
 }
 
 // QueueList is GET /v1/queues.

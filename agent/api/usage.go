@@ -14,8 +14,9 @@ type Usage struct {
 	Snoozed  uint64    `json:"snoozed"`   // of the ended
 	Cost     uint64    `json:"cost"`      // of the ended, as corrected
 
-	WorkerSeconds float64 `json:"worker_seconds"` // slots held, including by jobs that still run
-	RunSeconds    float64 `json:"run_seconds"`    // the durations of the ended
+	WorkerSeconds  float64 `json:"worker_seconds"`            // slots held, including by jobs that still run
+	RunSeconds     float64 `json:"run_seconds"`               // the durations of the ended
+	SnoozedSeconds float64 `json:"snoozed_seconds,omitempty"` // the part of RunSeconds that ended in a snooze
 	// WaitSeconds adds up how long the started had waited since they were stored, or since they could be retried.
 	WaitSeconds float64 `json:"wait_seconds"`
 	// AgeSeconds adds up the time since the started were stored, including earlier attempts and backoffs.
@@ -25,10 +26,12 @@ type Usage struct {
 	// its current share.
 	RecentSeconds float64 `json:"recent_worker_seconds"`
 	RecentStarts  float64 `json:"recent_started"`
-	// RecentEnded, RecentFailed and RecentRunSeconds decay in the same way. Their ratios are the current failure rate and running time.
+	// RecentEnded, RecentFailed and RecentRunSeconds decay in the same way. Their ratios are the current failure rate and running time,
+	// so they leave out deliveries that were snoozed or reached no app.
 	RecentEnded      float64 `json:"recent_ended,omitempty"`
 	RecentFailed     float64 `json:"recent_failed,omitempty"`
 	RecentRunSeconds float64 `json:"recent_run_seconds,omitempty"`
+	RecentSnoozed    float64 `json:"recent_snoozed,omitempty"`
 	// PeakWaitSeconds and PeakAgeSeconds are the largest terms that WaitSeconds and AgeSeconds gained in the last two to four seconds.
 	PeakWaitSeconds float64 `json:"peak_wait_seconds,omitempty"`
 	PeakAgeSeconds  float64 `json:"peak_age_seconds,omitempty"`

@@ -81,15 +81,20 @@ func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt,
 
 // publishAt is PublishAsync at a given time. It delays messages that are to come later than that.
 func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done func(Receipt, error)) {
-	if p.Replace {
-		c.replacing.take(q.Name+" "+p.Key+" "+p.ID, func() { done(c.replace(context.Background(), *q, p)) })
-		return
-	}
-	if p.Dedup == api.DedupUnfinished && p.ID != "" {
+	switch {
+	case p.Replace:
+		c.replacing.take(func() { done(c.replace(context.Background(), *q, p)) }, turnOf(q, &p))
+	case p.ID != "" && p.Dedup == api.DedupUnfinished:
 		c.publishUnique(q, p, done)
-		return
+	case p.ID != "" && p.At.After(now): // it takes several steps, in which a later publish of its id must not overtake it
+		c.replacing.take(func() { done(c.storeAndWait(now, q, p)) }, turnOf(q, &p))
+	default:
+		c.storeAt(now, q, p, done)
 	}
-	c.storeAt(now, q, p, done)
+}
+
+func (c *Client) storeAndWait(now time.Time, q *config.Queue, p Publication) (Receipt, error) {
+	return wire.Await(context.Background(), func(done func(Receipt, error)) { c.storeAt(now, q, p, done) })
 }
 
 // storeAt stores a publication, and waits for a stream that is being made.

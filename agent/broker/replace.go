@@ -29,6 +29,7 @@ func (c *Client) replace(ctx context.Context, q config.Queue, p Publication) (Re
 		return Receipt{}, err
 	}
 	r := &queue.Replacement{ID: key + ":" + p.ID, Within: p.Within}
+	r.Kind = p.Kind
 	before, err := c.Lead(ctx, q.Name, leader.Do{Newest: &r.ID})
 	if err != nil {
 		return Receipt{}, err
@@ -111,25 +112,36 @@ type turns struct {
 	last map[string]chan struct{} // closed when the last one is done
 }
 
-// take has f called when its turn has come. It does not wait.
-func (t *turns) take(name string, f func()) {
+// take has f called when its turn has come for all these things. It does not wait.
+func (t *turns) take(f func(), things ...string) {
 	mine := make(chan struct{})
+	var before []chan struct{}
 	t.mu.Lock()
 	if t.last == nil {
 		t.last = map[string]chan struct{}{}
 	}
-	before := t.last[name]
-	t.last[name] = mine
+	for _, name := range things {
+		if last := t.last[name]; last != nil {
+			before = append(before, last)
+		}
+		t.last[name] = mine
+	}
 	t.mu.Unlock()
 	go func() {
-		if before != nil {
-			<-before
+		for _, last := range before {
+			<-last
 		}
 		f()
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if close(mine); t.last[name] == mine {
-			delete(t.last, name)
+		close(mine)
+		for _, name := range things {
+			if t.last[name] == mine {
+				delete(t.last, name)
+			}
 		}
 	}()
 }
+
+// turnOf names a publication's id among the things that take turns.
+func turnOf(q *config.Queue, p *Publication) string { return q.Name + " " + p.Key + " " + p.ID }

@@ -14,13 +14,13 @@ import (
 // publishUnique stores a job unless its id has an unfinished one. Only the queue's leader knows that, so it lets one publisher of an id
 // go ahead at a time.
 func (c *Client) publishUnique(q *config.Queue, p Publication, done func(Receipt, error)) {
-	turn := q.Name + " " + p.Key + " " + p.ID
+	turns := []string{turnOf(q, &p)}
 	if q.SingleActiveConsumer {
-		turn = q.Name
+		turns = append(turns, q.Name)
 	} else if q.OrderedKeys {
-		turn = q.Name + " " + p.Key
+		turns = append(turns, q.Name+"/"+p.Key)
 	}
-	c.replacing.take(turn, func() {
+	c.replacing.take(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), ids.ReservedFor+leaderless)
 		defer cancel()
 		by := c.ownID()[0]
@@ -31,7 +31,7 @@ func (c *Client) publishUnique(q *config.Queue, p Publication, done func(Receipt
 		}
 		var r Receipt
 		if err == nil {
-			r, err = wire.Await(context.Background(), func(done func(Receipt, error)) { c.storeAt(time.Now(), q, p, done) })
+			r, err = c.storeAndWait(time.Now(), q, p)
 			if errors.Is(err, wire.ErrOutcomeUnknown) { // it may yet be stored, so the next publisher has to wait
 				done(r, err)
 				return
@@ -41,7 +41,7 @@ func (c *Client) publishUnique(q *config.Queue, p Publication, done func(Receipt
 		ctx, cancel = context.WithTimeout(context.Background(), leaderless)
 		defer cancel()
 		c.Jobs.Release(ctx, q.Name, p.Key, p.ID, by)
-	})
+	}, turns...)
 }
 
 func duplicateOf(job *api.Job) Receipt {

@@ -1,5 +1,5 @@
 // Package controls is what operators set for all agents at once: which queues and tenants are paused, and which weights
-// override those of files and messages.
+// and plans override those of files and messages.
 //
 // # Records
 //
@@ -8,6 +8,7 @@
 //	pause.<queue>            the queue is paused
 //	pause.<queue>.<key>      the tenant is paused in that queue
 //	weight.<queue>.<key>     the tenant's weight in that queue
+//	plan.<queue>.<key>       the tenant's plan in that queue
 //
 // The key is encoded as in subjects ([names.EncodeKey]); "_" is the tenant of messages without a key. A record says which
 // agent wrote it and when, for people; nothing is decided by that. For a pause the record is all there is to it, whatever

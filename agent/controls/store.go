@@ -155,10 +155,15 @@ func (s *Store) Get(record string) (Control, bool) {
 // Set writes the record of a pause, or of a weight above 0, and blocks until that is stored. The error wraps one of the broker's; with
 // [wire.ErrOutcomeUnknown] it may have been stored.
 func (s *Store) Set(ctx context.Context, record string, w fairshare.Weight) (api.Said, error) {
-	v := value{Said: api.Said{Agent: s.agent, At: time.Now().UTC().Truncate(time.Millisecond)}}
+	var v value
 	if w > 0 {
 		v.Weight = json.Number(w.String())
 	}
+	return s.put(ctx, record, v)
+}
+
+func (s *Store) put(ctx context.Context, record string, v value) (api.Said, error) {
+	v.Said = api.Said{Agent: s.agent, At: time.Now().UTC().Truncate(time.Millisecond)}
 	text, _ := json.Marshal(v) // cannot fail: strings, a number and a time
 	return v.Said, write(ctx, func(ctx context.Context) error {
 		_, err := s.bucket.Put(ctx, record, text)

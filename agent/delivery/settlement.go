@@ -30,17 +30,19 @@ type Settlement struct {
 	lease  time.Duration // extend; 0: the delivery's own
 	reason string
 
-	wholeKey bool     // snooze
-	cost     *int64   // nil: as declared
-	output   api.JSON // ack
-	dropped  bool     // ack: the app could not send its output
-	progress api.JSON // extend
+	wholeKey   bool     // snooze
+	wholeQueue bool     // snooze; with wholeKey, which is all that an older leader can do
+	cost       *int64   // nil: as declared
+	output     api.JSON // ack
+	dropped    bool     // ack: the app could not send its output
+	progress   api.JSON // extend
 }
 
 // back returns the settlement in the leader's words, but for which message it is.
 func (s *Settlement) back() queue.Settlement {
 	return queue.Settlement{
-		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, Cost: s.cost, Output: s.output, OutputDropped: s.dropped,
+		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
+		Cost: s.cost, Output: s.output, OutputDropped: s.dropped,
 	}
 }
 
@@ -106,8 +108,10 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 		return fmt.Errorf("scope goes with snooze, not with %s: remove it", a.Result)
 	case strings.EqualFold(a.Scope, api.ScopeKey):
 		s.wholeKey = true
+	case strings.EqualFold(a.Scope, api.ScopeQueue):
+		s.wholeKey, s.wholeQueue = true, true
 	case !strings.EqualFold(a.Scope, api.ScopeJob):
-		return fmt.Errorf("scope %.32q: use key to hold back the job's whole tenant, or job", a.Scope)
+		return fmt.Errorf("scope %.32q: use key to hold back the job's whole tenant, queue to hold back all tenants, or job", a.Scope)
 	}
 	return nil
 }

@@ -71,17 +71,33 @@ type Past struct {
 	Crashes   uint8     `json:"crashes,omitempty"` // the losses in which no other job ran beside it
 	Excused   uint8     `json:"excused,omitempty"` // attempts that do not count towards max_attempts
 	Isolation Isolation `json:"isolation,omitempty"`
+	Scope     Scope     `json:"scope,omitempty"` // of the snooze that it waits for
 }
+
+// Scope says who else waits for a snooze. The zero value is nobody.
+type Scope uint8
+
+// The wider scopes.
+const (
+	OfKey Scope = iota + 1
+	OfQueue
+)
 
 // Account is what a tenant, or the whole queue, has used up. The zero value has used nothing.
 type Account struct {
 	Full    Instant `json:"full,omitempty"`     // when the token bucket of its rate is full again
 	Spent   int64   `json:"spent,omitempty"`    // of its cost budget, as of SpentAt
 	SpentAt Instant `json:"spent_at,omitempty"` // see Spent
-	Snoozed Instant `json:"snoozed,omitempty"`  // nothing starts before
-	Crashed Instant `json:"crashed,omitempty"`  // the latest crash
-	Blame   int     `json:"blame,omitempty"`    // rises with crashes, and falls with jobs that their app settles
-	Expires Instant `json:"expires,omitempty"`  // from then on a tenant's account equals the zero value, and may be dropped
+	// Budget and BudgetPer are the cost rate under which Spent was last counted.
+	Budget    int64         `json:"budget,omitempty"`
+	BudgetPer time.Duration `json:"budget_per,omitempty"`
+	Snoozed   Instant       `json:"snoozed,omitempty"` // nothing starts before
+	Crashed   Instant       `json:"crashed,omitempty"` // the latest crash
+	Blame     int           `json:"blame,omitempty"`   // rises with crashes, and falls with jobs that their app settles
+	// Erased is when the tenant was erased, and ErasedTo the newest sequence that this covered.
+	Erased   Instant `json:"erased,omitempty"`
+	ErasedTo uint64  `json:"erased_to,omitempty"`
+	Expires  Instant `json:"expires,omitempty"` // from then on a tenant's account equals the zero value, and may be dropped
 }
 
 // Starts counts the jobs that started in a short stretch of time.
@@ -171,8 +187,8 @@ func WithoutIsolation(ops []Op) []Op {
 
 // Upper bounds of what is encoded here, in bytes.
 const (
-	termsBytes   = 100
-	accountBytes = 240
+	termsBytes   = 120
+	accountBytes = 380
 	startsBytes  = 90
 )
 
@@ -204,6 +220,7 @@ func appendIsolation(b []byte, op *Op) []byte {
 		field(`,"losses":`, int64(op.Past.Losses))
 		field(`,"crashes":`, int64(op.Past.Crashes))
 		field(`,"excused":`, int64(op.Past.Excused))
+		field(`,"scope":`, int64(op.Past.Scope))
 		field(`,"isolation":`, int64(op.Past.Isolation))
 	case Use:
 		usage, _ := json.Marshal(op.Usage) // cannot fail: numbers

@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"time"
+
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -8,8 +10,9 @@ import (
 // cleaner removes finished messages from the stream, afterwards and together.
 type cleaner struct {
 	cleaning bool
-	again    bool     // as soon as the present removal is over
-	waiting  []func() // publishers that were refused for want of room
+	again    bool      // as soon as the present removal is over
+	scrubbed time.Time // when the journal was last told to
+	waiting  []func()  // publishers that were refused for want of room
 }
 
 const (
@@ -44,6 +47,7 @@ func (l *leader) tidy() {
 	l.q.NoteBegins(l.m.o.Litter)
 	l.q.Audit()
 	l.sweepStream(false)
+	l.scrub()
 	l.commit(nil)
 	l.pump()
 }

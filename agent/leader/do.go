@@ -28,6 +28,11 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 		l.standings(d.Standings, reply)
 	case d.Delays != nil:
 		l.delays(d.Delays, reply)
+	case d.Tenant != nil:
+		l.tenant(d.Tenant, reply)
+	case d.Plan != nil && d.Unassigned:
+		plan, from := l.q.UnassignedPlan(*d.Plan)
+		reply(l.answer(Answer{Plan: plan, PlanFrom: from}))
 	case d.Plan != nil: // after all that can be Optional
 		reply(l.answer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
 	case d.Peek != nil:

@@ -12,26 +12,33 @@ const (
 	noticePause = 5 * time.Millisecond
 )
 
-// numbers answers from memory. It first looks at the end of the stream, so that they include every publish that has been answered.
+// numbers answers from memory.
 func (l *leader) numbers(keys int, reply func(*Answer)) {
+	l.whenCounted(reply, func(ends Ends) {
+		n := l.q.Numbers(l.w.Now(), keys)
+		n.Bytes = ends.Bytes
+		l.addAges(n, func() { reply(l.answer(Answer{Numbers: n})) })
+	})
+}
+
+// whenCounted looks at the end of the stream, and calls then when the queue's counts include every publish that has been answered.
+func (l *leader) whenCounted(reply func(*Answer), then func(Ends)) {
 	l.w.Look(func(ends Ends, err error) {
 		if err == nil { // otherwise the asker times out and asks again
-			l.numbersUpTo(ends, noticeTries, keys, reply)
+			l.countUpTo(ends, noticeTries, reply, then)
 		}
 	})
 }
 
-func (l *leader) numbersUpTo(ends Ends, tries, keys int, reply func(*Answer)) {
+func (l *leader) countUpTo(ends Ends, tries int, reply func(*Answer), then func(Ends)) {
 	switch {
 	case l.stopped():
 	case tries > 0 && (l.q.Known() < ends.Last || l.listing):
-		l.w.After(noticePause, func() { l.numbersUpTo(ends, tries-1, keys, reply) })
+		l.w.After(noticePause, func() { l.countUpTo(ends, tries-1, reply, then) })
 	case !l.q.HasListing():
 		reply(l.answer(Answer{State: Wait}))
 	default:
-		n := l.q.Numbers(l.w.Now(), keys)
-		n.Bytes = ends.Bytes
-		l.addAges(n, func() { reply(l.answer(Answer{Numbers: n})) })
+		then(ends)
 	}
 }
 

@@ -156,6 +156,7 @@ func (l *leader) open(q *queue.Queue) {
 	l.q = q
 	l.track()
 	l.q.Control(l.m.controls)
+	l.q.AssignWith(l.m.o.Assigned)
 	l.log.Open(state)
 	if cut := l.recovery.cut; cut != nil {
 		l.log.Add(*cut)

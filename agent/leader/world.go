@@ -172,12 +172,15 @@ type Do struct {
 	Replace *queue.Replacement `json:"replace,omitempty"`
 	// Delayed goes with Numbers, and asks for the delayed messages too. Older leaders ignore it.
 	Delayed bool `json:"delayed,omitempty"`
+	// Unassigned goes with Plan, from an agent that knows of no assigned plan. The leader's may not have heard of a deletion yet.
+	Unassigned bool `json:"unassigned,omitempty"`
 	// Progress reports how far running jobs are.
 	Progress []Progress `json:"progress,omitempty"`
 	// Jobs is a query for the [Tracker], and Standings asks about the holders of ids. Send both as [Do.Optional].
 	Jobs      []byte         `json:"jobs,omitempty"`
 	Standings []queue.Holder `json:"standings,omitempty"`
 	Delays    *Delays        `json:"delays,omitempty"`
+	Tenant    *Tenant        `json:"tenant,omitempty"`
 }
 
 // State says how a leader answers.
@@ -206,6 +209,7 @@ type Answer struct {
 	Advice   queue.Advice    `json:"advice,omitempty"`  // to a take and a beat
 	Numbers  *queue.Numbers  `json:"numbers,omitempty"`
 	Plan     string          `json:"plan,omitempty"`
+	PlanFrom string          `json:"plan_from,omitempty"` // with Do.Unassigned
 	Refused  Refusal         `json:"refused,omitempty"`
 	Removed  int             `json:"removed,omitempty"` // by this part of a purge
 	Running  int             `json:"running,omitempty"` // taken from apps by this part of a cancellation
@@ -227,4 +231,5 @@ type Answer struct {
 	Jobs      []byte           `json:"jobs,omitempty"`
 	Standings []queue.Standing `json:"standings,omitempty"`
 	Ruling    *Ruling          `json:"ruling,omitempty"` // to Do.Delays; nil from an older leader
+	Tenant    *TenantAnswer    `json:"tenant,omitempty"`
 }

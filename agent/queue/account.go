@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/internal/timers"
@@ -41,6 +40,9 @@ func (q *Queue) openAccounts() {
 		if a.Snoozed > q.at {
 			q.accounts.noteSnooze(key)
 		}
+		if a.Erased != 0 {
+			q.erasures.resume(key, q.at.Sub(a.Erased))
+		}
 	}
 }
 
@@ -52,8 +54,8 @@ func (q *Queue) closeAccounts() bool {
 		if !ok {
 			return true
 		}
-		if expires := q.state.Ledger.Tenants[key].Expires; expires > q.at {
-			q.accounts.expiries.Add(q.timeOf(expires), key)
+		if a := q.accountOf(key); max(a.Expires, q.erasedUntil(&a)) > q.at {
+			q.accounts.expiries.Add(q.timeOf(max(a.Expires, q.erasedUntil(&a))), key)
 		} else {
 			delete(q.state.Ledger.Tenants, key)
 		}
@@ -86,13 +88,24 @@ func (q *Queue) accountOf(key string) journal.Account { return q.state.Ledger.Te
 
 // save stores the account of a key that is scheduled under a tenant. The caller refreshes the tenant.
 func (q *Queue) save(t *tenant, key string, a journal.Account) {
-	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refills(&a, a.Spent), a.Crashed.Add(crashMemory))
+	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refills(&a, a.Spent), a.Crashed.Add(crashMemory), q.erasedUntil(&a))
 	if _, known := q.state.Ledger.Tenants[key]; !known {
 		q.accounts.expiries.Add(q.timeOf(a.Expires), key)
 	}
 	q.state.Apply(&journal.Op{Kind: journal.Use, Line: key, Usage: &journal.Usage{Account: a}})
 	q.accounts.changed[key] = true
 	q.reckon(t)
+}
+
+// rewrite is save for a key that may have no jobs. It refreshes the tenant.
+func (q *Queue) rewrite(key string, a journal.Account) {
+	t := q.tenantOf(key)
+	if t == nil {
+		t = &tenant{key: key}
+		t.plan = q.def.Plans[q.PlanOf(key)]
+	}
+	q.save(t, key, a)
+	q.refreshTenant(t)
 }
 
 // reckon derives from a tenant's account when it may start a job, and sets a timer for the next change.
@@ -118,7 +131,7 @@ func (q *Queue) early(t *tenant) bool { return t.opens > q.at }
 
 // reckonQueue derives from the queue's account when it may start a job.
 func (q *Queue) reckonQueue() {
-	q.opens = max(q.rateOpens(), budget(q.def.Limits.CostRate).opens(&q.state.Ledger.Queue))
+	q.opens = max(q.rateOpens(), budget(q.def.Limits.CostRate).opens(&q.state.Ledger.Queue), q.state.Ledger.Queue.Snoozed)
 }
 
 func (q *Queue) rateOpens() journal.Instant {
@@ -131,6 +144,9 @@ func (q *Queue) followLimits() {
 	if q.pace.follow(&q.state.Ledger.Queue, q.at) {
 		q.accounts.queueChanged = true
 	}
+	if budget(q.def.Limits.CostRate).follow(&q.state.Ledger.Queue, q.at) {
+		q.accounts.queueChanged = true
+	}
 	q.reckonQueue()
 }
 
@@ -138,7 +154,7 @@ func (q *Queue) followLimits() {
 func (q *Queue) followPlan(t *tenant) {
 	t.pace = paceOf(t.plan.Rate, t.plan.Burst)
 	a := q.accountOf(t.key)
-	if t.pace.follow(&a, q.at) || budget(t.plan.CostRate).refills(&a, a.Spent) > a.Expires {
+	if paced, changed := t.pace.follow(&a, q.at), budget(t.plan.CostRate).follow(&a, q.at); paced || changed {
 		q.save(t, t.key, a)
 	}
 	q.reckon(t)
@@ -162,6 +178,7 @@ func (q *Queue) pay(t *tenant, cost int64) {
 func (q *Queue) spend(t *tenant, p pace, cost int64) {
 	if b := budget(q.def.Limits.CostRate); b.Cost > 0 || q.pace.every > 0 {
 		b.spend(&q.state.Ledger.Queue, q.at, cost)
+		b.forgive(&q.state.Ledger.Queue) // one tenant's job must not stop all others for long
 		q.accounts.queueChanged = true
 		q.reckonQueue()
 	}
@@ -203,14 +220,4 @@ func (q *Queue) correct(j *jobs.Job, r *journal.Running, actual int64) {
 	q.sched.correct(j, declared, actual)
 	q.spend(s.tenant, pace{}, actual-declared)
 	q.refreshTenant(s.tenant)
-}
-
-// snoozeKey keeps all jobs of a key from starting for a while. It never shortens a snooze.
-func (q *Queue) snoozeKey(t *tenant, key string, delay time.Duration) {
-	a := q.accountOf(key)
-	a.Snoozed = max(a.Snoozed, q.at.Add(delay))
-	q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
-	q.save(t, key, a)
-	q.refreshTenant(t)
-	q.accounts.noteSnooze(key)
 }

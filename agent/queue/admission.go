@@ -11,8 +11,14 @@ import (
 func (q *Queue) Admit(now time.Time, m *Message) {
 	q.advance(now)
 	q.Saw(m.Mark())
-	if q.admit(m) {
-		q.watchExpiry(m)
+	if !q.admit(m) {
+		return
+	}
+	q.watchExpiry(m)
+	if m.Weight > 0 {
+		if t := q.tenants[AddressOf(&q.def, m.Line).Key]; t != nil {
+			t.heard = m.Weight
+		}
 	}
 }
 

@@ -61,11 +61,10 @@ func (q *Queue) pardon() {
 		}
 	}
 	for _, seq := range pardoned {
-		b, s := q.state.Back[seq], shareOfJob(q.jobs.Get(seq))
+		b := q.state.Back[seq]
 		b.Past.Losses = suspectLosses - 1
 		b.Past.Isolation = q.isolationAfter(b.Attempt, b.Past)
-		q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Past: b.Past, Plain: b.Plain})
-		q.refresh(s)
+		q.makeReady(seq, b.Past)
 	}
 }
 

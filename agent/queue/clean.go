@@ -46,6 +46,10 @@ func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op jou
 		q.peak, q.purges = q.Size(), nil
 		return op, false
 	}
+	if op = q.cleanErased(batch); op.Kind == journal.Clean {
+		q.decide(op)
+		return op, true
+	}
 	free := q.forgotten(now)
 	kept := func(seq uint64, m journal.Remain) bool { return !all && !m.Plain && seq > free }
 	floor, below := q.state.Finished.Floor(), 0

@@ -105,13 +105,16 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 func (q *Queue) queueHeld(level int) *Held {
 	limits, out := &q.def.Limits, q.jobs.InFlight()
 	h := Held{Waiting: q.waitingFrom(0)}
-	switch {
+	switch snoozed := q.state.Ledger.Queue.Snoozed; {
+	case snoozed > q.at:
+		h.Waiting += later(&q.jobs.Counts)
+		return q.heldBySnooze(h, "the queue is", snoozed)
 	case limits.InFlight > 0 && out >= limits.InFlight:
 		return heldByCap(h, out, limits.InFlight)
 	case q.rateOpens() > q.at:
-		return heldByRate(h, limits.Rate)
+		return heldByRate(h, limits.Rate, q.rateOpens())
 	case q.opens > q.at:
-		return heldByCost(h, limits.CostRate)
+		return heldByCost(h, limits.CostRate, q.opens)
 	case q.reserved(level):
 		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
 		return say(h, fmt.Sprintf("%d of %d in flight, and the rest is headroom for the highest level", out, limits.InFlight))
@@ -151,9 +154,9 @@ func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
 	case limit == api.HeldByInFlight:
 		return heldByCap(h, t.inFlight(), t.most)
 	case limit == api.HeldByRate:
-		return heldByRate(h, t.plan.Rate)
+		return heldByRate(h, t.plan.Rate, t.opens)
 	case limit == api.HeldByCostRate:
-		return heldByCost(h, t.plan.CostRate)
+		return heldByCost(h, t.plan.CostRate, t.opens)
 	case t.quarantined:
 		return say(h, "the tenant's jobs keep crashing workers, so they run one at a time on an empty worker")
 	}
@@ -167,8 +170,12 @@ func (q *Queue) snoozeHeld(key string, waiting int) *Held {
 	if until <= q.at {
 		return nil
 	}
-	h := Held{Key: &key, Waiting: waiting, Because: api.HeldBySnooze, Until: until.Time()}
-	return say(h, "snoozed for another "+max(until.Sub(q.at).Round(time.Second), time.Second).String())
+	return q.heldBySnooze(Held{Key: &key, Waiting: waiting}, "it is", until)
+}
+
+func (q *Queue) heldBySnooze(h Held, who string, until journal.Instant) *Held {
+	h.Because, h.Until = api.HeldBySnooze, until.Time()
+	return say(h, who+" snoozed for another "+max(until.Sub(q.at).Round(time.Second), time.Second).String())
 }
 
 func heldByCap(h Held, out, most int) *Held {
@@ -176,23 +183,30 @@ func heldByCap(h Held, out, most int) *Held {
 	return say(h, fmt.Sprintf("%d of %d in flight", out, most))
 }
 
-func heldByRate(h Held, r config.Rate) *Held {
-	h.Because, h.Limit, h.Per = api.HeldByRate, r.Starts, r.Unit()
+func heldByRate(h Held, r config.Rate, until journal.Instant) *Held {
+	h.Because, h.Limit, h.Per, h.Until = api.HeldByRate, r.Starts, r.Unit(), until.Time()
 	return say(h, fmt.Sprintf("no more than %s may start per %s", grouped(h.Limit), h.Per))
 }
 
-func heldByCost(h Held, r config.CostRate) *Held {
-	h.Because, h.Limit, h.Per = api.HeldByCostRate, int(r.Cost), config.Rate{Starts: 1, Per: r.Per}.Unit()
+func heldByCost(h Held, r config.CostRate, until journal.Instant) *Held {
+	h.Because, h.Limit, h.Per, h.Until = api.HeldByCostRate, int(r.Cost), unitOf(r.Per), until.Time()
 	return say(h, fmt.Sprintf("the cost budget of %s per %s is spent", grouped(h.Limit), h.Per))
 }
 
+func unitOf(period time.Duration) string { return config.Rate{Starts: 1, Per: period}.Unit() }
+
 // say completes a reason with its sentence.
 func say(h Held, why string) *Held {
-	whose := ""
-	if h.Key != nil {
-		whose = " of " + cmp.Or(*h.Key, "(unkeyed)")
+	noun, verb := "jobs", "are"
+	if h.Waiting == 1 {
+		noun, verb = "job", "is"
 	}
-	h.Says = fmt.Sprintf("%s%s wait: %s", grouped(h.Waiting), whose, why)
+	switch count := grouped(h.Waiting); {
+	case h.Key == nil:
+		h.Says = fmt.Sprintf("%s %s %s waiting: %s", count, noun, verb, why)
+	default:
+		h.Says = fmt.Sprintf("%s has %s %s waiting: %s", cmp.Or(*h.Key, "(unkeyed)"), count, noun, why)
+	}
 	return &h
 }
 

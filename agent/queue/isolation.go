@@ -160,7 +160,9 @@ func (q *Queue) putOff(s *share, m *Message) bool {
 		until = max(until, q.instant(m.Stored).Add(m.Delay))
 	}
 	if until > q.at {
-		op.Until = q.timeOf(until)
+		if op.Until = q.timeOf(until); until == a.Snoozed {
+			op.Past.Scope = journal.OfKey
+		}
 	} else if op.Past == b.Past {
 		return false
 	}

@@ -40,7 +40,29 @@ func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	}
 	k.Runnable = min(k.Runnable, runnable)
 	k.Plan, k.Usage = q.PlanOf(key), q.usage.tenants[key].read(q.at)
+	if b := budget(q.def.Plans[k.Plan].CostRate); b.Cost > 0 {
+		k.CostLeft = new(b.left(q.accountOf(key), q.at))
+	}
+	k.Weight = q.ownWeight(key)
 	return k
+}
+
+// ownWeight returns the weight on a tenant's next message, or failing that on the last one that was heard of or started; 0 is none.
+func (q *Queue) ownWeight(key string) fairshare.Weight {
+	if t := q.tenants[key]; t != nil && q.keyed {
+		for _, s := range t.shares {
+			if m, _ := q.first(s); m != nil {
+				return m.Weight
+			}
+		}
+		if t.heard != 0 && t.waiting() > 0 {
+			return t.heard
+		}
+	}
+	if m := q.usage.tenants[key]; m != nil {
+		return m.weight
+	}
+	return 0
 }
 
 const (

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/fairshare"
 )
 
 // Numbers are the figures of a queue that its status shows.
@@ -45,6 +46,9 @@ type KeyNumbers struct {
 	Plan     string `json:"plan,omitempty"`
 	Runnable int    `json:"runnable,omitempty"`
 	Usage    *Usage `json:"usage,omitempty"`
+
+	Weight   fairshare.Weight `json:"weight,omitempty"` // that its messages carry; 0: none
+	CostLeft *int64           `json:"cost_left,omitempty"`
 }
 
 // busiestKeys bounds Numbers.Busiest.

@@ -2,8 +2,13 @@ package queue
 
 import (
 	"cmp"
+	"maps"
+	"slices"
+	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
 )
 
 // namesPlan reports whether a name is that of a plan. One that the definition does not have says nothing.
@@ -32,14 +37,61 @@ func (q *Queue) setPlan(key string, latest journal.Named) {
 		return
 	}
 	q.decide(journal.Op{Kind: journal.Plan, Seq: max(latest.Seq, had.Seq), Line: key, Why: latest.Plan, At: latest.At})
-	if t := q.tenants[key]; t != nil && had.Plan != latest.Plan {
+	if had.Plan != latest.Plan {
+		q.Replan(q.now, key)
+	}
+}
+
+// AssignWith sets the function that returns the plan that an operator has assigned to a tenant, or "". Call [Queue.Replan] when its
+// answer changes.
+func (q *Queue) AssignWith(assigned func(key string) string) {
+	q.assigned = assigned
+	for _, key := range slices.Sorted(maps.Keys(q.tenants)) {
+		q.Replan(q.now, key)
+	}
+}
+
+// Replan applies a tenant's plan, which may have changed.
+func (q *Queue) Replan(now time.Time, key string) {
+	q.advance(now)
+	if t := q.tenants[key]; t != nil {
 		q.provide(t)
 		q.again(key)
 	}
 }
 
 // PlanOf returns the name of a tenant's plan; "" is none.
-func (q *Queue) PlanOf(key string) string { return q.def.PlanOf(key, q.state.Plans[key].Plan) }
+func (q *Queue) PlanOf(key string) string {
+	plan, _ := q.planFrom(key)
+	return plan
+}
+
+// planFrom also says where the plan comes from.
+func (q *Queue) planFrom(key string) (plan, from string) {
+	if len(q.def.Plans) == 0 {
+		return "", ""
+	}
+	if q.assigned != nil {
+		if plan = q.assigned(key); q.namesPlan(plan) {
+			return plan, api.PlanOverride
+		}
+	}
+	return q.UnassignedPlan(key)
+}
+
+// UnassignedPlan returns the plan that a tenant has unless an operator assigns one, and where it comes from.
+func (q *Queue) UnassignedPlan(key string) (plan, from string) {
+	named := q.state.Plans[key].Plan
+	switch plan = q.def.PlanOf(key, named); plan {
+	case "":
+		return "", ""
+	case q.def.Tenants[key]:
+		return plan, api.PlanConfig
+	case named:
+		return plan, api.PlanMessages
+	}
+	return plan, api.PlanDefault
+}
 
 // provide applies a tenant's plan.
 func (q *Queue) provide(t *tenant) {
@@ -47,14 +99,18 @@ func (q *Queue) provide(t *tenant) {
 		return
 	}
 	t.plan = q.def.Plans[q.PlanOf(t.key)]
-	switch {
-	case q.def.SingleActiveConsumer:
-		t.most = 0 // there is one message in flight
-	case q.def.OrderedKeys:
-		t.most = 1
-	default:
-		t.most = cmp.Or(t.plan.InFlight, q.def.ConcurrencyPerKey)
-	}
+	t.most = q.mostUnder(&t.plan)
 	q.recap(t)
 	q.followPlan(t)
+}
+
+// mostUnder returns how many jobs a tenant may have in flight under a plan; 0 is any number.
+func (q *Queue) mostUnder(plan *config.Plan) int {
+	switch {
+	case q.def.SingleActiveConsumer:
+		return 0 // there is one message in flight
+	case q.def.OrderedKeys:
+		return 1
+	}
+	return cmp.Or(plan.InFlight, q.def.ConcurrencyPerKey)
 }

@@ -163,15 +163,15 @@ func TestWhatIsHeldBack(t *testing.T) {
 		}
 		return text
 	}
-	const slow = "1 of slow wait: no more than 60 may start per hour rate 60 hour\n"
+	const slow = "slow has 1 job waiting: no more than 60 may start per hour rate 60 hour\n"
 	if got := said(9); got != "" {
 		t.Errorf("before anything has started: %s", got)
 	}
 	got := s.next(4)
-	if got := said(9); got != "4 wait: 4 of 4 in flight in_flight 4 \n2 of a wait: 2 of 2 in flight in_flight 2 \n"+slow {
+	if got := said(9); got != "4 jobs are waiting: 4 of 4 in flight in_flight 4 \na has 2 jobs waiting: 2 of 2 in flight in_flight 2 \n"+slow {
 		t.Errorf("got %s of %v", got, s.q.state.Out)
 	}
-	if got := said(1); got != "4 wait: 4 of 4 in flight in_flight 4 \n2 of a wait: 2 of 2 in flight in_flight 2 \n" {
+	if got := said(1); got != "4 jobs are waiting: 4 of 4 in flight in_flight 4 \na has 2 jobs waiting: 2 of 2 in flight in_flight 2 \n" {
 		t.Errorf("with one tenant: %s", got)
 	}
 	s.ack(got)

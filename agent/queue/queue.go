@@ -72,6 +72,9 @@ type Queue struct {
 	paused  bool                        // the whole queue
 	pauses  map[string]bool             // tenants
 	weights map[string]fairshare.Weight // set by operators
+
+	assigned func(key string) string // see AssignWith
+	erasures erasures
 }
 
 type shareKey struct {
@@ -150,7 +153,7 @@ func (q *Queue) NeedsIsolation(now time.Time) bool {
 	for _, plan := range q.def.Plans { // any of them
 		needs = needs || plan.CostRate.Cost > 0
 	}
-	return needs || q.accounts.snoozed > q.instant(now)
+	return needs || max(q.accounts.snoozed, q.state.Ledger.Queue.Snoozed) > q.instant(now)
 }
 
 // Waits reports whether a message that is stored is neither finished, nor out, nor given up, nor waiting to be tried again.

@@ -65,6 +65,11 @@ func (p pace) follow(a *journal.Account, now journal.Instant) bool {
 	return true
 }
 
+// left returns how many jobs may start now.
+func (p pace) left(a *journal.Account, now journal.Instant) int64 {
+	return max(int64((p.burst-max(a.Full.Sub(now), 0))/p.every), 0)
+}
+
 // atOnce limits a number of jobs to a burst.
 func (p pace) atOnce(n int) int {
 	if p.every == 0 {
@@ -135,7 +140,30 @@ func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	} else {
 		a.Spent, a.SpentAt = a.Spent-refilled, b.refills(a, refilled) // a part of a unit stays in the time
 	}
-	a.Spent = min(max(a.Spent+cost, 0), saturated)
+	a.Spent, a.Budget, a.BudgetPer = min(max(a.Spent+cost, 0), saturated), b.Cost, b.Per
+}
+
+// forgive cuts a debt to one period's worth.
+func (b budget) forgive(a *journal.Account) { a.Spent = min(a.Spent, 2*b.Cost) }
+
+// follow carries what was spent under another budget over to this one, under which it is a period's debt at worst. It reports whether that
+// changed anything.
+func (b budget) follow(a *journal.Account, now journal.Instant) bool {
+	before := budget{Cost: a.Budget, Per: a.BudgetPer}
+	if a.Spent == 0 || b.Cost == 0 || before == b { // without a budget, the account runs out by itself
+		return false
+	}
+	before.spend(a, now, 0)
+	b.spend(a, now, 0)
+	b.forgive(a)
+	return true
+}
+
+// left returns what may still be spent; below zero, a debt.
+func (b budget) left(a journal.Account, now journal.Instant) int64 {
+	b.follow(&a, now)
+	b.spend(&a, now, 0)
+	return b.Cost - a.Spent
 }
 
 // opens returns from when on the budget is positive.

@@ -31,14 +31,15 @@ const Backoff time.Duration = -1
 type Settlement struct {
 	Seq uint64
 	journal.Delivery
-	Result   Result
-	Delay    time.Duration // of a Nack; or Backoff
-	Reason   string
-	WholeKey bool    // of a Snooze: no job of the tenant starts for Delay
-	Cost     *int64  // what the attempt really used; nil: as declared
-	Crashed  bool    // of Lost and TimedOut: its process ended or froze, so any job of that process may be the cause
-	Witness  Witness // with Crashed
-	Stop     Stop    // of Lost
+	Result     Result
+	Delay      time.Duration // of a Nack; or Backoff
+	Reason     string
+	WholeKey   bool    // of a Snooze: no job of the tenant starts for Delay
+	WholeQueue bool    // of a Snooze: no job at all starts for Delay
+	Cost       *int64  // what the attempt really used; nil: as declared
+	Crashed    bool    // of Lost and TimedOut: its process ended or froze, so any job of that process may be the cause
+	Witness    Witness // with Crashed
+	Stop       Stop    // of Lost
 	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was one, too large to keep.
 	Output        api.JSON
 	OutputDropped bool
@@ -101,11 +102,14 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 		cost = max(*how.Cost, 0)
 	}
 	q.correct(j, r, cost)
-	if how.Result == Snooze && how.WholeKey {
+	switch scopeOf(&how) {
+	case journal.OfQueue:
+		q.snoozeQueue(how.Delay)
+	case journal.OfKey:
 		q.snoozeKey(s.tenant, key, how.Delay)
 	}
 	if q.cancelled(j.Seq) {
-		q.usage.settle(q.at, s.level, key, &Settlement{}, cost)
+		q.usage.settle(q.at, j, key, &Settlement{}, cost)
 		q.decide(journal.Op{Kind: journal.Release, Seq: j.Seq, Line: r.Line})
 		q.freed(s)
 		return Cancelled
@@ -115,7 +119,7 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
 	}
-	q.usage.settle(q.at, s.level, key, &how, cost)
+	q.usage.settle(q.at, j, key, &how, cost)
 	if how.Result == Ack {
 		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
 		q.freed(s)
@@ -132,6 +136,7 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 // setback decides what becomes of a job whose delivery has ended without an ack.
 func (q *Queue) setback(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
+	op.Past.Scope = scopeOf(&how)
 	var delay time.Duration
 	switch how.Result {
 	case Nack:

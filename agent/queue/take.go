@@ -102,7 +102,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if b.From.Boot != "" || b.Line != "" && m.Delay > 0 {
 		wait = q.at.Sub(q.jobs.Get(m.Seq).Since)
 	}
-	q.usage.start(q.at, s.level, got.Key, wait, age)
+	q.usage.start(q.at, &got, wait, age)
 
 	weight := fairshare.Free // in the order of arrival
 	if q.def.FairShare.Enabled {

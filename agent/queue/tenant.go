@@ -4,6 +4,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/fairshare"
 )
 
 // tenant is a key over all levels. It exists while it has jobs; what has to outlast that is in its account.
@@ -12,7 +13,8 @@ type tenant struct {
 	plan   config.Plan
 	most   int // messages in flight; 0: any number
 	pace   pace
-	shares []*share // by ascending level
+	heard  fairshare.Weight // on the latest message that had one; for status
+	shares []*share         // by ascending level
 
 	opens       journal.Instant // no job starts before; see reckon
 	reminder    journal.Instant // of its earliest timer

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/fairshare"
 )
 
 // Usage is what a queue, a level or a tenant has done, as status shows it.
@@ -25,7 +27,8 @@ type meter struct {
 	Usage
 	key     string
 	running int
-	at      journal.Instant // up to when the slots are counted
+	weight  fairshare.Weight // of the message that started last; 0: it had none
+	at      journal.Instant  // up to when the slots are counted
 	peaks   peaks
 }
 
@@ -47,6 +50,7 @@ func (m *meter) update(now journal.Instant) {
 		m.RecentEnded *= left
 		m.RecentFailed *= left
 		m.RecentRunSeconds *= left
+		m.RecentSnoozed *= left
 		m.RecentSeconds = (m.RecentSeconds+held(period-m.at%period))*left + held(period)*(1-2*left)
 		m.at = now - now%period
 	}
@@ -150,8 +154,9 @@ func (u *meters) resume(now journal.Instant, level int, key string) {
 	}
 }
 
-func (u *meters) start(now journal.Instant, level int, key string, wait, age time.Duration) {
-	for _, m := range u.of(now, level, key) {
+func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration) {
+	for _, m := range u.of(now, got.Level, got.Key) {
+		m.weight = got.Weight
 		m.running++
 		m.Started++
 		m.RecentStarts++
@@ -166,20 +171,25 @@ func (u *meters) end(now journal.Instant, level int, key string, held time.Durat
 		m.running--
 		m.Ended++
 		m.RunSeconds += held.Seconds()
-		m.RecentEnded++
-		m.RecentRunSeconds += held.Seconds()
 	}
 }
 
 // settle counts the outcome of a delivery.
-func (u *meters) settle(now journal.Instant, level int, key string, s *Settlement, cost int64) {
-	for _, m := range u.of(now, level, key) {
+func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlement, cost int64) {
+	held := max(now.Sub(j.Since), 0).Seconds()
+	for _, m := range u.of(now, j.Group.Level, key) {
+		if s.Result != Snooze && s.Result != Unused {
+			m.RecentEnded++
+			m.RecentRunSeconds += held
+		}
 		m.Cost += uint64(cost)
 		switch s.Result {
 		case Ack:
 			m.Acked++
 		case Snooze:
 			m.Snoozed++
+			m.RecentSnoozed++
+			m.SnoozedSeconds += held
 		case TimedOut:
 			m.TimedOut++
 			m.Failed++
@@ -192,4 +202,18 @@ func (u *meters) settle(now journal.Instant, level int, key string, s *Settlemen
 			m.Crashed++
 		}
 	}
+}
+
+// forget drops what was counted for a tenant, but for the slots that it still holds.
+func (u *meters) forget(key string) {
+	m := u.tenants[key]
+	if m == nil {
+		return
+	}
+	if m.running > 0 {
+		m.Usage, m.weight, m.peaks = Usage{Since: m.at.Time()}, 0, peaks{}
+		return
+	}
+	delete(u.tenants, key)
+	u.last = nil
 }

@@ -24,6 +24,7 @@ type Options struct {
 	Agent    Agent
 	Topics   Topics
 	Payloads Payloads
+	Tenants  Tenants
 	Book     *delivery.Book
 	// Draining is closed when the agent begins to drain.
 	Draining <-chan struct{}

@@ -73,6 +73,11 @@ var table = []route{
 	{method: "GET", path: "/v1/queues/{}/keys/{}/weight", faces: onAdmin, serve: (*exchange).weight},
 	{method: "PUT", path: "/v1/queues/{}/keys/{}/weight", faces: onAdmin, body: true, serve: (*exchange).setWeight},
 	{method: "DELETE", path: "/v1/queues/{}/keys/{}/weight", faces: onAdmin, serve: (*exchange).unsetWeight},
+	{method: "GET", path: "/v1/queues/{}/keys/{}", faces: onAdmin, serve: (*exchange).tenant},
+	{method: "GET", path: "/v1/queues/{}/keys/{}/plan", faces: onAdmin, serve: (*exchange).plan},
+	{method: "PUT", path: "/v1/queues/{}/keys/{}/plan", faces: onAdmin, body: true, serve: (*exchange).setPlan},
+	{method: "DELETE", path: "/v1/queues/{}/keys/{}/plan", faces: onAdmin, serve: (*exchange).unsetPlan},
+	{method: "POST", path: "/v1/queues/{}/keys/{}/erase", faces: onAdmin, serve: (*exchange).erase},
 }
 
 // firstUses are the calls that may create their queue. Reads never do.

@@ -197,3 +197,16 @@ func (l *Letters) purge(ctx context.Context, queue, filter string) (uint64, erro
 	l.Counters.DeadPurged.Add(n)
 	return n, err
 }
+
+// CountOf is Count for one tenant.
+func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error) {
+	token, err := names.EncodeKey(key)
+	if err != nil {
+		return 0, err
+	}
+	n, err := l.Wire.CountSubjects(ctx, l.Names.DeadStream(queue), l.Names.DeadPrefix(queue)+"*."+token+".*")
+	if errors.Is(err, wire.ErrStreamMissing) {
+		return 0, nil
+	}
+	return n, err
+}

@@ -65,7 +65,7 @@ const limitAge = "max_age"
 
 // FullError reports that a limit on the delay stream refused a message. Nothing was stored. It wraps a [wire.FullError].
 type FullError struct {
-	Limit string // max_bytes | max_messages | max_age
+	Limit string // max_bytes | max_messages | max_age | max_delayed_per_key
 }
 
 // Error implements error.

@@ -91,6 +91,23 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, in
 	return nil
 }
 
+// CountOf counts the delayed messages of one tenant.
+func (d *Delays) CountOf(ctx context.Context, queue, key string) (uint64, error) {
+	token, err := names.EncodeKey(key)
+	if err != nil {
+		return 0, err
+	}
+	n, err := d.countOf(ctx, queue, token)
+	if errors.Is(err, wire.ErrStreamMissing) {
+		return 0, nil
+	}
+	return n, err
+}
+
+func (d *Delays) countOf(ctx context.Context, queue, token string) (uint64, error) {
+	return d.countUnder(ctx, queue, "*.*."+token+".*")
+}
+
 // countUnder counts the subjects under a filter.
 func (d *Delays) countUnder(ctx context.Context, queue, filter string) (uint64, error) {
 	return d.Wire.CountSubjects(ctx, d.Names.DelayStream(queue), d.Names.DelayPrefix(queue)+filter)

@@ -73,12 +73,17 @@ func (d *Delays) Store(q config.Queue, m *nats.Msg, at, now time.Time, done func
 
 // Write writes a message into a queue's stream of delayed ones, if there is room to keep it until a time. It calls done once.
 func (d *Delays) Write(q config.Queue, m *nats.Msg, until time.Time, done func(wire.PubAck, error)) {
-	d.gateOf(q.Name).admit(write{msg: m, at: until, window: q.DedupWindow, done: func(ack wire.PubAck, err error) {
+	w := write{msg: m, at: until, window: q.DedupWindow}
+	if job, is := names.ParseDelayed(strings.TrimPrefix(m.Subject, d.Names.DelayPrefix(q.Name))); is {
+		w.token, w.most = job.Token, q.Limits.MaxDelayedPerKey
+	}
+	w.done = func(ack wire.PubAck, err error) {
 		if errors.Is(err, wire.ErrNobody) {
 			err = fmt.Errorf("%w (%s)", ErrNoStream, d.Names.DelayStream(q.Name))
 		}
 		done(ack, err)
-	}})
+	}
+	d.gateOf(q.Name).admit(w)
 }
 
 // levelOf returns the level that a delayed message would be served at now.

@@ -29,6 +29,9 @@ type write struct {
 	at     time.Time
 	window time.Duration // of duplicate suppression
 	done   func(wire.PubAck, error)
+
+	token string // of its tenant
+	most  int64  // delayed jobs of that tenant; 0: any number
 }
 
 // gate admits messages to one delay stream, in order. JetStream cannot do that: a stream with schedules must use discard: old, and so
@@ -86,6 +89,9 @@ func (g *gate) run() {
 func (g *gate) round(writes []write) []write {
 	err := g.measure()
 	if err == nil {
+		if writes = g.withinLimits(writes); len(writes) == 0 {
+			return nil
+		}
 		err = g.stow(writes)
 	}
 	if err != nil {
@@ -152,7 +158,7 @@ func (g *gate) storeTogether(writes []write) (n int) {
 			stored.Done()
 		})
 	}
-	if g.room.limited() {
+	if g.room.limited() || writes[0].most > 0 {
 		stored.Wait() // the next measurement must include them
 	}
 	return n

@@ -19,13 +19,14 @@ type extras struct {
 }
 
 type settleExtra struct {
-	Row      uint          `json:"row"`
-	Result   queue.Result  `json:"result,omitempty"` // if the row has a substitute
-	WholeKey bool          `json:"key,omitempty"`
-	Cost     *int64        `json:"cost,omitempty"`
-	Crashed  bool          `json:"crashed,omitempty"`
-	Witness  queue.Witness `json:"witness,omitempty"`
-	Stop     queue.Stop    `json:"stop,omitempty"`
+	Row        uint          `json:"row"`
+	Result     queue.Result  `json:"result,omitempty"` // if the row has a substitute
+	WholeKey   bool          `json:"key,omitempty"`
+	WholeQueue bool          `json:"queue,omitempty"`
+	Cost       *int64        `json:"cost,omitempty"`
+	Crashed    bool          `json:"crashed,omitempty"`
+	Witness    queue.Witness `json:"witness,omitempty"`
+	Stop       queue.Stop    `json:"stop,omitempty"`
 	// Output travels as base64, so that its size is predictable and no content can make the request unreadable.
 	Output        []byte `json:"output,omitempty"`
 	OutputDropped bool   `json:"dropped,omitempty"`
@@ -55,7 +56,7 @@ func requestJSON(r *leader.Request) []byte {
 	}
 	for i := range r.Settle {
 		s := &r.Settle[i]
-		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
+		e := settleExtra{Row: uint(i), WholeKey: s.WholeKey, WholeQueue: s.WholeQueue, Cost: s.Cost, Output: []byte(s.Output), OutputDropped: s.OutputDropped}
 		e.Crashed, e.Witness, e.Stop = s.Crashed, s.Witness, s.Stop
 		if rowResult(s.Result) != s.Result {
 			e.Result = s.Result
@@ -114,6 +115,7 @@ func (x *extras) completeRequest(r *leader.Request) error {
 		}
 		s := &r.Settle[e.Row]
 		s.WholeKey, s.Cost, s.Crashed, s.Witness, s.Stop = e.WholeKey, e.Cost, e.Crashed, e.Witness, e.Stop
+		s.WholeQueue = e.WholeQueue
 		s.Output, s.OutputDropped = api.JSON(e.Output), e.OutputDropped
 		if e.Result != "" {
 			s.Result = e.Result

@@ -2,7 +2,9 @@ package ids
 
 import (
 	"maps"
+	"strings"
 
+	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 )
@@ -34,13 +36,20 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	s := Standing{Turn: newest.Turn, Superseded: newest.Seq > h.Seq || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
 	if last := max(h.Seq, newest.Seq); state.IDs.Withdrawn.Has(last) {
 		s.Withdrawn = last
-	} else if h.Seq <= newest.Freed && state.Finished.Has(h.Seq) {
+	} else if h.Seq <= max(newest.Freed, r.erasedTo(h.ID)) && state.Finished.Has(h.Seq) {
 		s.Withdrawn = h.Seq
 	}
 	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.free(h.ID, handle, &d) {
 		s.Delayed = takenBy(handle, &d)
 	}
 	return s
+}
+
+// erasedTo returns up to which sequence the tenant of an id was erased; 0 if it was not.
+func (r *Registry) erasedTo(key string) uint64 {
+	token, _, _ := strings.Cut(key, ":")
+	tenant, _ := names.DecodeKey(token)
+	return r.state.Ledger.Tenants[tenant].ErasedTo
 }
 
 // Claim says who holds an id among the delayed jobs.

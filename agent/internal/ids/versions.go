@@ -42,7 +42,7 @@ func (r *Registry) Newest(key string) journal.Newest {
 // Published takes a version from its publisher, once or more. A version in the queue must be known to the leader.
 func (r *Registry) Published(v *Replacement) {
 	_, id, _ := strings.Cut(v.ID, ":")
-	job := &Job{Job: delayed.Job{Handle: v.Handle, Line: v.Line, ID: id, Published: v.Since}, Seq: v.Seq, Version: v}
+	job := &Job{Job: delayed.Job{Handle: v.Handle, Line: v.Line, ID: id, Kind: v.Kind, Published: v.Since}, Seq: v.Seq, Version: v}
 	if r.ended(job) {
 		return
 	}
@@ -76,6 +76,9 @@ func (r *Registry) ended(job *Job) bool {
 func (r *Registry) version(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
+	if m.Seq == 0 {
+		m.Kind = job.Kind
+	}
 	had := r.state.Newest[key]
 	switch {
 	case m.Name() == had.Kept:
@@ -116,7 +119,7 @@ func jobOf(n *journal.Newest, id string) *Job {
 	if n.Published != 0 {
 		published = n.Published.Time()
 	}
-	return &Job{Job: delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Published: published}, Seq: n.Seq}
+	return &Job{Job: delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Kind: n.Kind, Published: published}, Seq: n.Seq}
 }
 
 func earlier(a, b time.Time) time.Time {

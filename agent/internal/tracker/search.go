@@ -138,7 +138,25 @@ func (s *search) readAll(refs []ref) ([]*Found, error) {
 			return err
 		})
 	}
-	return found, reads.Wait()
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+	return found, s.hideErased(found)
+}
+
+// hideErased drops the ended jobs of tenants that were erased since. The history keeps them until they age out.
+func (s *search) hideErased(found []*Found) error {
+	ended := func(f *Found) bool { return f != nil && !f.Open }
+	if !slices.ContainsFunc(found, ended) {
+		return nil
+	}
+	return s.on(func() {
+		for i, f := range found {
+			if ended(f) && s.q.Erased(f.Job.Key, f.Job.EndedAt) {
+				found[i] = nil
+			}
+		}
+	})
 }
 
 // matches confirms what the indexes know only by hashes, or knew a moment ago.

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -25,6 +26,8 @@ type base struct {
 	every   int // bytes of records that call for the next one
 	wanted  bool
 	final   bool // the term is ending
+	scrub   bool // see Log.Scrub: the next snapshot that begins
+	scrubs  bool // the one being written
 
 	encoder *journal.Encoder // of the snapshot being written; nil: none
 	parts   int              // stored so far
@@ -32,12 +35,30 @@ type base struct {
 }
 
 type kept struct {
-	first uint64
-	at    time.Time
+	first  uint64
+	at     time.Time
+	scrubs bool // nothing before it is to stay, not even as a reserve
 }
 
 // RequestSnapshot has a snapshot written soon.
 func (l *Log) RequestSnapshot() { l.base.wanted = true }
+
+// Scrub has all records so far removed, as soon as a snapshot that follows them is surely on the server's disk. That takes twice
+// [Config.Sync], and a call of [Log.Tidy] afterwards.
+func (l *Log) Scrub() { l.base.wanted, l.base.scrub = true, true }
+
+// Tidy carries out a scrub whose time has come.
+func (l *Log) Tidy(now time.Time) {
+	b := &l.base
+	for i, s := range slices.Backward(b.kept) {
+		if s.scrubs && now.Sub(s.at) > 2*l.config.Sync {
+			b.kept = b.kept[i:]
+			b.kept[0].scrubs = false
+			l.emit(Effect{Kind: Trim, Seq: s.first})
+			return
+		}
+	}
+}
 
 // Seal forces a last record, with the whole state if that fits, so that the next leader has little to read.
 func (l *Log) Seal() {
@@ -57,6 +78,7 @@ func (l *Log) nextPart() *journal.Part {
 			return nil
 		}
 		b.encoder, b.wanted = l.state.Snapshot(), false
+		b.scrubs, b.scrub = b.scrubs || b.scrub, false
 		b.parts, b.first, b.size, b.since, b.records = 0, 0, 0, 0, 0
 		if !b.final && !b.lost { // else one record is better than two
 			size = min(size, AnchorBytes)
@@ -98,7 +120,8 @@ func (l *Log) recordStored() {
 // before as a reserve that a candidate can give up in a full store.
 func (l *Log) trim() {
 	b := &l.base
-	b.kept = append(b.kept, kept{b.from, l.now})
+	b.kept = append(b.kept, kept{b.from, l.now, b.scrubs})
+	b.scrubs = false
 	synced := 0
 	for i, s := range b.kept {
 		if l.now.Sub(s.at) > 2*l.config.Sync || l.scarce() || l.config.Broken.Trim {

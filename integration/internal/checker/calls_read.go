@@ -60,7 +60,7 @@ func (s *session) listDead(agent int) *read {
 	answer, _ := decode[api.DeadList](c, body)
 	r := &read{call: c, state: api.JobDead}
 	for _, letter := range answer.Dead {
-		r.jobs = append(r.jobs, api.Job{Seq: letter.Seq, ID: letter.ID, Key: letter.Key, Priority: letter.Priority, State: api.JobDead, Attempt: letter.Attempts})
+		r.jobs = append(r.jobs, api.Job{Seq: letter.Seq, ID: letter.ID, Kind: letter.Kind, Key: letter.Key, Priority: letter.Priority, State: api.JobDead, Attempt: letter.Attempts})
 	}
 	return s.recordRead(r)
 }

@@ -106,7 +106,8 @@ func (o *oracle) checkDuplicates() {
 				return !isWithdrawal(state) && o.mayEnd(j, state, j.overBy())
 			})
 			over := p.dedup == api.DedupNone || p.dedup == api.DedupUnfinished && j.overBy() < p.from
-			return !second.before(j) && !withdrawn && !over
+			overtook := j.publish.request == p.request && o.queue.bounded() // while the line waited for room
+			return (!second.before(j) || overtook) && !withdrawn && !over
 		}
 		if namesakes := o.namesakes(second); p.replace || !slices.ContainsFunc(namesakes, holds) {
 			o.report(promiseDuplicate, p.to, second, "was dropped as a duplicate of one of %v", namesakes)

@@ -1,0 +1,73 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// scrubBeats is the least time between two snapshots for the sake of erased tenants.
+	scrubBeats = 10
+	// eraseMargin covers that, the snapshot itself, and the removal of a tenant's messages.
+	eraseMargin = time.Minute
+)
+
+// Tenant is a request about one tenant. Send it as [Do.Optional]. Without another field it asks for the tenant's profile.
+type Tenant struct {
+	Key *string `json:"key,omitempty"` // nil: the whole queue, with Unsnooze
+	// Unsnooze ends a snooze.
+	Unsnooze bool `json:"unsnooze,omitempty"`
+	// Erase forgets the tenant, whose jobs up to this sequence have been cancelled.
+	Erase *uint64 `json:"erase,omitempty"`
+}
+
+// TenantAnswer answers a [Tenant]. An older leader gives none.
+type TenantAnswer struct {
+	Profile   *queue.Profile `json:"profile,omitempty"`
+	Unsnoozed bool           `json:"unsnoozed,omitempty"`
+	// GoneIn is how long an erased tenant's messages and records can stay. It is 0 if the tenant is not erased, because one of its jobs
+	// cannot be moved to the dead letters.
+	GoneIn time.Duration `json:"gone_in,omitempty"`
+}
+
+func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
+	answer := func(a TenantAnswer) {
+		l.commit(func() { reply(l.answer(Answer{Tenant: &a})) })
+		l.pump()
+	}
+	switch {
+	case t.Unsnooze:
+		l.refuse() // a replaced leader must not answer before its successor
+		answer(TenantAnswer{Unsnoozed: l.q.Unsnooze(l.w.Now(), t.Key)})
+	case t.Key == nil:
+		answer(TenantAnswer{})
+	case t.Erase != nil:
+		erase := func() {
+			l.q.Erase(l.w.Now(), *t.Key, *t.Erase)
+			answer(TenantAnswer{GoneIn: 2*l.m.o.Sync + eraseMargin})
+		}
+		l.whenGone(&gone{seqs: l.q.GivenUpOf(*t.Key), then: l.unless(erase), failed: func() { answer(TenantAnswer{}) }})
+	default:
+		l.whenCounted(reply, func(Ends) { reply(l.answer(Answer{Tenant: &TenantAnswer{Profile: l.q.Profile(l.w.Now(), *t.Key)}})) })
+	}
+}
+
+// scrub has the journal give up the records of erased tenants.
+func (l *leader) scrub() {
+	now := l.w.Now()
+	if now.Sub(l.scrubbed) >= scrubBeats*l.m.o.Beat && l.q.TakeScrub() {
+		l.scrubbed = now
+		l.log.Scrub()
+	}
+	l.log.Tidy(now)
+	l.drive()
+}
+
+// Replan says that an operator has changed the plan of a tenant.
+func (m *Member) Replan(key string) {
+	if m.lead != nil && m.lead.q != nil {
+		m.lead.q.Replan(m.w.Now(), key)
+		m.lead.pump()
+	}
+}

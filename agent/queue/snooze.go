@@ -1,0 +1,83 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+func scopeOf(s *Settlement) journal.Scope {
+	switch {
+	case s.Result != Snooze:
+		return 0
+	case s.WholeQueue:
+		return journal.OfQueue
+	case s.WholeKey:
+		return journal.OfKey
+	}
+	return 0
+}
+
+// snoozeKey keeps all jobs of a key from starting for a while. It never shortens a snooze.
+func (q *Queue) snoozeKey(t *tenant, key string, delay time.Duration) {
+	a := q.accountOf(key)
+	a.Snoozed = max(a.Snoozed, q.at.Add(delay))
+	q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
+	q.save(t, key, a)
+	q.refreshTenant(t)
+	q.accounts.noteSnooze(key)
+}
+
+// snoozeQueue is snoozeKey for all tenants.
+func (q *Queue) snoozeQueue(delay time.Duration) {
+	a := &q.state.Ledger.Queue
+	a.Snoozed, q.accounts.queueChanged = max(a.Snoozed, q.at.Add(delay)), true
+	q.reckonQueue()
+}
+
+// Unsnooze ends the snooze of a tenant, or with nil that of the queue, also for the jobs that asked for it. It reports whether there was one.
+func (q *Queue) Unsnooze(now time.Time, key *string) bool {
+	q.advance(now)
+	if key == nil {
+		a := &q.state.Ledger.Queue
+		if a.Snoozed <= q.at {
+			return false
+		}
+		a.Snoozed, q.accounts.queueChanged = 0, true
+		q.reckonQueue()
+		q.wakeSnoozed(func(_ *jobs.Job, scope journal.Scope) bool { return scope == journal.OfQueue })
+		return true
+	}
+	a := q.accountOf(*key)
+	if a.Snoozed <= q.at {
+		return false
+	}
+	a.Snoozed = 0
+	q.rewrite(*key, a)
+	q.wakeSnoozed(func(j *jobs.Job, scope journal.Scope) bool {
+		return scope == journal.OfKey && q.keyOf(shareOfJob(j), j.Subject) == *key
+	})
+	return true
+}
+
+func (q *Queue) wakeSnoozed(chosen func(*jobs.Job, journal.Scope) bool) {
+	var seqs []uint64
+	for j := range q.Jobs().Ascend(jobs.BackingOff, 0) {
+		if chosen(j, q.state.Back[j.Seq].Past.Scope) {
+			seqs = append(seqs, j.Seq)
+		}
+	}
+	for _, seq := range seqs {
+		past := q.state.Back[seq].Past
+		past.Scope = 0
+		q.makeReady(seq, past)
+	}
+}
+
+// makeReady lets a job that came back start at once, with another past.
+func (q *Queue) makeReady(seq uint64, past journal.Past) {
+	b, s := q.state.Back[seq], shareOfJob(q.jobs.Get(seq))
+	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Past: past, Plain: b.Plain})
+	q.refresh(s)
+}

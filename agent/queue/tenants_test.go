@@ -1,0 +1,159 @@
+package queue
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+)
+
+func TestOneJobStopsTheOthersForAPeriodAtMost(t *testing.T) {
+	f := newFleet(t, config.Queue{Limits: config.Limits{CostRate: config.CostRate{Cost: 900_000, Per: time.Minute}}}, 0, 0)
+	f.publishCosting(1, "p0.a", 1_000_000_000)
+	f.publish("p0.b")
+	f.expect(1, api.HeldByCostRate)
+	f.failover()
+	f.now = f.now.Add(59 * time.Second)
+	f.expect(0, api.HeldByCostRate)
+	f.now = f.now.Add(2 * time.Second)
+	f.expect(1, "")
+}
+
+func twoPlans() config.Queue {
+	def := fair(1)
+	def.Plans = map[string]config.Plan{
+		"default": {CostRate: config.CostRate{Cost: 100, Per: time.Minute}, Rate: config.Rate{Starts: 60, Per: time.Minute}, Burst: 5, InFlight: 3},
+		"premium": {CostRate: config.CostRate{Cost: 1_000_000, Per: time.Hour}},
+	}
+	return def
+}
+
+func TestADowngradeLeavesOnePeriodOfDebtAtMost(t *testing.T) {
+	for _, idle := range []bool{false, true} {
+		f, plan := newFleet(t, twoPlans(), 0, 0), "premium"
+		f.q.AssignWith(func(string) string { return plan })
+		f.publishCosting(1, "p0.a", 900_000)
+		job := f.expect(1, "")
+		if idle {
+			f.ack(job)
+		}
+		plan = ""
+		f.q.Replan(f.now, "a")
+		if p := f.q.Profile(f.now, "a"); p.PlanFrom != api.PlanDefault || *p.CostLeft != -100 {
+			t.Errorf("after the downgrade: %+v, with %d left", p, *p.CostLeft)
+		}
+		f.publish("p0.a")
+		f.expect(0, api.HeldByCostRate)
+		f.failover()
+		f.now = f.now.Add(61 * time.Second)
+		f.expect(1, "")
+	}
+}
+
+func TestAProfileHasEveryBudgetAndHold(t *testing.T) {
+	f := newFleet(t, twoPlans(), 0, 0)
+	f.publishCosting(5, "p0.a", 40)
+	got := f.expect(3, api.HeldByInFlight)
+	f.say(got[0], Settlement{Result: Snooze, Delay: time.Hour, WholeKey: true})
+	f.q.Control(api.QueueControls{Paused: new(api.Said)})
+	p := f.q.Profile(f.now, "a")
+	holds := ""
+	for _, h := range p.Held {
+		holds += h.Because + " " + h.Until.Sub(f.now).Round(time.Second).String()[:2] + ", "
+	}
+	if p.Waiting != 2 || p.InFlight != 2 || p.Later != 1 || p.Most != 3 || holds != "snoozed 1h, cost_rate 13, paused -2, " {
+		t.Errorf("%+v, held by %s", p, holds)
+	}
+	if len(p.Budgets) != 2 || p.Budgets[0].Left != 2 || p.Budgets[0].Most != 5 || p.Budgets[1].Left != -20 || !p.Budgets[1].FullAt.Equal(f.now.Add(72*time.Second)) {
+		t.Errorf("budgets: %+v", p.Budgets)
+	}
+	if p = f.q.Profile(f.now, "nobody"); p.Plan != "default" || p.Budgets[1].Left != 100 || !p.Budgets[1].FullAt.IsZero() {
+		t.Errorf("a tenant without jobs: %+v", p)
+	}
+}
+
+func TestASnoozeCanBeLifted(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	for _, def := range []config.Queue{fair(1), {}, {SingleActiveConsumer: true}} {
+		for _, key := range []*string{nil, new("a")} {
+			f := newFleet(t, def, 0, 0)
+			f.publish("p0.a", "p0.a")
+			f.say(f.next(1)[0], Settlement{Result: Snooze, Delay: year, WholeKey: true, WholeQueue: key == nil})
+			f.failover()
+			if got := f.next(2); len(got) > 0 || f.q.Unsnooze(f.now, new("b")) || key != nil && f.q.Unsnooze(f.now, nil) {
+				t.Fatalf("%v started, or another snooze was lifted", lines(got))
+			}
+			if !f.q.Unsnooze(f.now, key) || f.q.Unsnooze(f.now, key) {
+				t.Error("the snooze was not lifted once")
+			}
+			f.failover()
+			for seq := range uint64(2) {
+				got := f.next(1)
+				if len(got) != 1 || got[0].Seq != seq+1 {
+					t.Fatalf("after the lift, %v started", got)
+				}
+				f.ack(got)
+			}
+		}
+	}
+}
+
+func TestASnoozedQueueStartsNothing(t *testing.T) {
+	f := newFleet(t, fair(2), 0, 0)
+	f.publish("p1.a", "p1.b")
+	f.say(f.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true, WholeQueue: true})
+	f.publish("p0.c")
+	f.failover()
+	if f.expect(0, api.HeldBySnooze); f.q.Due(f.now).Sub(f.now) != time.Minute || !f.q.NeedsIsolation(f.now) {
+		t.Errorf("the next timer is at %v", f.q.Due(f.now))
+	}
+	f.now = f.now.Add(time.Minute)
+	f.expect(3, "")
+}
+
+func TestSnoozesAreNoWork(t *testing.T) {
+	s := newStream(t, fair(1))
+	s.publish("p0.a")
+	for _, how := range []Settlement{{Result: Snooze}, {Result: Snooze}, {Result: Ack}} {
+		m := s.next(1)[0]
+		s.now = s.now.Add(map[Result]time.Duration{Snooze: 10 * time.Millisecond, Ack: 600 * time.Millisecond}[how.Result])
+		s.say(m, how)
+	}
+	if u := s.q.Profile(s.now, "a").Usage; u.RecentRunSeconds/u.RecentEnded != 0.6 || u.RecentSnoozed != 2 || u.SnoozedSeconds != 0.02 {
+		t.Errorf("%+v", u)
+	}
+}
+
+func TestAnErasedTenantsMessagesGoFirst(t *testing.T) {
+	for _, def := range []config.Queue{fair(1), {}} {
+		for _, jobs := range []int{3, 200} {
+			def.DedupWindow, def.History = time.Hour, &config.History{MaxAge: time.Hour}
+			f := newFleet(t, def, 0, 0)
+			f.publish("p0.stays")
+			f.next(1)
+			for range jobs {
+				f.publish("p0.gone", "p0.stays")
+			}
+			f.ack(f.next(2 * jobs))
+			f.q.Erase(f.now, "gone", f.last)
+			ended := f.now
+			f.now = f.now.Add(time.Second)
+			f.failover()
+			for more := true; more; {
+				_, more = f.q.Clean(f.now, false, Litter{Some: 10_000, Most: 1_000_000}, 64)
+			}
+			remains := &f.q.state.Remains
+			if remains.On("p0.gone") != 0 || remains.On("p0.stays") != jobs || !f.q.TakeScrub() {
+				t.Errorf("%d and %d messages are left", remains.On("p0.gone"), remains.On("p0.stays"))
+			}
+			if !f.q.Erased("gone", ended) || f.q.Erased("gone", f.now) || f.q.Erased("stays", ended) {
+				t.Error("other jobs are hidden than those that the tenant had")
+			}
+			if f.q.GiveUp(f.now.Add(erasedFor + 2*time.Hour)); f.q.accountOf("gone") != (journal.Account{}) {
+				t.Error("the erasure is remembered for ever")
+			}
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+var errLeaderKnowsNoTenants = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
+
+// askAbout asks a queue's leader about a tenant.
+func (a *Agent) askAbout(ctx context.Context, name string, t leader.Tenant) (*leader.TenantAnswer, error) {
+	answer, err := a.askLeader(ctx, name, leader.Do{Tenant: &t}.Optional())
+	switch {
+	case err != nil:
+		return nil, brokerError(err)
+	case answer.Tenant == nil:
+		return nil, errLeaderKnowsNoTenants
+	}
+	return answer.Tenant, nil
+}
+
+// assignedPlan returns what an operator has assigned to a tenant; the zero value if nothing.
+func (a *Agent) assignedPlan(name, key string) controls.Control {
+	if c, set := a.controls.Get(controls.Plan(name, key)); set {
+		return c
+	}
+	return controls.Control{}
+}
+
+func (e engine) Plan(ctx context.Context, name, key string) (*api.KeyPlan, error) {
+	def, _ := e.group.Definition(name)
+	p, c := &api.KeyPlan{Queue: name, Key: key}, e.assignedPlan(name, key)
+	if _, known := def.Plans[c.Plan]; known {
+		p.Plan, p.From, p.Said = c.Plan, api.PlanOverride, c.Said
+		return p, nil
+	}
+	if len(def.Plans) == 0 {
+		return p, nil
+	}
+	answer, err := e.askLeader(ctx, name, leader.Do{Plan: &key, Unassigned: true}) // it knows which one a publisher has named
+	if err != nil {
+		return nil, brokerError(err)
+	}
+	p.Plan, p.From = answer.Plan, answer.PlanFrom
+	return p, nil
+}
+
+func (e engine) SetPlan(ctx context.Context, name, key, plan string) (*api.KeyPlan, error) {
+	var err error
+	if plan != "" {
+		_, err = e.controls.Assign(ctx, name, key, plan)
+	} else {
+		err = e.controls.Unset(ctx, controls.Plan(name, key))
+	}
+	if err != nil {
+		return nil, controlError(err)
+	}
+	e.log.Info("the plan of a key was set", "queue", name, "key", key, "plan", plan)
+	return e.Plan(ctx, name, key)
+}
+
+func (e engine) Tenant(ctx context.Context, name, key string) (*api.Tenant, error) {
+	def, _ := e.followed(name)
+	t := &api.Tenant{Queue: name}
+	var p *queue.Profile
+	var reads errgroup.Group
+	reads.Go(func() (err error) {
+		t.Delayed, err = e.client.Delays.CountOf(ctx, name, key)
+		return brokerError(err)
+	})
+	reads.Go(func() (err error) {
+		t.Dead, err = e.client.Dead.CountOf(ctx, name, key)
+		return brokerError(err)
+	})
+	reads.Go(func() error {
+		answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key})
+		if err == nil {
+			p = answer.Profile
+		}
+		return err
+	})
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+	t.KeyStat, t.PlanFrom, t.InFlightLimit = e.keyStat(def, p.KeyNumbers), p.PlanFrom, p.Most
+	t.Budgets, t.HeldBack = append([]api.Budget{}, p.Budgets...), append([]api.HeldBack{}, p.Held...)
+	return t, nil
+}
+
+// Erase takes steps that can all be repeated. The settings go last, so that a paused tenant's jobs never start.
+func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
+	if _, err := e.askAbout(ctx, name, leader.Tenant{}); err != nil { // an older leader could do only half of it
+		return nil, err
+	}
+	def, _ := e.followed(name)
+	delayed, err := e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &key})
+	if err != nil {
+		return nil, unfinishedErase(err)
+	}
+	cancelled, err := e.purge(ctx, name, leader.Purge{Key: &key, Cancel: true})
+	if err != nil {
+		return nil, unfinishedErase(err)
+	}
+	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &cancelled.Until})
+	if err == nil && answer.GoneIn == 0 {
+		err = &api.Error{Code: api.CodeBroker, Message: "a job of the tenant cannot be moved to the dead letters: fairlead status says why"}
+	}
+	if err != nil {
+		return nil, unfinishedErase(err)
+	}
+	done := &api.Erased{Queue: name, Key: key, Waiting: delayed + cancelled.Removed, Running: cancelled.Running}
+	if done.Dead, err = e.client.Dead.PurgeOf(ctx, name, key); err != nil {
+		return nil, unfinishedErase(err)
+	}
+	for _, record := range []string{controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)} {
+		if err := e.controls.Unset(ctx, record); err != nil {
+			return nil, unfinishedErase(controlError(err))
+		}
+	}
+	stays := answer.GoneIn
+	if def.History != nil {
+		stays = max(stays, def.History.MaxAge+time.Minute) // JetStream's timer is not exact
+	}
+	done.GoneBy = time.Now().Add(stays).UTC().Truncate(time.Second)
+	e.log.Info("a tenant was erased", "queue", name, "key", key, "waiting", done.Waiting, "running", done.Running, "dead", done.Dead)
+	return done, nil
+}
+
+func unfinishedErase(err error) error {
+	var e *api.Error
+	if !errors.As(brokerError(err), &e) {
+		return err
+	}
+	return &api.Error{Code: e.Code, Message: e.Message + "; the tenant is erased only in part: erase it again"}
+}
