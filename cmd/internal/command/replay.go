@@ -1,13 +1,19 @@
 package command
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"os"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/cmd/internal/replay"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 func (a *app) replayCommand() *cobra.Command {
@@ -16,16 +22,26 @@ func (a *app) replayCommand() *cobra.Command {
 		Short: "Compare arrival order, turns and time on a recorded workload",
 		Long: `Play a trace through the scheduler on a simulated clock, once for each way of sharing. It needs no agent.
 
-FILE is CSV with the columns arrival, tenant and duration, in seconds. MISPLACED is the worker time that went to another tenant than
-under max-min fairness. The waits are those of light tenants, which bring less work than the average tenant.`,
+FILE is a table with a row for each job, as a database or a spreadsheet exports it. It needs the job's arrival, its tenant, and its
+duration or its start and end. Columns with usual names, such as created_at and account_id, need no flag. A flag takes a column's name,
+or its number if there is no header.
+
+MISPLACED is the worker time that went to another tenant than under max-min fairness. The waits are those of light tenants, which bring
+less work than the average tenant.`,
 		Example: `  fairlead replay jobs.csv
-  fairlead replay jobs.csv --slots 64 --load 120`,
+  fairlead replay jobs.csv --slots 64 --load 120
+  fairlead replay export.csv --tenant shop --duration took --duration-unit ms`,
 		Args: cobra.ExactArgs(1),
 	}
 	slots := addNumberFlag(command, "slots", 16, 100_000, "how many jobs run at once")
 	load := addNumberFlag(command, "load", 90, 1000, "scale arrivals so that the trace needs this percentage of the slots' time")
+	format := addFormatFlags(command)
 	command.RunE = func(_ *cobra.Command, args []string) error {
-		if err := a.replay(args[0], replay.Options{Slots: *slots, Load: float64(*load) / 100}); err != nil {
+		f, err := format()
+		if err != nil {
+			return err
+		}
+		if err := a.replay(args[0], f, replay.Options{Slots: *slots, Load: float64(*load) / 100}); err != nil {
 			return usageError(err)
 		}
 		return nil
@@ -33,15 +49,54 @@ under max-min fairness. The waits are those of light tenants, which bring less w
 	return command
 }
 
-func (a *app) replay(path string, o replay.Options) error {
+// addFormatFlags adds the flags that say how to read a trace. The function that it returns reads them.
+func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
+	var f replay.Format
+	flags := command.Flags()
+	flags.StringVar(&f.Arrival, "arrival", "", "the `column` with the time at which a job was enqueued")
+	flags.StringVar(&f.Tenant, "tenant", "", "the `column` with a job's tenant")
+	flags.StringVar(&f.Duration, "duration", "", "the `column` with how long a job ran")
+	flags.StringVar(&f.Start, "start", "", "the `column` with the time at which a job started")
+	flags.StringVar(&f.End, "end", "", "the `column` with the time at which a job ended")
+	flags.StringVar(&f.Decimal, "decimal", "", "the decimal `mark`, point or comma, if the numbers do not show it")
+	flags.StringVar(&f.Dates, "dates", "", "the `order` in dates such as 01/02/2026, dmy or mdy, if the dates do not show it")
+	flags.Func("duration-unit", "the `unit` of durations that are plain numbers, such as ms (default: that in the column's name, or s)", unitInto(&f.DurationUnit))
+	flags.Func("time-unit", "the `unit` of times that are plain numbers, such as d for a spreadsheet's", unitInto(&f.TimeUnit))
+	most := addNumberFlag(command, "max-jobs", replay.DefaultMaxJobs, math.MaxInt32, "refuse a longer trace; a million jobs take up to 80 MiB")
+	return func() (replay.Format, error) {
+		f.MaxJobs = *most
+		f.Decimal, f.Dates = strings.ToLower(f.Decimal), strings.ToLower(f.Dates)
+		if !slices.Contains([]string{"", replay.DecimalPoint, replay.DecimalComma}, f.Decimal) {
+			return f, usagef("--decimal %q: use point or comma", f.Decimal)
+		}
+		if !slices.Contains([]string{"", replay.DayFirst, replay.MonthFirst}, f.Dates) {
+			return f, usagef("--dates %q: use dmy or mdy", f.Dates)
+		}
+		return f, nil
+	}
+}
+
+func unitInto(unit *time.Duration) func(string) error {
+	return func(name string) (err error) {
+		if *unit, err = parse.Duration("1" + name); err != nil || strings.ContainsAny(name, "0123456789.") {
+			return errors.New("use ns, us, ms, s, m, h or d")
+		}
+		return nil
+	}
+}
+
+func (a *app) replay(path string, f replay.Format, o replay.Options) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	trace, err := replay.Read(file)
+	trace, err := replay.Read(file, f)
 	if err != nil {
 		return err
+	}
+	for _, note := range trace.Notes {
+		fmt.Fprintln(a.errs, "replay:", note)
 	}
 	report := fmt.Sprintf("%d jobs of %d tenants on %d slots\nORDER    MISPLACED    WAIT P50    WAIT P99\n", len(trace.Jobs), trace.Tenants, o.Slots)
 	for _, mode := range []struct {

@@ -13,7 +13,7 @@ import (
 // replayAll returns the results for arrival order, turns and time.
 func replayAll(t *testing.T, text string, load float64) (results []Result) {
 	t.Helper()
-	trace, err := Read(strings.NewReader(text))
+	trace, err := Read(strings.NewReader(text), Format{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestBadTracesNameTheirFault(t *testing.T) {
 		header + "0,a,0":           "add up to 0",
 		header + "0,a,10000000000": "at most",
 	} {
-		trace, err := Read(strings.NewReader(text))
+		trace, err := Read(strings.NewReader(text), Format{})
 		if err == nil {
 			_, err = Run(trace, Options{Slots: 1, Load: 1})
 		}
@@ -59,7 +59,7 @@ func TestBadTracesNameTheirFault(t *testing.T) {
 func TestAzureTraces(t *testing.T) {
 	dir := os.Getenv("FAIRLEAD_TRACES")
 	if dir == "" {
-		t.Skip("set FAIRLEAD_TRACES to a folder with the traces that docs/isolation.md describes")
+		t.Skip("set FAIRLEAD_TRACES to a folder with the traces that docs/replay.md describes")
 	}
 	for name, want := range map[string][]float64{
 		"azure-functions-2019.csv": {56, 46, 24},

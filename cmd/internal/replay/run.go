@@ -42,6 +42,7 @@ var (
 )
 
 type tenant struct {
+	line             string
 	light            bool
 	waiting, running int
 	since            time.Duration // up to when used is counted
@@ -67,7 +68,7 @@ type run struct {
 	now     time.Duration
 	span    time.Duration
 	tenants []*tenant
-	stored  []*queue.Message
+	stored  int      // how many jobs have arrived
 	running []ending // the earliest first
 	waits   []time.Duration
 
@@ -85,8 +86,8 @@ func Run(trace *Trace, o Options) (Result, error) {
 	if total == 0 || total/min(o.Load, 1) > maxWork {
 		return Result{}, fmt.Errorf("replay: the durations add up to %g seconds: expected more than 0 and at most %g", total, maxWork*min(o.Load, 1))
 	}
-	for _, w := range work {
-		r.tenants = append(r.tenants, &tenant{light: w < total/float64(len(work))})
+	for i, w := range work {
+		r.tenants = append(r.tenants, &tenant{line: "p0.t" + strconv.Itoa(i), light: w < total/float64(len(work))})
 	}
 	r.span = duration(total / o.Load / float64(o.Slots))
 	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch)
@@ -107,11 +108,15 @@ func duration(seconds float64) time.Duration {
 
 // nextArrival returns when the next job is published.
 func (r *run) nextArrival() time.Duration {
-	if len(r.stored) == len(r.Jobs) {
+	if r.stored == len(r.Jobs) {
 		return math.MaxInt64
 	}
+	return r.arrival(r.Jobs[r.stored])
+}
+
+func (r *run) arrival(j Job) time.Duration {
 	first, last := r.Jobs[0].Arrival, r.Jobs[len(r.Jobs)-1].Arrival
-	return time.Duration(float64(r.span) * (r.Jobs[len(r.stored)].Arrival - first) / cmp.Or(last-first, 1))
+	return time.Duration(float64(r.span) * (j.Arrival - first) / cmp.Or(last-first, 1))
 }
 
 // until plays all arrivals and endings up to a time.
@@ -138,7 +143,7 @@ func (r *run) until(end time.Duration, slots int) {
 		for len(r.running) < slots && r.q.HasWork(now) {
 			r.read()
 			for _, job := range r.q.Take(now, worker, 0, slots-len(r.running)) {
-				r.start(job.Message)
+				r.start(job.Message.Seq)
 			}
 		}
 		r.q.Effects()
@@ -153,38 +158,38 @@ func (r *run) tenantOf(seq uint64) *tenant {
 }
 
 func (r *run) publish(now time.Time) {
-	m := &queue.Message{Seq: uint64(len(r.stored) + 1), Stored: now, Line: "p0.t" + strconv.Itoa(r.Jobs[len(r.stored)].Tenant), Size: 1}
-	r.stored = append(r.stored, m)
-	r.tenantOf(m.Seq).waiting++
-	r.q.Stored(m.Line, journal.Mark{Seq: m.Seq, At: now}, "")
+	r.stored++
+	t := r.tenantOf(uint64(r.stored))
+	t.waiting++
+	r.q.Stored(t.line, journal.Mark{Seq: uint64(r.stored), At: now}, "")
 }
 
-// read answers the queue's reads as a stream would.
+// read answers the queue's reads as a stream would. Only the queue keeps messages, which are ten times the size of a Job.
 func (r *run) read() {
 	for _, read := range r.q.Reads() {
 		var found []*queue.Message
-		for i := int(read.From) - 1; i < len(r.stored) && len(found) < read.Max; i++ {
-			if journal.Covers(read.Filter, r.stored[i].Line) {
-				found = append(found, r.stored[i])
+		for i := int(read.From) - 1; i < r.stored && len(found) < read.Max; i++ {
+			if line := r.tenants[r.Jobs[i].Tenant].line; journal.Covers(read.Filter, line) {
+				found = append(found, &queue.Message{Seq: uint64(i + 1), Stored: epoch.Add(r.arrival(r.Jobs[i])), Line: line, Size: 1})
 			}
 		}
 		r.q.Got(read, found, len(found) < read.Max)
 	}
 }
 
-func (r *run) start(m *queue.Message) {
-	t := r.tenantOf(m.Seq)
+func (r *run) start(seq uint64) {
+	t := r.tenantOf(seq)
 	t.waiting--
 	t.running++
-	r.waited(m)
-	e := ending{r.now + duration(r.Jobs[m.Seq-1].Duration), m.Seq}
+	r.waited(seq)
+	e := ending{r.now + duration(r.Jobs[seq-1].Duration), seq}
 	i, _ := slices.BinarySearchFunc(r.running, e, func(a, b ending) int { return cmp.Compare(a.at, b.at) })
 	r.running = slices.Insert(r.running, i, e)
 }
 
-func (r *run) waited(m *queue.Message) {
-	if r.tenantOf(m.Seq).light {
-		r.waits = append(r.waits, r.now-m.Stored.Sub(epoch))
+func (r *run) waited(seq uint64) {
+	if r.tenantOf(seq).light {
+		r.waits = append(r.waits, r.now-r.arrival(r.Jobs[seq-1]))
 	}
 }
 
@@ -215,9 +220,9 @@ func (r *run) judge() {
 }
 
 func (r *run) result() Result {
-	for _, m := range r.stored {
-		if r.q.Waits(m.Seq) { // it has waited at least this long
-			r.waited(m)
+	for seq := uint64(1); seq <= uint64(r.stored); seq++ {
+		if r.q.Waits(seq) { // it has waited at least this long
+			r.waited(seq)
 		}
 	}
 	result := Result{Misplaced: r.misplaced / r.worked}

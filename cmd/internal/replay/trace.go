@@ -2,13 +2,14 @@ package replay
 
 import (
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 )
 
 // Job is one row of a trace. Times are in seconds.
@@ -21,50 +22,234 @@ type Job struct {
 type Trace struct {
 	Jobs    []Job
 	Tenants int
+	Notes   []string // for people: how the table was read, and what was left out
 }
 
-// maxSeconds bounds the numbers in a trace. It allows Unix times as arrivals.
-const maxSeconds = 1e10
+// Format says what a table does not show by itself. The zero value reads most exports.
+type Format struct {
+	// The columns, each by its name or by its number from 1. "" looks for the usual names.
+	Arrival, Tenant, Duration, Start, End string
+	// The units of plain numbers. 0 is the unit in the column's name; else seconds, or for a large time whatever makes it a Unix time.
+	DurationUnit, TimeUnit time.Duration
 
-// Read reads CSV with the columns arrival, tenant and duration, named in its first row. Other columns are ignored.
-func Read(in io.Reader) (*Trace, error) {
-	rows, err := csv.NewReader(in).ReadAll()
+	Decimal string // DecimalPoint or DecimalComma; "" goes by the first number that has a mark
+	Dates   string // DayFirst or MonthFirst; "" takes the one that fits, if the reader can seek
+	MaxJobs int    // 0 is DefaultMaxJobs
+}
+
+const (
+	// DefaultMaxJobs keeps a replay within 512 MiB.
+	DefaultMaxJobs = 5_000_000
+	// jobsPerTenant scales the limit on tenants, each of which has a line in the scheduler, with that on jobs.
+	jobsPerTenant = 50
+
+	// Spreadsheets count days from 1900. These are the years 2000 and 2100.
+	firstSerialDay, lastSerialDay = 36526, 73051
+)
+
+var (
+	errNoJobs = errors.New("the trace has no jobs: expected a header such as arrival,tenant,duration and a row for each job")
+
+	totalLabel = regexp.MustCompile(`(?i)^(?:(?:grand )?totals?|sum):?$`)
+)
+
+// Read reads a table with a row for each job: comma-, semicolon-, tab- or bar-separated text, which may be compressed with gzip.
+// Other columns, and what stands above the header, are ignored.
+func Read(in io.Reader, f Format) (*Trace, error) {
+	trace, err := read(in, f)
+	if file, ok := in.(io.ReadSeeker); ok && errors.Is(err, errDateOrder) {
+		trace, err = readInBothOrders(file, f, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("replay: %w", err)
 	}
-	if len(rows) < 2 {
-		return nil, errors.New("replay: the trace has no jobs: expected the header arrival,tenant,duration and a row for each job")
-	}
-	columns := map[string]int{}
-	for i, name := range rows[0] {
-		columns[strings.ToLower(strings.Trim(name, " \ufeff"))] = i
-	}
-	for _, name := range []string{"arrival", "tenant", "duration"} {
-		if _, ok := columns[name]; !ok {
-			return nil, fmt.Errorf("replay: the first row has no column %q", name)
-		}
-	}
-	trace, tenants := &Trace{}, map[string]int{}
-	for i, row := range rows[1:] {
-		arrival, badArrival := seconds("arrival", row[columns["arrival"]])
-		duration, badDuration := seconds("duration", row[columns["duration"]])
-		if err := cmp.Or(badArrival, badDuration); err != nil {
-			return nil, fmt.Errorf("replay: row %d: %w", i+2, err)
-		}
-		name := row[columns["tenant"]]
-		if _, known := tenants[name]; !known {
-			tenants[name] = trace.Tenants
-			trace.Tenants++
-		}
-		trace.Jobs = append(trace.Jobs, Job{Arrival: arrival, Duration: duration, Tenant: tenants[name]})
-	}
-	slices.SortStableFunc(trace.Jobs, func(a, b Job) int { return cmp.Compare(a.Arrival, b.Arrival) })
 	return trace, nil
 }
 
-func seconds(column, text string) (float64, error) {
-	if n, err := strconv.ParseFloat(strings.TrimSpace(text), 64); err == nil && n >= 0 && n <= maxSeconds {
-		return n, nil
+// readInBothOrders returns the trace if only one order of day and month fits, or if the order makes no difference.
+func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, error) {
+	try := func(order string) (*Trace, error) {
+		if _, err := file.Seek(0, io.SeekStart); err != nil {
+			return nil, ambiguous
+		}
+		f.Dates = order
+		return read(file, f)
 	}
-	return 0, fmt.Errorf("%s %q is not a number of seconds from 0 to %g", column, text, maxSeconds)
+	// Only the sizes of the first reading are kept, so that one trace is in memory at a time.
+	dayFirst, dayErr := try(DayFirst)
+	var daySizes [2]float64
+	if dayErr == nil {
+		daySizes = dayFirst.sizes()
+	}
+	monthFirst, monthErr := try(MonthFirst)
+	switch {
+	case dayErr != nil && monthErr != nil && !errors.Is(dayErr, ambiguous) && dayErr.Error() != monthErr.Error():
+		return nil, fmt.Errorf("with the day first, %w; with the month first, %w", dayErr, monthErr)
+	case dayErr != nil:
+		return monthFirst, monthErr
+	case monthErr != nil:
+		return try(DayFirst)
+	}
+	if sizes := monthFirst.sizes(); math.Abs(sizes[0]-daySizes[0]) >= 1 || math.Abs(sizes[1]-daySizes[1]) >= 1 {
+		return nil, ambiguous
+	}
+	return monthFirst, nil
+}
+
+// sizes returns the span of the arrivals and the longest duration. One of them depends on the order of day and month, unless all
+// times are of one day.
+func (t *Trace) sizes() [2]float64 {
+	longest := slices.MaxFunc(t.Jobs, func(a, b Job) int { return cmp.Compare(a.Duration, b.Duration) })
+	return [2]float64{t.Jobs[len(t.Jobs)-1].Arrival - t.Jobs[0].Arrival, longest.Duration}
+}
+
+// reading is one pass over a table.
+type reading struct {
+	*table
+	cells     cells
+	trace     Trace
+	tenants   map[string]int
+	notations [roles]notation // of the first value; the start and the end share that of the end
+	notDays   bool            // a start or an end cannot be a spreadsheet's count of days
+
+	incomplete, firstIncomplete int // rows without a time, and the line of the first
+}
+
+func read(in io.Reader, f Format) (*Trace, error) {
+	t, err := openTable(in, f)
+	if err != nil {
+		return nil, err
+	}
+	f.MaxJobs = cmp.Or(f.MaxJobs, DefaultMaxJobs)
+	r := &reading{table: t, cells: cells{Format: f, semicolons: t.separator == ';'}, tenants: map[string]int{}}
+	var total []string // a row that is the sum of the others if it is the last
+	totalLine := 0
+	for {
+		row, line, err := t.next()
+		if errors.Is(err, io.EOF) {
+			return r.finish(totalLine)
+		}
+		if err == nil && total != nil {
+			err = r.add(total, totalLine)
+			total, totalLine = nil, 0
+		}
+		if err == nil && r.isTotal(row) {
+			total, totalLine = slices.Clone(row), line
+		} else if err == nil {
+			err = r.add(row, line)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r *reading) isTotal(row []string) bool {
+	name := row[r.of[roleTenant].index]
+	_, known := r.tenants[name]
+	return !known && totalLabel.MatchString(name) || isNull(name) && totalLabel.MatchString(row[0])
+}
+
+func (r *reading) add(row []string, line int) error {
+	var values [roles]float64
+	for _, role := range []role{roleArrival, roleDuration, roleStart, roleEnd} {
+		if !r.has(role) {
+			continue
+		}
+		text := row[r.of[role].index]
+		if isNull(text) {
+			r.incomplete++
+			r.firstIncomplete = cmp.Or(r.firstIncomplete, line)
+			return nil
+		}
+		var err error
+		if values[role], err = r.value(role, text); err != nil {
+			return fmt.Errorf("row %d: %v %.64q: %w", line, role, text, err)
+		}
+	}
+	job := Job{Arrival: values[roleArrival], Duration: values[roleDuration], Tenant: r.tenant(row[r.of[roleTenant].index])}
+	if !r.has(roleDuration) {
+		job.Duration = values[roleEnd] - values[roleStart]
+	}
+	switch {
+	case r.has(roleArrival):
+	case r.has(roleStart):
+		job.Arrival = values[roleStart]
+	default:
+		job.Arrival = values[roleEnd] - job.Duration
+	}
+	switch most := r.cells.MaxJobs; {
+	case job.Duration < 0:
+		return fmt.Errorf("row %d: the job ends before it starts: check --start and --end, and export times in UTC", line)
+	case len(r.trace.Jobs) == most:
+		return fmt.Errorf("the trace has more than %d jobs: export a shorter period, or raise --max-jobs", most)
+	case len(r.tenants) > max(most, DefaultMaxJobs)/jobsPerTenant:
+		return fmt.Errorf("%q has more than %d tenants: check --tenant, or raise --max-jobs", r.of[roleTenant].name, len(r.tenants)-1)
+	}
+	r.trace.Jobs = append(r.trace.Jobs, job)
+	return nil
+}
+
+func (r *reading) value(of role, text string) (float64, error) {
+	unit := r.of[of].unit
+	if of == roleDuration {
+		return r.cells.duration(text, unit)
+	}
+	seconds, written, err := r.cells.instant(text, unit)
+	if err != nil {
+		return 0, err
+	}
+	if of != roleArrival {
+		of = roleEnd
+		r.notDays = r.notDays || cmp.Or(r.cells.TimeUnit, unit) != 0 || seconds < firstSerialDay || seconds > lastSerialDay
+	}
+	if r.notations[of] = cmp.Or(r.notations[of], written); r.notations[of] != written {
+		return 0, fmt.Errorf("it is %s, and an earlier one is %s: write them alike", written, r.notations[of])
+	}
+	return seconds, nil
+}
+
+// tenant returns a tenant's number. As in a queue, names that differ in any byte are different tenants.
+func (r *reading) tenant(name string) int {
+	if name == `\N` || name == "NULL" {
+		name = ""
+	}
+	number, known := r.tenants[name]
+	if !known {
+		number = len(r.tenants)
+		r.tenants[strings.Clone(name)] = number
+	}
+	return number
+}
+
+func (r *reading) finish(totalLine int) (*Trace, error) {
+	trace := r.trace
+	switch {
+	case len(trace.Jobs) == 0 && r.incomplete > 0:
+		return nil, fmt.Errorf("the trace has no jobs: every row lacks a time. %s", r.describe())
+	case len(trace.Jobs) == 0:
+		return nil, errNoJobs
+	case r.cells.doubtful != "":
+		return nil, fmt.Errorf("the point in %s can mean decimals or thousands: use --decimal point or --decimal comma", r.cells.doubtful)
+	case r.has(roleEnd) && !r.notDays: // the unit of arrivals alone does not matter, since they are scaled
+		return nil, fmt.Errorf("%q may count days, as a spreadsheet does, or seconds: use --time-unit d or --time-unit s", r.of[roleEnd].name)
+	}
+	if sources := r.describe(); sources != "" {
+		trace.Notes = append(trace.Notes, sources)
+	}
+	if r.cells.Decimal == DecimalComma {
+		trace.Notes = append(trace.Notes, "the decimal mark is the comma")
+	}
+	if r.incomplete > 0 {
+		trace.Notes = append(trace.Notes, fmt.Sprintf("rows left out because they lack a time: %d, first row %d", r.incomplete, r.firstIncomplete))
+	}
+	if _, some := r.tenants[""]; some {
+		trace.Notes = append(trace.Notes, "the jobs without a tenant count as one tenant")
+	}
+	if totalLine > 0 {
+		trace.Notes = append(trace.Notes, fmt.Sprintf("row %d is left out as a total", totalLine))
+	}
+	trace.Tenants = len(r.tenants)
+	slices.SortStableFunc(trace.Jobs, func(a, b Job) int { return cmp.Compare(a.Arrival, b.Arrival) })
+	return &trace, nil
 }

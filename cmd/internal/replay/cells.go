@@ -1,0 +1,196 @@
+package replay
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// maxSeconds bounds the numbers in a trace. It allows Unix times as arrivals.
+const maxSeconds = 1e10
+
+// The values of [Format.Decimal] and [Format.Dates].
+const (
+	DecimalPoint = "point"
+	DecimalComma = "comma"
+	DayFirst     = "dmy"
+	MonthFirst   = "mdy"
+)
+
+var (
+	errNotANumber = errors.New("it is not a number")
+	errDateOrder  = errors.New("the order of day and month is ambiguous: use --dates dmy or --dates mdy")
+
+	numberForm = regexp.MustCompile(`^[-+]?[0-9.,][0-9.,]*(?:[eE][-+]?[0-9]+)?$`)
+	spacedForm = regexp.MustCompile(`^[0-9]{1,3}(?:[ '’\x{a0}\x{202f}][0-9]{3})+(?:[.,][0-9]+)?$`)
+	// grouped are the numbers with thousands separators, by decimal mark.
+	grouped = map[string]*regexp.Regexp{
+		DecimalPoint: regexp.MustCompile(`^[1-9][0-9]{0,2}(?:,[0-9]{3})+(?:\.[0-9]*)?$`),
+		DecimalComma: regexp.MustCompile(`^[1-9][0-9]{0,2}(?:\.[0-9]{3})+(?:,[0-9]*)?$`),
+	}
+	groupSpaces = strings.NewReplacer(" ", "", "'", "", "’", "", "\u00a0", "", "\u202f", "")
+
+	// sheetForm is a time as spreadsheets show it: a date in any order, and a clock that may have 12 hours.
+	sheetForm   = regexp.MustCompile(`^(.+?),? +([0-9]{1,2}:[0-9]{2}(?::[0-9]{2}(?:[.,][0-9]+)?)?)[ \x{202f}]?([AP]M)?$`)
+	localDate   = regexp.MustCompile(`^[0-9]{1,2}([./-])[0-9]{1,2}[./-][0-9]{2,4}$`)
+	dateMarks   = strings.NewReplacer("/", " ", "-", " ", ".", " ", ",", "")
+	dateLayouts = map[string][]string{
+		"":         {"2006 1 2", "2 Jan 2006", "2 Jan 06", "2 January 2006", "Jan 2 2006", "January 2 2006"},
+		DayFirst:   {"2 1 2006", "2 1 06"},
+		MonthFirst: {"1 2 2006", "1 2 06"},
+	}
+	// bareDays is a duration whose days have no unit, as Django and Oracle print it.
+	bareDays   = regexp.MustCompile(`^\+?([0-9]+)[ .]([0-9]{2}:[0-9]{2}:)`)
+	clockComma = regexp.MustCompile(`(:[0-9]{2}),`)
+)
+
+// isNull reports whether a cell is how some exporter writes that there is no value.
+func isNull(cell string) bool {
+	switch strings.ToLower(cell) {
+	case "", "null", `\n`, "na", "n/a", "nat", "none", "nil":
+		return true
+	}
+	return false
+}
+
+// A notation is how a column writes its times. Times of two notations cannot be compared.
+type notation string
+
+const (
+	asNumber notation = "a number"
+	withZone notation = "a time with a zone"
+	noZone   notation = "a time without a zone"
+)
+
+// cells reads the values of one table. It learns the decimal mark from the first number that has one.
+type cells struct {
+	Format
+	semicolons bool // the table's separator, which spreadsheets use where the comma is the decimal mark
+	// doubtful is the first number of such a table whose point may separate thousands, until another number shows the mark.
+	doubtful string
+}
+
+func (c *cells) number(text string) (float64, error) {
+	if spacedForm.MatchString(text) {
+		text = groupSpaces.Replace(text)
+	}
+	if !numberForm.MatchString(text) {
+		return 0, errNotANumber
+	}
+	if c.Decimal == "" && strings.ContainsAny(text, ".,") {
+		switch thousands, decimals := grouped[DecimalPoint].MatchString(text), strings.Count(text, ",") == 1 && !strings.Contains(text, "."); {
+		case thousands && decimals && !c.semicolons:
+			return 0, errors.New("the comma can mean decimals or thousands: use --decimal comma or --decimal point")
+		case decimals, !thousands && strings.Contains(text, ","):
+			c.Decimal = DecimalComma
+		default:
+			c.Decimal, c.doubtful = DecimalPoint, text
+		}
+	}
+	if c.doubtful != "" && strings.ContainsAny(text, ".,") && (!c.semicolons || !grouped[DecimalComma].MatchString(text)) {
+		c.doubtful = ""
+	}
+	mark, other := ".", ","
+	if c.Decimal == DecimalComma {
+		mark, other = other, mark
+	}
+	if strings.Contains(text, other) {
+		if !grouped[c.Decimal].MatchString(text) {
+			return 0, fmt.Errorf("the table's decimal mark is the %s: write all numbers alike, or use --decimal", c.Decimal)
+		}
+		text = strings.ReplaceAll(text, other, "")
+	}
+	n, err := strconv.ParseFloat(strings.Replace(text, mark, ".", 1), 64)
+	if err != nil {
+		return 0, errNotANumber
+	}
+	return n, nil
+}
+
+// duration returns seconds. unit is that of the column's name.
+func (c *cells) duration(text string, unit time.Duration) (float64, error) {
+	n, err := c.number(text)
+	if !errors.Is(err, errNotANumber) {
+		return bounded(n*cmp.Or(c.DurationUnit, unit, time.Second).Seconds(), err)
+	}
+	d, err := parse.Duration(clockComma.ReplaceAllString(bareDays.ReplaceAllString(text, "$1 days $2"), "$1."))
+	if err != nil {
+		return 0, errors.New(cmp.Or(parse.Cause(err), "write a number of seconds, or a duration such as 250ms or 0:01:30"))
+	}
+	return bounded(d.Seconds(), nil)
+}
+
+// instant returns seconds since any fixed time. A time without a zone counts as UTC, since only differences matter.
+func (c *cells) instant(text string, unit time.Duration) (float64, notation, error) {
+	n, err := c.number(text)
+	if !errors.Is(err, errNotANumber) {
+		n, err = bounded(n*cmp.Or(c.TimeUnit, unit, unixUnit(n)).Seconds(), err)
+		return n, asNumber, err
+	}
+	written := noZone
+	t, err := time.Parse(time.DateTime, text) // the most common one, which the rest reads slowly
+	if err != nil {
+		t, written, err = c.timestamp(text)
+	}
+	return float64(t.Unix()) + float64(t.Nanosecond())/float64(time.Second), written, err
+}
+
+func (c *cells) timestamp(text string) (time.Time, notation, error) {
+	t, problem := parse.Time(text)
+	if problem == nil {
+		return t, withZone, nil
+	}
+	if t, err := parse.Time(text + "Z"); err == nil {
+		return t, noZone, nil
+	}
+	m := sheetForm.FindStringSubmatch(strings.ToUpper(text))
+	if m == nil {
+		return t, "", errors.New(cmp.Or(parse.Cause(problem), "write a number of seconds, or a time such as 2026-11-29 12:00:00"))
+	}
+	order := ""
+	if local := localDate.FindStringSubmatch(m[1]); local != nil {
+		if order = c.Dates; order == "" && local[1] == "." {
+			order = DayFirst
+		} else if order == "" {
+			return t, "", errDateOrder
+		}
+	}
+	clock := " 15:04"
+	if m[3] != "" {
+		clock = " 3:04"
+	}
+	if strings.Count(m[2], ":") == 2 {
+		clock += ":05"
+	}
+	if m[3] != "" {
+		clock += "PM"
+	}
+	for _, date := range dateLayouts[order] {
+		if t, err := time.Parse(date+clock, dateMarks.Replace(m[1])+" "+m[2]+m[3]); err == nil {
+			return t, noZone, nil
+		}
+	}
+	return t, "", errors.New("there is no such date or time of day")
+}
+
+// unixUnit tells Unix times in seconds, milliseconds, microseconds and nanoseconds apart by their size.
+func unixUnit(n float64) time.Duration {
+	unit := time.Second
+	for unit > time.Nanosecond && n*unit.Seconds() > maxSeconds {
+		unit /= 1000
+	}
+	return unit
+}
+
+func bounded(seconds float64, err error) (float64, error) {
+	if err == nil && (seconds < 0 || seconds > maxSeconds) {
+		return 0, fmt.Errorf("it is not from 0 to %g seconds", maxSeconds)
+	}
+	return seconds, err
+}

@@ -1,0 +1,178 @@
+package replay
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// A role is what a column means for a replay.
+type role int
+
+const (
+	roleArrival role = iota
+	roleTenant
+	roleDuration
+	roleStart
+	roleEnd
+	roles
+)
+
+func (r role) String() string { return usualNames[r][0] }
+
+// usualNames are the names by which a column is found without a flag, the best first, as squeeze writes them.
+var usualNames = [roles][]string{
+	roleArrival: strings.Fields("arrival arrivaltime arrivedat enqueuedat enqueued queuedat submittedat submittime createdat created insertedat datecreated receivedat received timestamp time"),
+	roleTenant: strings.Fields("tenant tenantid key account accountid customer customerid organization organizationid organisation org orgid " +
+		"workspace workspaceid team teamid app appid owner user userid"),
+	roleDuration: strings.Fields("duration runtime executiontime elapsed elapsedtime"),
+	roleStart:    strings.Fields("start startedat started starttime starttimestamp performedat attemptedat datestarted"),
+	roleEnd:      strings.Fields("end endedat finishedat finished completedat finalizedat endtime endtimestamp finishtime datedone"),
+}
+
+var (
+	notAlphanumeric = regexp.MustCompile(`[^\pL\pN]`)
+	// lastWord splits duration_ms, "Duration (ms)" and durationMs.
+	lastWord = regexp.MustCompile(`^(.*?)(?:[ _]in)?(?:[^\pL\pN]+(\pL+)[^\pL\pN]*|(\p{Lu}\p{Ll}+))$`)
+)
+
+type column struct {
+	index int           // -1: the table lacks it, or it is not needed
+	name  string        // for people
+	unit  time.Duration // that its name ends with; 0: none
+}
+
+// columns are the places of the roles in a table's rows.
+type columns struct {
+	header   []string // without empty cells at its end
+	numbered bool     // the flags give positions, and the header is the first row of data
+	of       [roles]column
+	problem  error // why this row is not the header
+}
+
+func (c *columns) has(r role) bool { return c.of[r].index >= 0 }
+
+// last returns the highest index that is used.
+func (c *columns) last() int {
+	return slices.MaxFunc(c.of[:], func(a, b column) int { return a.index - b.index }).index
+}
+
+// findColumns reads a row as the header.
+func findColumns(row []string, f Format) columns {
+	var c columns
+	for _, name := range row {
+		c.header = append(c.header, strings.TrimSpace(name))
+	}
+	given := [roles]string{f.Arrival, f.Tenant, f.Duration, f.Start, f.End}
+	c.numbered = given != [roles]string{} && !slices.ContainsFunc(given[:], func(name string) bool { return strings.Trim(name, "0123456789") != "" })
+	if !c.numbered {
+		c.header = c.header[:filled(c.header)]
+	}
+	for r := range roles {
+		c.of[r] = c.find(r, given[r])
+		if given[r] != "" && !c.has(r) && c.problem == nil {
+			c.problem = fmt.Errorf("--%v: the table has no column %q, only %s", r, given[r], c.list())
+		}
+	}
+	if c.problem == nil {
+		c.choose(given)
+	}
+	c.numbered = c.numbered && !slices.ContainsFunc(c.of[:], func(one column) bool { return one.index >= 0 && one.name == c.header[one.index] })
+	return c
+}
+
+// find returns the column with a given name or position, or else with one of a role's usual names.
+func (c *columns) find(r role, given string) column {
+	if n, err := strconv.Atoi(given); err == nil && n >= 1 && n <= len(c.header) {
+		return column{index: n - 1, name: "column " + given}
+	}
+	wanted := usualNames[r]
+	if given != "" {
+		wanted = []string{squeeze(given)}
+	}
+	for _, want := range wanted {
+		for i, name := range c.header {
+			bare, unit := withoutUnit(name)
+			if squeeze(name) == want || r != roleTenant && squeeze(bare) == want {
+				return column{index: i, name: name, unit: unit}
+			}
+		}
+	}
+	return column{index: -1}
+}
+
+// choose drops the columns that are not needed, and notes what is missing. What a flag names wins over a usual name.
+func (c *columns) choose(given [roles]string) {
+	bounded := c.has(roleStart) && c.has(roleEnd)
+	if bounded && given[roleDuration] == "" && given[roleEnd] != "" {
+		c.of[roleDuration].index = -1
+	}
+	if c.has(roleDuration) && (c.has(roleArrival) || c.has(roleStart)) {
+		c.of[roleEnd].index = -1
+	}
+	if c.has(roleDuration) && c.has(roleArrival) {
+		c.of[roleStart].index = -1
+	}
+	missing := func(r role, otherwise string) {
+		c.problem = fmt.Errorf("the table has no column %q, only %s: name one with --%v%s", r, c.list(), r, otherwise)
+	}
+	switch {
+	case !c.has(roleArrival) && !c.has(roleStart) && !c.has(roleEnd):
+		missing(roleArrival, ", or give its number if there is no header")
+	case !c.has(roleTenant):
+		missing(roleTenant, "")
+	case !c.has(roleDuration) && !bounded:
+		missing(roleDuration, ", or two with --start and --end")
+	}
+}
+
+// closerThan reports whether this row looks more like the header than another one.
+func (c *columns) closerThan(other *columns) bool {
+	found := func(c *columns) (n int) {
+		for r := range roles {
+			if c.has(r) {
+				n++
+			}
+		}
+		return n
+	}
+	return other.problem == nil || found(c) > found(other) || found(c) == found(other) && len(c.header) > len(other.header)
+}
+
+func (c *columns) list() string { return fmt.Sprintf("%.400q", strings.Join(c.header, ", ")) }
+
+// describe says where the jobs come from, or nothing if the columns have the names arrival, tenant and duration.
+func (c *columns) describe() string {
+	arrival, duration := c.of[roleArrival].name, c.of[roleDuration].name
+	if !c.has(roleDuration) {
+		duration = c.of[roleEnd].name + " minus " + c.of[roleStart].name
+	}
+	switch {
+	case c.has(roleArrival):
+	case c.has(roleStart):
+		arrival = c.of[roleStart].name
+	default:
+		arrival = c.of[roleEnd].name + " minus " + duration
+	}
+	if squeeze(arrival+c.of[roleTenant].name+duration) == "arrivaltenantduration" {
+		return ""
+	}
+	return fmt.Sprintf("arrival is %q, tenant is %q, duration is %q", arrival, c.of[roleTenant].name, duration)
+}
+
+// squeeze makes created_at, "Created At" and createdAt the same.
+func squeeze(name string) string { return strings.ToLower(notAlphanumeric.ReplaceAllString(name, "")) }
+
+func withoutUnit(name string) (string, time.Duration) {
+	if m := lastWord.FindStringSubmatch(name); m != nil {
+		if unit, err := parse.Duration("1" + strings.ToLower(m[2]+m[3])); err == nil {
+			return m[1], unit
+		}
+	}
+	return name, 0
+}

@@ -1,0 +1,151 @@
+package replay
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/runes"
+	"golang.org/x/text/transform"
+
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+const (
+	// The header is in the first headSize bytes, and in the first headLines lines of them.
+	headSize  = 64 << 10
+	headLines = 50
+
+	separators = ",;\t|"
+)
+
+// decoration matches the rows that are not data: empty ones, and the rules, code fences and row counts around a printed table.
+var decoration = regexp.MustCompile("^(?:[-+=:| \t]*|```.*| *\\(?[0-9]+ rows?\\b.*)$")
+
+// table streams the rows of a text table.
+type table struct {
+	columns
+	separator rune
+	above     int // lines before the first that rows reads
+	rows      *csv.Reader
+}
+
+// openTable finds the separator and the header, which is the first row that has the columns that a replay needs.
+func openTable(in io.Reader, f Format) (*table, error) {
+	text, head, err := decode(in)
+	if err != nil {
+		return nil, err
+	}
+	var closest columns
+	offset := 0
+	lines := strings.SplitAfterN(head, "\n", headLines+1)
+	for above, line := range lines[:min(len(lines), headLines)] {
+		for _, separator := range separators {
+			row, err := newRows(strings.NewReader(line), separator).Read()
+			if err != nil || isDecoration(row) {
+				continue
+			}
+			found := findColumns(row, f)
+			if found.problem == nil {
+				_, err := text.Discard(offset)
+				return &table{columns: found, separator: separator, above: above, rows: newRows(text, separator)}, err
+			}
+			if found.closerThan(&closest) {
+				closest = found
+			}
+		}
+		offset += len(line)
+	}
+	if closest.problem == nil {
+		return nil, errNoJobs
+	}
+	return nil, closest.problem
+}
+
+// decode returns a file as UTF-8 with line feeds, and the beginning of that.
+func decode(in io.Reader) (*bufio.Reader, string, error) {
+	raw := bufio.NewReader(in)
+	in = raw
+	if magic, _ := raw.Peek(2); string(magic) == "\x1f\x8b" { // an error comes again at the next read
+		unpacked, err := gzip.NewReader(raw)
+		if err != nil {
+			return nil, "", err
+		}
+		in = unpacked
+	}
+	text := bufio.NewReaderSize(textfile.Reader(in), headSize)
+	head, err := text.Peek(headSize)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, "", err
+	}
+	switch first := bytes.TrimSpace(head); {
+	case bytes.HasPrefix(head, []byte("PK\x03\x04")), bytes.HasPrefix(head, []byte("\xd0\xcf\x11\xe0")):
+		return nil, "", errors.New("this is a workbook or an archive: save the table as CSV")
+	case bytes.HasPrefix(head, []byte("PAR1")), bytes.HasPrefix(head, []byte("SQLite format")):
+		return nil, "", errors.New("this is a database's own file: export the table as CSV")
+	case bytes.HasPrefix(bytes.TrimLeft(first, "[ \r\n\t"), []byte("{")):
+		return nil, "", errors.New("this is JSON: export the jobs as CSV, or convert them with jq's @csv")
+	case bytes.IndexByte(head, '\n') < 0 && bytes.IndexByte(head, '\r') >= 0: // as Excel for the Mac ends lines
+		lineFeeds := runes.Map(func(r rune) rune {
+			if r == '\r' {
+				return '\n'
+			}
+			return r
+		})
+		return bufio.NewReaderSize(transform.NewReader(text, lineFeeds), headSize), string(bytes.ReplaceAll(head, []byte("\r"), []byte("\n"))), nil
+	}
+	return text, string(head), nil
+}
+
+func newRows(in io.Reader, separator rune) *csv.Reader {
+	rows := csv.NewReader(in)
+	rows.Comma, rows.FieldsPerRecord, rows.ReuseRecord = separator, -1, true
+	rows.TrimLeadingSpace = separator != '\t'
+	rows.LazyQuotes = separator == '\t' || separator == '|' // databases print such tables without quoting
+	return rows
+}
+
+func isDecoration(row []string) bool {
+	return !slices.ContainsFunc(row, func(cell string) bool { return !decoration.MatchString(cell) })
+}
+
+// next returns the next row of data, without spaces around its cells, and the number of its line. The row is valid until the next call.
+// At the end the error is io.EOF.
+func (t *table) next() ([]string, int, error) {
+	for {
+		row, err := t.rows.Read()
+		if malformed := new(csv.ParseError); errors.As(err, &malformed) {
+			return nil, 0, fmt.Errorf("row %d: %w", t.above+malformed.StartLine, malformed.Err)
+		} else if err != nil {
+			return nil, 0, err
+		}
+		for i := range row {
+			row[i] = strings.TrimSpace(row[i])
+		}
+		row = row[:max(filled(row), min(len(row), len(t.header)))]
+		if isDecoration(row) || !t.numbered && slices.Equal(row, t.header) { // joined files repeat the header
+			continue
+		}
+		line, _ := t.rows.FieldPos(0)
+		if len(row) != len(t.header) && (!t.numbered || len(row) <= t.last()) {
+			return nil, 0, fmt.Errorf("row %d has the wrong number of fields, %d instead of %d: quote the values that contain %q", t.above+line, len(row), len(t.header), t.separator)
+		}
+		return row, t.above + line, nil
+	}
+}
+
+// filled returns the length of a row without the empty cells at its end.
+func filled(row []string) int {
+	n := len(row)
+	for n > 0 && row[n-1] == "" {
+		n--
+	}
+	return n
+}
