@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -86,6 +87,8 @@ func unitInto(unit *time.Duration) func(string) error {
 }
 
 func (a *app) replay(path string, f replay.Format, o replay.Options) error {
+	// The trace is most of the heap and has no pointers, so collecting often is cheap, and halves the memory.
+	defer debug.SetGCPercent(debug.SetGCPercent(20))
 	file, err := os.Open(path)
 	if err != nil {
 		return err

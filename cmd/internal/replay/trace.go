@@ -42,6 +42,7 @@ const (
 	DefaultMaxJobs = 5_000_000
 	// jobsPerTenant scales the limit on tenants, each of which has a line in the scheduler, with that on jobs.
 	jobsPerTenant = 50
+	blockSize     = 4096
 
 	// Spreadsheets count days from 1900. These are the years 2000 and 2100.
 	firstSerialDay, lastSerialDay = 36526, 73051
@@ -107,7 +108,8 @@ func (t *Trace) sizes() [2]float64 {
 type reading struct {
 	*table
 	cells     cells
-	trace     Trace
+	blocks    [][]Job // of blockSize: one slice would leave a copy behind each time it grew
+	jobs      int
 	tenants   map[string]int
 	notations [roles]notation // of the first value; the start and the end share that of the end
 	notDays   bool            // a start or an end cannot be a spreadsheet's count of days
@@ -181,12 +183,16 @@ func (r *reading) add(row []string, line int) error {
 	switch most := r.cells.MaxJobs; {
 	case job.Duration < 0:
 		return fmt.Errorf("row %d: the job ends before it starts: check --start and --end, and export times in UTC", line)
-	case len(r.trace.Jobs) == most:
+	case r.jobs == most:
 		return fmt.Errorf("the trace has more than %d jobs: export a shorter period, or raise --max-jobs", most)
 	case len(r.tenants) > max(most, DefaultMaxJobs)/jobsPerTenant:
 		return fmt.Errorf("%q has more than %d tenants: check --tenant, or raise --max-jobs", r.of[roleTenant].name, len(r.tenants)-1)
 	}
-	r.trace.Jobs = append(r.trace.Jobs, job)
+	if r.jobs%blockSize == 0 {
+		r.blocks = append(r.blocks, make([]Job, 0, blockSize))
+	}
+	r.blocks[r.jobs/blockSize] = append(r.blocks[r.jobs/blockSize], job)
+	r.jobs++
 	return nil
 }
 
@@ -223,7 +229,7 @@ func (r *reading) tenant(name string) int {
 }
 
 func (r *reading) finish(totalLine int) (*Trace, error) {
-	trace := r.trace
+	trace := Trace{Jobs: slices.Concat(r.blocks...), Tenants: len(r.tenants)}
 	switch {
 	case len(trace.Jobs) == 0 && r.incomplete > 0:
 		return nil, fmt.Errorf("the trace has no jobs: every row lacks a time. %s", r.describe())
@@ -249,7 +255,6 @@ func (r *reading) finish(totalLine int) (*Trace, error) {
 	if totalLine > 0 {
 		trace.Notes = append(trace.Notes, fmt.Sprintf("row %d is left out as a total", totalLine))
 	}
-	trace.Tenants = len(r.tenants)
 	slices.SortStableFunc(trace.Jobs, func(a, b Job) int { return cmp.Compare(a.Arrival, b.Arrival) })
 	return &trace, nil
 }
