@@ -105,6 +105,10 @@ func read(t *testing.T, p *page) {
 		case "nats":
 			url = startNATSWith(t, `server_name: "nats-0"`).url
 			replaced = append(replaced, "nats://nats:4222", url)
+		case "django":
+			replaced = append(replaced, givenDjango(t)...)
+		case "postgres":
+			replaced = append(replaced, givenPostgres(t)...)
 		case "flask":
 			if _, err := exec.LookPath("flask"); err != nil {
 				unavailable(t, err.Error())

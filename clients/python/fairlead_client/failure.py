@@ -25,8 +25,8 @@ class _Line(NamedTuple):
     text: str
 
 
-def describe(problem: BaseException) -> str:
-    """Return an exception's text and frames, followed by those of its causes and of a group's members."""
+def describe(problem: BaseException, name: str = "") -> str:
+    """Return an exception's text and frames, followed by those of its causes and of a group's members. ``name`` stands for its class."""
     lines = _frames(problem)
     causes = _causes(problem)
     if len(causes) > MAX_CAUSES:
@@ -34,8 +34,8 @@ def describe(problem: BaseException) -> str:
     for relation, cause in causes:
         lines += [_Line(_TITLE, 0, cut(f"{relation} {_title(cause)}", MAX_PART)), *_frames(cause)]
     if not lines:
-        return cut(_title(problem), MAX_REASON)
-    head = cut(_title(problem), MAX_SUMMARY) + TRACEBACK
+        return cut(_title(problem, name), MAX_REASON)
+    head = cut(_title(problem, name), MAX_SUMMARY) + TRACEBACK
     return head + _fit(lines, MAX_REASON - len(head.encode()))
 
 
@@ -50,8 +50,8 @@ def members(problem: BaseException) -> list[BaseException]:
     return list(getattr(problem, "exceptions", ())) if is_group else []
 
 
-def _title(problem: BaseException) -> str:
-    return f"{type(problem).__name__}: {problem}"
+def _title(problem: BaseException, name: str = "") -> str:
+    return f"{name or type(problem).__name__}: {problem}"
 
 
 def _causes(problem: BaseException) -> list[tuple[str, BaseException]]:

@@ -31,6 +31,12 @@ def settlement(message: Message, problem: BaseException | None) -> Settlement:
     return {"token": message.token, **verdict}
 
 
+def requested(problem: BaseException) -> tuple[str, float]:
+    """Return the name of the verdict in an exception and its delay, or "" and 0 if it is a plain failure."""
+    verdict = _unwrap(problem)
+    return ("", 0) if verdict is None else (_kind(verdict), getattr(verdict, "delay", 0))
+
+
 def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if problem is None:
         if message.output is None or not inspect.isawaitable(message.output):

@@ -1,0 +1,134 @@
+"""Tasks that tell a test what they do through files in its folder."""
+
+import asyncio
+import json
+import os
+import time
+from pathlib import Path
+
+from asgiref.sync import sync_to_async
+from django.db import connection
+from django.dispatch import receiver
+from django.tasks import task
+from django.tasks.signals import task_finished, task_started
+
+from fairlead_client import RetryAfter, Snooze
+from fairlead_client.django import current_message
+
+
+class Outer:
+    class Refused(Exception):
+        pass
+
+
+def note(log, value):
+    with open(Path(os.environ["SHOP_FOLDER"], log), "a") as file:
+        file.write(json.dumps(value) + "\n")
+
+
+def wait_at(gate):
+    while not Path(os.environ["SHOP_FOLDER"], gate).exists():
+        time.sleep(0.02)
+
+
+@receiver([task_started, task_finished])
+def note_signal(signal, sender, task_result, **_):
+    errors = [error.exception_class_path for error in task_result.errors]
+    note("signals", [task_result.id, "started" if signal is task_started else "finished", task_result.status, sender.__name__, errors])
+    if task_result.kwargs.get("break_receivers"):
+        raise RuntimeError("a broken receiver")
+
+
+@task
+def echo(value=None, **_):
+    note("ran", value)
+    return value
+
+
+@task
+def gated(value, gate="open", **_):
+    note("ran", value)
+    wait_at(gate)
+    return value
+
+
+@task
+def sized(size, padding=""):
+    return "x" * size
+
+
+@task
+def fail(how):
+    if how == "unserializable":
+        return object()
+    if how == "chained":
+        try:
+            int("seven")
+        except ValueError as problem:
+            raise Outer.Refused("x" * 10_000) from problem
+    raise {"value": ValueError("no such order"), "exit": SystemExit(3), "interrupt": KeyboardInterrupt()}[how]
+
+
+@task
+async def aecho(value):
+    await asyncio.sleep(0)
+    if value == "fail":
+        raise LookupError(value)
+    return value
+
+
+@task
+async def hang():
+    note("ran", "hang")
+    try:
+        await asyncio.sleep(3600)
+    finally:
+        note("ran", "stopped")
+
+
+@task
+def outlast():
+    current_message().revoked.wait()
+
+
+@task(takes_context=True)
+def flaky(context, succeed_at):
+    if not current_message().snoozes:
+        raise Snooze(0.001)
+    if context.attempt < succeed_at:
+        raise RetryAfter(0, f"attempt {context.attempt}")
+    return [context.attempt, context.task_result.id]
+
+
+@task
+def parent(**_):
+    return [echo.enqueue("inherits").id, echo.enqueue("names", account="other").id]
+
+
+@task
+async def aparent(**_):
+    return [(await echo.aenqueue("inherits")).id, (await echo.aenqueue("names", account="other")).id]
+
+
+@task
+def crash():
+    os._exit(9)
+
+
+@task
+def query():
+    with connection.cursor() as cursor:
+        cursor.execute("select pg_backend_pid()")
+        return cursor.fetchone()[0]
+
+
+@task
+async def aquery():
+    return await sync_to_async(query.call)()
+
+
+def plain():
+    note("ran", "plain")
+
+
+renamed = task(plain)

@@ -1,0 +1,177 @@
+"""Which task runs when, and what happens around it."""
+
+import asyncio
+import json
+
+from harness import QUEUE, Case, backend
+from django.tasks.signals import task_enqueued
+from shop import tasks
+
+from fairlead_client import RetryAfter, cancel, job, jobs, publish
+from fairlead_client.django import Backend, acting_for
+
+
+class TestOrder(Case):
+    def ran(self, count):
+        return self.until(lambda: len(self.notes()) == count and self.notes(), f"{count} tasks have run")
+
+    def test_higher_priorities_first(self):
+        self.agent()
+        results = [tasks.echo.using(priority=priority).enqueue(priority) for priority in (-100, -51, -50, -1, 0, 1, 50, 51, 100)]
+        self.assertEqual([job("default", id=result.id).priority for result in results], [4, 4, 3, 3, 2, 1, 1, 0, 0])
+        self.worker()
+        self.assertEqual(self.ran(9), [51, 100, 1, 50, 0, -50, -1, -100, -51])
+
+    def test_a_priority_without_a_level_is_enqueued_with_a_warning(self):
+        self.agent(default="priority_levels: 1")
+        with self.assertLogs("fairlead_client") as logs:
+            results = [tasks.echo.using(priority=100).enqueue() for _ in range(2)]
+        self.assertEqual([job("default", id=result.id).priority for result in results], [0, 0])
+        self.assertEqual(["priority_levels" in line for line in logs.output], [True])
+
+    def test_a_quiet_tenant_does_not_wait_behind_a_flood(self):
+        self.agent()
+        for account in ["noisy"] * 50 + ["quiet"]:
+            tasks.echo.enqueue(account, account=account)
+        self.worker()
+        self.assertIn("quiet", self.ran(51)[:2])
+
+    def test_weights(self):
+        self.agent()
+        for account in [("free", 1)] * 20 + [("paid", 3)] * 20:
+            tasks.echo.enqueue(account[0], account=account)
+        self.worker()
+        self.assertAlmostEqual(self.ran(40)[:20].count("paid"), 15, delta=1)
+
+    def test_queues_take_turns_and_a_worker_keeps_to_its_own(self):
+        self.agent()
+        mail = tasks.echo.using(queue_name="shop.mail")
+        for _ in range(20):
+            tasks.echo.enqueue("default")
+        mail.enqueue("mail")
+        both = self.worker("--queue", "default,shop.mail")
+        self.assertIn("mail", self.ran(21)[:2])
+        both.terminate()
+        self.assertEqual(both.wait(), 0)
+        left = tasks.echo.enqueue("left")
+        self.worker("--queue", "shop.mail")
+        self.finished(mail.enqueue("mail"))
+        self.assertEqual(tasks.echo.get_result(left.id).status, "READY")
+
+    def test_the_concurrency_needs_no_capsule(self):
+        self.agent()
+        for number in range(40):
+            tasks.gated.enqueue(number)
+        self.worker("--concurrency", "32")
+        self.ran(32)
+        self.assertEqual(len(list(jobs("default", state="waiting"))), 8)
+
+    def test_children_inherit_the_tenant_and_its_weight(self):
+        self.agent()
+        self.worker()
+        for parent in (tasks.parent, tasks.aparent):
+            with self.subTest(parent.name):
+                children = self.finished(parent.enqueue(account=("acme", 2.5))).return_value
+                self.assertEqual([job("default", id=child).key for child in children], ["acme", "other"])
+                self.finished(tasks.echo.get_result(children[0]))
+                self.assertEqual(job("default", id=children[0]).output["tenant"], ["acme", 2.5])
+        orphans = self.finished(tasks.parent.enqueue()).return_value
+        self.assertEqual(job("default", id=orphans[0]).key, "")
+
+    def test_a_request_can_name_its_tenant(self):
+        self.agent()
+        with acting_for(42):
+            results = [tasks.echo.enqueue(), asyncio.run(tasks.echo.aenqueue()), tasks.echo.enqueue(account="other")]
+        self.assertEqual([job("default", id=result.id).key for result in [*results, tasks.echo.enqueue()]], ["42", "42", "other", ""])
+
+
+class TestAroundATask(Case):
+    def test_signals(self):
+        self.agent()
+        self.worker()
+        heard = []
+
+        def enqueued(sender, task_result, **_):
+            heard.append((sender, task_result.id, task_result.enqueued_at is not None))
+
+        task_enqueued.connect(enqueued)
+        self.addCleanup(task_enqueued.disconnect, enqueued)
+        good, bad = self.finished(tasks.echo.enqueue(1, break_receivers=True)), self.finished(tasks.fail.enqueue("value"))
+        self.assertEqual(heard, [(Backend, good.id, True), (Backend, bad.id, True)])
+        self.assertEqual(self.notes("signals"), [
+            [good.id, "started", "RUNNING", "Backend", []], [good.id, "finished", "SUCCESSFUL", "Backend", []],
+            [bad.id, "started", "RUNNING", "Backend", []], [bad.id, "finished", "FAILED", "Backend", ["builtins.ValueError"]],
+        ])  # fmt: skip
+        self.assertEqual((good.status, self.notes()), ("SUCCESSFUL", [1]))
+
+    def test_async_tasks(self):
+        self.agent()
+        self.worker()
+        self.assertEqual(self.finished(asyncio.run(tasks.aecho.aenqueue([1]))).return_value, [1])
+        self.assertIs(self.finished(tasks.aecho.enqueue("fail")).errors[0].exception_class, LookupError)
+
+    def test_a_time_limit_or_a_cancellation_ends_an_async_task(self):
+        self.agent(default=QUEUE + ", timeout: 2s, retry: {max_attempts: 1}")
+        self.worker()
+        timed_out = self.finished(tasks.hang.enqueue())
+        self.assertIn("timeout", timed_out.errors[0].traceback)
+        cancelled = tasks.hang.using(queue_name="shop.mail").enqueue()
+        self.until(lambda: len(self.notes()) == 3, "the second starts")
+        cancel("shop-mail", id=cancelled.id)
+        self.until(lambda: self.signals(cancelled)[1:], "it stops")
+        self.assertEqual(self.notes(), ["hang", "stopped"] * 2)
+        for result in (timed_out, cancelled):
+            self.assertEqual((self.finished(result).status, self.signals(result)[1]), ("FAILED", ("finished", "FAILED")))
+
+    def test_a_task_can_ask_for_another_attempt(self):
+        self.agent(default=QUEUE + ", retry: {max_attempts: 3}")
+        self.worker()
+        result = self.finished(tasks.flaky.enqueue(3))
+        self.assertEqual((result.return_value, result.attempts), ([3, result.id], 3))
+        self.assertEqual([error.exception_class for error in result.errors], [RetryAfter] * 2)
+        self.assertLess(result.started_at, result.last_attempted_at)
+        never = self.finished(tasks.flaky.enqueue(4))
+        self.assertEqual((never.status, len(never.errors)), ("FAILED", 3))
+        self.assertEqual(self.signals(never), [("started", "RUNNING")] * 4 + [("finished", "FAILED")])
+
+    def test_jobs_that_cannot_run(self):
+        self.agent(default=QUEUE + ", retry: {max_attempts: 2, backoff: [0s]}")
+        call = job("default", id=tasks.echo.enqueue().id, payload=True).data
+        self.worker()
+        for payload, attempts, error in [
+            (b"\xff", 1, "not a Django task"), ({"task": 1}, 1, "no valid task, args"),
+            ({**json.loads(call), "task": "shop.tasks.newer"}, 2, "shop.tasks.newer cannot be imported"),
+            ({**json.loads(call), "task": "shop.tasks.plain"}, 2, "shop.tasks.plain is not a task"),
+        ]:  # fmt: skip
+            with self.subTest(error):
+                seq = publish("default", payload).seq
+                self.until(lambda seq=seq: job("default", seq).state == "dead", "it is a dead letter")
+                self.assertEqual([error in attempt.error for attempt in job("default", seq).attempts], [True] * attempts)
+        self.assertEqual(self.notes(), [None])
+
+    def test_a_stop_finishes_what_has_started(self):
+        self.agent()
+        first, second = tasks.gated.enqueue(1), tasks.gated.enqueue(2)
+        worker = self.worker()
+        self.until(self.notes, "the first starts")
+        worker.terminate()
+        self.open()
+        self.assertEqual(worker.wait(), 0)
+        self.assertEqual([tasks.gated.get_result(result.id).status for result in (first, second)], ["SUCCESSFUL", "READY"])
+
+    def test_in_a_pool_a_crash_costs_only_its_task(self):
+        self.agent(default=QUEUE + ", retry: {max_attempts: 2, backoff: [0s]}")
+        bystander = tasks.gated.enqueue("bystander")
+        self.worker("--processes", "--concurrency", "2")
+        crashed = self.finished(tasks.crash.enqueue())
+        self.assertEqual(["exited with code 9" in error.traceback for error in crashed.errors], [True, True])
+        self.open()
+        self.assertEqual((self.finished(bystander).return_value, bystander.attempts), ("bystander", 1))
+
+    def test_a_backend_that_is_no_longer_the_default_is_drained(self):
+        self.agent()
+        result = tasks.parent.enqueue()
+        settings = {"default": {"BACKEND": "django.tasks.backends.immediate.ImmediateBackend"}, "old": backend()["default"]}
+        self.worker("--backend", "old", TASKS=settings)
+        self.assertEqual(self.finished(result).status, "SUCCESSFUL")
+        self.assertEqual((self.notes(), len(list(jobs("default")))), (["inherits", "names"], 1))

@@ -1,0 +1,132 @@
+# mypy: disable-error-code="import", allow-subclassing-any
+"""Enqueues tasks and finds their results."""
+
+from __future__ import annotations
+
+import logging
+import math
+import re
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import cache, cached_property, partial
+from typing import Any
+
+from django.db import transaction
+from django.tasks import DEFAULT_TASK_QUEUE_NAME, Task, TaskResult
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.base import TASK_MAX_PRIORITY
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
+from django.tasks.signals import task_enqueued
+from django.utils.crypto import get_random_string
+
+from ..adapter import tenants
+from ..adapter.queues import MAX_NAME, Queue
+from ..errors import FairleadError
+from ..lookup import job
+from ..values import Name
+from . import options, results
+from .checks import check_settings
+from .envelope import Envelope, find_task
+
+log = logging.getLogger("fairlead_client")
+
+MAX_ID = 63  # characters that Django allows
+RANDOM_PART = 22  # characters of an id, if its queue's name leaves room
+RETRY_PAUSE = 0.1  # seconds
+
+# A result's id begins with its queue, so that one request finds it.
+_ID = re.compile(rf"([A-Za-z0-9_-]{{1,{MAX_NAME}}})-[A-Za-z0-9]{{1,{RANDOM_PART}}}")
+
+
+def acting_for(key: Name | None, weight: float | None = None) -> AbstractContextManager[None]:
+    """Give this tenant the tasks that are enqueued in a ``with`` block, unless the ``tenant`` callable names another."""
+    return tenants.running(tenants.read((key, weight)))
+
+
+class Backend(BaseTaskBackend):
+    """Django's Tasks on Fairlead. Django makes an instance for each thread and coroutine, while it imports the app's tasks."""
+
+    supports_defer = True
+    supports_async_task = True
+    supports_get_result = True
+    supports_priority = True
+
+    @cached_property
+    def config(self) -> options.Options:
+        """The options. They are read at their first use, because the tenant callable may be in a module that is being imported."""
+        return options.read(self.alias, self.options, self.queue_list)
+
+    @property
+    def queue_list(self) -> list[str]:
+        """The queues that are known without a task: an empty ``QUEUES`` allows any."""
+        return sorted(self.queues) or [DEFAULT_TASK_QUEUE_NAME]
+
+    def check(self, **kwargs: Any) -> list[Any]:
+        return list(check_settings(self))
+
+    def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        """Store a task. Raises :class:`FairleadError` if it is not stored, or that is not known."""
+        self.validate_task(task)
+        if find_task(task.module_path).func is not task.func:
+            raise InvalidTask(f"{task.module_path} is another task, which a worker would run instead: give each task a name of its own.")
+        queue = self.config.queue_names.name(task.queue_name)
+        result = results.new(task, f"{queue}-{get_random_string(RANDOM_PART)}"[:MAX_ID], self.alias, args, kwargs)
+        envelope = Envelope.of(result, tenants.choose(self.config.tenant, task.module_path, args, kwargs))
+        store = partial(self._store, result, envelope, envelope.encode())  # encoded now, so that a bad argument fails before the commit
+        if self.config.on_commit:
+            transaction.on_commit(store, using=self.config.on_commit)
+        else:
+            store()
+        return result
+
+    def _store(self, result: TaskResult, envelope: Envelope, payload: bytes) -> None:
+        """Publish until the agent has answered or the time is up. The id makes a repeat safe."""
+        end = time.monotonic() + self.config.enqueue_timeout
+        unknown = None
+        while True:
+            try:
+                self.config.queue_names.publish(
+                    envelope.queue, payload, content_type="application/json", id=result.id, kind=envelope.task, key=envelope.tenant.key,
+                    weight=envelope.tenant.weight, at=envelope.run_after, level=partial(level_of, envelope.priority) if envelope.priority else None,
+                )  # fmt: skip
+                break
+            except FairleadError as error:
+                unknown = error if error.code == "outcome_unknown" else unknown
+                if not is_temporary(error) or time.monotonic() >= end:
+                    raise (unknown or error) from None  # a later refusal does not prove that nothing was stored
+            time.sleep(RETRY_PAUSE)
+        results.update(result, enqueued_at=results.local(envelope.enqueued_at))
+        task_enqueued.send(type(self), task_result=result)
+
+    def get_result(self, result_id: str) -> TaskResult:
+        """Return a task's result as it is now. A task that has ended needs its queue's history, unless it is a dead letter."""
+        parts = _ID.fullmatch(result_id) if isinstance(result_id, str) else None
+        if parts is None:
+            raise TaskResultDoesNotExist(result_id)
+        try:
+            found = job(parts[1], id=result_id, payload=True, socket=self.config.socket)
+        except FairleadError as error:
+            if error.code in ("unknown_job", "unknown_queue"):
+                raise TaskResultDoesNotExist(error.message) from None
+            raise
+        return results.of_job(found, self)
+
+
+def is_temporary(error: FairleadError) -> bool:
+    """Report whether a call may succeed once the agent has started, or has reached NATS."""
+    return error.code in ("no_agent", "outcome_unknown") or error.status == 503
+
+
+def level_of(priority: int, queue: Queue) -> int:
+    """Spread the priorities above 0 evenly over the levels above the queue's default, and those below 0 over the levels below."""
+    room = queue.default_level if priority > 0 else queue.levels - 1 - queue.default_level
+    if priority and not room:
+        _warn_once(queue.name, "above" if priority > 0 else "below")
+    steps: int = math.ceil(abs(priority) * room / TASK_MAX_PRIORITY)
+    return queue.default_level + (-steps if priority > 0 else steps)
+
+
+@cache
+def _warn_once(queue: str, side: str) -> None:
+    log.warning("priorities %s 0 have no effect in queue %s: give it priority_levels: [high, medium, low] in the agent's file", side, queue)

@@ -1,0 +1,112 @@
+# mypy: disable-error-code="import", allow-subclassing-any
+"""``manage.py fairlead_worker``."""
+
+from __future__ import annotations
+
+import json
+import logging
+import time
+from argparse import ArgumentParser
+from typing import Any
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management.base import BaseCommand, CommandError
+from django.db import connections
+from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
+
+from ....connection import shared
+from ....errors import FairleadError, seconds
+from ....worker import Worker, run
+from ...backend import Backend, is_temporary
+from ...checks import check_queues
+from ...runner import Runner
+
+AGENT_POLL = 0.25  # seconds
+
+
+class Command(BaseCommand):
+    help = "Runs tasks from Fairlead until SIGTERM or Ctrl-C, then finishes those that have started."
+
+    def add_arguments(self, parser: ArgumentParser) -> None:
+        parser.add_argument(
+            "-q", "--queue", action="append", dest="queues", metavar="NAME",
+            help="A queue to serve. Repeat it, or separate names with commas: they take turns. Default: the backend's QUEUES.",
+        )  # fmt: skip
+        parser.add_argument("-c", "--concurrency", type=int, default=1, metavar="N", help="How many tasks run at once. Default: 1.")
+        parser.add_argument("--processes", action="store_true", help="Run tasks in forked processes instead of threads.")
+        parser.add_argument("--backend", default=DEFAULT_TASK_BACKEND_ALIAS, metavar="ALIAS", help="The entry of TASKS. Default: default.")
+        parser.add_argument("--wait", type=seconds, default=30, metavar="TIME", help="How long to wait for the agent at the start. Default: 30s.")
+
+    def handle(self, *args: Any, **options: Any) -> None:
+        try:
+            backend = _backend(options["backend"])
+            names = _queue_names(backend, options["queues"])
+            capsule = backend.config.queue_names.capsule(names)
+            if options["concurrency"] < 1:
+                raise ValueError(f"--concurrency {options['concurrency']}: use 1 or more")
+            runner = Runner(backend, self._reach_agent(backend, names, options["wait"]))
+            worker = Worker(capsule, runner, concurrency=options["concurrency"], socket=backend.config.socket, processes=options["processes"])
+            worker._declare_slots = True
+            _log_tasks(options["verbosity"])
+            _close_databases()
+            if options["verbosity"]:
+                self.stdout.write(f"Running tasks from {', '.join(names)}, {worker.concurrency} at once.")
+                self.stdout.flush()
+            run(worker)
+        except (FairleadError, ImproperlyConfigured, ValueError) as problem:
+            raise CommandError(str(problem)) from problem
+
+    def _reach_agent(self, backend: Backend, names: list[str], wait: float) -> str:
+        """Check the queues and return the agent's id. A sidecar may start after its app."""
+        end, told = time.monotonic() + wait, False
+        while True:
+            try:
+                queues = backend.config.queue_names.check(names)
+                agent = json.loads(shared(backend.config.socket).call("GET", "/v1/status"))["agent"]
+                break
+            except FairleadError as error:
+                if not is_temporary(error) or time.monotonic() >= end:
+                    raise
+                if not told:
+                    self.stderr.write(f"{error}. Trying again for {wait:g} s.")
+                    told = True
+            time.sleep(AGENT_POLL)
+        for warning in check_queues(backend, queues):
+            if not warning.is_silenced():
+                self.stderr.write(f"{warning.msg} {warning.hint} ({warning.id})", self.style.WARNING)
+        return str(agent)
+
+
+def _backend(alias: str) -> Backend:
+    ours = [name for name in task_backends if isinstance(task_backends[name], Backend)]
+    if alias not in ours:
+        cure = f"use --backend {' or '.join(ours)}" if ours else "set its BACKEND to 'fairlead_client.django.Backend'"
+        raise CommandError(f"TASKS[{alias!r}] is not a Fairlead backend: {cure}")
+    backend: Backend = task_backends[alias]
+    return backend
+
+
+def _queue_names(backend: Backend, given: list[str] | None) -> list[str]:
+    names = list(dict.fromkeys(name.strip() for listed in given or [] for name in listed.split(","))) or backend.queue_list
+    for name in names:
+        if backend.queues and name not in backend.queues:
+            raise CommandError(f"--queue {name!r}: use one of {', '.join(backend.queue_list)}, or add it to TASKS[{backend.alias!r}]['QUEUES']")
+    return names
+
+
+def _log_tasks(verbosity: int) -> None:
+    """Print what Django logs about tasks. Its default logging does so only with DEBUG, and would hide every failure."""
+    if not settings.LOGGING and not settings.DEBUG and not logging.getLogger().handlers:
+        handler = logging.StreamHandler()
+        handler.setLevel(logging.INFO if verbosity else logging.WARNING)
+        handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
+        logging.getLogger("django.tasks").addHandler(handler)
+
+
+def _close_databases() -> None:
+    """Close what the app's start has opened: no task runs in this thread, and forked processes must not share a connection."""
+    for connection in connections.all(initialized_only=True):
+        connection.close()
+        if hasattr(connection, "close_pool"):
+            connection.close_pool()
