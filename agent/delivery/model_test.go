@@ -8,10 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/queue"
-	"pgregory.net/rapid"
 )
 
 // TestBookAgainstAModel plays random programs of everything that can happen to a book, in a bubble with its own clock,
@@ -41,16 +42,17 @@ func TestBookAgainstAModel(t *testing.T) {
 }
 
 type modelDelivery struct {
-	token    string
-	d        Delivery
-	m        *broker.Message
-	state    string // live, finishing, returning, settled, expired
-	writing  bool
-	written  bool
-	lease    time.Duration
-	deadline time.Time
-	session  *modelSession
-	asked    []*asked // settlements that wait for the outcome, the first is being carried out
+	token       string
+	d           Delivery
+	m           *broker.Message
+	state       string // live, finishing, returning, settled, expired
+	writing     bool
+	written     bool
+	lease       time.Duration
+	deadline    time.Time
+	session     *modelSession
+	accompanied bool
+	asked       []*asked // settlements that wait for the outcome, the first is being carried out
 }
 
 type asked struct {
@@ -59,8 +61,11 @@ type asked struct {
 }
 
 type modelSession struct {
-	s     *Session
-	ended bool
+	process  string
+	stopping bool
+	outlived *bool // of its process
+	s        *Session
+	ended    bool
 }
 
 type modelReturn struct {
@@ -126,7 +131,7 @@ func (m *model) expire() {
 		return cmp.Or(x.deadline.Compare(y.deadline), cmp.Compare(x.m.Seq, y.m.Seq))
 	})
 	for _, d := range due {
-		m.back([]modelReturn{m.lose(d)})
+		m.outlive(d)
 	}
 }
 
@@ -327,8 +332,16 @@ func (m *model) loseOne(rt *rapid.T) {
 	d := m.pick(rt, func(*modelDelivery) bool { return true })
 	m.b.Lose("q", []queue.Holding{{Seq: d.m.Seq}})
 	if d.state == "live" {
-		m.back([]modelReturn{m.lose(d)})
+		m.outlive(d)
 	}
+}
+
+// outlive loses a delivery whose handler may go on.
+func (m *model) outlive(d *modelDelivery) {
+	if d.written && d.session != nil {
+		*d.session.outlived = true
+	}
+	m.back([]modelReturn{m.lose(d)})
 }
 
 func (m *model) sleep(rt *rapid.T) {
@@ -339,7 +352,14 @@ func (m *model) sleep(rt *rapid.T) {
 }
 
 func (m *model) session(rt *rapid.T) {
-	m.sessions = append(m.sessions, &modelSession{s: m.b.OpenSession()})
+	process := rapid.SampledFrom([]string{"", "p", "q"}).Draw(rt, "process")
+	s := &modelSession{s: m.b.OpenSessionOf(process), process: process, outlived: new(bool)}
+	for _, o := range m.sessions {
+		if process != "" && o.process == process && !o.ended {
+			s.outlived = o.outlived
+		}
+	}
+	m.sessions = append(m.sessions, s)
 }
 
 func (m *model) end(rt *rapid.T) {
@@ -347,7 +367,18 @@ func (m *model) end(rt *rapid.T) {
 		rt.Skip()
 	}
 	s := rapid.SampledFrom(m.sessions).Draw(rt, "session")
+	if !s.ended && rapid.Bool().Draw(rt, "announced") {
+		m.b.Stopping(s.s)
+		s.stopping = true
+	}
 	m.b.End(s.s)
+	running := slices.DeleteFunc(slices.Clone(m.all), func(d *modelDelivery) bool {
+		o := d.session
+		return d.state != "live" || o == nil || s.ended || o.ended || o != s && (s.process == "" || o.process != s.process)
+	})
+	for _, d := range running {
+		d.accompanied = d.accompanied || len(running) > 1 || *s.outlived
+	}
 	s.ended = true
 	var rs []modelReturn
 	for _, d := range m.all {
@@ -375,9 +406,14 @@ func (m *model) returnAll(rt *rapid.T) {
 	m.leaving = true
 	var rs []modelReturn
 	for _, d := range m.all {
-		if d.state == "live" {
-			rs = append(rs, m.lose(d))
+		if d.state != "live" {
+			continue
 		}
+		r := m.lose(d)
+		if d.written {
+			r.how.Stop = queue.AgentStop
+		}
+		rs = append(rs, r)
 	}
 	m.back(rs)
 }
@@ -425,6 +461,12 @@ func (m *model) check(rt *rapid.T) {
 // crash loses a delivery with its session.
 func (m *model) crash(d *modelDelivery) modelReturn {
 	r := m.lose(d)
-	r.how.Crashed = d.written
+	if d.written && d.session.stopping {
+		r.how.Stop = queue.WorkerStop
+	} else if d.written {
+		if r.how.Crashed, r.how.Witness = true, queue.SawNobody; d.accompanied {
+			r.how.Witness = queue.SawOthers
+		}
+	}
 	return r
 }

@@ -38,6 +38,8 @@ var table = []route{
 	{method: "POST", path: "/v1/messages/{}/snooze", faces: onApp, takes: []string{"delay", "scope", "reason", "cost"}, serve: verb(api.Snooze)},
 	{method: "POST", path: "/v1/messages/{}/extend", faces: onApp, takes: []string{"lease", "progress"}, serve: verb(api.Extend)},
 	{method: "GET", path: "/v1/session", faces: onApp, serve: (*exchange).session},
+	{method: "POST", path: "/v1/session/{}/stop", faces: onApp, serve: (*exchange).stopSession},
+	{method: "POST", path: "/v1/session/{}/blocked", faces: onApp, serve: (*exchange).blockSession},
 	{method: "POST", path: "/v1/topics/{}", faces: onApp, body: true, serve: (*exchange).broadcast},
 	{method: "GET", path: "/v1/topics/{}", faces: onApp, serve: (*exchange).subscribe},
 
@@ -58,7 +60,7 @@ var table = []route{
 	{method: "GET", path: "/v1/queues/{}/dead/{}", faces: onAdmin, serve: (*exchange).deadShow},
 	{method: "DELETE", path: "/v1/queues/{}/dead/{}", faces: onAdmin, serve: (*exchange).deadDrop},
 	{method: "POST", path: "/v1/queues/{}/dead/retry", faces: onAdmin, body: true, serve: (*exchange).deadRetry},
-	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, serve: (*exchange).deadPurge},
+	{method: "POST", path: "/v1/queues/{}/dead/purge", faces: onAdmin, takes: []string{"key"}, serve: (*exchange).deadPurge},
 	{method: "POST", path: "/v1/drain", faces: onAdmin, takes: []string{"wait"}, serve: (*exchange).drain},
 	{method: "POST", path: "/v1/dashboard", faces: onAdmin, serve: (*exchange).dashboard},
 	{method: "POST", path: "/v1/queues/{}/pause", faces: onAdmin, serve: (*exchange).pause},

@@ -6,11 +6,49 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/delivery"
 )
+
+// maxProcess bounds the name of a process, in bytes.
+const maxProcess = 128
+
+// reporting returns the session about which its worker says something.
+func (x *exchange) reporting() (*delivery.Session, error) {
+	if s, ok := x.Book.Session(x.names[0]); ok {
+		return s, nil
+	}
+	return nil, unknownSession()
+}
+
+func (x *exchange) stopSession() (any, error) {
+	s, err := x.reporting()
+	if err != nil {
+		return nil, err
+	}
+	if x.Book.Stopping(s); x.Book.Busy(s) {
+		x.Logger.Info("a worker is stopping, and finishes its jobs first")
+	}
+	x.noContent()
+	return nil, nil
+}
+
+func (x *exchange) blockSession() (any, error) {
+	s, err := x.reporting()
+	if err != nil {
+		return nil, err
+	}
+	x.Book.Blocked(s)
+	x.noContent()
+	return nil, nil
+}
 
 // session keeps a response open. Its end, whatever ends it, is the end of the session.
 func (x *exchange) session() (any, error) {
-	s := x.Book.OpenSession()
+	process := x.r.Header.Get(api.HeaderProcess)
+	if len(process) > maxProcess {
+		return nil, refuse(api.CodeInvalidHeader, "%s has %d bytes: name the process in at most %d", api.HeaderProcess, len(process), maxProcess)
+	}
+	s := x.Book.OpenSessionOf(process)
 	defer x.Book.End(s)
 	x.head(http.StatusOK, api.TypeNDJSON, -1)
 	ping := time.NewTicker(x.limits.pingInterval)
