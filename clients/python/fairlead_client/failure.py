@@ -70,7 +70,7 @@ def _causes(problem: BaseException) -> list[tuple[str, BaseException]]:
 def _frames(problem: BaseException) -> list[_Line]:
     """Return the frames outside this package, the innermost last."""
     here = os.path.dirname(__file__)
-    frames = [frame for frame in traceback.extract_tb(problem.__traceback__) if os.path.dirname(frame.filename) != here]
+    frames = [frame for frame in traceback.extract_tb(problem.__traceback__) if not frame.filename.startswith(here + os.sep)]
     standard = sysconfig.get_path("stdlib") + os.sep
     lines = []
     app_seen = False

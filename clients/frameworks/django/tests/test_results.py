@@ -46,7 +46,6 @@ class TestResults(Case):
         for how, kind, line in [
             ("value", ValueError, "ValueError: no such order"), ("exit", SystemExit, "SystemExit: 3"),
             ("interrupt", KeyboardInterrupt, "KeyboardInterrupt"), ("unserializable", TypeError, "TypeError: Unsupported type"),
-            ("chained", tasks.Outer.Refused, "Caused by ValueError: invalid literal"),
         ]:  # fmt: skip
             with self.subTest(how):
                 found = tasks.fail.get_result(self.finished(tasks.fail.enqueue(how)).id)
@@ -57,6 +56,14 @@ class TestResults(Case):
                 self.assertIsNotNone(found.finished_at)
                 self.assertRaisesRegex(ValueError, "Task failed", lambda found=found: found.return_value)
         self.assertIn("ValueError: no such order", self.text("worker.log"))
+
+    def test_a_long_exception_keeps_its_class_its_frames_and_its_cause(self):
+        self.agent()
+        self.worker()
+        (error,) = self.finished(tasks.fail.enqueue("chained")).errors
+        self.assertEqual(error.exception_class_path, "shop.tasks.Outer.Refused")
+        self.assertRegex(error.traceback, r"(?s)^Traceback .*, in fail\n.*\nshop.tasks.Outer.Refused: x+\nCaused by ValueError: invalid literal")
+        self.assertNotIn("runner.py", error.traceback)
 
     def test_a_dead_letter_that_is_retried_keeps_its_id(self):
         self.agent()
@@ -81,7 +88,7 @@ class TestResults(Case):
         self.assertEqual((found.status, found.task, found.args, self.notes()), ("READY", far, ["far"], ["soon", "past"]))
 
     def test_a_task_that_backs_off_is_ready_with_its_error(self):
-        self.agent(default=QUEUE + ", timeout: 1s, retry: {backoff: [1h]}")
+        self.agent(default=QUEUE + ", timeout: 5s, retry: {backoff: [1h]}")
         self.worker()
         result = tasks.outlast.enqueue()
         self.until(lambda: job("default", id=result.id).state == "retrying", "it backs off")

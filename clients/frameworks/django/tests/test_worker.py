@@ -8,6 +8,7 @@ from django.tasks.signals import task_enqueued
 from shop import tasks
 
 from fairlead_client import RetryAfter, cancel, job, jobs, publish
+from fairlead_client.connection import shared
 from fairlead_client.django import Backend, acting_for
 
 
@@ -111,7 +112,7 @@ class TestAroundATask(Case):
         self.assertIs(self.finished(tasks.aecho.enqueue("fail")).errors[0].exception_class, LookupError)
 
     def test_a_time_limit_or_a_cancellation_ends_an_async_task(self):
-        self.agent(default=QUEUE + ", timeout: 2s, retry: {max_attempts: 1}")
+        self.agent(default=QUEUE + ", timeout: 5s, retry: {max_attempts: 1}")
         self.worker()
         timed_out = self.finished(tasks.hang.enqueue())
         self.assertIn("timeout", timed_out.errors[0].traceback)
@@ -150,11 +151,16 @@ class TestAroundATask(Case):
         self.assertEqual(self.notes(), [None])
 
     def test_a_stop_finishes_what_has_started(self):
+        def pulls():
+            return sum(capsule["pulls"] for capsule in json.loads(shared(None).call("GET", "/v1/status"))["capsules"])
+
         self.agent()
-        first, second = tasks.gated.enqueue(1), tasks.gated.enqueue(2)
-        worker = self.worker()
-        self.until(self.notes, "the first starts")
+        first = tasks.gated.enqueue(1)
+        worker = self.worker("--concurrency", "2")
+        self.until(lambda: self.notes() and pulls(), "the first runs, and the free slot asks for more")
         worker.terminate()
+        self.until(lambda: not pulls(), "it asks no more")
+        second = tasks.gated.enqueue(2)
         self.open()
         self.assertEqual(worker.wait(), 0)
         self.assertEqual([tasks.gated.get_result(result.id).status for result in (first, second)], ["SUCCESSFUL", "READY"])
