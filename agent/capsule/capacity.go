@@ -5,15 +5,14 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/internal/inflight"
 )
 
 // capacity is what a capsule's concurrency follows from. Declarations are kept also while they do not count, because a reload can change that.
 type capacity struct {
 	configured int
-	follows    bool // configured is only the least
-	sessions   map[*inflight.Worker]declaration
-	declared   int // the sum of their slots
+	follows    bool                            // configured is only the least
+	sessions   map[context.Context]declaration // a session is known by its context; a process may have several
+	declared   int                             // the sum of their slots
 }
 
 // declaration is what a live session has said of itself.
@@ -31,29 +30,29 @@ func (k *capacity) concurrency() int {
 
 // declare notes the slots of a request's session.
 func (c *Capsule) declare(r *Request) {
-	k, worker := &c.capacity, r.Worker
-	d, known := k.sessions[worker]
+	k, session := &c.capacity, r.Session
+	d, known := k.sessions[session]
 	if r.Slots == 0 || r.Slots == d.slots {
 		return
 	}
 	if !known {
-		d.unwatch = context.AfterFunc(r.Session, func() { c.with(func(time.Time) { c.undeclare(worker) }) })
+		d.unwatch = context.AfterFunc(session, func() { c.with(func(time.Time) { c.undeclare(session) }) })
 	}
 	if k.sessions == nil {
-		k.sessions = map[*inflight.Worker]declaration{}
+		k.sessions = map[context.Context]declaration{}
 	}
 	k.declared += r.Slots - d.slots
 	d.slots = r.Slots
-	k.sessions[worker] = d
+	k.sessions[session] = d
 	c.concurrency = k.concurrency()
 }
 
-func (c *Capsule) undeclare(worker *inflight.Worker) {
+func (c *Capsule) undeclare(session context.Context) {
 	k := &c.capacity
-	if d, known := k.sessions[worker]; known {
+	if d, known := k.sessions[session]; known {
 		d.unwatch()
 		k.declared -= d.slots
-		delete(k.sessions, worker)
+		delete(k.sessions, session)
 		c.concurrency = k.concurrency()
 	}
 }

@@ -26,7 +26,8 @@ type Request struct {
 	After <-chan struct{}
 	// Worker is the load of the pull's session; nil without a session.
 	Worker *inflight.Worker
-	// Slots is how many jobs Worker can run at once; 0 leaves that as it was. It counts until Session ends.
+	// Slots is how many jobs the pull's session can run at once; 0 leaves that as it was. It counts until Session, that session's own
+	// context, ends.
 	Slots   int
 	Session context.Context
 }

@@ -106,8 +106,8 @@ func (c *Capsule) Stop() {
 			c.stopped = true
 			c.timer.Stop()
 		}
-		for worker := range c.capacity.sessions { // order does not matter: the entries are independent
-			c.undeclare(worker)
+		for session := range c.capacity.sessions { // order does not matter: the entries are independent
+			c.undeclare(session)
 		}
 	})
 	c.calls.Close()

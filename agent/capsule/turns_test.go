@@ -124,19 +124,19 @@ func TestConcurrencyFollowsTheSlotsOfLiveSessions(t *testing.T) {
 	play(t, 10, []string{"a"}, func(r *rig) {
 		r.SetCapacity(10, true)
 		r.flood("a", 100)
-		pull := func(session context.Context, worker *inflight.Worker, slots, want, concurrency int) {
+		var process inflight.Worker // both sessions are of one process
+		pull := func(session context.Context, slots, want, concurrency int) {
 			t.Helper()
-			got, err := r.Pull(r.t.Context(), Request{Max: slots, Wait: time.Second, Worker: worker, Slots: slots, Session: session})
+			got, err := r.Pull(r.t.Context(), Request{Max: slots, Wait: time.Second, Worker: &process, Slots: slots, Session: session})
 			if err != nil || len(got) != want || r.Concurrency() != concurrency {
 				t.Errorf("%d slots: %d jobs, %v, concurrency %d; want %d jobs and %d", slots, len(got), err, r.Concurrency(), want, concurrency)
 			}
 		}
-		var first, second inflight.Worker
 		session, end := context.WithCancel(r.t.Context())
-		pull(r.t.Context(), &first, 4, 4, 10)
-		pull(session, &second, 32, 32, 36)
-		pull(session, &second, 32, 0, 36)
-		pull(r.t.Context(), &first, 12, 8, 44)
+		pull(r.t.Context(), 4, 4, 10)
+		pull(session, 32, 32, 36)
+		pull(session, 32, 0, 36)
+		pull(r.t.Context(), 12, 8, 44)
 		end()
 		synctest.Wait()
 		if n := r.Concurrency(); n != 12 {
