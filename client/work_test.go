@@ -298,6 +298,8 @@ func TestWhatIsOnItsWayIsNotLost(t *testing.T) {
 			_, _ = io.WriteString(rw, `{"session":"s"}`+"\n")
 			_ = http.NewResponseController(rw).Flush()
 			<-r.Context().Done()
+		case strings.HasSuffix(r.URL.Path, "/stop"):
+			rw.WriteHeader(http.StatusNoContent)
 		case strings.HasSuffix(r.URL.Path, "/pull"):
 			close(pulled)
 			<-r.Context().Done() // the client has hung up
