@@ -108,6 +108,10 @@ func TestCommandsShowAndFilterKinds(t *testing.T) {
 	a.must("publish", "q", "--kind", "later", "--delay", "1h", "x")
 	wantText(t, a.must("peek", "q"), "KIND", "report")
 	wantText(t, a.must("delayed", "list", "q"), "KIND", "later")
+	if listed := a.must("jobs", "q", "--kind", "mail"); strings.Count(listed, "mail") != 2 || strings.Contains(listed, "report") {
+		t.Errorf("jobs of one kind:\n%s", listed)
+	}
+	wantText(t, a.must("job", "q", "--id", "task", "--key", ""), "kind        report")
 	for range 4 {
 		a.runNext(api.Settlement{Result: api.Reject})
 	}

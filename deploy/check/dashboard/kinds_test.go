@@ -43,7 +43,8 @@ func TestTheJobListOpensOnUnfinishedJobsAndFiltersByKind(t *testing.T) {
 	b.reads("[data-row=Details]", "reports.render")
 
 	b.show(a, "/queues/reports/jobs")
-	b.click("#jobs tr:has([data-label=Kind] a[title=cleanup]) td.name a", "-")
+	b.reads("#jobs", "cleanup")
+	b.text(`document.querySelector('#jobs tr:has(a[title=cleanup]) td.name a').click(); ''`)
 	b.reads(".verdict", "Delayed: it enters the queue")
 	b.clean(a)
 }

@@ -22,7 +22,9 @@ export const stateBadge = (job) => badge(job.state, TONES[job.state]);
 export const errorLine = (error) => short(visible(error.trim().split(/\r?\n/)[0]), 120);
 
 /** The column of kinds, if any row has one. @type {<T extends Pick<Job, 'queue' | 'kind'>>(rows: T[]) => Column<T>[]} */
-export const kindColumn = (rows) => (rows.some((row) => row.kind) ? [{ name: 'Kind', cell: (row) => (row.kind ? kindLink(row.queue, row.kind) : '–') }] : []);
+export const kindColumn = (rows) => (rows.some((row) => row.kind)
+  ? [{ name: 'Kind', kind: 'wide', cell: (row) => (row.kind ? kindLink(row.queue, row.kind) : '–') }]
+  : []);
 
 /** The column of the times at which jobs may start, if any has one. @type {(jobs: Job[], now: string) => Column<Job>[]} */
 const dueColumn = (jobs, now) => (jobs.some((job) => job.next_at) ? [{ name: 'Due', cell: (job) => (job.next_at ? `in ${between(now, job.next_at)}` : '–') }] : []);
@@ -47,11 +49,12 @@ function unfinished(query, now) {
   // A job that has moved on between two answers is in both.
   const jobs = [...new Map(answers.flatMap(({ value }) => value?.jobs ?? []).map((job) => [job.delayed ?? job.seq, job])).values()];
   const complete = answers.every(({ value }) => value);
+  const longer = answers.filter(({ value }) => value?.next);
   return [
     error && notice(error, 'bad'),
     jobs.length > 0 ? jobTable(jobs, now) : !error && empty(complete ? 'No job is running or waiting.' : 'Looking…'),
-    h('nav.chips', { 'aria-label': 'Pages' },
-      ...answers.map(({ state, value }) => value?.next && h('a', { href: hereWith({ state, after: value.next }), rel: 'next' }, `More ${state} jobs`))),
+    h('nav.chips', { 'aria-label': 'Pages' }, ...longer.map(({ state, value }) => (
+      h('a', { href: hereWith({ state, after: value?.next ?? '' }), rel: 'next' }, longer.length > 1 ? `More ${state} jobs` : 'Next page')))),
   ];
 }
 
