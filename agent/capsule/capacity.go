@@ -10,9 +10,9 @@ import (
 // capacity is what a capsule's concurrency follows from. Declarations are kept also while they do not count, because a reload can change that.
 type capacity struct {
 	configured int
-	follows    bool // configured is only the least
-	sessions   map[context.Context]declaration
-	declared   int // the sum of their slots
+	follows    bool                            // configured is only the least
+	sessions   map[context.Context]declaration // a session is known by its context; a process may have several
+	declared   int                             // the sum of their slots
 }
 
 // declaration is what a live session has said of itself.
