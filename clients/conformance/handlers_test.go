@@ -86,8 +86,8 @@ func busy(s *scene) {
 func settledBetween(s *scene) {
 	s.put(`{"busy_ms":100}`, `{"busy_ms":600000}`)
 	concurrency := 2
-	if s.name == "python" {
-		concurrency = 1 // the second thread could take the GIL before the first handler has ended
+	if s.name == "python" || s.name == "ruby" {
+		concurrency = 1 // the second thread could take the interpreter's lock before the first handler has ended
 	}
 	s.worker(concurrency).await(2, "start")
 	await(s.T, "only the blocking job is left", func() bool {

@@ -62,6 +62,7 @@ func run(m *testing.M) int {
 		{"python", []string{"python3", python}, "work"},
 		{"python-async", []string{"python3", python}, "work-async"},
 		{"node", []string{"node", node}, "work"},
+		{"ruby", []string{"ruby", "../ruby/conformance/worker.rb"}, "work"},
 	}
 	pool = program{"python-pool", []string{"python3", python}, "work-pool"}
 	code := m.Run()

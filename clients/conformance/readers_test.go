@@ -41,7 +41,7 @@ func (a *agent) staysUnder(t *testing.T, mib int) {
 
 // 10,000 callers, shared between the clients, wait for a job each, while workers and publishers go on. It runs by itself, as TestFlood does.
 func TestACrowdWaits(t *testing.T) {
-	const each = 2500
+	each := 10_000 / len(programs)
 	a := newAgent(t, newBroker(t).url(), map[string][2]string{"crowd": {", history: 1h"}, "other": {", history: 1h"}})
 	a.flood(t, "crowd", each*len(programs), "")
 	var crowds []*worker

@@ -1,0 +1,164 @@
+# frozen_string_literal: true
+
+# The client as clients/conformance tries it. Its doc.go says what each command does.
+
+require "bigdecimal"
+require "fiddle"
+require_relative "../lib/fairlead"
+
+$stdout.sync = true
+PRINTING = Mutex.new
+HANDLED = Queue.new
+
+# Native code that keeps the interpreter lock.
+POLL = Fiddle::Function.new(Fiddle::Handle::DEFAULT["poll"], [Fiddle::TYPE_VOIDP, Fiddle::TYPE_LONG, Fiddle::TYPE_INT], Fiddle::TYPE_INT,
+                            need_gvl: true)
+
+# An exception whose text cannot be read.
+class Unprintable < StandardError
+  def message = exit
+end
+
+ODDITIES = [
+  -> { raise Exception }, # rubocop:disable Lint/RaiseException
+  -> { raise Interrupt },
+  -> { exit },
+  -> { Thread.exit },
+  -> { throw :nowhere },
+  -> { raise Unprintable },
+  -> { raise "\xff".b },
+  -> { ODDITIES.last.call }
+].freeze
+
+def say(**line)
+  PRINTING.synchronize { $stdout.write("#{JSON.generate(line)}\n") }
+end
+
+def order_of(message)
+  order = message.json
+  order.is_a?(Hash) ? order : {}
+rescue JSON::ParserError, EncodingError
+  {}
+end
+
+def around(name)
+  lambda do |message, &job|
+    loud = order_of(message)["around"]
+    say(event: name) if loud
+    job.call
+  ensure
+    say(event: "/#{name}") if loud
+  end
+end
+
+def report(message, order)
+  case order["reports"] || order["report"]
+  when "ordinary" then assign(message, output: { at: Time.utc(2026, 1, 2, 3, 4, 5), big: BigDecimal("12345678901234567890") }, cost: 12.5)
+  when "impossible" then assign(message, output: Mutex.new, progress: "x" * 2000, cost: -1)
+  when "huge" then assign(message, output: "x" * (5 << 20))
+  when true then assign(message, progress: "half", output: message.cost, cost: 1000)
+  end
+end
+
+def assign(message, **reports)
+  reports.each { |name, value| message.public_send("#{name}=", value) }
+end
+
+def block(milliseconds)
+  finish = Fairlead::Duration.now + (milliseconds / 1000.0)
+  POLL.call(nil, 0, ((finish - Fairlead::Duration.now) * 1000).ceil.clamp(0..)) while Fairlead::Duration.now < finish
+end
+
+def invoice_step
+  Integer("the root cause")
+rescue ArgumentError
+  raise "no invoice #{"x" * 2000}"
+end
+
+def fail_as_ordered(message, order)
+  case order["fail"]
+  when "deep" then invoice_step
+  when "reject" then raise Fairlead::Reject, "bad"
+  when "later" then raise Fairlead::RetryAfter, order["after_ms"] / 1000.0
+  when "snooze" then raise Fairlead::Snooze.new(order["after_ms"] / 1000.0, "throttled", scope: :key) if message.attempt + message.snoozes == 1
+  when "once" then raise "as asked" if message.attempt == 1
+  when "error" then raise "as asked"
+  end
+rescue Fairlead::Verdict
+  order["wrap"] ? raise("a step failed") : raise
+end
+
+def announce(message)
+  fields = %i[seq attempt key priority queue id kind fence headers content_type].to_h { |name| [name, message.public_send(name)] }
+  say(event: "start", data_base64: [message.data].pack("m0"), **fields)
+end
+
+def work_as_ordered(message, order)
+  block(order["busy_ms"]) if order["busy_ms"]
+  ODDITIES[order["odd"] % ODDITIES.size].call if order["odd"]
+  report(message, order)
+  sleep while order["hang"]
+  return unless message.wait_for_revocation(order.fetch("ms", 0) / 1000.0)
+
+  say(event: "revoked", seq: message.seq)
+  sleep(order.fetch("cleanup_ms", 0) / 1000.0)
+end
+
+def handle(message)
+  order = order_of(message)
+  inherited = Thread.current.thread_variable_get(:tenant) || Thread.current[:tenant]
+  Thread.current[:tenant] = Thread.current.thread_variable_set(:tenant, message.key) if order["remember"]
+  announce(message) unless order["quiet"]
+  work_as_ordered(message, order)
+  fail_as_ordered(message, order)
+  HANDLED << true
+  return if order["quiet"]
+
+  say(event: "end", seq: message.seq, revoked: message.revoked?, key: message.key, inherited:, remembered: Thread.current[:tenant])
+end
+
+def publish(queue)
+  $stdin.each_line do |line|
+    order = JSON.parse(line, symbolize_names: true)
+    data = order[:data_base64].to_s.unpack1("m")
+    done = Fairlead.publish(queue, data, delay: order[:delay_ms]&.fdiv(1000), **order.except(:data_base64, :delay_ms))
+    say(seq: done.seq, duplicate: done.duplicate)
+  rescue Fairlead::Error => e
+    say(error: e.code)
+  end
+end
+
+def follow(queue)
+  first = { data: { report: true, ms: 300 }, key: "a&b", id: "first", cost: 7, timeout: "1m" }
+  Fairlead.publish_batch(queue, [first, { key: "a&b", id: "second", delay: 3600 }])
+  Fairlead.cancel(queue, id: "second", key: "a&b")
+  job = Fairlead.wait(queue, id: "first", key: "a&b")
+  puts [job.state, Fairlead.wait(queue, id: "second", key: "a&b").state, job.output].join(" ")
+end
+
+def crowd(where, callers)
+  queue, first = where.split(":")
+  waits = Array.new(callers) { |n| Thread.new((first.to_i + n).to_s) { |id| Fairlead.wait(queue, id:).output == id } }
+  Fairlead.wait(queue, id: first, timeout: 2)
+  say(event: "waiting")
+  say(event: "stopped", handled: waits.count(&:value))
+end
+
+def withdraw(queue, id)
+  Fairlead.publish(queue, id:)
+  Fairlead.cancel(queue, id:)
+  puts Fairlead.job(queue, id:).state
+end
+
+command, name, *rest = ARGV.map { |argument| argument.dup.force_encoding(Encoding::UTF_8) }
+$stdin.set_encoding(Encoding::UTF_8)
+case command
+when "publish" then publish(name)
+when "list" then Fairlead.jobs(name).each { |job| puts job.state }
+when "withdraw" then rest.each { |id| withdraw(name, id) }
+when "crowd" then crowd(name, rest.first.to_i)
+when "follow" then follow(name)
+else
+  Fairlead.work(name, concurrency: rest.first.to_i, abandon_after: 1, middleware: [around("outer"), around("inner")]) { |job| handle(job) }
+  say(event: "stopped", handled: HANDLED.size)
+end

@@ -1,0 +1,26 @@
+# frozen_string_literal: true
+
+require "active_job"
+require_relative "../fairlead"
+require_relative "active_job/adapter"
+
+module Fairlead
+  # The Active Job adapter, and what its workers do with a job.
+  module ActiveJob
+    # Returns a Worker for these Active Job queues, which it serves in turns. With +capsule+, it serves that capsule of the agent's file.
+    # The other options are those of Worker.new.
+    def self.worker(queues = ["default"], capsule: nil, concurrency: 5, **options)
+      capsule ||= "queues:#{queues.map { |name| Routing.queue(name) }.uniq.join(",")}"
+      worker = Worker.new(capsule, concurrency:, slots: true, **options) { |message| Execution.new(message, worker).run }
+    end
+  end
+end
+
+ActiveSupport.on_load(:active_job) do
+  # Active Job has this setting since 7.2. Before that, the adapter honours it.
+  class_attribute :enqueue_after_transaction_commit, instance_accessor: false, default: true if Fairlead::ActiveJob::AfterCommit::NEEDED
+end
+
+ActiveSupport::Notifications.subscribe("retry_stopped.active_job") do |*, payload|
+  Fairlead::ActiveJob::Execution.current&.give_up(payload[:job])
+end

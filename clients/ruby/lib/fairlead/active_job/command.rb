@@ -1,0 +1,137 @@
+# frozen_string_literal: true
+
+require "optparse"
+require_relative "../errors"
+require_relative "../version"
+require_relative "inventory"
+
+module Fairlead
+  module ActiveJob
+    # The program fairlead-jobs. It loads the app before the rest of the gem, whose Railtie needs Rails to be there.
+    class Command
+      # The exit codes of the agent's commands.
+      FAILURE = 1
+      USAGE = 2
+      UNAVAILABLE = 69
+      CONFIGURATION = 78
+
+      RAILS_APP = "config/environment.rb"
+
+      def initialize
+        @files = []
+        @queues = []
+        @options = { concurrency: Integer(ENV.fetch("RAILS_MAX_THREADS", ""), exception: false) || 5 }
+        @check_only = false
+      end
+
+      # Returns the exit code.
+      def run(arguments)
+        parse(arguments)
+        load_app
+        serve(@options[:capsule] ? {} : queues)
+        0
+      rescue OptionParser::ParseError => e
+        complain("#{e.message}\nSee fairlead-jobs --help.", USAGE)
+      rescue Error => e
+        complain(e.message, exit_code(e))
+      end
+
+      private
+
+      def parser
+        OptionParser.new("Usage: fairlead-jobs [options]\n\nRuns Active Job's jobs until SIGTERM or Ctrl-C.\n\n") do |flags|
+          flags.version = VERSION
+          flags.on("-r", "--require FILE", "load this file or Rails folder (default: #{RAILS_APP})") { |file| @files << file }
+          flags.on("-e", "--environment NAME", "the Rails environment (default: RAILS_ENV)") { |name| ENV["RAILS_ENV"] = name }
+          flags.on("-q", "--queue NAMES", Array, "serve these queues in turns (default: those of the app's jobs)") { |names| @queues += names }
+          flags.on("--capsule NAME", "serve this capsule of the agent's file instead") { |name| @options[:capsule] = name }
+          flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") { |n| @options[:concurrency] = n }
+          flags.on("--check", "only check that the agent has the queues") { @check_only = true }
+        end
+      end
+
+      def parse(arguments)
+        rest = parser.parse(arguments)
+        usage("unexpected argument #{rest.first}") unless rest.empty?
+        usage("--concurrency must be 1 or more") unless @options[:concurrency].positive?
+        usage("--queue has an empty name") if @queues.include?(nil)
+        usage("give --queue or --capsule, not both") if @options[:capsule] && !@queues.empty?
+        usage("--check looks at queues: leave --capsule out") if @options[:capsule] && @check_only
+      end
+
+      def usage(problem)
+        raise OptionParser::ParseError.new.tap { |error| error.reason = problem }
+      end
+
+      def load_app
+        (@files.empty? ? ["."] : @files).each do |name|
+          file = File.expand_path(File.directory?(name) ? File.join(name, RAILS_APP) : name)
+          usage("there is no #{file}: run it in a Rails app, or name the file that loads your jobs with -r") unless loadable?(file)
+          require file
+        end
+        require_relative "../active_job"
+      end
+
+      def loadable?(file)
+        File.file?(file) || File.file?("#{file}.rb")
+      end
+
+      # Returns who uses each of the queues to serve.
+      def queues
+        return @queues.to_h { |name| [name, ["--queue"]] } unless @queues.empty?
+
+        Rails.application.eager_load! if defined?(Rails.application) && Rails.application
+        Inventory.queues.presence || { "default" => ["Active Job"] }
+      end
+
+      def serve(queues)
+        worker = ActiveJob.worker(queues.keys.sort, **@options)
+        check(queues)
+        return Fairlead.logger.info("the agent has the queues #{queues.keys.sort.join(", ")}") if @check_only
+
+        check_database_pool
+        Fairlead.logger.info("serving #{worker.capsule}, #{@options[:concurrency]} jobs at once")
+        Fairlead.run(worker)
+      end
+
+      # Checks the queues to serve, and those that queue_names maps to. A worker that starts before its agent waits for it, and its first
+      # pull checks the queues to serve.
+      def check(queues)
+        mapping = Fairlead.configuration.queue_names
+        mapped = mapping.is_a?(Hash) ? mapping.transform_values { ["queue_names"] } : {}
+        refusals = mapped.merge(queues).filter_map { |name, users| refusal(name, users) }
+        raise Error.new("unknown_queue", refusals.map(&:detail).join("\n"), status: 404) unless refusals.empty?
+      rescue Error => e
+        raise if @check_only || e.final?
+      end
+
+      def refusal(name, users)
+        Fairlead.client.check(Routing.queue(name))
+      rescue Error => e
+        e.code == "unknown_queue" ? Routing.explain(e, "The queue #{name.inspect} comes from #{users.first(3).join(", ")}") : raise
+      end
+
+      def check_database_pool
+        return unless defined?(::ActiveRecord::Base)
+
+        size = ::ActiveRecord::Base.connection_pool.size
+        return unless size && size < @options[:concurrency]
+
+        Fairlead.logger.warn("#{@options[:concurrency]} jobs share #{size} database connections: raise the pool in config/database.yml")
+      rescue ::ActiveRecord::ConnectionNotEstablished
+        nil # the app has no database
+      end
+
+      def exit_code(error)
+        return CONFIGURATION if error.final?
+
+        %w[no_agent broker_unavailable].include?(error.code) ? UNAVAILABLE : FAILURE
+      end
+
+      def complain(text, code)
+        $stderr.write("fairlead-jobs: #{text}\n")
+        code
+      end
+    end
+  end
+end

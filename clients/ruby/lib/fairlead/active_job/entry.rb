@@ -1,0 +1,51 @@
+# frozen_string_literal: true
+
+require_relative "tenant"
+
+module Fairlead
+  module ActiveJob
+    # A job as it was when it was enqueued, ready to be published.
+    class Entry
+      WEIGHT = "fairlead_weight" # a delivery does not carry its weight, so the payload does
+      MAX_KIND = 128 # bytes
+
+      attr_reader :job, :queue
+
+      # +timestamp+ is the Unix time before which it must not start, or nil.
+      def initialize(job, timestamp)
+        Execution.current&.check_retry(job)
+        @job = job
+        @queue = Routing.queue(job.queue_name)
+        @priority = priority_of(job)
+        job.provider_job_id = job.job_id
+        tenant = Tenant.of(job)
+        # Retries share the job's id, so it must not make them duplicates.
+        @message = {
+          data: JSON.generate(job.serialize.merge({ WEIGHT => tenant.weight }.compact), max_nesting: false), content_type: "application/json",
+          id: job.job_id, dedup: :none, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h
+        }
+      end
+
+      # Returns the data and the options of a publish. The block returns the queue's number of levels, or nil if that is unknown.
+      def message
+        return @message.merge(priority: @priority) unless @priority.is_a?(Numeric)
+
+        levels = @priority >= 1 ? yield : 1
+        @message.merge(priority: @priority.floor.clamp(0, levels && (levels - 1)))
+      end
+
+      # Notes on the job whether it was stored, where Active Job has the attributes for it.
+      def record(error)
+        job.successfully_enqueued = error.nil? if job.respond_to?(:successfully_enqueued=)
+        job.enqueue_error = error if job.respond_to?(:enqueue_error=)
+      end
+
+      private
+
+      def priority_of(job)
+        priority = job.priority
+        priority && Fairlead.configuration.priority ? Fairlead.configuration.priority.call(priority) : priority
+      end
+    end
+  end
+end

@@ -1,0 +1,82 @@
+# frozen_string_literal: true
+
+require_relative "entry"
+
+module Fairlead
+  module ActiveJob
+    # One run of a job on a worker.
+    class Execution
+      CURRENT = :fairlead_execution
+
+      # The run that this thread is in, or nil.
+      def self.current
+        Thread.current.thread_variable_get(CURRENT)
+      end
+
+      def initialize(message, worker)
+        @message = message
+        @worker = worker
+        @job_data = parse(message)
+        @given_up = false
+      end
+
+      # In a Rails app, ActiveJob::Base.execute enters the reloader and the executor.
+      #
+      # An error that Active Job does not handle fails the attempt, and Fairlead retries it. One that has used up its retry_on makes a
+      # dead letter, or else the two counts of attempts would add up.
+      def run
+        outer = Execution.current
+        Thread.current.thread_variable_set(CURRENT, self)
+        ::ActiveJob::Base.execute(@job_data)
+      rescue Exception => e # rubocop:disable Lint/RescueException -- retry_on takes any class
+        raise unless @given_up || resumed_too_often?(e)
+
+        reject(Failure.describe(e))
+      ensure
+        Thread.current.thread_variable_set(CURRENT, outer)
+      end
+
+      def tenant
+        Tenant.new(@message.key.presence, @job_data[Entry::WEIGHT])
+      end
+
+      # Whether this is a run of that job, and not of one that it performs or enqueues.
+      def runs?(job)
+        job.job_id == @job_data["job_id"]
+      end
+
+      def give_up(job)
+        @given_up = true if runs?(job)
+      end
+
+      def stopping?
+        @worker.stopping? || @message.revoked?
+      end
+
+      # A revoked job is either cancelled, or Fairlead retries it. A retry by Active Job would revive or double it.
+      def check_retry(job)
+        raise Error.new("revoked", "#{@message} is not enqueued again: #{@message.revoked_reason}") if runs?(job) && @message.revoked?
+      end
+
+      private
+
+      def parse(message)
+        data = begin
+          message.json(max_nesting: false)
+        rescue JSON::ParserError, EncodingError
+          nil
+        end
+        data.is_a?(Hash) && data["job_class"] ? data : reject("it was not enqueued by Active Job: give other publishers their own queue")
+      end
+
+      def resumed_too_often?(error)
+        defined?(::ActiveJob::Continuation) && error.is_a?(::ActiveJob::Continuation::ResumeLimitError)
+      end
+
+      def reject(reason)
+        Fairlead.logger.error("#{@message} becomes a dead letter: #{reason}")
+        raise Reject, reason
+      end
+    end
+  end
+end

@@ -1,0 +1,41 @@
+# frozen_string_literal: true
+
+module Fairlead
+  module ActiveJob
+    # Finds the queues of the app's loaded job classes and mailers.
+    module Inventory
+      class << self
+        # Returns the names of the classes that use each queue.
+        #
+        # It counts the classes on Fairlead's adapter. If there are none, the app is moving to another adapter and its workers are
+        # draining what is left, so it counts all.
+        def queues
+          classes = ::ActiveJob::Base.descendants.select { |job_class| job_class.name && performs?(job_class) }
+          ours = classes.select { |job_class| job_class.queue_adapter.is_a?(::ActiveJob::QueueAdapters::FairleadAdapter) }
+          uses = (ours.empty? ? classes : ours).flat_map { |job_class| uses_of(job_class) }
+          uses.group_by(&:first).transform_values { |pairs| pairs.map(&:last).uniq.sort }
+        end
+
+        private
+
+        def performs?(job_class)
+          job_class.instance_method(:perform).owner != ::ActiveJob::Execution
+        end
+
+        def uses_of(job_class)
+          return mailer_uses(job_class) if job_class.name.match?(/\AActionMailer::.*DeliveryJob\z/)
+
+          [[job_class.new.queue_name.to_s, job_class.name]]
+        rescue StandardError
+          Fairlead.logger.warn("the queue of #{job_class} depends on its arguments: make sure that a worker serves it, with --queue")
+          []
+        end
+
+        def mailer_uses(job_class)
+          mailers = ::ActionMailer::Base.descendants.select { |mailer| mailer.name && mailer.action_methods.any? }
+          mailers.map { |mailer| [job_class.queue_name_from_part(mailer.deliver_later_queue_name).to_s, mailer.name] }
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,79 @@
+# frozen_string_literal: true
+
+module Fairlead
+  module ActiveJob
+    # Publishes jobs to the agent's queue for their name, at a level that the queue has.
+    class Routing
+      LEVELS_MAX_AGE = 60 # seconds: a reload of the agent can add levels
+      MAX_NAME = 48
+
+      # Returns the agent's queue for an Active Job queue name.
+      def self.queue(name)
+        queue = (Fairlead.configuration.queue_names[name.to_s] || name).to_s.gsub(/[^A-Za-z0-9_-]/, "-")
+        return queue if queue.size.between?(1, MAX_NAME)
+
+        detail = "a queue's name has 1 to #{MAX_NAME} characters: map #{name.to_s.inspect} to another with Fairlead's setting queue_names"
+        raise Error.new("bad_request", detail, status: 400)
+      end
+
+      # Adds the app's own cure to the agent's refusal of a queue. +subject+ says who uses it.
+      def self.explain(error, subject)
+        return error unless error.code == "unknown_queue"
+
+        cure = "#{subject}: declare it under queues in the agent's file, or map it to a declared one with Fairlead's setting queue_names"
+        Error.new(error.code, "#{error.detail.delete_suffix(".")}. #{cure}", status: error.status)
+      end
+
+      def initialize
+        @levels = {}
+      end
+
+      def publish(entry)
+        publish_all([entry])
+      end
+
+      # Tries every job, and raises the first error if any was not stored.
+      def publish_all(entries)
+        failures = entries.group_by(&:queue).flat_map { |queue, group| group.zip(store(queue, group)) }
+        failures.each { |entry, error| entry.record(error) }.select!(&:last)
+        raise failure(*failures.first, failures.size, entries.size) unless failures.empty?
+      end
+
+      private
+
+      # Returns an error or nil for each job. A level is out of range if the queue is new, or has lost levels: then it asks again.
+      def store(queue, entries)
+        errors = attempt(queue, entries)
+        stale = errors.each_index.select { |index| errors[index]&.code == "priority_out_of_range" }
+        return errors if stale.empty?
+
+        @levels.delete(queue)
+        stale.zip(attempt(queue, entries.values_at(*stale))) { |index, error| errors[index] = error }
+        errors
+      end
+
+      def attempt(queue, entries)
+        messages = entries.map { |entry| entry.message { levels(queue) } }
+        return Fairlead.publish_batch(queue, messages).map(&:error) unless messages.one?
+
+        Fairlead.publish(queue, messages.first[:data], **messages.first.except(:data))
+        [nil]
+      rescue Error => e
+        [e] * entries.size
+      end
+
+      def levels(queue)
+        known = @levels[queue]
+        known = @levels[queue] = [Fairlead.client.levels(queue), Duration.now] unless known && Duration.now < known.last + LEVELS_MAX_AGE
+        known.first
+      end
+
+      def failure(entry, error, failed, all)
+        error = Routing.explain(error, "#{entry.job.class} uses the queue #{entry.job.queue_name.to_s.inspect}")
+        return error if all == 1
+
+        Error.new(error.code, "#{failed} of #{all} jobs were not enqueued; the first: #{error.detail}", status: error.status, reason: error.reason)
+      end
+    end
+  end
+end

@@ -1,0 +1,63 @@
+# frozen_string_literal: true
+
+require_relative "address"
+
+module Fairlead
+  # The settings of Fairlead.configure. Each writer refuses a bad value at once.
+  class Configuration
+    # The default logger. Ruby's own is a gem since Ruby 4.0, and this one has no dependencies.
+    module StandardErrorLog
+      def self.info(text) = write("INFO", text)
+      def self.warn(text) = write("WARN", text)
+      def self.error(text) = write("ERROR", text)
+
+      def self.write(level, text)
+        $stderr.write("fairlead: #{level} #{text}\n")
+      rescue IOError, SystemCallError
+        nil # a closed log must not keep a job from being settled
+      end
+    end
+
+    attr_reader :socket, :logger, :fair_share, :priority, :queue_names
+
+    def initialize
+      @logger = StandardErrorLog
+      @queue_names = {}
+    end
+
+    # The agent's address: unix:///path, or a path. It wins over FAIRLEAD_SOCKET.
+    def socket=(address)
+      @socket = address && Address.path(address)
+    end
+
+    def logger=(logger)
+      usable = %i[info warn error].all? { |level| logger.respond_to?(level) }
+      raise ArgumentError, "logger is #{logger.inspect}: use a Logger" unless usable
+
+      @logger = logger
+    end
+
+    # Active Job: takes a job, and returns its tenant's key, a key and a weight, or nil.
+    def fair_share=(callable)
+      @fair_share = checked("fair_share", callable, "->(job) { job.arguments.first }")
+    end
+
+    # Active Job: takes a job's priority, and returns a level's number or name.
+    def priority=(callable)
+      @priority = checked("priority", callable, "->(priority) { priority / 10 }")
+    end
+
+    # Active Job: the agent's queue for each of the app's queue names, as a hash or a callable.
+    def queue_names=(names)
+      @queue_names = names.is_a?(Hash) ? names.transform_keys(&:to_s) : checked("queue_names", names, '{ "mailers" => "default" }') || {}
+    end
+
+    private
+
+    def checked(name, callable, example)
+      return callable if callable.nil? || callable.respond_to?(:call)
+
+      raise ArgumentError, "#{name} is #{callable.inspect}: use something like #{example}"
+    end
+  end
+end

@@ -1,0 +1,62 @@
+# frozen_string_literal: true
+
+require_relative "message"
+require_relative "outcome"
+
+module Fairlead
+  # The handlers of a running worker. It tells the engine of each job's end exactly once.
+  class Crew
+    # A job that has waited behind a blocking handler for this many seconds, and this share of its time limit, is fetched again.
+    STALE_AFTER = 1.0
+    STALE_SHARE = 0.1
+
+    def initialize(worker, engine)
+      @worker = worker
+      @engine = engine
+      @lock = Mutex.new
+      @messages = {}
+    end
+
+    # Starts jobs that the engine received at this Unix time.
+    def deliver(deliveries, received)
+      deliveries.each do |delivery, data|
+        message = Message.new(data, delivery) { |progress| @engine.tell(:progress, delivery["token"], progress) }
+        @lock.synchronize { @messages[message.token] = message }
+        Thread.new { work(message, received) }.name = "fairlead job"
+      end
+    end
+
+    def revoke(token, reason)
+      @lock.synchronize { @messages[token] }&.revoke(reason)
+    end
+
+    def revoke_all(reason)
+      @lock.synchronize { @messages.values }.reject(&:revoked?).each { |message| message.revoke(reason) }
+    end
+
+    private
+
+    def work(message, received)
+      settlement = skipped(message, received) || @worker.attempt(message)
+    ensure
+      # When the process ends, Ruby kills this thread. The job is then lost with its session, which is not a failure of its own.
+      finish(message, settlement || Outcome.settlement(message, ThreadError.new("the handler's thread was killed"))) if Thread.main.alive?
+    end
+
+    def skipped(message, received)
+      return { token: message.token, result: "nack", reason: "revoked: #{message.revoked_reason}" } if message.revoked?
+
+      limit = message.timeout_at
+      waited = Process.clock_gettime(Process::CLOCK_REALTIME) - received
+      return unless limit && waited > [STALE_AFTER, STALE_SHARE * (limit.to_f - received)].max
+
+      { token: message.token, result: "snooze", delay: "1ms", cost: 0, reason: "its worker was busy" }
+    end
+
+    def finish(message, settlement)
+      @lock.synchronize { @messages.delete(message.token) }
+      @engine.tell(:stop) if @worker.stopping? # the free slot must not overtake the stop
+      @engine.tell(:ended, settlement)
+    end
+  end
+end

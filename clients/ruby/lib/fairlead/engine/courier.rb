@@ -1,0 +1,68 @@
+# frozen_string_literal: true
+
+require "json"
+
+module Fairlead
+  class Engine
+    # Sends lists of settlements to an agent of any version, for one thread.
+    class Courier
+      MAX_REQUEST = 2 << 20 # bytes: half of what the agent takes
+      BASIC = %i[token result delay reason lease].freeze
+      ENCODED = %i[output progress].freeze
+
+      def initialize(settings, state)
+        @connection = Connection.new(settings.path)
+        @state = state
+        @warned = false
+      end
+
+      # Returns the status of each settlement: "unavailable" when the agent is.
+      #
+      # An agent refuses a whole list for one entry: an older one knows no snooze, cost, output or progress. The list is then split, and
+      # only an entry that is refused by itself is reduced to what every agent takes.
+      def ask(settlements)
+        body = encode(settlements)
+        return ask_halves(settlements) if body.bytesize > MAX_REQUEST && settlements.size > 1
+
+        @connection.call("POST", "/v1/settle", body).json["results"].map { |result| result["status"] }
+      rescue Error => e
+        refused(settlements, e)
+      end
+
+      def close
+        @connection.close
+      end
+
+      private
+
+      def refused(settlements, error)
+        reduced = [basic(settlements.first)]
+        if settlements == reduced || ![400, 413].include?(error.status)
+          return [error.status.between?(400, 499) ? error.code : "unavailable"] * settlements.size
+        end
+        return ask_halves(settlements) if settlements.size > 1
+
+        advice = "The agent may need an upgrade; settling without cost, output and progress, and a snooze as a retry"
+        @state.log(:warn, "#{error.message}. #{advice}") unless @warned
+        @warned = true
+        ask(reduced)
+      end
+
+      def ask_halves(settlements)
+        settlements.each_slice((settlements.size + 1) / 2).flat_map { |half| ask(half) }
+      end
+
+      def basic(settlement)
+        settlement.slice(*BASIC).merge(result: settlement[:result].sub("snooze", "nack"))
+      end
+
+      def encode(settlements)
+        entries = settlements.map do |settlement|
+          encoded = settlement.slice(*ENCODED).map { |name, text| %(,"#{name}":#{text}) }
+          "#{JSON.generate(settlement.except(*ENCODED)).chop}#{encoded.join}}"
+        end
+        "[#{entries.join(",")}]"
+      end
+    end
+  end
+end

@@ -1,0 +1,78 @@
+# frozen_string_literal: true
+
+require_relative "pause"
+
+module Fairlead
+  class Engine
+    # Takes jobs, never more than there are free handlers.
+    class Puller
+      MAX_PULL = 10_000 # jobs that the agent lets one pull ask for
+
+      def initialize(settings, state)
+        @settings = settings
+        @state = state
+        @connection = Connection.new(settings.path)
+        @headers = { "Accept" => "application/vnd.fairlead.frames", "Fairlead-Slots" => (settings.concurrency if settings.slots) }.compact
+        @pause = Pause.new
+        @warned = false
+      end
+
+      def run
+        loop do
+          query = @state.await { @state.stopping? || next_query }
+          break if @state.stopping?
+
+          pull(query)
+        end
+      ensure
+        @connection.close
+      end
+
+      def hang_up(how)
+        @connection.shut(how)
+      end
+
+      private
+
+      def next_query
+        return unless @state.session && @state.free.positive? && !@state.stalled
+
+        { max: [@state.free, MAX_PULL].min, wait: "30s", session: @state.session, lease: @settings.lease && Duration.spell(@settings.lease) }
+      end
+
+      def pull(query)
+        answer = @connection.call("POST", "/v1/capsules/#{Address.escape(@settings.capsule)}/pull?#{Address.query(query)}", "", @headers)
+        @pause.reset
+        note_limit(answer.headers)
+        @state.take(frames(answer.body)) unless answer.body.empty?
+      rescue Error => e
+        return if @state.stopping?
+        return @state.stop(e) if e.final?
+
+        @state.log(:warn, "#{@settings.capsule}: #{e.message}") if e.status == 503
+        @pause.take
+      end
+
+      # Returns the metadata and the payload of each frame.
+      def frames(body)
+        found = []
+        at = 0
+        while at < body.bytesize
+          size, meta = body.unpack("NN", offset: at)
+          found << [Answer.parse(body.byteslice(at + 8, meta)), body.byteslice(at + 8 + meta, size - 4 - meta)]
+          at += 4 + size
+        end
+        found
+      end
+
+      def note_limit(headers)
+        limit = headers.fetch("fairlead-concurrency", @settings.concurrency).to_i
+        return if @warned || (limit >= @settings.concurrency && !headers.key?("fairlead-limited"))
+
+        @warned = true
+        @state.log(:warn, "capsule #{@settings.capsule} lets all its workers run #{limit} jobs at once, and this one has " \
+                          "#{@settings.concurrency} handlers: raise capsules[].concurrency in the agent's file")
+      end
+    end
+  end
+end

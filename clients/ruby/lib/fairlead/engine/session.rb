@@ -1,0 +1,75 @@
+# frozen_string_literal: true
+
+require_relative "pause"
+
+module Fairlead
+  class Engine
+    # Holds the connection by whose end the agent notices that this process is gone, and hears what is revoked.
+    class Session
+      def initialize(settings, state)
+        @settings = settings
+        @state = state
+        @connection = Connection.new(settings.path)
+        @pause = Pause.new
+      end
+
+      def run
+        until @state.over?
+          lost(listen)
+          @pause.take
+        end
+      end
+
+      def hang_up
+        @connection.shut(:RDWR)
+      end
+
+      # Tells the agent that jobs which are lost from now on were cut off by a deploy, and did not crash the worker.
+      def announce_stop
+        id = @state.session
+        connection = Connection.new(@settings.path)
+        connection.call("POST", "/v1/session/#{id}/stop") if id
+      rescue Error
+        nil # an older agent has no such call, and an absent one has no session
+      ensure
+        connection&.close
+      end
+
+      private
+
+      # Returns why the session has ended.
+      def listen
+        @connection.call("GET", "/v1/session", "", { "Fairlead-Process" => @settings.process_id }) do |event|
+          break if @state.over?
+
+          opened(event["session"]) if event["session"]
+          @state.revoke(event["token"], event["reason"]) if event["event"] == "revoked"
+        end
+        "the agent is gone"
+      rescue Error => e
+        @state.stop(e) if e.final?
+        e.message
+      end
+
+      # An agent that has just come back learns at once what still runs here.
+      def opened(id)
+        @pause.reset
+        @state.change do
+          @state.log(:warn, "#{@settings.capsule}: the agent is back") if @state.away_since
+          @state.session = id
+          @state.away_since = nil
+          @state.held.each_value { |job| job.extend_at = 0.0 }
+        end
+        announce_stop if @state.stopping?
+      end
+
+      def lost(why)
+        @state.change do
+          @state.log(:warn, "#{@settings.capsule}: #{why}; trying again") unless @state.away_since || @state.over? || @state.error
+          @state.session = nil
+          @state.away_since ||= Duration.now
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,65 @@
+# frozen_string_literal: true
+
+require_relative "courier"
+require_relative "pause"
+
+module Fairlead
+  class Engine
+    # Tells the agent what became of one queue's jobs, all that ended meanwhile in one call, until it has heard.
+    class Settler
+      MAX_LIST = 160 # settlements in a request
+      LINGER = 0.001 # seconds that a settlement waits for other handlers to end, so that many quick jobs cost one request
+      ACCEPTED = %w[ok already_settled cancelled].freeze
+
+      def initialize(settings, state)
+        @state = state
+        @courier = Courier.new(settings, state)
+        @ended = Queue.new
+        @pause = Pause.new
+      end
+
+      def add(settlement)
+        @ended << settlement
+      end
+
+      def close
+        @ended.close
+      end
+
+      def run
+        list = []
+        until @state.over? || gather(list).empty?
+          list = record(list, @courier.ask(list))
+          list.empty? ? @pause.reset : @pause.take
+        end
+      ensure
+        @courier.close
+      end
+
+      private
+
+      def gather(list)
+        if list.empty?
+          list << (@ended.pop || (return list))
+          sleep(LINGER) if @state.held.size > 1
+        end
+        list << @ended.pop until @ended.empty? || list.size >= MAX_LIST
+        list
+      end
+
+      # Frees the slots of the jobs that were answered, and returns the settlements that have to be sent again.
+      def record(list, statuses)
+        again, answered = list.zip(statuses).partition { |_, status| status == "unavailable" }
+        @state.change do
+          answered.each do |settlement, status|
+            job = @state.held.delete(settlement[:token])
+            next if ACCEPTED.include?(status) || job.revoked
+
+            @state.log(:warn, "#{job} may come again: its #{settlement[:result]} was not accepted: #{status}")
+          end
+        end
+        again.map(&:first)
+      end
+    end
+  end
+end

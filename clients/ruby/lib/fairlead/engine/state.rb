@@ -1,0 +1,105 @@
+# frozen_string_literal: true
+
+require "monitor"
+require_relative "held"
+
+module Fairlead
+  class Engine
+    # What the parts of an engine share. Read and write its attributes inside #change or #await.
+    class State
+      # The jobs in hand, by token.
+      attr_reader :held
+
+      # Why the worker ends, unless it was asked to.
+      attr_reader :error
+
+      # The open session's id, or nil, and since when there has been none.
+      attr_accessor :session, :away_since
+
+      # When the worker's process was sent a probe that it has not answered yet.
+      attr_accessor :probed_at
+
+      # Whether the handlers cannot run, so that nothing is pulled or extended.
+      attr_accessor :stalled
+
+      def initialize(settings, events)
+        @settings = settings
+        @events = events
+        @lock = Monitor.new
+        @changed = @lock.new_cond
+        @held = {}
+        @early = {} # revocations that may have overtaken the answer to the pull
+        @stopping = @over = @stalled = false
+      end
+
+      def stopping? = @stopping
+      def over? = @over
+      def running = held.values.select(&:running)
+      def free = @settings.concurrency - held.size
+      def post(*event) = @events << event
+      def log(level, text) = post(:log, level, text)
+
+      # Runs the block under the lock, and wakes those who wait.
+      def change
+        @lock.synchronize do
+          @changed.broadcast
+          yield
+        end
+      end
+
+      # Returns the block's value once it is true. Returns nil after the timeout, or when the engine is closed.
+      def await(timeout = nil)
+        deadline = timeout && (Duration.now + timeout)
+        @lock.synchronize do
+          until (value = yield)
+            left = deadline && (deadline - Duration.now)
+            return if over? || left&.<=(0)
+
+            @changed.wait(left)
+          end
+          value
+        end
+      end
+
+      def stop(error = nil)
+        change do
+          @error ||= error
+          post(:stopping) unless @stopping
+          @stopping = true
+        end
+      end
+
+      def close
+        change { @stopping = @over = true }
+      end
+
+      # Holds pulled jobs and passes them on, under the lock so that no revocation overtakes them.
+      def take(deliveries)
+        change do
+          deliveries.each { |delivery, _| held[delivery["token"]] = Held.new(delivery, @settings.lease) }
+          post(:deliver, deliveries, Process.clock_gettime(Process::CLOCK_REALTIME))
+          @early.each { |token, reason| revoke(token, reason) if held.key?(token) }.clear
+        end
+      end
+
+      def revoke(token, reason)
+        change do
+          job = held[token]
+          next @early[token] = reason unless job
+          next unless job.revoke(reason, Duration.now)
+
+          log(:warn, "#{job} was revoked: #{job.revoked}")
+          post(:revoke, token, job.revoked)
+        end
+      end
+
+      # Keeps a job's progress, which goes out with its next extension: now.
+      def progress(token, text)
+        change do
+          held[token]&.progress = text
+          held[token]&.extend_at = 0.0
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,73 @@
+# frozen_string_literal: true
+
+require_relative "held"
+
+module Fairlead
+  class Engine
+    # Enforces time limits, abandons the handlers that outlive them, and notices when the worker's process cannot run.
+    class Watchdog
+      TICK = 0.25
+      MIN_ABSENCE = 30.0 # the least seconds without an agent after which jobs are presumed lost: the default ack_wait
+      MIN_PROBE = 3.0 # the least seconds that the worker's process has to answer a probe
+
+      def initialize(settings, state, helper)
+        @settings = settings
+        @state = state
+        @helper = helper
+      end
+
+      def run
+        until @state.over?
+          sleep(TICK)
+          @helper&.follow_worker
+          frozen = !@helper.nil? && !@state.held.empty? && @helper.worker_frozen?
+          @state.change { frozen ? wait_for_thaw(Duration.now) : inspect_jobs(Duration.now) }
+        end
+      end
+
+      private
+
+      # A handler's grace begins when it can run again.
+      def wait_for_thaw(now)
+        @state.stalled = true
+        @state.running.each { |job| job.limit = [job.limit, now].max }
+      end
+
+      def inspect_jobs(now)
+        running = @state.running
+        running.each { |job| check(job, now) }
+        @state.stalled = !@state.probed_at.nil? && now > @state.probed_at + [@settings.abandon_after, MIN_PROBE].max
+        @helper&.kill_worker(abandoned.join(", ")) if @state.stalled && running.any? && running.all?(&:revoked)
+      end
+
+      def check(job, now)
+        if (reason = overdue(job, now))
+          job.void = true
+          @state.revoke(job.token, reason)
+        end
+        abandon(job, now) if job.revoked && !job.abandoned && now >= job.limit + @settings.abandon_after
+      end
+
+      # Returns why a running job must be revoked although the agent has not said so, or nil.
+      def overdue(job, now)
+        return "timeout" if now > job.limit + Held::LIMIT_SLACK
+
+        "expired" if @state.away_since && now > @state.away_since + [job.lease, MIN_ABSENCE].max
+      end
+
+      def abandon(job, now)
+        job.abandoned = true
+        @state.log(:error, "the handler of #{job} ignores its time limit and is abandoned")
+        @state.probed_at ||= now
+        @state.post(:probe)
+        return if 2 * abandoned.size < @settings.concurrency
+
+        @state.stop(Error.new("abandoned", "handlers that ignore their timeout fill half of the worker's slots: #{abandoned.join(", ")}"))
+      end
+
+      def abandoned
+        @state.running.select(&:abandoned)
+      end
+    end
+  end
+end

@@ -1,0 +1,66 @@
+# frozen_string_literal: true
+
+require_relative "duration"
+
+module Fairlead
+  # The agent refused a call, or could not be asked.
+  #
+  # +code+ is one of the agent's, such as "queue_full", or "no_agent" (nothing was done), or "outcome_unknown" (a job may have been
+  # stored). +status+ is the HTTP status, or 0. +reason+ says which limit a full queue has reached.
+  class Error < StandardError
+    attr_reader :code, :detail, :status, :reason
+
+    # Builds an error from the agent's JSON.
+    def self.from(error, status = 0)
+      new(error["code"], error["message"], status:, reason: error["reason"])
+    end
+
+    def initialize(code, detail, status: 0, reason: nil)
+      super("#{code}: #{detail}")
+      @code = code
+      @detail = detail
+      @status = status
+      @reason = reason
+    end
+
+    # Whether asking again cannot help.
+    def final?
+      code == "forbidden" || status == 400 || status == 404
+    end
+  end
+
+  # What a handler raises to decide what becomes of its job. It also counts as the cause of another exception.
+  class Verdict < StandardError; end
+
+  # Makes the job a dead letter now, with this reason.
+  class Reject < Verdict; end
+
+  # A verdict that brings the job back after +delay+ seconds.
+  class Postponement < Verdict
+    LONGEST = 365 * 86_400
+
+    attr_reader :delay
+
+    def initialize(delay, reason = nil)
+      @delay = Duration.seconds("delay", delay)
+      raise ArgumentError, "delay is #{delay.inspect}: use 0 seconds to 365 days" unless @delay.between?(0, LONGEST)
+
+      super(reason || format("again after %g s", @delay))
+    end
+  end
+
+  # Retries the job after this long instead of the queue's backoff. It uses an attempt; to wait out a rate limit, raise Snooze.
+  class RetryAfter < Postponement; end
+
+  # Runs the job again after this long without using an attempt. With <tt>scope: :key</tt>, its whole tenant waits.
+  class Snooze < Postponement
+    attr_reader :scope
+
+    def initialize(delay, reason = nil, scope: :job)
+      raise ArgumentError, "scope is #{scope.inspect}: use :job or :key" unless %w[job key].include?(scope.to_s)
+
+      super(delay, reason)
+      @scope = scope.to_sym
+    end
+  end
+end

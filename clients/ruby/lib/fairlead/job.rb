@@ -1,0 +1,54 @@
+# frozen_string_literal: true
+
+require "time"
+require_relative "draft"
+
+module Fairlead
+  # The agent's answer to a publish. A delayed job has a handle in +delayed+, and no +seq+ yet.
+  Published = Struct.new(:queue, :priority, :key, :seq, :duplicate, :delayed, keyword_init: true)
+
+  # What became of one job of a batch. +error+ says why it was not stored, or may not have been.
+  BatchResult = Struct.new(:seq, :duplicate, :delayed, :error, keyword_init: true)
+
+  # One run of a job.
+  Attempt = Struct.new(:attempt, :started_at, :ended_at, :agent, :error, keyword_init: true)
+
+  Job = Struct.new(
+    :queue, :state, :seq, :delayed, :id, :key, :kind, :priority, :attempt, :enqueued_at, :next_at, :ended_at, :reason, :ahead, :held_back,
+    :attempts, :progress, :output, :output_dropped, :snooze_reason, :data, :content_type, :headers, keyword_init: true
+  )
+
+  # A job's state and history. What does not apply is nil.
+  class Job
+    ENDED = %w[done dead cancelled expired evicted purged replaced].freeze
+
+    # Builds a job from the agent's JSON.
+    def self.from(answer)
+      attempts = (answer["attempts"] || []).map { |attempt| Attempt.new(**known(Attempt, attempt)) }
+      new(**known(self, answer), attempts:, data: answer["data_base64"]&.unpack1("m") || answer["data"])
+    end
+
+    # Keeps the members that a struct has, and parses the times.
+    def self.known(struct, answer)
+      members = answer.transform_keys(&:to_sym).slice(*struct.members)
+      members.to_h { |name, value| [name, name.end_with?("_at") ? Time.iso8601(value) : value] }
+    end
+
+    # Returns the parameters that name one job.
+    def self.reference(seq, id, key)
+      return filter(id:, key:) if seq.nil? && !id.to_s.empty?
+      return { seq: seq.to_i } if id.nil? && key.nil? && seq.to_s.match?(/\A[1-9]\d*\z/)
+
+      raise ArgumentError, "name a job either by its seq, a number from 1, or by id: and key:; a delayed job has no seq yet"
+    end
+
+    def self.filter(given)
+      given.compact.to_h { |name, value| [name, Draft.text(name, value)] }
+    end
+
+    # Whether the job will never run again.
+    def ended?
+      ENDED.include?(state)
+    end
+  end
+end

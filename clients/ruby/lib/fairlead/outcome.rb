@@ -1,0 +1,56 @@
+# frozen_string_literal: true
+
+require_relative "errors"
+require_relative "failure"
+require_relative "report"
+
+module Fairlead
+  # Turns the end of a handler into a settlement: a hash for the agent, whose :output is JSON text already.
+  module Outcome
+    class << self
+      # +error+ is what the handler raised, or nil. It never raises.
+      def settlement(message, error)
+        settlement = { token: message.token, **result(message, error) }
+        message.cost_corrected? ? settlement.merge(cost: message.cost) : settlement
+      end
+
+      private
+
+      def result(message, error)
+        return ack(message) unless error
+
+        verdict = Failure.chain(error).find { |one| one.is_a?(Reject) || one.is_a?(Postponement) }
+        verdict ? decided(message, verdict) : failed(message, Failure.describe(error))
+      rescue Exception => e # rubocop:disable Lint/RescueException -- an exception's methods, and an output's, are the handler's code too
+        { result: "nack", reason: "#{(error || e).class}, which cannot be described" }
+      end
+
+      def ack(message)
+        return { result: "ack" } if message.output.nil?
+
+        { result: "ack", output: Report.encode("output", message.output, Report::MAX_OUTPUT) }
+      rescue ArgumentError => e
+        Fairlead.logger.warn("#{message} is done, but its output is dropped: #{e.message}")
+        { result: "ack", output_dropped: true }
+      end
+
+      def failed(message, reason)
+        Fairlead.logger.error("#{message} failed: #{reason}") unless message.revoked?
+        { result: "nack", reason: }
+      end
+
+      def decided(message, verdict)
+        reason = Failure.cut(verdict.message, Failure::MAX_REASON)
+        return { result: "reject", reason: } if verdict.is_a?(Reject)
+
+        delay = Duration.spell(verdict.delay)
+        return { result: "snooze", reason:, delay:, scope: verdict.scope.to_s } if verdict.is_a?(Snooze)
+
+        if message.attempt == message.max_attempts
+          Fairlead.logger.warn("#{message} has used its last attempt on RetryAfter; Snooze waits without using one")
+        end
+        { result: "nack", reason:, delay: }
+      end
+    end
+  end
+end

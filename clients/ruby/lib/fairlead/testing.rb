@@ -1,0 +1,37 @@
+# frozen_string_literal: true
+
+require_relative "../fairlead"
+require_relative "testing/fake_agent"
+
+module Fairlead
+  # Tests of handlers and of publishers, without an agent.
+  #
+  #   Fairlead::Testing.fake do |agent|
+  #     Fairlead.publish("orders", "17", key: "acme")
+  #     agent.work(worker) # until nothing is left
+  #     assert_equal ["ack"], agent.settled.map(&:result)
+  #   end
+  module Testing
+    DELIVERY = {
+      queue: "test", seq: 1, key: "", priority: 0, id: nil, kind: nil, headers: {}, content_type: nil, attempt: 1, max_attempts: 5,
+      snoozes: 0, cost: 1, token: "test", fence: 0, enqueued_at: nil, timeout_at: nil
+    }.freeze
+
+    # Returns a handler's argument, with any members of Message.
+    def self.message(data = "", **members)
+      unknown = members.keys - DELIVERY.keys
+      raise ArgumentError, "a message has no #{unknown.join(", ")}" unless unknown.empty?
+
+      delivery = DELIVERY.merge(enqueued_at: Time.now, **members)
+      Message.new(Draft.new(data).data, delivery.to_h { |name, value| [name.to_s, value.is_a?(Time) ? value.iso8601(9) : value] })
+    end
+
+    # Yields a FakeAgent with these options, which stands in for Fairlead.client until the block ends.
+    def self.fake(**options)
+      real = Fairlead.client
+      yield Fairlead.client = FakeAgent.new(**options)
+    ensure
+      Fairlead.client = real
+    end
+  end
+end

@@ -1,0 +1,150 @@
+# frozen_string_literal: true
+
+require "monitor"
+require_relative "record"
+
+module Fairlead
+  module Testing
+    # An agent in memory, with the methods of a Client.
+    #
+    # Every queue exists, has these levels and a history, and lets apps cancel. There are no shares or rates, and what is delayed, snoozed
+    # or backs off comes at once. Only a job's timeout runs in real time.
+    class FakeAgent
+      # Each ended delivery as a Settled, in order.
+      attr_reader :settled
+
+      # +capsules+ names the queues of those capsules that are not called as their only queue.
+      def initialize(levels: %w[high medium low], capsules: {}, max_attempts: 5)
+        @levels = levels.map { |name| name.to_s.downcase }
+        @capsules = capsules.to_h { |name, queues| [name.to_s, queues.map(&:to_s)] }
+        @max_attempts = max_attempts
+        @records = []
+        @settled = []
+        @lock = Monitor.new
+        @changed = @lock.new_cond
+      end
+
+      # The options of each stored job as the agent would get them, such as <tt>{ key: "acme", delay: "60.000000s" }</tt>.
+      def published = change { @records.map { |record| record.draft.fields } }
+      def waiting = change { @records.select { |record| record.state == "waiting" }.map(&:message) }
+      def dead = change { @records.select { |record| record.state == "dead" }.map(&:message) }
+
+      # Runs the workers' jobs in this thread, one at a time and the highest level first, until none is left.
+      def work(*workers)
+        nil while workers.count { |worker| work_once(worker) }.positive?
+      end
+
+      def publish(queue, data = "", **options)
+        store(queue.to_s, Draft.new(data, **options))
+      end
+
+      def publish_batch(queue, messages)
+        Draft.batch(messages).map do |draft|
+          BatchResult.new(**store(queue.to_s, draft).to_h.slice(:seq, :duplicate))
+        rescue Error => e
+          BatchResult.new(error: e)
+        end
+      end
+
+      def job(queue, seq = nil, id: nil, key: nil, payload: false)
+        change { newest(queue, Job.reference(seq, id, key)).to_job(payload:) }
+      end
+
+      def jobs(queue, state: nil, key: nil, id: nil, kind: nil)
+        change { find(queue, Job.filter(state:, key:, id:, kind:)).map(&:to_job) }.each
+      end
+
+      def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
+        deadline = timeout && (Duration.now + Duration.seconds("timeout", timeout))
+        change do
+          record = newest(queue, Job.reference(seq, id, key))
+          @changed.wait(deadline && (deadline - Duration.now).clamp(0..)) until record.ended? || (deadline && Duration.now >= deadline)
+          record.to_job
+        end
+      end
+
+      def cancel(queue, seq = nil, id: nil, key: nil)
+        reference = Job.reference(seq, id, key)
+        change { find(queue, seq ? reference : { key: "", **reference }).reject(&:ended?).each { |one| one.withdraw("cancelled") }.any? }
+      end
+
+      def levels(_queue) = @levels.size
+      def check(_queue) = nil
+
+      private
+
+      def change
+        @lock.synchronize do
+          @changed.broadcast
+          yield
+        end
+      end
+
+      def find(queue, filter)
+        @records.select { |record| record.matches?(queue: queue.to_s, **filter) }
+      end
+
+      def newest(queue, reference)
+        find(queue, reference).last || raise(Error.new("unknown_job", "queue #{queue} has no job with #{reference}", status: 404))
+      end
+
+      def store(queue, draft)
+        members = { queue:, priority: level(draft.fields[:priority]), cost: cost(draft.fields[:cost]), max_attempts: @max_attempts }
+        change do
+          holder = holder(queue, draft.fields)
+          @records << Record.new(draft, seq: @records.size + 1, **members) unless holder
+          message = (holder || @records.last).message
+          Published.new(queue:, priority: message.priority, key: message.key, seq: message.seq, duplicate: !holder.nil?)
+        end
+      end
+
+      # Returns the job of which a new one is a duplicate, or nil. It withdraws the jobs that the new one replaces.
+      def holder(queue, fields)
+        earlier = fields[:id] ? find(queue, { key: "", **fields.slice(:key, :id) }) : []
+        case fields[:replace] ? "replace" : fields.fetch(:dedup, "window").downcase
+        when "replace" then replace(earlier)
+        when "window" then earlier.reject { |one| one.state == "cancelled" }.last
+        when "unfinished" then earlier.reject(&:ended?).last
+        when "none" then nil
+        else raise Error.new("bad_request", "dedup #{fields[:dedup].inspect}: use window, unfinished or none", status: 400)
+        end
+      end
+
+      def replace(records)
+        records.each { |record| record.withdraw("replaced") if record.state == "waiting" }
+        nil
+      end
+
+      def level(text)
+        return (@levels.size - 1) / 2 unless text
+
+        number = @levels.index(text.downcase) || Integer(text, exception: false)
+        return number if number&.between?(0, @levels.size - 1)
+
+        detail = "priority #{text.inspect} is none of #{@levels.join(", ")}: name yours with levels:"
+        raise Error.new(number ? "priority_out_of_range" : "bad_request", detail, status: 400)
+      end
+
+      def cost(text)
+        number = Integer(text || 1, exception: false)
+        return number if number&.between?(0, Report::MAX_COST)
+
+        raise Error.new("bad_request", "cost #{text}: use a whole number from 0 to #{Report::MAX_COST}", status: 400)
+      end
+
+      def work_once(worker)
+        record = change { next_job(worker.capsule)&.tap(&:start) }
+        return false unless record
+
+        settlement = record.run(worker)
+        change { @settled << record.settle(settlement) }
+        true
+      end
+
+      def next_job(capsule)
+        queues = @capsules.fetch(capsule) { capsule.delete_prefix("queues:").split(",") }
+        queues.lazy.filter_map { |queue| find(queue, state: "waiting").min_by { |one| [one.message.priority, one.message.seq] } }.first
+      end
+    end
+  end
+end

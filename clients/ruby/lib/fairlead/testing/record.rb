@@ -1,0 +1,83 @@
+# frozen_string_literal: true
+
+module Fairlead
+  module Testing
+    # The end of one delivery. +result+ is "ack", "nack", "reject" or "snooze"; +delay+ is in seconds.
+    Settled = Struct.new(:message, :result, :reason, :delay, :scope, :cost, :output, :output_dropped, keyword_init: true)
+
+    # One job of a FakeAgent, from its publish to its end.
+    class Record
+      attr_reader :message, :state, :draft
+
+      # +members+ are those of the job's message that the agent decides.
+      def initialize(draft, **members)
+        @draft = draft
+        @members = { key: "", **draft.fields.slice(:key, :id, :kind, :content_type), headers: draft.headers, enqueued_at: Time.now, **members }
+        @timeout = draft.fields[:timeout] && Duration.seconds("timeout", draft.fields[:timeout])
+        @attempts = []
+        wait_again(attempt: 1, snoozes: 0)
+      end
+
+      def ended?
+        Job::ENDED.include?(state)
+      end
+
+      def matches?(filter)
+        filter.all? { |name, value| (name == :state ? state : message.public_send(name)) == value }
+      end
+
+      def start
+        @state = "running"
+        @attempts << Attempt.new(attempt: message.attempt, started_at: Time.now, agent: "fake")
+        @message = Testing.message(draft.data, **@members, timeout_at: @timeout && (Time.now + @timeout))
+      end
+
+      # Runs the started job in this thread, and returns its settlement.
+      def run(worker)
+        timer = @timeout && Thread.new { message.wait_for_revocation(@timeout) || message.revoke("timeout") }
+        settlement = worker.attempt(message)
+        message.revoked? ? { result: "nack", reason: "revoked: #{message.revoked_reason}" } : settlement
+      ensure
+        timer&.kill
+      end
+
+      def settle(settlement)
+        delay, output = settlement.values_at(:delay, :output)
+        @settled = Settled.new(message:, **settlement.except(:token), delay: delay&.to_f, output: output && Answer.parse(output))
+        @attempts.last.ended_at = Time.now
+        @attempts.last.error = @settled.reason
+        advance(@settled.result) unless ended?
+        @settled
+      end
+
+      def withdraw(state)
+        message.revoke("cancelled") if @state == "running"
+        @state = state
+      end
+
+      def to_job(payload: false)
+        Job.new(
+          **@members.slice(:queue, :seq, :id, :key, :kind, :priority, :enqueued_at), **@settled.to_h.slice(:output, :output_dropped),
+          **(payload ? { data: message.data, **@members.slice(:content_type, :headers) } : {}),
+          state:, attempt: @attempts.last&.attempt || 0, attempts: @attempts.map(&:dup), progress: message.progress
+        )
+      end
+
+      private
+
+      def advance(result)
+        case result
+        when "ack" then @state = "done"
+        when "snooze" then wait_again(snoozes: message.snoozes + 1)
+        else result == "reject" || message.attempt == message.max_attempts ? @state = "dead" : wait_again(attempt: message.attempt + 1)
+        end
+      end
+
+      def wait_again(**counts)
+        @state = "waiting"
+        @members.merge!(counts)
+        @message = Testing.message(draft.data, **@members)
+      end
+    end
+  end
+end

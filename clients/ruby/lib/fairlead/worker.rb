@@ -1,0 +1,123 @@
+# frozen_string_literal: true
+
+require "securerandom"
+require_relative "crew"
+require_relative "engine"
+require_relative "helper_process"
+require_relative "outcome"
+
+module Fairlead
+  # A capsule, and the block that handles its jobs. Each job runs in a new thread, so no thread-local value reaches a later job.
+  class Worker
+    CURRENT = :fairlead_message
+
+    @process_seed = SecureRandom.hex(12)
+
+    # Names this process to the agent, which counts all its sessions as one when it looks for the job that crashes it.
+    def self.process_id
+      "#{@process_seed}-#{Process.pid}"
+    end
+
+    attr_reader :capsule
+
+    # +lease+ is how soon others get the jobs of a frozen worker; by default the capsule says. A handler that still runs +abandon_after+
+    # past its time limit is abandoned. Each +middleware+ responds to call(message) and yields, the first outermost. With +slots+, a
+    # capsule without a written concurrency makes room for this worker's. Without +helper+, threads of this process extend the leases.
+    def initialize(capsule, concurrency: 10, lease: nil, socket: nil, abandon_after: 5, middleware: [], slots: false, helper: true, &handler)
+      @capsule = capsule.to_s
+      @settings = Engine::Settings.new(
+        capsule: @capsule, concurrency:, slots:, path: socket && Address.path(socket),
+        lease: lease && Duration.seconds("lease", lease), abandon_after: Duration.seconds("abandon_after", abandon_after)
+      )
+      @handler = handler
+      @middleware = middleware.to_a
+      @helper = helper
+      @events = Queue.new
+      @stopping = false
+      validate
+    end
+
+    # Runs the middleware and the handler in this thread, as a test would.
+    def call(message)
+      outer = Fairlead.current_message
+      Thread.current.thread_variable_set(CURRENT, message)
+      enter(0, message)
+    ensure
+      Thread.current.thread_variable_set(CURRENT, outer)
+    end
+
+    # Calls the handler, and returns the job's settlement whatever it raises.
+    def attempt(message)
+      call(message)
+      Outcome.settlement(message, nil)
+    rescue Exception => e # rubocop:disable Lint/RescueException -- a handler's exit or stack overflow fails its job, not the worker
+      Outcome.settlement(message, e)
+    end
+
+    # Works until #stop, without trapping signals. Raises Error if the agent refuses the worker, or abandoned handlers fill half its slots.
+    def run
+      return if stopping?
+
+      engine = start_engine
+      serve(engine, Crew.new(self, engine))
+    ensure
+      @stopping = true
+      engine&.close
+    end
+
+    # Takes no more jobs; #run returns once the running ones are settled. It is safe in any thread and in a trap, and it is final.
+    def stop
+      @stopping = true
+      @events << [:stop]
+      nil
+    end
+
+    # Ends #run at once. The jobs that still run go back to the queue.
+    def close
+      @stopping = true
+      @events << [:over]
+      nil
+    end
+
+    def stopping?
+      @stopping
+    end
+
+    private
+
+    def validate
+      concurrency = @settings.concurrency
+      raise ArgumentError, "a worker needs a block that handles each message" unless @handler
+      raise ArgumentError, "concurrency is #{concurrency.inspect}: use 1 or more" unless concurrency.is_a?(Integer) && concurrency.positive?
+      raise ArgumentError, "abandon_after is negative: use 0 seconds or more" if @settings.abandon_after.negative?
+      raise ArgumentError, "each middleware must respond to call(message), and yield" unless @middleware.all? { |one| one.respond_to?(:call) }
+    end
+
+    def enter(depth, message)
+      depth == @middleware.size ? @handler.call(message) : @middleware[depth].call(message) { enter(depth + 1, message) }
+    end
+
+    def start_engine
+      @settings.path = Address.configured(@settings.path || Fairlead.configuration.socket)
+      @settings.process_id = Worker.process_id
+      (HelperProcess.start(@settings, @events) if @helper) || Engine.new(@settings, @events).tap(&:start)
+    end
+
+    def serve(engine, crew)
+      loop do
+        case @events.pop
+        in [:deliver, deliveries, received] then crew.deliver(deliveries, received)
+        in [:revoke, token, reason] then crew.revoke(token, reason)
+        in [:log, level, text] then Fairlead.logger.public_send(level, text)
+        in [:probe] then engine.tell(:alive)
+        in [:stop] then engine.tell(:stop)
+        in [:stopping] then @stopping = true
+        in [:error, code, detail, status] then raise Error.new(code, detail, status:)
+        in [:over] then return
+        end
+      end
+    ensure
+      crew.revoke_all("expired")
+    end
+  end
+end

@@ -1,0 +1,96 @@
+# frozen_string_literal: true
+
+require_relative "support/agent"
+
+# fairlead-jobs as a process, and the gem as a package.
+class CommandTest < Minitest::Test
+  parallelize_me!
+  APP = "#{__dir__}/support/app.rb".freeze
+  JOBS = 1000
+
+  def setup
+    @folder = new_folder
+    @env = { "DONE" => "#{@folder}/done" }
+    File.write(@env["DONE"], "")
+  end
+
+  def ruby(*arguments) = Program.new(RbConfig.ruby, "-I#{GEM}/lib", *arguments, env: @env, chdir: @folder)
+  def start(*arguments) = ruby("#{GEM}/exe/fairlead-jobs", *arguments)
+  def shell(script) = Program.new("sh", "-ec", script, env: @env, chdir: @folder)
+  def done = File.readlines(@env["DONE"]).map(&:to_i)
+
+  # Yields three times while the jobs run, and then accounts for each.
+  def survive
+    agent = Agent.new(default: { fair_share: true, ack_wait: "5s", retry: { backoff: ["10ms"] } })
+    @env.merge!(agent.env)
+    ruby("-r#{APP}", "-e", "CountJob.queue_adapter.enqueue_all(Array.new(#{JOBS}) { |n| CountJob.new(n % 7, n) })").finish
+    worker = start("-r", APP, "-q", "default", "-c", "5")
+    [100, 300, 500].each do |count|
+      eventually("#{count} are done") { done.size >= count }
+      worker = yield worker, agent
+    end
+    dead = -> { agent.dead("default").map { |letter| agent.dead_letter("default", letter["seq"])["arguments"].last } }
+    eventually("each job is done or dead") { (done | dead.call).size == JOBS }
+    agent.await_empty("default")
+    worker.stop
+
+    assert_equal 99.step(JOBS, 100).to_a, dead.call.uniq.sort
+    done.size - done.uniq.size
+  end
+
+  def test_a_killed_worker_loses_no_job
+    repeated = survive do |worker|
+      worker.kill
+      start("-r", APP, "-c", "5")
+    end
+
+    assert_operator repeated, :<=, 3 * 5
+  end
+
+  def test_a_killed_agent_loses_no_job
+    survive do |worker, agent|
+      agent.kill
+      agent.start
+      worker
+    end
+  end
+
+  def test_a_deploy_repeats_no_job
+    repeated = survive do |worker|
+      worker.stop
+      start("-r", APP, "-c", "5")
+    end
+
+    assert_equal 0, repeated
+  end
+
+  def test_bad_arguments_name_the_cause
+    {
+      [] => "run it in a Rails app", %w[-r none.rb] => "none.rb", %w[-c 0] => "1 or more", %w[-c many] => "-c many", %w[--nope] => "--nope",
+      %w[-q a,,b] => "empty name", %w[-q a --capsule b] => "not both", %w[default] => "unexpected argument default"
+    }.each { |arguments, cause| assert_includes start(*arguments).finish(2), cause }
+  end
+
+  def test_the_gem_installs_from_a_package_and_from_git
+    skip "the gem would find the agent that is installed on this machine" if File.exist?(Fairlead::Address::DEFAULT)
+    @env.merge!("TMPDIR" => @folder, "FAIRLEAD_SOCKET" => nil, "HOME" => @folder, "GEM" => GEM, "APP" => APP)
+    Program.new(Agent::BINARY, "run", "--dev", "--no-dashboard", env: @env).await_output("FAIRLEAD_SOCKET=")
+    shell(<<~SH).finish
+      mkdir -p clone/clients; cp -R "$GEM" clone/clients/ruby; cp "$APP" app.rb
+      (cd clone; git init -q; git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm gem)
+      gem build -C clone/clients/ruby fairlead.gemspec --output "$PWD/fairlead.gem"
+      gem install --local --no-document --install-dir gems fairlead.gem
+      printf 'gem "activejob"\\ngem "fairlead", git: "file://%s/clone"\\n' "$PWD" >Gemfile
+      GEM_HOME=$PWD/bundled bundle install --local
+      rm -r clone
+    SH
+    ["GEM_HOME=$PWD/gems PATH=$PWD/gems/bin:$PATH exec", "GEM_HOME=$PWD/bundled exec bundle exec"].each_with_index do |installed, number|
+      shell("#{installed} ruby -r ./app.rb -e 'CountJob.set(queue: :q#{number}, priority: 50).perform_later(:acme, #{number})'").finish
+      worker = shell("#{installed} fairlead-jobs -r ./app.rb -q q#{number},fresh").await_output("serving")
+      eventually("the job is done") { done.include?(number) }
+      worker.stop
+    end
+
+    assert_equal [0, 1], done
+  end
+end

@@ -1,0 +1,14 @@
+# frozen_string_literal: true
+
+Rails.application.configure do
+  config.active_job.queue_adapter = :fairlead
+  config.action_mailer.deliver_later_queue_name = "mailers"
+  config.action_mailer.delivery_method = :test
+  config.fairlead.fair_share = ->(_job) { Current.account }
+  config.fairlead.queue_names = { mailers: "post" }
+end
+
+Rails.application.executor.to_complete do
+  held = ActiveRecord::Base.connection_pool.active_connection?
+  $stdout.write("executor completed\n") if Thread.current[:probed] && !held
+end

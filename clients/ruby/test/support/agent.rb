@@ -1,0 +1,73 @@
+# frozen_string_literal: true
+
+require "json"
+require_relative "program"
+require_relative "../../lib/fairlead"
+
+# The real agent, with an embedded NATS server.
+class Agent
+  BINARY = ENV.fetch("FAIRLEAD_BINARY", "fairlead")
+
+  attr_reader :socket, :client
+
+  # Each queue has the settings that are given for it.
+  def initialize(**queues)
+    @folder = new_folder
+    @socket = "#{@folder}/agent.sock"
+    @client = Fairlead::Client.new(socket:)
+    @queues = queues
+    listen = { socket:, probes_http: "", dashboard_http: "" }
+    settings = { nats: { embedded: { store_dir: "#{@folder}/data" } }, listen:, queues: queues.map { |name, more| { name:, **more } } }
+    File.write("#{@folder}/fairlead.yaml", JSON.generate(settings))
+    start
+  end
+
+  def start
+    @program = Program.new(BINARY, "run", "--config", "#{@folder}/fairlead.yaml")
+    @queues.each_key do |name|
+      eventually("the agent serves #{name}") { queue(name) }
+    rescue Minitest::Assertion => e
+      raise e, "#{e.message}\n#{@program.output}"
+    end
+  end
+
+  def kill = @program.kill
+  def env = { "FAIRLEAD_SOCKET" => "unix://#{socket}" }
+  def dead(name) = get("admin", "/v1/queues/#{name}/dead?max=1000")["dead"]
+  def dead_letter(name, seq) = JSON.parse(get("admin", "/v1/queues/#{name}/dead/#{seq}")["data"])
+
+  def queue(name)
+    get("agent", "/v1/queues/#{name}")
+  rescue Fairlead::Error
+    nil
+  end
+
+  def await_empty(name)
+    eventually("#{name} is empty") { queue(name)&.values_at("waiting", "in_flight", "delayed")&.sum&.zero? }
+  end
+
+  private
+
+  def get(which, target)
+    connection = Fairlead::Connection.new("#{@folder}/#{which}.sock")
+    connection.call("GET", target).json
+  ensure
+    connection.close
+  end
+end
+
+# A logger that tests can read.
+class Log < Array
+  def info(text) = push(text)
+  def warn(text) = push(text)
+  def error(text) = push(text)
+end
+
+# Runs a worker in this process while the block runs.
+def working(worker)
+  thread = Thread.new { worker.run }
+  yield
+ensure
+  worker.stop
+  thread.join
+end

@@ -1,0 +1,13 @@
+# The app's one queue, shared fairly between its accounts.
+
+nats:
+  embedded: {store_dir: data} # or url: nats://nats:4222
+
+listen:
+  socket: run/agent.sock
+  probes_http: ""
+  dashboard_http: ""
+
+queues:
+  - name: default
+    fair_share: true
