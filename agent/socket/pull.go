@@ -58,7 +58,7 @@ func (x *exchange) readTake() (*take, error) {
 		}
 	}
 	if t.session != nil {
-		t.request.Worker = &t.session.Worker
+		t.request.Worker = t.session.Worker
 	}
 	if err := x.readSlots(t); err != nil {
 		return nil, err
