@@ -21,8 +21,8 @@ func (c *Capsule) takesTurns() bool { return c.rotation.on && len(c.sources) > 1
 
 // askInTurn asks the next queue that may have a job for an open pull, and has quota left.
 func (c *Capsule) askInTurn(now time.Time) {
-	c.chooseEmptying()
-	offer := c.offer(c.emptying) // no queue goes before a job that must run alone
+	c.chooseEmptying(now)
+	offer := c.offer(c.emptying, now) // no queue goes before a job that must run alone
 	credit := offer.credit - c.promised
 	if credit <= 0 {
 		return
