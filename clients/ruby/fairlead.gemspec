@@ -9,9 +9,9 @@ Gem::Specification.new do |spec|
   spec.authors = ["The Fairlead authors"]
   spec.license = "Apache-2.0"
   spec.homepage = "https://github.com/fairlead/fairlead"
-  spec.metadata = { "changelog_uri" => "#{spec.homepage}/blob/main/CHANGELOG.md" }
+  spec.metadata = { "changelog_uri" => "#{spec.homepage}/blob/main/CHANGELOG.md", "rubygems_mfa_required" => "true" }
   spec.required_ruby_version = ">= 3.1"
-  spec.files = Dir.glob(%w[lib/**/*.rb sig/**/*.rbs README.md LICENSE], base: __dir__)
+  spec.files = Dir.glob(%w[lib/**/*.rb sig/**/*.{rbs,yaml} README.md LICENSE], base: __dir__)
   spec.bindir = "exe"
   spec.executables = ["fairlead-jobs"]
 end

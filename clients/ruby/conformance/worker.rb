@@ -110,6 +110,7 @@ def handle(message)
   Thread.current[:tenant] = Thread.current.thread_variable_set(:tenant, message.key) if order["remember"]
   announce(message) unless order["quiet"]
   work_as_ordered(message, order)
+  Process.kill("KILL", Process.pid) if order["crash"]
   fail_as_ordered(message, order)
   HANDLED << true
   return if order["quiet"]
@@ -159,6 +160,7 @@ when "withdraw" then rest.each { |id| withdraw(name, id) }
 when "crowd" then crowd(name, rest.first.to_i)
 when "follow" then follow(name)
 else
-  Fairlead.work(name, concurrency: rest.first.to_i, abandon_after: 1, middleware: [around("outer"), around("inner")]) { |job| handle(job) }
+  options = { concurrency: rest.first.to_i, abandon_after: 1, middleware: [around("outer"), around("inner")] }
+  Fairlead.run(*name.split("+").map { |capsule| Fairlead::Worker.new(capsule, **options) { |message| handle(message) } })
   say(event: "stopped", handled: HANDLED.size)
 end

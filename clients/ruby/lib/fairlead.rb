@@ -24,7 +24,7 @@ module Fairlead
     # The Client behind Fairlead.publish and its neighbours. A test can put a Testing::FakeAgent here.
     attr_accessor :client
 
-    def_delegators :client, :publish, :publish_batch, :job, :jobs, :wait, :cancel
+    def_delegators :client, :publish, :publish_batch, :job, :jobs, :wait, :cancel, :purge
 
     def configure
       yield configuration

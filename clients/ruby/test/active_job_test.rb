@@ -98,6 +98,7 @@ class ActiveJobTest < Minitest::Test
 
   def worker(queues = ["default"], concurrency: 1) = Fairlead::ActiveJob.worker(queues, concurrency:, helper: false)
   def dead(job) = AGENT.dead("default").select { |letter| letter["id"] == job.job_id }
+
   def tenant=(callable)
     Fairlead.configuration.fair_share = callable
   end
@@ -164,7 +165,7 @@ class ActiveJobTest < Minitest::Test
     job = AccountJob.perform_later(Account.new("gone"))
     working(worker) { eventually("a dead letter") { dead(job).any? } }
 
-    assert_equal([["rejected", "Account/gone"]], dead(job).map { |letter| letter.values_at("reason", "key") })
+    assert_equal([%w[rejected Account/gone]], dead(job).map { |letter| letter.values_at("reason", "key") })
   end
 
   def test_tenants_share_by_weight

@@ -5,8 +5,10 @@ require_relative "support/agent"
 require_relative "../lib/fairlead/testing"
 
 Fairlead.configuration.logger = Log.new
-QUEUE = { priority_levels: %w[high medium low], fair_share: true, history: "1h", app_cancel: true, retry: { max_attempts: 2, backoff: ["1ms"] } }.freeze
-AGENT = Agent.new(**%i[options ids verdicts refusals limit batch waits forks].to_h { |name| [name, QUEUE] })
+QUEUE = {
+  priority_levels: %w[high medium low], fair_share: true, history: "1h", app_cancel: true, retry: { max_attempts: 2, backoff: ["1ms"] }
+}.freeze
+AGENT = Agent.new(**%i[options ids payloads verdicts refusals limit batch waits forks].to_h { |name| [name, QUEUE] })
 
 # What holds for the real agent must hold for the fake.
 module Promises
@@ -28,6 +30,16 @@ module Promises
     assert client.cancel("ids", id: "a", key: "other")
     refute client.cancel("ids", id: "a", key: "other")
     assert_equal ["other"], client.jobs("ids", state: "cancelled").map(&:key)
+  end
+
+  def test_payloads_and_purge
+    seq = client.publish("payloads", "\xff".b, headers: { a: 1 }).seq
+    client.publish("payloads", "text")
+
+    assert_nil client.job("payloads", seq).data
+    assert_equal ["\xff".b, { "a" => "1" }], client.job("payloads", seq, payload: true).to_h.values_at(:data, :headers)
+    assert_equal ["text", "\xff".b], client.jobs("payloads", payload: true).map(&:data).sort
+    assert_equal 2, client.purge("payloads")
   end
 
   def test_verdicts
@@ -143,7 +155,7 @@ end
 class FailureTest < Minitest::Test
   def test_a_reason_keeps_the_apps_frames_and_the_root_cause
     error = (1..9).reduce(nil) do |cause, n|
-      raise RuntimeError, "level #{n} #{"é" * 900}", ([*["/gems/rack/lib/rack.rb:1"] * 300, "app/step#{n}.rb:1"]), cause:
+      raise RuntimeError, "level #{n} #{"é" * 900}", [*["/gems/rack/lib/rack.rb:1"] * 300, "app/step#{n}.rb:1"], cause:
     rescue RuntimeError => e
       e
     end

@@ -14,27 +14,27 @@ class CommandTest < Minitest::Test
     File.write(@env["DONE"], "")
   end
 
-  def ruby(*arguments) = Program.new(RbConfig.ruby, "-I#{GEM}/lib", *arguments, env: @env, chdir: @folder)
+  def ruby(*arguments) = Program.new(RbConfig.ruby, *arguments, env: @env, chdir: @folder)
   def start(*arguments) = ruby("#{GEM}/exe/fairlead-jobs", *arguments)
   def shell(script) = Program.new("sh", "-ec", script, env: @env, chdir: @folder)
   def done = File.readlines(@env["DONE"]).map(&:to_i)
+  def dead(agent) = agent.dead("default").map { |letter| agent.dead_letter("default", letter["seq"])["arguments"].last }
 
   # Yields three times while the jobs run, and then accounts for each.
   def survive
     agent = Agent.new(default: { fair_share: true, ack_wait: "5s", retry: { backoff: ["10ms"] } })
     @env.merge!(agent.env)
-    ruby("-r#{APP}", "-e", "CountJob.queue_adapter.enqueue_all(Array.new(#{JOBS}) { |n| CountJob.new(n % 7, n) })").finish
+    ruby("-I#{GEM}/lib", "-r#{APP}", "-e", "CountJob.queue_adapter.enqueue_all(Array.new(#{JOBS}) { |n| CountJob.new(n % 7, n) })").finish
     worker = start("-r", APP, "-q", "default", "-c", "5")
     [100, 300, 500].each do |count|
       eventually("#{count} are done") { done.size >= count }
       worker = yield worker, agent
     end
-    dead = -> { agent.dead("default").map { |letter| agent.dead_letter("default", letter["seq"])["arguments"].last } }
-    eventually("each job is done or dead") { (done | dead.call).size == JOBS }
+    eventually("each job is done or dead") { (done | dead(agent)).size == JOBS }
     agent.await_empty("default")
     worker.stop
 
-    assert_equal 99.step(JOBS, 100).to_a, dead.call.uniq.sort
+    assert_equal 99.step(JOBS, 100).to_a, dead(agent).uniq.sort
     done.size - done.uniq.size
   end
 
@@ -76,7 +76,7 @@ class CommandTest < Minitest::Test
     @env.merge!("TMPDIR" => @folder, "FAIRLEAD_SOCKET" => nil, "HOME" => @folder, "GEM" => GEM, "APP" => APP)
     Program.new(Agent::BINARY, "run", "--dev", "--no-dashboard", env: @env).await_output("FAIRLEAD_SOCKET=")
     shell(<<~SH).finish
-      mkdir -p clone/clients; cp -R "$GEM" clone/clients/ruby; cp "$APP" app.rb
+      mkdir -p clone/clients; cp -R "$GEM" clone/clients/ruby; cp "$GEM/../../fairlead.gemspec" clone; cp "$APP" app.rb
       (cd clone; git init -q; git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm gem)
       gem build -C clone/clients/ruby fairlead.gemspec --output "$PWD/fairlead.gem"
       gem install --local --no-document --install-dir gems fairlead.gem

@@ -42,8 +42,8 @@ module Fairlead
     end
 
     # Returns an enumerator of a queue's jobs, which fetches pages as needed.
-    def jobs(queue, state: nil, key: nil, id: nil, kind: nil)
-      filter = Job.filter(state:, key:, id:, kind:)
+    def jobs(queue, state: nil, key: nil, id: nil, kind: nil, payload: false)
+      filter = Job.filter(state:, key:, id:, kind:).merge(payload: payload || nil)
       Enumerator.new do |found|
         page = {}
         until page.key?("jobs") && page["next"].to_s.empty?
@@ -64,6 +64,11 @@ module Fairlead
     def cancel(queue, seq = nil, id: nil, key: nil)
       counts = pool.call("POST", "#{Address.queue(queue)}/jobs/cancel", JSON.generate(Job.reference(seq, id, key))).json
       (counts["waiting"] + counts["running"]).positive?
+    end
+
+    # Removes the waiting jobs of all tenants, and returns how many there were. The queue needs app_cancel.
+    def purge(queue)
+      pool.call("POST", "#{Address.queue(queue)}/jobs/purge").json["removed"]
     end
 
     # Returns the number of priority levels of a queue, or nil if the agent does not list it.

@@ -60,7 +60,9 @@ module Fairlead
       end
 
       def usage(problem)
-        raise OptionParser::ParseError.new.tap { |error| error.reason = problem }
+        error = OptionParser::ParseError.new
+        error.reason = problem
+        raise error
       end
 
       def load_app

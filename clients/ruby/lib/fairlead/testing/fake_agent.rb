@@ -24,7 +24,7 @@ module Fairlead
         @changed = @lock.new_cond
       end
 
-      # The options of each stored job as the agent would get them, such as <tt>{ key: "acme", delay: "60.000000s" }</tt>.
+      # The options of each stored job as the agent would get them, such as <tt>{ key: "acme", delay: "1m" }</tt>.
       def published = change { @records.map { |record| record.draft.fields } }
       def waiting = change { @records.select { |record| record.state == "waiting" }.map(&:message) }
       def dead = change { @records.select { |record| record.state == "dead" }.map(&:message) }
@@ -50,8 +50,8 @@ module Fairlead
         change { newest(queue, Job.reference(seq, id, key)).to_job(payload:) }
       end
 
-      def jobs(queue, state: nil, key: nil, id: nil, kind: nil)
-        change { find(queue, Job.filter(state:, key:, id:, kind:)).map(&:to_job) }.each
+      def jobs(queue, state: nil, key: nil, id: nil, kind: nil, payload: false)
+        change { find(queue, Job.filter(state:, key:, id:, kind:)).map { |record| record.to_job(payload:) } }.each
       end
 
       def wait(queue, seq = nil, id: nil, key: nil, timeout: nil)
@@ -66,6 +66,10 @@ module Fairlead
       def cancel(queue, seq = nil, id: nil, key: nil)
         reference = Job.reference(seq, id, key)
         change { find(queue, seq ? reference : { key: "", **reference }).reject(&:ended?).each { |one| one.withdraw("cancelled") }.any? }
+      end
+
+      def purge(queue)
+        change { find(queue, state: "waiting").each { |record| record.withdraw("purged") }.size }
       end
 
       def levels(_queue) = @levels.size
