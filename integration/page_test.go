@@ -78,7 +78,7 @@ var (
 )
 
 // languages are those that a block can have.
-var languages = []string{"", "sh", "text", "json", "yaml", "sql", "python", "js", "go"}
+var languages = []string{"", "sh", "text", "json", "yaml", "sql", "python", "js", "go", "ruby"}
 
 // Parse reads the text of a page. The error names the line of the first thing that is wrong.
 func parsePage(name, text string) (*page, error) {

@@ -92,6 +92,7 @@ func read(t *testing.T, p *page) {
 		"/etc/fairlead", r.dir,
 		"go run ./cmd/agent", "fairlead",
 		"go run ../../cmd/agent", "fairlead",
+		"bin/fairlead-jobs", "bin/fairlead-jobs",
 		"bin/fairlead", fairlead,
 		"pip install /path/to/fairlead/clients/python", "export PYTHONPATH=$REPOSITORY/clients/python",
 		"npm install git+file:///path/to/fairlead", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
@@ -111,6 +112,13 @@ func read(t *testing.T, p *page) {
 			}
 			port := freePort(t)
 			replaced = append(replaced, "--port 5000", fmt.Sprint("--port ", port), "127.0.0.1:5000", fmt.Sprint("127.0.0.1:", port))
+		case "ruby":
+			needGems(t)
+		case "rails":
+			needGems(t, "railties", "activerecord", "actionmailer", "sqlite3", "delayed_job_active_record", "bundler")
+			if err := os.CopyFS(filepath.Join(r.dir, "clients/ruby"), os.DirFS("../clients/ruby")); err != nil {
+				t.Fatal(err)
+			}
 		case "examples":
 			if err := os.CopyFS(filepath.Join(r.dir, "examples"), os.DirFS("../examples")); err != nil {
 				t.Fatal(err)
@@ -133,6 +141,14 @@ func read(t *testing.T, p *page) {
 		if !r.block(b, &printed) {
 			return
 		}
+	}
+}
+
+// needGems ends a test that lacks Ruby or one of these gems.
+func needGems(t *testing.T, names ...string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "ruby", append([]string{"-e", "ARGV.each { |name| gem name }"}, names...)...).CombinedOutput(); err != nil {
+		unavailable(t, fmt.Sprintf("run .ci/ruby: %v\n%.300s", err, out))
 	}
 }
 

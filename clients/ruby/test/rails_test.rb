@@ -25,7 +25,7 @@ class RailsTest < Minitest::Test
     eventually("all probes") { worker.output.scan("executor completed").size == 8 }
     output = worker.stop
 
-    assert_includes output, "serving queues:default,post,reports-eu, 5 jobs at once"
+    assert_includes output, "serving queues:default,post,reports-eu, concurrency 5"
     assert_equal ["probe: key=acme account=nil executor=true cache=true"] * 8, output.scan(/^probe: .*/)
     assert_empty @agent.dead("default")
   end
@@ -65,8 +65,11 @@ class RailsTest < Minitest::Test
     assert_match(/"mailers" comes from NoteMailer/, output)
   end
 
+  def test_an_app_that_has_left_fairlead_still_finds_its_queues
+    assert_includes start("--check", "ADAPTER" => "inline").finish, "the agent has the queues default, mailers, reports.eu"
+  end
+
   def test_a_worker_waits_for_its_agent_but_a_check_does_not
-    assert_includes start("--check").finish, "the agent has the queues default, mailers, reports.eu"
     @agent.kill
     worker = start("-q", "default")
 

@@ -3,6 +3,7 @@
 require_relative "connection"
 require_relative "engine/extender"
 require_relative "engine/puller"
+require_relative "engine/reporter"
 require_relative "engine/session"
 require_relative "engine/settler"
 require_relative "engine/state"
@@ -13,7 +14,8 @@ module Fairlead
   # values, so it can run in another process.
   #
   # Each part has a thread and a connection of its own, so that none waits behind another: the Puller, the Session, the Extender, the
-  # Watchdog, and a Settler for each queue. They share a State. A job is held from its pull until the agent has answered its settlement.
+  # Watchdog, the Reporter, and a Settler for each queue. They share a State. A job is held from its pull until the agent has answered
+  # its settlement.
   class Engine
     # Durations are seconds. With a nil path, each connection looks for the agent when it opens.
     Settings = Struct.new(:capsule, :concurrency, :slots, :lease, :path, :abandon_after, :process_id, keyword_init: true)
@@ -27,13 +29,14 @@ module Fairlead
       @events = events
       @state = State.new(settings, events)
       @puller = Puller.new(settings, @state)
-      @session = Session.new(settings, @state)
-      @watchdog = Watchdog.new(settings, @state, helper)
+      @reporter = Reporter.new(settings)
+      @session = Session.new(settings, @state, @reporter)
+      @watchdog = Watchdog.new(settings, @state, @reporter, helper)
       @settlers = Hash.new { |all, queue| all[queue] = Settler.new(settings, @state).tap { |settler| background { settler.run } } }
     end
 
     def start
-      pulling, = [@puller, @session, @watchdog, Extender.new(@settings, @state)].map { |part| background { part.run } }
+      pulling, = [@puller, @session, @reporter, @watchdog, Extender.new(@settings, @state)].map { |part| background { part.run } }
       background { drain(pulling) }
     end
 
@@ -41,7 +44,7 @@ module Fairlead
       case command
       in [:ended, settlement] then ended(settlement)
       in [:progress, token, text] then @state.progress(token, text)
-      in [:alive] then @state.change { @state.probed_at = nil }
+      in [:alive] then @state.change { @state.probed_at = @state.pinged_at = nil }
       in [:stop] then @state.stop
       end
     end
@@ -52,6 +55,7 @@ module Fairlead
       @state.change { @settlers.each_value(&:close) }
       @puller.hang_up(:RDWR)
       @session.hang_up
+      @reporter.close
     end
 
     private
@@ -75,10 +79,9 @@ module Fairlead
 
     def drain(pulling)
       @state.await { @state.stopping? }
-      announcing = background { @session.announce_stop }
+      @reporter.stopping(@state.session)
       end_pull(pulling)
       flush
-      announcing.join(HANG_UP)
       close
       error = @state.error
       @events << (error ? [:error, error.code, error.detail, error.status] : [:over])

@@ -1,7 +1,6 @@
 # frozen_string_literal: true
 
 require "rails/railtie"
-require_relative "../fairlead"
 
 module Fairlead
   # Makes <tt>config.active_job.queue_adapter = :fairlead</tt> work, and offers the settings as +config.fairlead+.

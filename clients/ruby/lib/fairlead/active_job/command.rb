@@ -92,7 +92,7 @@ module Fairlead
         return Fairlead.logger.info("the agent has the queues #{queues.keys.sort.join(", ")}") if @check_only
 
         check_database_pool
-        Fairlead.logger.info("serving #{worker.capsule}, #{@options[:concurrency]} jobs at once")
+        Fairlead.logger.info("serving #{worker.capsule}, concurrency #{@options[:concurrency]}")
         Fairlead.run(worker)
       end
 

@@ -6,9 +6,10 @@ module Fairlead
   class Engine
     # Holds the connection by whose end the agent notices that this process is gone, and hears what is revoked.
     class Session
-      def initialize(settings, state)
+      def initialize(settings, state, reporter)
         @settings = settings
         @state = state
+        @reporter = reporter
         @connection = Connection.new(settings.path)
         @pause = Pause.new
       end
@@ -22,17 +23,6 @@ module Fairlead
 
       def hang_up
         @connection.shut(:RDWR)
-      end
-
-      # Tells the agent that jobs which are lost from now on were cut off by a deploy, and did not crash the worker.
-      def announce_stop
-        id = @state.session
-        connection = Connection.new(@settings.path)
-        connection.call("POST", "/v1/session/#{id}/stop") if id
-      rescue Error
-        nil # an older agent has no such call, and an absent one has no session
-      ensure
-        connection&.close
       end
 
       private
@@ -60,7 +50,7 @@ module Fairlead
           @state.away_since = nil
           @state.held.each_value { |job| job.extend_at = 0.0 }
         end
-        announce_stop if @state.stopping?
+        @reporter.stopping(id) if @state.stopping?
       end
 
       def lost(why)

@@ -16,8 +16,8 @@ module Fairlead
       # The open session's id, or nil, and since when there has been none.
       attr_accessor :session, :away_since
 
-      # When the worker's process was sent a probe that it has not answered yet.
-      attr_accessor :probed_at
+      # When the worker's process was sent a probe that it has not answered yet: after a handler was abandoned, and as a routine.
+      attr_accessor :probed_at, :pinged_at
 
       # Whether the handlers cannot run, so that nothing is pulled or extended.
       attr_accessor :stalled

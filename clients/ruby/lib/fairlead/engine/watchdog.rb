@@ -9,10 +9,12 @@ module Fairlead
       TICK = 0.25
       MIN_ABSENCE = 30.0 # the least seconds without an agent after which jobs are presumed lost: the default ack_wait
       MIN_PROBE = 3.0 # the least seconds that the worker's process has to answer a probe
+      STALL = 0.5 # seconds without an answer after which the agent hears that the process is blocked
 
-      def initialize(settings, state, helper)
+      def initialize(settings, state, reporter, helper)
         @settings = settings
         @state = state
+        @reporter = reporter
         @helper = helper
       end
 
@@ -35,9 +37,16 @@ module Fairlead
 
       def inspect_jobs(now)
         running = @state.running
+        ping(now) if running.any? { |job| job.limit.finite? } # only those can time out because a neighbour blocks
         running.each { |job| check(job, now) }
         @state.stalled = !@state.probed_at.nil? && now > @state.probed_at + [@settings.abandon_after, MIN_PROBE].max
         @helper&.kill_worker(abandoned.join(", ")) if @state.stalled && running.any? && running.all?(&:revoked)
+      end
+
+      def ping(now)
+        @state.post(:probe) unless @state.pinged_at
+        @state.pinged_at ||= now
+        @reporter.blocked(@state.session) if now > @state.pinged_at + STALL
       end
 
       def check(job, now)

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 Rails.application.configure do
-  config.active_job.queue_adapter = :fairlead
+  config.active_job.queue_adapter = ENV.fetch("ADAPTER", "fairlead").to_sym
   config.action_mailer.deliver_later_queue_name = "mailers"
   config.action_mailer.delivery_method = :test
   config.fairlead.fair_share = ->(_job) { Current.account }
