@@ -227,6 +227,8 @@ type payload struct {
 	Key         string            `json:"key,omitempty"`
 	Priority    any               `json:"priority,omitempty"`
 	ID          string            `json:"id,omitempty"`
+	Kind        string            `json:"kind,omitempty"`
+	Dedup       api.Dedup         `json:"dedup,omitempty"`
 	DelayMS     int               `json:"delay_ms,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
@@ -239,18 +241,9 @@ type answer struct {
 	Error     string
 }
 
-func payloads(s *scene) {
-	every := make([]byte, 256)
-	for i := range every {
-		every[i] = byte(i)
-	}
-	sent := []payload{
-		{Data: every, Key: "Käse & Brot/100%", Priority: "low", ID: "id 1", Headers: map[string]string{"X-Region": "eu"}, ContentType: "image/png"},
-		{Data: []byte{}, Priority: 0},
-		{Data: bytes.Repeat(every, 4096), DelayMS: 100},
-		{Data: []byte("again"), Key: "Käse & Brot/100%", ID: "id 1"},
-		{Data: []byte("no such level"), Priority: 7},
-	}
+// send has the program publish, and returns its answers.
+func (s *scene) send(sent ...payload) []answer {
+	s.Helper()
 	var lines bytes.Buffer
 	for _, p := range sent {
 		_ = json.NewEncoder(&lines).Encode(p)
@@ -270,9 +263,25 @@ func payloads(s *scene) {
 		}
 		answers = append(answers, a)
 	}
+	return answers
+}
+
+func payloads(s *scene) {
+	every := make([]byte, 256)
+	for i := range every {
+		every[i] = byte(i)
+	}
+	sent := []payload{
+		{Data: every, Key: "Käse & Brot/100%", Priority: "low", ID: "id 1", Headers: map[string]string{"X-Region": "eu"}, ContentType: "image/png"},
+		{Data: []byte{}, Priority: 0},
+		{Data: bytes.Repeat(every, 4096), DelayMS: 100},
+		{Data: []byte("again"), Key: "Käse & Brot/100%", ID: "id 1"},
+		{Data: []byte("no such level"), Priority: 7},
+	}
+	answers := s.send(sent...)
 	if len(answers) != 5 || answers[0].Seq == 0 || answers[0].Duplicate || answers[1].Seq == 0 || answers[2].Error != "" || !answers[3].Duplicate ||
 		answers[4].Error != string(api.CodePriority) {
-		s.Fatalf("publish printed\n%s", out)
+		s.Fatalf("publish printed %+v", answers)
 	}
 
 	w := s.worker(2)

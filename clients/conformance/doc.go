@@ -29,7 +29,7 @@
 //
 // It prints lines of JSON, each at once:
 //
-//	{"event":"start","seq":17,"attempt":1,"key":"acme","priority":0,"queue":"q","id":"","fence":0,"headers":{},"content_type":"","data_base64":"…"}
+//	{"event":"start","seq":17,"attempt":1,"key":"acme","priority":0,"queue":"q","id":"","kind":"","fence":0,"headers":{},"content_type":"","data_base64":"…"}
 //	{"event":"revoked","seq":17}                  as soon as the handler is told
 //	{"event":"end","seq":17,"revoked":true}       the handler returned without an error; revoked only if it was
 //	{"event":"stopped","handled":123}             the last line: how many handlers returned without an error
@@ -43,8 +43,9 @@
 // "crowd QUEUE:FIRST N", and "crowd-async", have N callers wait at once, each for one of the ids from FIRST on. It prints the event "waiting"
 // once a later wait has timed out, and "stopped" with how many callers got their id as the output.
 //
-// "list QUEUE" prints the state of each job. "withdraw QUEUE ID…" publishes a job for each id, cancels it by that id, and prints its state.
+// "list QUEUE" prints the state of each job, and "kind QUEUE KIND" the kind of each job that the agent lists for that kind.
+// "withdraw QUEUE ID…" publishes a job for each id, cancels it by that id, and prints its state.
 //
-// "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, delay_ms, headers and
+// "publish QUEUE" reads lines of JSON with data_base64, key, priority (a number or a name), id, kind, dedup, delay_ms, headers and
 // content_type, publishes each, and prints {"seq":17,"duplicate":false} or {"error":"code"} for it.
 package conformance

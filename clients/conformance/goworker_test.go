@@ -29,6 +29,9 @@ func goworker(args []string) error {
 	if args[0] == "list" {
 		return list(args[1])
 	}
+	if args[0] == "kind" {
+		return listKind(args[1], args[2])
+	}
 	if args[0] == "withdraw" {
 		return withdraw(context.Background(), args[1], args[2:])
 	}
@@ -153,7 +156,7 @@ func handle(ctx context.Context, m *client.Message) error {
 	}
 	if !job.Quiet {
 		say(event{
-			Event: "start", Seq: m.Seq, Attempt: m.Attempt, Key: m.Key, Priority: level, Queue: m.Queue, ID: m.ID,
+			Event: "start", Seq: m.Seq, Attempt: m.Attempt, Key: m.Key, Priority: level, Queue: m.Queue, ID: m.ID, Kind: m.Kind,
 			Headers: m.Headers, ContentType: m.ContentType, Data: m.Data,
 		})
 	}
@@ -211,6 +214,7 @@ func publishLines(queue string) error {
 		}
 		m := client.Message{
 			Data: p.Data, Key: p.Key, ID: p.ID, Delay: time.Duration(p.DelayMS) * time.Millisecond, Headers: p.Headers, ContentType: p.ContentType,
+			Kind: p.Kind, Dedup: p.Dedup,
 		}
 		if p.Priority != nil {
 			m.Priority = fmt.Sprint(p.Priority)
@@ -254,6 +258,17 @@ func list(queue string) error {
 	}
 	for _, job := range page.Jobs {
 		fmt.Println(job.State)
+	}
+	return nil
+}
+
+func listKind(queue, kind string) error {
+	page, err := client.Jobs(context.Background(), queue, api.JobQuery{Kind: kind})
+	if err != nil {
+		return err
+	}
+	for _, job := range page.Jobs {
+		fmt.Println(job.Kind)
 	}
 	return nil
 }

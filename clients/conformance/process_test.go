@@ -41,6 +41,7 @@ type event struct {
 	Priority    int               `json:"priority,omitempty"`
 	Queue       string            `json:"queue,omitempty"`
 	ID          string            `json:"id,omitempty"`
+	Kind        string            `json:"kind,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Data        []byte            `json:"data_base64,omitempty"`

@@ -49,9 +49,7 @@ func TestACrowdWaits(t *testing.T) {
 		p.check(t)
 		p.work = strings.Replace(p.work, "work", "crowd", 1)
 		crowds = append(crowds, p.start(t, a.socket, fmt.Sprint("crowd:", i*each), each))
-	}
-	for _, crowd := range crowds {
-		crowd.await(1, "waiting")
+		crowds[i].await(1, "waiting") // all arrivals at once could have the agent refuse the short wait that says so
 	}
 	fresh := client.New(a.socket) // with no connection yet
 	defer fresh.Close()

@@ -46,12 +46,12 @@ const around = (name) => async (message, next) => {
 };
 
 async function handle(message, { signal }) {
-  const { seq, attempt, key, priority, queue, id, fence, headers, contentType, data } = message;
+  const { seq, attempt, key, priority, queue, id, kind, fence, headers, contentType, data } = message;
   const { ms, fail, after_ms: after, quiet, busy_ms: busy, cleanup_ms: cleanup, odd, hang, report, remember } = order(data);
   const inherited = tenant.getStore();
   if (remember) tenant.enterWith(key);
   if (!quiet) {
-    say({ event: 'start', seq, attempt, key, priority, queue, id, fence, headers, content_type: contentType, data_base64: data.toString('base64') });
+    say({ event: 'start', seq, attempt, key, priority, queue, id, kind, fence, headers, content_type: contentType, data_base64: data.toString('base64') });
   }
   if (busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busy);
   if (odd !== undefined) return oddities[odd % oddities.length](message);
@@ -80,6 +80,8 @@ if (command === 'work') {
   say({ event: 'stopped', handled });
 } else if (command === 'list') {
   for await (const { state } of jobs(name)) console.log(state);
+} else if (command === 'kind') {
+  for await (const { kind } of jobs(name, { kind: process.argv[4] })) console.log(kind);
 } else if (command === 'withdraw') {
   for (const id of process.argv.slice(4)) {
     await publish(name, '', { id });

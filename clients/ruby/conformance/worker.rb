@@ -156,6 +156,7 @@ $stdin.set_encoding(Encoding::UTF_8)
 case command
 when "publish" then publish(name)
 when "list" then Fairlead.jobs(name).each { |job| puts job.state }
+when "kind" then Fairlead.jobs(name, kind: rest.first).each { |job| puts job.kind }
 when "withdraw" then rest.each { |id| withdraw(name, id) }
 when "crowd" then crowd(name, rest.first.to_i)
 when "follow" then follow(name)

@@ -5,7 +5,7 @@ require_relative "support/agent"
 # A worker as a process: its signals, its helper and its forks.
 class ProcessTest < Minitest::Test
   parallelize_me!
-  AGENT = Agent.new(**%i[interrupt helper forks term exits].to_h { |name| [name, { history: "1h", retry: { backoff: ["1h"] } }] })
+  AGENT = Agent.new(**%i[interrupt helper forks term exits status].to_h { |name| [name, { history: "1h", retry: { backoff: ["1h"] } }] })
 
   def start(queue, handler)
     seq = AGENT.client.publish(queue).seq
@@ -62,6 +62,13 @@ class ProcessTest < Minitest::Test
     worker, seq = start("term", handler)
 
     assert_match(/SIGTERM/, AGENT.client.wait("term", seq, timeout: PATIENCE).output)
+    assert_equal "", worker.stop
+  end
+
+  def test_a_fork_that_exits_settles_nothing
+    worker, seq = start("status", "exit 3 unless (pid = fork); message.output = Process.wait2(pid).last.exitstatus")
+
+    assert_equal ["done", 3], AGENT.client.wait("status", seq, timeout: PATIENCE).to_h.values_at(:state, :output)
     assert_equal "", worker.stop
   end
 

@@ -13,6 +13,7 @@ module Fairlead
     def initialize(worker, engine)
       @worker = worker
       @engine = engine
+      @pid = Process.pid
       @lock = Mutex.new
       @messages = {}
     end
@@ -40,7 +41,10 @@ module Fairlead
       settlement = skipped(message, received) || @worker.attempt(message)
     ensure
       # When the process ends, Ruby kills this thread. The job is then lost with its session, which is not a failure of its own.
-      finish(message, settlement || Outcome.settlement(message, ThreadError.new("the handler's thread was killed"))) if Thread.main.alive?
+      # A process that the handler has forked does not speak for the job either.
+      if Thread.main.alive? && Process.pid == @pid
+        finish(message, settlement || Outcome.settlement(message, ThreadError.new("the handler's thread was killed")))
+      end
     end
 
     def skipped(message, received)

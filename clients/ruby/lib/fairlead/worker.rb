@@ -48,9 +48,12 @@ module Fairlead
 
     # Calls the handler, and returns the job's settlement whatever it raises.
     def attempt(message)
+      pid = Process.pid
       call(message)
       Outcome.settlement(message, nil)
     rescue Exception => e # rubocop:disable Lint/RescueException -- a handler's exit or stack overflow fails its job, not the worker
+      raise unless Process.pid == pid # in a process that the handler has forked, an exit is an exit
+
       Outcome.settlement(message, e)
     end
 

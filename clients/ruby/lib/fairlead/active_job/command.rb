@@ -104,7 +104,7 @@ module Fairlead
         refusals = mapped.merge(queues).filter_map { |name, users| refusal(name, users) }
         raise Error.new("unknown_queue", refusals.map(&:detail).join("\n"), status: 404) unless refusals.empty?
       rescue Error => e
-        raise if @check_only || e.final?
+        raise if @check_only || (e.final? && e.code != "forbidden") # a worker may be allowed to pull, but not to publish
       end
 
       def refusal(name, users)

@@ -8,6 +8,7 @@ module Fairlead
     class Entry
       WEIGHT = "fairlead_weight" # a delivery does not carry its weight, so the payload does
       MAX_KIND = 128 # bytes
+      MAX_LEVELS = 100
 
       attr_reader :job, :queue
 
@@ -30,8 +31,8 @@ module Fairlead
       def message
         return @message.merge(priority: @priority) unless @priority.is_a?(Numeric)
 
-        levels = @priority >= 1 ? yield : 1
-        @message.merge(priority: @priority.floor.clamp(0, levels && (levels - 1)))
+        levels = (yield if @priority >= 1) || MAX_LEVELS
+        @message.merge(priority: @priority.clamp(0, levels - 1).floor)
       end
 
       # Notes on the job whether it was stored, where Active Job has the attributes for it.

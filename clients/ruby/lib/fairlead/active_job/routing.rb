@@ -66,6 +66,8 @@ module Fairlead
         known = @levels[queue]
         known = @levels[queue] = [Fairlead.client.levels(queue), Duration.now] unless known && Duration.now < known.last + LEVELS_MAX_AGE
         known.first
+      rescue Error
+        known&.first # the publish may still work, or else says why not
       end
 
       def failure(entry, error, failed, all)
