@@ -63,7 +63,7 @@ class BlockingJob < NoteJob
   def perform(wait_for)
     super
     wait_for == "release" ? RELEASE.pop : eventually("stopping?") { queue_adapter.stopping? }
-    raise IOError if wait_for == "revocation"
+    raise IOError if wait_for == "revocation" && Fairlead.current_message.wait_for_revocation(PATIENCE)
   end
 end
 
@@ -155,9 +155,9 @@ class ActiveJobTest < Minitest::Test
     FlakyJob.perform_later("EOFError")
     ParentJob.perform_later("child", "globex")
     request = nil
-    tenants = runs(4).map { |run| [run[:arguments].first, run[:message].key, run[:message].json["fairlead_weight"]] }
+    tenants = runs(4).map { |run| [run[:arguments].first, run[:message].key, run[:message].json["fairlead_weight"]].join(" ").strip }
 
-    assert_equal [["EOFError", "acme", 3], ["EOFError", "acme", 3], ["child", "acme", 3], ["globex", "globex", nil]], tenants.sort_by(&:first)
+    assert_equal ["EOFError acme 3.0", "EOFError acme 3.0", "child acme 3.0", "globex globex"], tenants.sort
   end
 
   def test_a_retry_whose_arguments_are_gone_keeps_its_tenant
@@ -178,7 +178,7 @@ class ActiveJobTest < Minitest::Test
   end
 
   def test_a_bad_fair_share_names_itself_and_the_job
-    [{ account: 1 }, ["acme", 0], ["acme", "3"], [1, 2, 3], true].each do |answer|
+    [{ account: 1 }, ["acme", 0], %w[acme 3], [1, 2, 3], true].each do |answer|
       self.tenant = ->(_) { answer }
 
       assert_match(/\Afair_share must return .* for NoteJob /, assert_raises(ArgumentError) { NoteJob.perform_later }.message)

@@ -30,8 +30,8 @@ class CommandTest < Minitest::Test
       eventually("#{count} are done") { done.size >= count }
       worker = yield worker, agent
     end
-    eventually("each job is done or dead") { (done | dead(agent)).size == JOBS }
     agent.await_empty("default")
+    eventually("each job is done or dead") { (done | dead(agent)).size == JOBS }
     worker.stop
 
     assert_equal 99.step(JOBS, 100).to_a, dead(agent).uniq.sort
@@ -85,7 +85,7 @@ class CommandTest < Minitest::Test
       rm -r clone
     SH
     ["GEM_HOME=$PWD/gems PATH=$PWD/gems/bin:$PATH exec", "GEM_HOME=$PWD/bundled exec bundle exec"].each_with_index do |installed, number|
-      shell("#{installed} ruby -r ./app.rb -e 'CountJob.set(queue: :q#{number}, priority: 10**12).perform_later(:acme, #{number})'").finish
+      shell("#{installed} ruby -e 'load %(app.rb); CountJob.set(queue: :q#{number}, priority: 10**12).perform_later(:acme, #{number})'").finish
       worker = shell("#{installed} fairlead-jobs -r ./app.rb -q q#{number},fresh").await_output("serving")
       eventually("the job is done") { done.include?(number) }
       worker.stop

@@ -14,7 +14,7 @@ def eventually(what)
   until (value = yield)
     raise Minitest::Assertion, "not within #{PATIENCE} s: #{what}" if Process.clock_gettime(Process::CLOCK_MONOTONIC) > deadline
 
-    sleep 0.02
+    sleep 0.05
   end
   value
 end
