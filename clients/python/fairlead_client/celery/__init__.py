@@ -1,0 +1,33 @@
+"""Celery on Fairlead. Importing this package registers the broker URL ``fairlead://``.
+
+>>> import fairlead_client.celery
+>>> app = Celery("shop", broker="fairlead://")
+>>> app.conf.fairlead_tenant = lambda name, args, kwargs: kwargs.get("account")
+
+A task goes out through ``transport`` and ``outgoing``. It comes back through a ``feed``, which holds its job, and the worker's ``step``,
+whose ``attempt`` settles that job when the task ends. Events and remote control use ``listeners``.
+"""
+
+# mypy: disable-error-code="import", allow-subclassing-any
+
+from typing import Any
+
+from celery import current_app, signals
+from celery.worker.consumer import Gossip, Mingle
+from kombu.transport import TRANSPORT_ALIASES
+
+from .step import Step
+from .transport import Transport
+
+__all__ = ["Transport"]
+
+
+def _add_step(sender: Any, **_: Any) -> None:
+    sender.app.steps["consumer"].add(Step)
+
+
+TRANSPORT_ALIASES["fairlead"] = f"{__name__}:Transport"
+for _step in (Gossip, Mingle):  # by which a new worker learns what is revoked
+    _step.compatible_transports.add(Transport.driver_type)
+signals.worker_init.connect(_add_step)
+current_app.steps["consumer"].add(Step)  # a green worker imports a transport that its URL names only after that signal

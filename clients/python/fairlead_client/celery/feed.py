@@ -1,0 +1,137 @@
+"""Brings jobs from the client's engine, which owns the session and the leases, to a kombu consumer."""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections import deque
+from functools import partial
+from typing import Callable, NamedTuple
+
+from .. import engine
+from ..connection import configured
+from ..crew import Crew, skipped
+from ..driver import Driver
+from ..errors import FairleadError, spelled
+from ..held import Settings
+from ..messages import Message
+from ..settling import Settlement
+from .errors import translated
+from .inbox import Inbox
+
+SOON = 0.001  # seconds: the shortest snooze
+
+
+class Demand(NamedTuple):
+    """What a consumer asks for."""
+
+    capsule: str
+    slots: int
+    helper: bool  #: extend leases in a helper process, because user code may hold this one's GIL
+
+
+class Job:
+    """A job in the hands of a consumer. Any thread may settle it, and only the first settlement counts."""
+
+    def __init__(self, feed: Feed, message: Message, received: float) -> None:
+        self.feed = feed
+        self.message = message
+        self.received = received
+        self.on_revoked: Callable[[], object] | None = None  #: called by the consumer's thread
+
+    @property
+    def settled(self) -> bool:
+        return self.message.token not in self.feed.jobs
+
+    def settle(self, result: str, **fields: object) -> None:
+        self.feed.settle({"token": self.message.token, "result": result, **fields})
+
+    def give_back(self, reason: str, delay: float = SOON) -> None:
+        """Return a job that has not started, without using an attempt."""
+        self.settle("snooze", delay=spelled(delay), cost=0, reason=reason)
+
+
+class Feed(Crew):
+    """Holds as many jobs as the demand has slots, and offers each to ``deliver`` in the thread that runs the inbox."""
+
+    def __init__(self, demand: Demand, socket: str | None, inbox: Inbox, deliver: Callable[[Job], object]) -> None:
+        super().__init__(deliver)
+        self.demand = demand
+        self.jobs: dict[str, Job] = {}  #: the unsettled ones, by token
+        self._inbox = inbox
+        self._arrived: deque[Job] = deque()  # not offered yet
+        self._stop = threading.Event()
+        # No task is ever abandoned: Celery's pool decides what becomes of one that does not end.
+        settings = Settings(demand.capsule, demand.slots, None, configured(socket), math.inf, engine.HANG_UP, engine.FLUSH, declare_slots=True)
+        self._driver = Driver(settings, self, self._stop, helper=demand.helper)
+        self._thread = threading.Thread(target=self._run, name=f"fairlead-{demand.capsule}", daemon=True)
+        self._thread.start()
+
+    @property
+    def over(self) -> bool:
+        return not self._thread.is_alive()
+
+    def stop(self) -> None:
+        """Take no more jobs, and return those that were not offered. The others are held until they are settled."""
+        self._stop.set()
+        while job := self._next_arrival():
+            job.give_back("its consumer stopped")
+
+    def flush(self) -> None:
+        """Wait until the agent has all settlements, if the feed is stopped and holds nothing more."""
+        if self._stop.is_set() and not self.jobs:
+            self._thread.join(engine.HANG_UP + engine.FLUSH)
+
+    def settle(self, settlement: Settlement) -> None:
+        if job := self.jobs.pop(settlement["token"], None):
+            job.on_revoked = None
+            self._finish(settlement)
+
+    def _run(self) -> None:
+        try:
+            self._driver.run()
+        except FairleadError as error:
+            self._inbox.post(partial(_raise, error))
+        finally:
+            self._driver.close()
+
+    def _dispatch(self, messages: list[Message], received: float) -> None:
+        jobs = {message.token: Job(self, message, received) for message in messages}
+        self.jobs.update(jobs)
+        self._arrived.extend(jobs.values())
+        if self._stop.is_set():
+            self.stop()
+        else:
+            self._inbox.post(self._offer)
+
+    def _next_arrival(self) -> Job | None:
+        try:
+            return self._arrived.popleft()
+        except IndexError:
+            return None
+
+    def _offer(self) -> bool:
+        delivered = False
+        try:
+            while job := self._next_arrival():
+                if stale := skipped(job.message, job.received):
+                    self.settle(stale)
+                elif self._handler(job):
+                    delivered = True
+        except BaseException:
+            self._inbox.post(self._offer)  # for the rest, if the consumer goes on
+            raise
+        return delivered
+
+    def _interrupt(self, message: Message) -> None:
+        self._inbox.post(partial(self._report_revocation, message.token))
+
+    def _report_revocation(self, token: str) -> None:
+        job = self.jobs.get(token)
+        if job is not None and (on_revoked := job.on_revoked) is not None:
+            on_revoked()
+
+
+def _raise(error: FairleadError) -> None:
+    with translated():
+        raise error

@@ -1,0 +1,72 @@
+"""How a kombu message becomes a job."""
+
+# mypy: disable-error-code="import", allow-subclassing-any
+
+from __future__ import annotations
+
+import sys
+import time
+from datetime import datetime, timezone
+from types import FrameType
+from typing import Any
+
+from celery import Celery
+from kombu.utils.json import dumps
+
+from ..adapter.queues import Queue
+from ..adapter.tenants import read
+from .envelope import MAX_DELAY, Envelope, due, own_body
+from .options import Options, check_backend
+from .tenants import PLAN, TENANT, Call, assign
+
+
+def sending(envelope: Envelope) -> Call | None:
+    """Return the call of ``send_task`` that is publishing this message, if there is one.
+
+    Only the stack knows the app. Signals do not name it, apps share their connections, and ``current_app`` is wrong in a new thread.
+    """
+    task_id = envelope["properties"].get("correlation_id")
+    frame: FrameType | None = sys._getframe(1) if task_id else None
+    while frame is not None:
+        if frame.f_code.co_name == "send_task":
+            given = frame.f_locals
+            if isinstance(given.get("self"), Celery) and given.get("task_id") == task_id:
+                return Call(given["self"], given["name"], given["args"] or (), given["kwargs"] or {})
+        frame = frame.f_back
+    return None
+
+
+def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -> None:
+    """Publish a message to a queue, and return when it is stored."""
+    headers, properties = envelope["headers"], envelope["properties"]
+    group = properties.get("MessageGroupId")
+    if call is not None:
+        if not headers.get("ignore_result"):
+            check_backend(call.app)
+        assign(call, headers, group)
+    tenant = read(headers.get(TENANT, group), "the header 'tenant'")
+    job: dict[str, Any] = {"key": tenant.key, "weight": tenant.weight, "plan": headers.get(PLAN)}
+
+    task = own_body(envelope) if call is not None and "task" not in headers else headers  # protocol 1 has its fields in the body
+    if "task" in task and "id" in task:
+        # A retry has the id of the task that sends it. There is no TTL, because only a worker can report an expired task as revoked.
+        job.update(kind=str(task["task"]), id=task["id"], dedup="none")
+        eta, now = due(task), time.time()
+        if eta is not None and eta > now:
+            job["at"] = datetime.fromtimestamp(min(eta, now + MAX_DELAY), timezone.utc)
+    elif properties.get("expiration"):
+        job["ttl"] = max(int(properties["expiration"]), 1) / 1000
+
+    priority = _priority(properties["priority"])
+
+    def level(found: Queue) -> int:
+        return priority if options.zero_first else found.levels - 1 - priority
+
+    options.queues.publish(queue, dumps(envelope), level=level, content_type="application/json", **job)
+
+
+def _priority(value: Any) -> int:
+    try:
+        return int(value)
+    except (TypeError, ValueError):
+        raise ValueError(f"the priority is {value!r}: use a whole number") from None

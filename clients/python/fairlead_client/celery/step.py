@@ -1,0 +1,173 @@
+"""The bootstep that makes a Celery worker pull only for free slots, and hold each job until its task ends."""
+
+# mypy: disable-error-code="import", allow-subclassing-any
+
+from __future__ import annotations
+
+import logging
+import time
+from contextlib import suppress
+from typing import Any
+
+from celery import bootsteps, signals
+from celery.exceptions import ImproperlyConfigured, WorkerShutdown
+from celery.platforms import EX_FAILURE
+
+from ..errors import FairleadError
+from .attempt import Attempt
+from .envelope import MAX_DELAY, due
+from .errors import Unavailable, translated
+from .feed import Demand, Job
+from .options import check_backend
+from .tenants import picker
+from .transport import Transport
+
+log = logging.getLogger("fairlead_client")
+
+MAX_EARLY = 1.0
+"""Seconds that a task may wait in the worker for its ETA, as it does when two clocks differ."""
+
+ACCEPT_WAIT = 5.0
+"""Seconds that a stopping worker waits for its child processes to confirm the tasks that it has sent them."""
+
+
+class Step(bootsteps.StartStopStep):
+    """Owns the channel of a worker's tasks. It outlives restarts of the consumer, as running tasks do."""
+
+    label = "Fairlead"
+    requires = ("celery.worker.consumer.tasks:Tasks",)
+
+    def __init__(self, consumer: Any, **kwargs: Any) -> None:
+        super().__init__(consumer, **kwargs)
+        self._consumer = consumer
+        self._channel: Any = None
+        self._checked: set[str] = set()  # at the start
+        self._attempts: set[Attempt] = set()
+        self._stopping = False
+
+    def include_if(self, consumer: Any) -> bool:
+        return isinstance(consumer.conninfo.transport, Transport)
+
+    def start(self, consumer: Any) -> None:
+        first = self._channel is None
+        self._channel = consumer.task_consumer.channel
+        self._channel.owner = self
+        if not self._checked:
+            self._check_setup()
+        if first:
+            signals.task_received.connect(self._on_received, sender=consumer)
+            signals.worker_shutting_down.connect(self._on_shutting_down)
+            consumer.close = self._before_close  # the worker calls it, if it is there, before it stops any step
+        for attempt in self._unconfirmed():  # a restart has flushed them from the pool
+            attempt.abandon()
+
+    def stop(self, consumer: Any) -> None:
+        if self._channel is not None:
+            self._channel.stop_feed()
+        for attempt in list(self._attempts):
+            if not attempt.submitted:
+                attempt.abandon()
+
+    def shutdown(self, consumer: Any) -> None:
+        """Settle what the pool has left unfinished. The channel closes afterwards, and waits for the agent's answer."""
+        signals.task_received.disconnect(self._on_received, sender=consumer)
+        signals.worker_shutting_down.disconnect(self._on_shutting_down)
+        for attempt in list(self._attempts):
+            attempt.abandon()
+
+    # ---- starting ----
+
+    def _check_setup(self) -> None:
+        app = self._consumer.app
+        names = [queue.name for queue in self._consumer.task_consumer.queues if queue.name not in self._channel.connection.listeners]
+        try:
+            has_tenants = picker(app) is not None
+            if isinstance(app.connection_for_write().transport, Transport):
+                check_backend(app)
+            with translated():
+                queues = self._channel.options.queues.check(names)
+        except Unavailable:
+            raise  # Celery connects again
+        except (FairleadError, ImproperlyConfigured, ValueError) as problem:
+            log.critical("the worker cannot start: %s", problem)
+            raise WorkerShutdown(EX_FAILURE) from None
+        self._checked.update(names)
+
+        for queue in queues:
+            if has_tenants and not queue.definition["fair_share"]["enabled"]:
+                log.warning("queue %s serves tenants in order of arrival: set fair_share: true for it in the agent's file", queue.name)
+        limited = sorted(name for name, task in app.tasks.items() if task.rate_limit)
+        if limited and not self._consumer.disable_rate_limits:
+            log.warning(
+                "a task that waits for its rate_limit occupies a slot, so other tenants wait too (%s): "
+                "use limits.rate or a plan's rate in the agent's file instead",
+                ", ".join(limited),
+            )
+
+    # ---- the channel's owner ----
+
+    def accepts(self, queue: str) -> bool:
+        """Check a queue that remote control adds, because a wrong name must not end the worker."""
+        if queue not in self._checked:
+            try:
+                with suppress(Unavailable), translated():  # the feed waits for the agent
+                    self._channel.options.queues.check([queue])
+            except (FairleadError, ValueError) as problem:
+                log.error("queue %s is not consumed: %s", queue, problem)
+                self._consumer.call_soon(self._consumer.cancel_task_queue, queue)
+                return False
+        return True
+
+    def demand(self, queues: list[str]) -> Demand | None:
+        if self._stopping:
+            return None
+        pool, autoscaler = self._consumer.pool, self._consumer.controller.autoscaler
+        if autoscaler is not None:
+            slots = autoscaler.max_concurrency  # it grows the pool for tasks that have arrived
+        else:
+            slots = pool.limit if pool.is_green else pool.num_processes  # gevent counts only its busy greenlets
+        return Demand(self._channel.options.queues.capsule(queues), max(slots, 1), helper=not self._forks())
+
+    def _forks(self) -> bool:
+        """Report whether tasks run in child processes."""
+        return bool(self._consumer.pool.uses_semaphore)
+
+    def admits(self, job: Job, message: Any) -> bool:
+        early = (due(message.headers) or 0) - time.time()
+        if early > MAX_EARLY:
+            job.give_back("its ETA has not come", min(early, MAX_DELAY))
+        return not job.settled
+
+    def objection(self, message: Any) -> str:
+        name = message.headers.get("task")
+        if isinstance(name, str) and name not in self._consumer.strategies:
+            return f"NotRegistered: the worker {self._consumer.hostname} has no task {name!r}"
+        try:
+            message.decode()
+        except Exception as problem:  # a serializer may raise anything
+            return f"{type(problem).__name__}: {problem}"
+        return ""
+
+    def _on_received(self, request: Any, **_: Any) -> None:
+        if job := self._channel.claim(request.message.delivery_tag):
+            self._attempts.add(Attempt(job, request, self._consumer.pool, self._attempts.discard))
+
+    # ---- stopping ----
+
+    def _on_shutting_down(self, **_: Any) -> None:
+        """Stop pulling at the signal: in a solo worker the loop only notices it after the running task."""
+        self._stopping = True
+        self._channel.stop_feed()
+
+    def _before_close(self) -> None:
+        """Let the child processes confirm their tasks. The pool forgets unconfirmed ones when it stops, although they may run."""
+        consumer = self._consumer
+        self._on_shutting_down()
+        self.stop(consumer)
+        end = time.monotonic() + ACCEPT_WAIT
+        while consumer.hub is not None and consumer.pool.active and self._unconfirmed() and time.monotonic() < end:
+            with suppress(WorkerShutdown):
+                consumer.hub.run_once()
+
+    def _unconfirmed(self) -> list[Attempt]:
+        return [attempt for attempt in list(self._attempts) if attempt.submitted and not attempt.started] if self._forks() else []

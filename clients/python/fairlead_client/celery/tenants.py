@@ -1,0 +1,68 @@
+"""A task's tenant, which travels in its headers so that a retry keeps it."""
+
+# mypy: disable-error-code="import", allow-subclassing-any
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any, NamedTuple
+
+from celery.exceptions import ImproperlyConfigured
+from kombu.utils.imports import symbol_by_name
+
+from ..adapter.tenants import Picker, Tenant, choose, read
+
+TENANT = "tenant"  # a key, or a key and a weight
+PLAN = "tenant_plan"
+
+_acting_for: ContextVar[Mapping[str, Any]] = ContextVar("fairlead_celery_headers")
+
+
+class Call(NamedTuple):
+    """A call of ``Celery.send_task``."""
+
+    app: Any
+    name: str
+    args: Sequence[Any]
+    kwargs: Mapping[str, Any]
+
+
+def picker(app: Any) -> Picker | None:
+    """Return the app's ``fairlead_tenant``, which is a callable or its import path."""
+    setting = app.conf.get("fairlead_tenant")
+    try:
+        found: Picker | None = symbol_by_name(setting)
+    except (ImportError, AttributeError, ValueError) as problem:
+        raise ImproperlyConfigured(f"fairlead_tenant is {setting!r}, which cannot be imported ({problem}): write 'module.function'") from None
+    if found is not None and not callable(found):
+        raise ImproperlyConfigured(f"fairlead_tenant is {setting!r}: use a function of (name, args, kwargs), or its import path")
+    return found
+
+
+def assign(call: Call, headers: dict[str, Any], group: object) -> None:
+    """Write a new task's tenant into its headers: the one that is named, else the app's choice, else that of the running task."""
+    builtin = call.name.startswith("celery.")  # such as chord_unlock, whose arguments the app's callable does not expect
+    named = group if headers.get(TENANT) in (None, "") else headers[TENANT]
+    tenant = choose(None if builtin else picker(call.app), call.name, call.args, call.kwargs, named)
+
+    running = call.app.current_worker_task
+    parent = (running.request.headers or {}) if running else _acting_for.get({})
+    inherited = read(parent.get(TENANT), "the running task's tenant")
+    if tenant.key in ("", inherited.key):
+        tenant = Tenant(inherited.key, tenant.weight or inherited.weight)
+        if parent.get(PLAN):
+            headers.setdefault(PLAN, parent[PLAN])
+    if tenant.key:
+        headers[TENANT] = tenant.key if tenant.weight is None else list(tenant)
+
+
+@contextmanager
+def acting_for(headers: Mapping[str, Any]) -> Iterator[None]:
+    """Pass a task's tenant on to what the worker itself sends for it, such as the errbacks of a crashed task."""
+    token = _acting_for.set(headers)
+    try:
+        yield
+    finally:
+        _acting_for.reset(token)
