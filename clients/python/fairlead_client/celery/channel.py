@@ -23,7 +23,7 @@ from .errors import BrokerError, translated
 from .feed import Demand, Feed, Job
 from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
-from .outgoing import sending, store
+from .outgoing import sending, stop_declaring, store
 from .tenants import TENANT
 
 log = logging.getLogger("fairlead_client")
@@ -69,8 +69,10 @@ class Channel(virtual.Channel):
     def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **_: Any) -> None:
         self._inplace_augment_message(message, exchange, routing_key)
         call = sending(message)
-        if call is not None and exchange:
-            self._declare_routes(call.app)
+        if call is not None:
+            stop_declaring(call.app)
+            if exchange:
+                self._declare_routes(call.app)
         kind = self.typeof(exchange).type
         with translated():
             if is_broadcast(exchange or "", kind):

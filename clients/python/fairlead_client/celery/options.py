@@ -12,6 +12,7 @@ from celery.exceptions import ImproperlyConfigured
 
 from ..adapter.queues import Queues
 
+DRIVER = "fairlead"
 PRIORITY_ORDERS = ("redis", "rabbitmq")
 
 

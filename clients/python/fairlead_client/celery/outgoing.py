@@ -9,6 +9,7 @@ import time
 from datetime import datetime, timezone
 from types import FrameType
 from typing import Any
+from weakref import WeakSet
 
 from celery import Celery
 from kombu.utils.json import dumps
@@ -16,8 +17,10 @@ from kombu.utils.json import dumps
 from ..adapter.queues import Queue
 from ..adapter.tenants import read
 from .envelope import MAX_DELAY, Envelope, due, own_body
-from .options import Options, check_backend
-from .tenants import PLAN, TENANT, Call, assign
+from .options import DRIVER, Options, check_backend
+from .tenants import PLAN, TENANT, Call, assign, parent_headers
+
+_not_declaring: WeakSet[Any] = WeakSet()
 
 
 def sending(envelope: Envelope) -> Call | None:
@@ -36,6 +39,23 @@ def sending(envelope: Envelope) -> Call | None:
     return None
 
 
+def stop_declaring(app: Any) -> None:
+    """Keep an app from declaring one of its own queues with every task for Fairlead, which takes a fifth of its time to send one."""
+    amqp = app.amqp
+    if amqp in _not_declaring:
+        return
+    _not_declaring.add(amqp)
+    send = amqp.send_task_message
+
+    def send_task_message(producer: Any, *args: Any, **options: Any) -> Any:
+        queue = options.get("queue")
+        if producer.connection.transport.driver_type == DRIVER and queue is amqp.queues.get(getattr(queue, "name", None)):
+            options.setdefault("declare", [])
+        return send(producer, *args, **options)
+
+    amqp.send_task_message = send_task_message
+
+
 def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -> None:
     """Publish a message to a queue, and return when it is stored."""
     headers, properties = envelope["headers"], envelope["properties"]
@@ -45,7 +65,11 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
             check_backend(call.app)
         assign(call, headers, group)
     tenant = read(headers.get(TENANT, group), "the header 'tenant'")
-    job: dict[str, Any] = {"key": tenant.key, "weight": tenant.weight, "plan": headers.get(PLAN)}
+    job: dict[str, Any] = {"key": tenant.key, "weight": tenant.weight}
+    if plan := headers.get(PLAN):
+        inherited = call is not None and parent_headers(call.app).get(PLAN) == plan
+        if not inherited or plan in (options.queues.get(queue).definition.get("plans") or ()):  # each queue has its own plans
+            job["plan"] = plan
 
     task = own_body(envelope) if call is not None and "task" not in headers else headers  # protocol 1 has its fields in the body
     if "task" in task and "id" in task:

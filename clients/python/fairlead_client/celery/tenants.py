@@ -47,8 +47,7 @@ def assign(call: Call, headers: dict[str, Any], group: object) -> None:
     named = group if headers.get(TENANT) in (None, "") else headers[TENANT]
     tenant = choose(None if builtin else picker(call.app), call.name, call.args, call.kwargs, named)
 
-    running = call.app.current_worker_task
-    parent = (running.request.headers or {}) if running else _acting_for.get({})
+    parent = parent_headers(call.app)
     inherited = read(parent.get(TENANT), "the running task's tenant")
     if tenant.key in ("", inherited.key):
         tenant = Tenant(inherited.key, tenant.weight or inherited.weight)
@@ -56,6 +55,12 @@ def assign(call: Call, headers: dict[str, Any], group: object) -> None:
             headers.setdefault(PLAN, parent[PLAN])
     if tenant.key:
         headers[TENANT] = tenant.key if tenant.weight is None else list(tenant)
+
+
+def parent_headers(app: Any) -> Mapping[str, Any]:
+    """Return the headers of the task that is sending another one."""
+    running = app.current_worker_task
+    return (running.request.headers or {}) if running else _acting_for.get({})
 
 
 @contextmanager

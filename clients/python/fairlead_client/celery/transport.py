@@ -16,7 +16,7 @@ from .channel import Channel
 from .errors import Unavailable, translated
 from .inbox import Inbox
 from .listeners import Listener
-from .options import Options
+from .options import DRIVER, Options
 
 
 class Transport(virtual.Transport):
@@ -28,7 +28,7 @@ class Transport(virtual.Transport):
     Channel = Channel
 
     can_parse_url = True
-    driver_type = "fairlead"
+    driver_type = DRIVER
     driver_name = "fairlead-client"
     implements = virtual.Transport.implements.extend(asynchronous=True, exchange_type=frozenset(["direct", "topic", "fanout"]))
 
