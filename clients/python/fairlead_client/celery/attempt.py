@@ -59,6 +59,10 @@ class Attempt:
             setattr(request, name, partial(getattr(self, f"_{name}"), getattr(request, name)))
         job.on_revoked = self._interrupt
 
+    def is_of(self, job: Job) -> bool:
+        """Report whether another delivery is of the same job."""
+        return (job.message.queue, job.message.seq) == (self._job.message.queue, self._job.message.seq)
+
     def abandon(self) -> None:
         """Settle a task that the pool will not finish."""
         if self.submitted:

@@ -27,6 +27,9 @@ log = logging.getLogger("fairlead_client")
 MAX_EARLY = 1.0
 """Seconds that a task may wait in the worker for its ETA, as it does when two clocks differ."""
 
+STILL_RUNS = 2.0
+"""Seconds for which a job is put off when it comes back to the worker that runs it, as after a restart of the agent."""
+
 ACCEPT_WAIT = 5.0
 """Seconds that a stopping worker waits for its child processes to confirm the tasks that it has sent them."""
 
@@ -49,15 +52,13 @@ class Step(bootsteps.StartStopStep):
         return isinstance(consumer.conninfo.transport, Transport)
 
     def start(self, consumer: Any) -> None:
-        first = self._channel is None
         self._channel = consumer.task_consumer.channel
         self._channel.owner = self
         if not self._checked:
             self._check_setup()
-        if first:
-            signals.task_received.connect(self._on_received, sender=consumer)
-            signals.worker_shutting_down.connect(self._on_shutting_down)
-            consumer.close = self._before_close  # the worker calls it, if it is there, before it stops any step
+        signals.task_received.connect(self._on_received, sender=consumer)
+        signals.worker_shutting_down.connect(self._on_shutting_down)
+        consumer.close = self._before_close  # the worker calls it, if it is there, before it stops any step
         for attempt in self._unconfirmed():  # a restart has flushed them from the pool
             attempt.abandon()
 
@@ -136,6 +137,8 @@ class Step(bootsteps.StartStopStep):
         early = (due(message.headers) or 0) - time.time()
         if early > MAX_EARLY:
             job.give_back("its ETA has not come", min(early, MAX_DELAY))
+        elif job.message.attempt > 1 and any(attempt.is_of(job) for attempt in list(self._attempts)):
+            job.give_back("an earlier attempt still runs in this worker", STILL_RUNS)
         return not job.settled
 
     def objection(self, message: Any) -> str:

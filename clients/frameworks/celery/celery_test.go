@@ -1,0 +1,63 @@
+package celery
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	_ = flag.Set("test.parallel", "4") // the tests wait about half of the time
+	os.Exit(m.Run())
+}
+
+// Each file of tests/ runs in a process of its own, beside the others.
+func TestCelery(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts real programs")
+	}
+	python := os.Getenv("FAIRLEAD_FRAMEWORKS_PYTHON")
+	if python == "" {
+		const why = "no Python with Celery: export FAIRLEAD_FRAMEWORKS_PYTHON=$(.ci/frameworks)"
+		if os.Getenv("CI") != "" {
+			t.Fatal(why)
+		}
+		t.Skip(why)
+	}
+	bin := t.TempDir()
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(bin, "fairlead"), "../../../cmd/fairlead").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
+	client, err := filepath.Abs("../../python")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Dozens of workers start, so they share compiled modules, which stay out of the repository.
+	env := append(os.Environ(), "PATH="+bin+":"+filepath.Dir(python)+":"+os.Getenv("PATH"), "PYTHONPATH="+client,
+		"PYTHONDONTWRITEBYTECODE=", "PYTHONPYCACHEPREFIX="+t.TempDir())
+	files, err := filepath.Glob("tests/test_*.py")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("%d files of tests: %v", len(files), err)
+	}
+	for _, file := range files {
+		module := strings.TrimSuffix(filepath.Base(file), ".py")
+		t.Run(module, func(t *testing.T) {
+			t.Parallel()
+			cmd := exec.CommandContext(t.Context(), python, "-m", "unittest", "-v", module)
+			cmd.Dir, cmd.Env, cmd.SysProcAttr = "tests", env, &syscall.SysProcAttr{Setpgid: true}
+			out, err := cmd.CombinedOutput()
+			if cmd.Process != nil {
+				_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // whatever a crashed test has left
+			}
+			if err != nil {
+				t.Fatalf("%v\n%s", err, out)
+			}
+			t.Logf("%s", out)
+		})
+	}
+}

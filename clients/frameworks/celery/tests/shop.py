@@ -1,0 +1,90 @@
+"""The app under test. A worker takes its settings from SHOP_SETTINGS, and tasks write what they do into SHOP_FOLDER."""
+
+import json
+import os
+import signal
+import time
+from pathlib import Path
+
+from celery import Celery, Task, shared_task
+from celery.exceptions import Ignore, Reject
+from celery.worker.control import control_command
+from celery.worker.request import Request
+from kombu import Queue
+from kombu.common import Broadcast
+
+
+def tenant_of(name, args, kwargs):
+    return kwargs.get("account")
+
+
+def make(settings):
+    if settings["broker_url"].startswith("fairlead:"):
+        import fairlead_client.celery  # noqa: F401
+
+    app = Celery("shop", set_as_current=False)
+    app.conf.update({"fairlead_tenant": "shop.tenant_of", **settings})
+    if settings.get("everyone"):
+        app.conf.task_queues = [Queue("celery"), Broadcast("everyone")]
+    return app
+
+
+def note(label, event, **more):
+    with Path(os.environ["SHOP_FOLDER"], "notes").open("a") as notes:
+        notes.write(json.dumps({"label": label, "event": event, "at": time.time(), "pid": os.getpid(), **more}) + "\n")
+
+
+def run(task, label, seconds=0, gate=None, then=None, retries=0, child=None, account=None):
+    note(label, "start", redelivered=task.request.delivery_info["redelivered"])
+    time.sleep(seconds)
+    while gate and not Path(os.environ["SHOP_FOLDER"], gate).exists():
+        time.sleep(0.02)
+    if task.request.retries < retries:
+        raise task.retry(countdown=0.05, max_retries=retries)
+    if then == "crash":
+        os.kill(os.getpid(), signal.SIGKILL)
+    if then == "break backend":
+        task.backend.store_result = None  # of this thread
+    if then:
+        raise {"requeue": Reject("later", requeue=True), "reject": Reject("never"), "ignore": Ignore()}.get(then, ValueError(then))
+    note(label, "end")
+    return early.apply_async(**child).id if child else label
+
+
+early = shared_task(name="early", bind=True)(run)
+late = shared_task(name="late", bind=True, acks_late=True, reject_on_worker_lost=True)(run)
+
+
+@shared_task(name="add")
+def add(x, y, account=None):
+    return x + y
+
+
+@shared_task(name="total")
+def total(numbers):
+    return sum(numbers)
+
+
+@control_command()
+def lose_connection(state):
+    def lose():
+        raise state.consumer.connection_errors[0]()
+
+    state.consumer.call_soon(lose)
+
+
+class OwnRequest(Request):
+    def on_failure(self, *args, **kwargs):
+        note(self.args[0], "own request")
+        super().on_failure(*args, **kwargs)
+
+
+class OwnTask(Task):
+    Request = OwnRequest
+
+
+own = shared_task(name="own", bind=True, base=OwnTask)(run)
+
+if "SHOP_SETTINGS" in os.environ:
+    app = make(json.loads(os.environ["SHOP_SETTINGS"]))
+    app.set_current()

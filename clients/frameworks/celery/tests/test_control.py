@@ -1,0 +1,121 @@
+"""Remote control, events, and kombu without Celery."""
+
+import queue
+import socket
+import threading
+
+import kombu
+import shop
+from kombu.common import Broadcast
+from world import PATIENCE, World, until
+
+
+class Control(World):
+    queues = {"celery": {}, "extra": {}, "guarded": {"app_cancel": False}}
+
+    def ask(self, command, **arguments):
+        [reply] = self.app.control.broadcast(command, arguments, reply=True, limit=1, timeout=PATIENCE)
+        return next(iter(reply.values()))
+
+    def test_queues_and_processes_can_be_added_and_removed(self):
+        worker = self.worker("-c 1")
+        self.ask("add_consumer", queue="missing")
+        worker.says("queue missing is not consumed: unknown_queue")
+        self.ask("add_consumer", queue="extra")
+        self.assertEqual(self.send("early", "e", {"queue": "extra"}).get(PATIENCE), "e")
+        self.ask("cancel_consumer", queue="extra")
+        until("only one is left", lambda: [found["name"] for found in self.ask("active_queues")] == ["celery"])
+        self.ask("pool_grow", n=2)
+        for _ in range(3):
+            self.send("early", "g", gate="grown")
+        self.starts(3, "g")
+        self.send("early", "left", {"queue": "extra"})
+        self.open("grown")
+        self.drained()
+        self.assertIn("Purged 1 message", self.finished("purge", "-f", "-Q", "extra"))
+
+    def test_autoscale_reaches_its_maximum(self):
+        self.worker("--autoscale 3,1")
+        for n in range(4):
+            self.send("early", n, gate="scaled")
+        self.starts(3)
+        self.assertEqual(self.status()["in_flight"], 3)
+        self.open("scaled")
+        self.drained()
+
+    def finished(self, *arguments):
+        command = self.celery(*arguments)
+        command.wait()
+        return command.said()
+
+    def test_purge_names_the_setting_that_it_needs(self):
+        self.send("early", "kept", {"queue": "guarded"})
+        self.assertIn("app_cancel", self.finished("purge", "-f", "-Q", "guarded"))
+        self.assertEqual(self.status("guarded")["waiting"], 1)
+
+    def test_events_reach_a_monitor_also_after_the_agent_has_restarted(self):
+        settings = {"task_send_sent_event": True, "event_exchange": "shop-events"}
+        app, events, ready = shop.make(self.config(**settings)), [], threading.Event()
+        receiver = app.events.Receiver(app.connection(), handlers={"*": events.append})
+        receiver.on_consume_ready = lambda *_, **__: ready.set()
+        monitor = threading.Thread(target=receiver.capture)
+        monitor.start()
+        self.addCleanup(monitor.join)
+        self.addCleanup(setattr, receiver, "should_stop", True)
+        self.assertTrue(ready.wait(PATIENCE))
+        self.worker("-c 1 -E --heartbeat-interval 1", **settings)
+        result = app.send_task("add", [1, 2])
+        expected = {"task-sent", "task-received", "task-started", "task-succeeded"}
+        until("all events come", lambda: {event["type"] for event in events if event.get("uuid") == result.id} == expected)
+        self.assertEqual([event["type"] for event in events].count("worker-online"), 1)
+        self.drained()
+
+        self.agent.kill()
+        self.start_agent()
+        events.clear()
+        until("heartbeats come again", lambda: any(event["type"] == "worker-heartbeat" for event in events))
+        until("it answers again", lambda: self.app.control.ping(limit=1, timeout=1))
+
+    def test_a_new_worker_learns_what_is_revoked_and_both_get_broadcast_tasks(self):
+        self.worker("-P solo -Q celery,everyone", everyone=True)
+        self.app.control.revoke("known", reply=True, limit=1, timeout=PATIENCE)
+        second = self.celery("worker", "-P", "solo", "-l", "info", "-n", "second@test", "-Q", "celery,everyone", everyone=True)
+        second.says(" ready.")
+        self.assertIn("mingle: searching for neighbors", second.said())
+        if "mingle: all alone" not in second.said():  # it waits only a second for an answer
+            self.assertEqual(self.app.control.inspect(["second@test"], timeout=PATIENCE).revoked(), {"second@test": ["known"]})
+        shop.make(self.config(task_queues=[Broadcast("everyone")])).send_task("early", ["all"], queue="everyone")
+        self.starts(2)
+        self.assertEqual(len({note["pid"] for note in self.notes("start")}), 2)
+
+
+class Kombu(World):
+    queues = {"plain": {}, "brief": {}}
+
+    def connect(self):
+        return self.enterContext(kombu.Connection(self.app.conf.broker_url))
+
+    def test_ack_requeue_and_reject(self):
+        simple = self.connect().SimpleQueue("plain")
+        simple.put({"n": 1}, headers={"k": "v"})
+        self.assertEqual(simple.qsize(), 1)
+        simple.get_nowait().requeue()
+        message = simple.get(timeout=PATIENCE)
+        self.assertEqual((message.payload, message.headers, message.delivery_info["redelivered"]), ({"n": 1}, {"k": "v"}, True))
+        message.ack()
+        simple.put({"n": 2})
+        simple.get(timeout=PATIENCE).reject()
+        self.drained("plain")
+        until("it is a dead letter", lambda: self.status("plain")["dead"] == 1)
+        self.assertRaises(queue.Empty, simple.get_nowait)
+
+    def test_closing_returns_what_is_not_acked_and_expiration_is_a_ttl(self):
+        with kombu.Connection(self.app.conf.broker_url) as connection:
+            simple = connection.SimpleQueue("brief")
+            simple.put("gone", expiration=0.001)
+            until("it expires", lambda: not simple.qsize())
+            simple.put("kept")
+            self.assertEqual(simple.get(timeout=PATIENCE).payload, "kept")
+        connection = self.connect()
+        self.assertEqual(connection.SimpleQueue("brief").get(timeout=PATIENCE).payload, "kept")
+        self.assertRaises(socket.timeout, connection.drain_events, timeout=0.1)

@@ -1,0 +1,74 @@
+"""Mistakes get an error that names the cure, and lose no task."""
+
+import fairlead_client
+import shop
+from celery.exceptions import ImproperlyConfigured
+from kombu.exceptions import OperationalError
+from world import PATIENCE, World
+
+
+class Errors(World):
+    queues = {"celery": {}, "tiny": {"limits": {"max_messages": 1}}, "unfair": {"fair_share": False}}
+
+    def test_a_publisher_is_told(self):
+        self.send("early", "fills it", {"queue": "tiny"})
+        for settings, options, error, text in [
+            ({"broker_url": f"fairlead://{self.folder}/none.sock"}, {}, OperationalError, "no agent answers on .*none.sock.*fairlead run --dev"),
+            ({}, {"queue": "no.such"}, OperationalError, r"no queue for 'no\.such': add \{name: no-such.*queue_names"),
+            ({}, {"queue": "tiny"}, OperationalError, "queue_full"),
+            ({}, {"priority": "high"}, ValueError, "priority is 'high': use a whole number"),
+            ({"broker_url": "fairlead://localhost:6379/0"}, {}, ImproperlyConfigured, "write fairlead:// or fairlead:///path"),
+            ({"broker_transport_options": {"priority_order": "up"}}, {}, ImproperlyConfigured, "'redis'.*'rabbitmq'"),
+            ({"broker_transport_options": {"queue_names": {"a": "b.c"}}}, {}, ImproperlyConfigured, "queue_names.*A-Z"),
+            ({"fairlead_tenant": "shop.nothing"}, {}, ImproperlyConfigured, "fairlead_tenant.*cannot be imported"),
+            ({"fairlead_tenant": 7}, {}, ImproperlyConfigured, r"fairlead_tenant is 7: use a function of \(name, args, kwargs\)"),
+            ({"fairlead_tenant": lambda *_: {"a": 1}}, {}, TypeError, "callable returned for add.*use a key"),
+            ({"fairlead_tenant": lambda name, args, kwargs: kwargs["account"]}, {}, KeyError, "account"),
+            ({"result_backend": "rpc://"}, {}, ImproperlyConfigured, "rpc://.*set result_backend"),
+        ]:
+            with self.subTest(text), self.assertRaisesRegex(error, text):
+                shop.make(self.config(**settings)).send_task("add", [1, 2], **options)
+        self.assertEqual(self.status()["waiting"], 0)
+
+    def test_a_worker_does_not_start_with_a_mistake(self):
+        for flags, settings, text in [
+            (["-Q", "celery,no.such,other"], {}, "{name: no-such, fair_share: true}, {name: other, fair_share: true}"),
+            ([], {"result_backend": "rpc://"}, "set result_backend to Redis or a database"),
+        ]:
+            worker = self.celery("worker", "-P", "solo", "--without-mingle", *flags, **settings)
+            self.assertEqual(worker.wait(), 1)
+            self.assertIn(text, worker.said())
+            self.assertNotIn("Traceback", worker.said())
+
+    def test_a_worker_waits_for_its_agent(self):
+        result = self.send("early", "waits")
+        self.agent.stop()
+        self.celery("worker", "-P", "solo", "--without-mingle").says("Start one (fairlead run --dev)")
+        self.start_agent()
+        self.assertEqual(result.get(PATIENCE), "waits")
+        self.drained()
+
+    def test_warnings_and_what_a_worker_cannot_run(self):
+        worker = self.worker("-P solo -Q celery,unfair", task_annotations={"add": {"rate_limit": "10/s"}})
+        self.assertRegex(worker.said(), r"rate_limit occupies a slot.*\(add\).*limits.rate or a plan's rate")
+        self.assertIn("queue unfair serves tenants in order of arrival: set fair_share: true", worker.said())
+        fairlead_client.publish("celery", "{}", id="foreign", socket=self.socket)
+        for task, text in [
+            ("foreign", "not a Celery or kombu message"),
+            (self.app.send_task("unheard.of"), "NotRegistered.*'unheard.of'"),
+            (self.app.send_task("add", [1, 2], serializer="pickle"), "ContentDisallowed"),
+        ]:
+            self.assertRegex(self.last_error(self.ended(task)), text)
+        self.assertEqual([self.app.send_task("add", [n, 1]).get(PATIENCE) for n in range(3)], [1, 2, 3])
+
+    def test_the_long_url_needs_no_import(self):
+        url = f"fairlead_client.celery:Transport+fairlead://{self.socket}"
+        for pool in ("prefork", "gevent"):
+            worker = self.worker(f"-P {pool} -c 1", broker_url=url)
+            result = self.send("early", pool, gate=pool)
+            self.starts(1, pool)
+            self.app.control.ping(limit=1, timeout=PATIENCE)  # the loop has acked what it would
+            self.assertEqual(self.jobs(result)[0].state, "running")
+            self.open(pool)
+            self.drained()
+            worker.kill()

@@ -1,0 +1,147 @@
+"""Crashes, timeouts and deploys."""
+
+import os
+import signal
+from collections import Counter
+
+import fairlead_client
+from celery.exceptions import TimeLimitExceeded, WorkerLostError
+from world import PATIENCE, World, long, until
+
+
+class Crashes(World):
+    queues = {"celery": {}, "limited": {"timeout": "1s"}}
+
+    def test_a_killed_worker_repeats_only_tasks_with_late_acks(self):
+        worker = self.worker("-c 2")
+        errback = self.app.signature("early", ["errback"], immutable=True)
+        once = self.send("early", "once", {"link_error": errback}, gate="killed", account="acme")
+        again = self.send("late", "again", gate="killed")
+        self.starts(2)
+        worker.kill()
+        until("both jobs are back", lambda: self.status()["in_flight"] == 0)
+        self.open("killed")
+        self.worker("-c 2")
+        self.assertEqual((again.get(PATIENCE), self.ended(again).attempt), ("again", 2))
+        self.assertIsInstance(once.get(PATIENCE, propagate=False), WorkerLostError)
+        self.assertIn("at most once", self.last_error(self.ended(once)))
+        self.starts(1, "errback")
+        self.drained()
+        self.assertEqual(Counter(self.starts()), {"once": 1, "again": 2, "errback": 1})
+        until("the errback has the tenant", lambda: list(fairlead_client.jobs("celery", state="done", key="acme", socket=self.socket)))
+
+        self.admin("POST", "/v1/queues/celery/dead/retry", {"all": True, "key": "acme"})
+        until("an operator's retry runs it", lambda: self.notes("end", "once"))
+        self.drained()
+
+    def test_a_task_that_crashes_its_process_hurts_no_bystander(self):
+        self.worker("-c 2 --max-tasks-per-child 1")
+        bystander = self.send("early", "bystander", gate="crashed")
+        self.starts()
+        for task, attempts in [("late", 3), ("early", 1)]:
+            result = self.send(task, task, then="crash")
+            job = self.ended(result)
+            self.assertEqual((job.state, job.attempt, len(self.starts(1, task))), ("dead", attempts, attempts))
+            self.assertIsInstance(result.get(PATIENCE, propagate=False), WorkerLostError)
+        self.open("crashed")
+        self.assertEqual((self.ended(bystander).attempt, bystander.get(PATIENCE)), (1, "bystander"))
+
+    def test_the_timeout_of_a_queue_is_a_failure_only_in_the_end(self):
+        for pool in ("prefork", "gevent"):
+            worker = self.worker(f"-P {pool} -c 2 -Q limited")
+            errback = self.app.signature("early", [f"errback {pool}"], immutable=True, queue="limited")
+            late = self.send("late", f"late {pool}", {"queue": "limited"}, gate="never")
+            early = self.send("early", f"early {pool}", {"queue": "limited", "link_error": errback}, gate="never")
+            for result in (late, early):
+                self.assertIsInstance(result.get(PATIENCE, propagate=False), TimeLimitExceeded)
+                self.assertEqual(self.ended(result, "limited").state, "dead")
+            self.drained("limited")
+            self.assertEqual([len(self.notes("start", f"{label} {pool}")) for label in ("late", "early", "errback")], [3, 1, 1])
+            worker.kill()
+
+    def test_a_cold_shutdown_settles_what_it_interrupts(self):
+        worker = self.worker("-c 2")
+        once, again = self.send("early", "once", gate="never"), self.send("late", "again", gate="never")
+        until("both are active", lambda: len(*self.app.control.inspect(limit=1, timeout=PATIENCE).active().values()) == 2)
+        worker.process.send_signal(signal.SIGQUIT)
+        worker.wait()
+        self.assertEqual((self.ended(once).state, once.state), ("dead", "FAILURE"))
+        self.assertEqual((self.jobs(again)[0].attempt, self.jobs(again)[0].ended, again.state), (1, False, "PENDING"))
+        self.admin("POST", "/v1/queues/celery/cancel", {"id": again.id})
+
+    def test_a_task_outlasts_restarts_of_the_agent_and_of_the_consumer(self):
+        worker = self.worker("-P threads -c 2")
+        result = self.send("early", "long", gate="restarted")
+        until("it is active", lambda: all(self.app.control.inspect(limit=1, timeout=PATIENCE).active().values()))
+        self.app.control.broadcast("lose_connection")
+        worker.says("Connection to broker lost")
+        self.assertEqual([self.send("early", n).get(PATIENCE) for n in range(3)], [0, 1, 2])
+        self.assertEqual((self.jobs(result)[0].state, self.jobs(result)[0].attempt), ("running", 1))
+
+        self.agent.stop()  # after its drain_timeout it takes the job away
+        self.start_agent()
+        until("the job comes again", lambda: "still runs" in self.jobs(result)[0].snooze_reason)
+        self.open("restarted")
+        self.assertEqual((result.get(PATIENCE), self.ended(result).state, self.starts().count("long")), ("long", "done", 1))
+
+    def test_a_broken_result_backend_costs_a_thread_no_slot(self):
+        self.worker("-P threads -c 1")
+        self.assertEqual(self.ended(self.send("early", "broken", then="break backend")).state, "dead")
+        self.send("early", "next", {"ignore_result": True})
+        self.starts(1, "next")
+        self.drained()
+
+
+class UnderLoad(World):
+    """Something ends again and again under 1,000 tasks, half of them with late acks."""
+
+    queues = {"celery": {"retry": {"max_attempts": 5, "backoff": ["50ms"]}, "ack_wait": "3s"}}
+
+    def survive(self, fault):
+        """Return the labels of the dead letters, and how often each task has started."""
+        ids = {self.send(("early", "late")[n % 2], n, {"ignore_result": True}, seconds=0.005, account=n % 7).id: n for n in range(1000)}
+        self.running = self.worker("-c 4")
+        for count in (150, 400, 650):
+            self.starts(count)
+            fault()
+        self.drained()
+
+        def labels(state):
+            return {ids[job.id] for job in fairlead_client.jobs("celery", state=state, socket=self.socket) if job.id in ids}
+
+        until("each is done or dead", lambda: len(labels("done") | labels("dead")) == 1000)
+        dead, starts = labels("dead"), Counter(self.starts())
+        self.assertEqual(set(range(1000)) - dead - {note["label"] for note in self.notes("end")}, set())
+        self.assertEqual([n for n in range(0, 1000, 2) if starts[n] > 1], [], "early-ack tasks ran twice")
+        self.assertEqual([n for n in dead if n % 2], [], "late-ack tasks were given up")
+        self.assertLessEqual(len(dead), 12)
+        return dead, starts
+
+    @long
+    def test_the_worker_is_killed(self):
+        def fault():
+            self.running.kill()
+            self.running = self.worker("-c 4")
+
+        self.survive(fault)
+
+    @long
+    def test_a_child_is_killed(self):
+        self.survive(lambda: os.kill(self.notes("start")[-1]["pid"], signal.SIGKILL))
+
+    @long
+    def test_the_agent_is_killed(self):
+        def fault():
+            self.agent.kill()
+            self.start_agent()
+
+        self.survive(fault)
+
+    @long
+    def test_deploys_cost_nothing(self):
+        def fault():
+            self.assertEqual(self.running.stop(), 0)
+            self.running = self.worker("-c 4")
+
+        dead, starts = self.survive(fault)
+        self.assertEqual((dead, set(starts.values())), (set(), {1}))

@@ -1,0 +1,158 @@
+"""What holds in every pool."""
+
+import time
+
+from celery import chain, chord, group
+from celery.exceptions import TimeLimitExceeded
+from world import PATIENCE, World, until
+
+
+class EveryPool:
+    queues = {
+        "celery": {},
+        "capped": {"plans": {"default": {"in_flight": 1}}},
+        "ordered": {"ordered_keys": True},
+    }
+    flags = ""
+    slots = 3
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.running = cls.launch("worker", "-l", "info", "-c", "3", "-n", "w@test", "-Q", "celery,capped,ordered", *cls.flags.split())
+        cls.running.says(" ready.")
+
+    def assert_in_series(self, labels):
+        self.assertEqual(self.starts(len(labels)), labels)
+        until("all end", lambda: len(self.notes("end")) == len(labels))
+        for end, start in zip(self.notes("end"), self.notes("start")[1:]):
+            self.assertLess(end["at"], start["at"])
+
+    def test_a_task_is_a_job_with_its_name_id_and_tenant(self):
+        result = self.send("early", "a", account="acme")
+        self.assertEqual(result.get(PATIENCE), "a")
+        job = self.ended(result)
+        self.assertEqual((job.state, job.key, job.id, job.attempt), ("done", "acme", result.id, 1))
+
+    def test_only_free_slots_are_filled_and_jobs_are_held_until_their_tasks_end(self):
+        for n in range(8):
+            self.send("early", n, gate="held")
+        self.starts(self.slots)
+        status = self.status()
+        self.assertEqual((status["in_flight"], status["waiting"]), (self.slots, 8 - self.slots))
+        self.open("held")
+        self.drained()
+        self.assertEqual(sorted(self.starts()), list(range(8)))
+
+    def test_a_plan_limits_tasks_that_celery_acks_early(self):
+        for n in range(4):
+            self.send("early", n, {"queue": "capped"}, seconds=0.1, account="acme")
+        self.assert_in_series([0, 1, 2, 3])
+
+    def test_an_ordered_key_runs_in_order(self):
+        for n in range(6):
+            self.send("early", n, {"queue": "ordered"}, seconds=0.03, account="acme")
+        self.assert_in_series(list(range(6)))
+
+    def test_every_retry_runs_and_keeps_its_tenant(self):
+        result = self.send("early", "r", {"MessageGroupId": "acme"}, retries=3, account="other")
+        self.assertEqual(result.get(PATIENCE), "r")
+        self.drained()
+        self.assertEqual(self.starts(), ["r"] * 4)
+        until("the history has all", lambda: [(job.key, job.state) for job in self.jobs(result)] == [("acme", "done")] * 4)
+
+    def test_canvas_and_children_inherit_the_tenant(self):
+        add, total = (self.app.tasks[name] for name in ("add", "total"))
+        result = chain(add.s(1, 2, account="acme"), add.s(3), chord([add.s(1), add.s(2)], total.s()))()
+        self.assertEqual(result.get(PATIENCE), 15)
+        self.assertEqual(self.ended(result).key, "acme")
+        self.assertEqual(group(add.s(n, n) for n in range(5))().get(PATIENCE), [0, 2, 4, 6, 8])
+        for child, key in [({}, "acme"), ({"kwargs": {"account": "globex"}}, "globex"), ({"headers": {"tenant": "initech"}}, "initech")]:
+            self.assertEqual(self.ended(self.send("early", "p", account="acme", child={"args": ["c"], **child}).get(PATIENCE)).key, key)
+        self.assertEqual(self.ended(self.send("early", "nobody's", child={"args": ["c"]}).get(PATIENCE)).key, "")
+
+    def test_a_failure_is_a_dead_letter_with_its_traceback(self):
+        for task in ("early", "late", "own"):
+            result = self.send(task, task, then="boom")
+            job = self.ended(result)
+            self.assertEqual((job.state, job.attempt, result.state), ("dead", 1, "FAILURE"))
+            self.assertRegex(self.last_error(job), r"(?s)^ValueError\('boom'\)\n.*shop\.py")
+        self.assertEqual(len(self.notes("own request")), 1)
+
+    def test_a_requeued_task_uses_its_attempts_and_then_fails(self):
+        result = self.send("late", "q", then="requeue")
+        job = self.ended(result)
+        self.assertEqual((job.state, job.reason, result.state), ("dead", "max_attempts", "FAILURE"))
+        self.assertEqual([note["redelivered"] for note in self.notes("start")], [False, True, True])
+
+    def test_ignore_acks_and_reject_makes_a_dead_letter(self):
+        self.assertEqual(self.ended(self.send("late", "i", then="ignore")).state, "done")
+        for task, then in [("late", "reject"), ("early", "requeue")]:
+            result = self.send(task, then, then=then)
+            self.assertEqual((self.ended(result).state, result.state, self.starts(1, then)), ("dead", "FAILURE", [then]))
+
+    def test_ping_and_revoke(self):
+        self.assertEqual(self.app.control.ping(limit=1, timeout=PATIENCE), [{"w@test": {"ok": "pong"}}])
+        self.app.control.revoke("doomed", reply=True, limit=1, timeout=PATIENCE)
+        result = self.send("early", "never", {"task_id": "doomed"})
+        self.assertEqual((self.ended(result).state, result.state, self.notes("start")), ("done", "REVOKED", []))
+
+    def test_the_end_of_a_task_starts_the_next_without_a_poll(self):
+        count = 40 * self.slots  # a loop that waits for its poll of one or two seconds needs 40 s
+        began = time.monotonic()
+        for n in range(count):
+            self.send("late", n, {"ignore_result": True})
+        self.starts(count)
+        self.assertLess(time.monotonic() - began, 30)
+        self.drained()
+
+    def test_zz_a_warm_shutdown_finishes_what_runs_and_uses_no_attempt_of_the_rest(self):
+        results = [self.send("early", n, gate="last") for n in range(6)]
+        running = self.starts(self.slots)
+        self.running.process.terminate()
+        self.running.says("Warm shutdown")
+        self.open("last")
+        self.assertEqual(self.running.wait(), 0)
+        self.assertNotIn("Traceback", self.running.said().partition("Warm shutdown")[2])
+        for n, result in enumerate(results):
+            [job] = self.jobs(result)
+            self.assertEqual((job.state, job.attempt), ("done", 1) if n in running else ("waiting", 0))
+
+
+class Killable(EveryPool):
+    def test_a_hard_time_limit_frees_the_slot(self):
+        result = self.send("early", "slow", {"time_limit": 0.3}, gate="never")
+        self.assertEqual(self.ended(result).state, "dead")
+        self.assertIsInstance(result.get(PATIENCE, propagate=False), TimeLimitExceeded)
+
+    def test_terminate_frees_the_slot(self):
+        result = self.send("late", "t", gate="never")
+        inspect = self.app.control.inspect(limit=1, timeout=PATIENCE)
+        until("it is active", lambda: [task["id"] for task in inspect.active()["w@test"]] == [result.id])
+        result.revoke(terminate=True)
+        self.assertEqual((self.ended(result).state, self.starts()), ("done", ["t"]))
+        self.assertEqual(result.state, "REVOKED")
+
+    def test_cancelling_a_job_terminates_its_task(self):
+        result = self.send("late", "c", gate="never")
+        self.starts()
+        self.admin("POST", "/v1/queues/celery/cancel", {"id": result.id})
+        until("it is revoked", lambda: result.state == "REVOKED")
+        self.drained()
+
+
+class Prefork(Killable, World):
+    pass
+
+
+class Gevent(Killable, World):
+    flags = "-P gevent"
+
+
+class Threads(EveryPool, World):
+    flags = "-P threads"
+
+
+class Solo(EveryPool, World):
+    flags = "-P solo"
+    slots = 1

@@ -1,0 +1,155 @@
+"""Who runs next: tenants, priorities, queues and times."""
+
+import threading
+from datetime import datetime, timedelta, timezone
+
+import fairlead_client
+import shop
+from kombu import Exchange, Queue
+from world import PATIENCE, World, until
+
+
+class Order(World):
+    queues = {
+        "celery": {},
+        "a": {},
+        "b": {},
+        "timed": {"fair_share": {"by": "time"}},
+        "levels": {"priority_levels": 3},
+        "planned": {"plans": {"default": {"in_flight": 1}, "premium": {"in_flight": 3}}},
+    }
+
+    def test_a_quiet_tenant_does_not_wait_for_a_flood(self):
+        self.send("early", "first", gate="flood", account="noisy")
+        for _ in range(50):
+            self.send("early", "noisy", account="noisy")
+        self.worker("-c 1")
+        self.starts()
+        self.send("early", "quiet", account="quiet")
+        until("it waits", lambda: self.status()["waiting"] == 51)
+        self.open("flood")
+        self.assertIn("quiet", self.starts(52)[:3])
+        self.drained()
+
+    def test_tenants_share_time(self):
+        for _ in range(20):
+            self.send("early", "slow", {"queue": "timed"}, seconds=1, account="slow")
+        for _ in range(60):
+            self.send("early", "quick", {"queue": "timed"}, account="quick")
+        self.worker("-c 1 -Q timed")
+        self.assertLessEqual(self.starts(40)[:40].count("slow"), 8)  # 20 by turns
+
+    def test_a_worker_takes_turns_between_its_queues(self):
+        for _ in range(30):
+            self.send("early", "a", {"queue": "a"})
+        self.send("early", "b", {"queue": "b"})
+        self.worker("-P solo -Q a,b")
+        self.assertIn("b", self.starts(31)[:2])
+        self.drained("a")
+
+    def test_concurrency_needs_no_capsule(self):
+        for n in range(40):
+            self.send("early", n, gate="many")
+        self.worker("-P threads -c 32")
+        self.starts(32)
+        self.assertEqual(self.status()["in_flight"], 32)
+        self.open("many")
+        self.drained()
+
+    def test_priorities_are_clamped_in_either_direction(self):
+        rabbit = shop.make(self.config(broker_transport_options={"priority_order": "rabbitmq"}))
+        for priority, redis_level, rabbit_level in [(None, 0, 2), (0, 0, 2), (1, 1, 1), (2, 2, 0), (9, 2, 0), (-1, 0, 2), ("1", 1, 1)]:
+            for app, level in [(self.app, redis_level), (rabbit, rabbit_level)]:
+                result = app.send_task("add", [1, 2], queue="levels", priority=priority)
+                self.assertEqual(self.jobs(result, "levels")[0].priority, level, priority)
+
+    def test_a_child_inherits_weight_and_plan(self):
+        child = {"args": ["child"], "queue": "planned", "kwargs": {"then": "boom"}}
+        result = self.send("early", "parent", account=["acme", 2.5], child=child)
+        self.worker("-P threads -c 4 -Q celery,planned")
+        job = self.ended(result.get(PATIENCE), "planned")
+        letter = self.admin("GET", f"/v1/queues/planned/dead/{job.seq}")
+        self.assertEqual((letter["key"], letter["weight"], letter["kind"]), ("acme", 2.5, "early"))
+        for _ in range(3):
+            grandchild = {"args": ["planned"], "queue": "planned", "kwargs": {"gate": "plan"}}
+            child = {"args": ["in a queue without plans"], "kwargs": {"child": grandchild}}
+            self.send("early", "parent", {"queue": "planned", "headers": {"tenant": "globex", "tenant_plan": "premium"}}, child=child)
+        self.starts(3, "planned")
+        self.open("plan")
+        self.drained("planned")
+
+
+class Times(World):
+    def test_tasks_with_an_eta_wait_in_the_agent(self):
+        self.worker("-c 1")
+        far = datetime.now(timezone.utc) + timedelta(days=800)
+        old = shop.make(self.config(task_protocol=1))
+        waiting = [self.send("early", "later", {"countdown": 600}) for _ in range(10)]
+        waiting += [self.send("early", "later", {"eta": far}), old.send_task("early", ["later"], countdown=600)]
+        self.assertEqual({self.jobs(result)[0].state for result in waiting}, {"delayed"})
+        self.assertEqual(list(self.app.control.inspect(limit=1, timeout=PATIENCE).scheduled().values()), [[]])
+
+        soon = datetime.now(timezone.utc) + timedelta(seconds=1)
+        naive = self.send("early", "naive", {"eta": soon.replace(tzinfo=None)})
+        eastern = self.send("early", "eastern", {"eta": soon.astimezone(timezone(timedelta(hours=9)))})
+        self.assertEqual([result.get(PATIENCE) for result in (naive, eastern)], ["naive", "eastern"])
+        self.assertGreaterEqual(min(note["at"] for note in self.notes("start")), soon.timestamp())
+        self.assertEqual(old.send_task("early", ["old"]).get(PATIENCE), "old")
+
+        # As a job does whose ETA was beyond the longest delay, this one arrives early.
+        self.send("early", "copy", {"countdown": 600, "task_id": "copy"})
+        [job] = fairlead_client.jobs("celery", id="copy", payload=True, socket=self.socket)
+        fairlead_client.publish("celery", job.data, id="early", socket=self.socket)
+        until("it is snoozed", lambda: self.jobs("early")[0].snooze_reason == "its ETA has not come")
+        self.assertEqual((self.send("early", "next").get(PATIENCE), self.notes("start", "copy")), ("next", []))
+
+    def test_an_expired_task_is_revoked_by_a_worker(self):
+        result = self.send("early", "stale", {"expires": 0})
+        self.celery("worker", "-P", "solo", "--without-mingle")
+        self.assertEqual((self.ended(result).state, result.state, self.notes("start")), ("done", "REVOKED", []))
+
+    def test_beat(self):
+        schedule = {"often": {"task": "early", "schedule": 0.2, "args": ["tick"], "kwargs": {"account": "acme"}}}
+        beat = self.celery("beat", "-s", str(self.folder / "beat"), beat_schedule=schedule)
+        self.celery("worker", "-P", "solo", "--without-mingle")
+        self.starts(3, "tick")
+        beat.stop()
+        self.drained()
+        self.assertGreaterEqual(len(list(fairlead_client.jobs("celery", state="done", key="acme", socket=self.socket))), 2)
+
+
+class Publishing(World):
+    queues = {"celery": {}, "edx-lms-core": {}, "shared": {}, "feeds": {}}
+
+    def test_the_tenant_is_the_header_the_group_or_the_callable(self):
+        for options, account, key in [
+            ({}, None, ""),
+            ({}, 42, "42"),
+            ({}, "münchen/süd", "münchen/süd"),
+            ({"headers": {"tenant": "named"}}, "picked", "named"),
+            ({"MessageGroupId": "grouped"}, "picked", "grouped"),
+        ]:
+            self.assertEqual(self.jobs(self.send("early", "x", options, account=account))[0].key, key)
+
+    def test_each_app_has_its_own_callable_in_any_thread(self):
+        results = []
+        for name in ("one", "two"):
+            app = shop.make(self.config(fairlead_tenant=lambda task, args, kwargs, name=name: f"{name}-{task}-{args[0]}"))
+            thread = threading.Thread(target=lambda app=app: results.append(app.tasks["add"].delay(1, 2)))
+            thread.start()
+            thread.join()
+        self.assertEqual([self.jobs(result)[0].key for result in results], ["one-add-1", "two-add-1"])
+
+    def test_names_are_mapped(self):
+        app = shop.make(self.config(broker_transport_options={"queue_names": {"x": "shared", "y": "shared"}}))
+        results = {name: app.send_task("early", [name], queue=name) for name in ("edx.lms.core", "x", "y")}
+        self.assertEqual([self.status(name)["waiting"] for name in ("edx-lms-core", "shared")], [1, 2])
+        self.worker("-P solo -Q edx.lms.core,x,y", broker_transport_options=app.conf.broker_transport_options)
+        self.assertEqual([result.get(PATIENCE) for result in results.values()], list(results))
+
+    def test_a_routing_key_finds_its_queue_and_is_never_dropped(self):
+        app = shop.make(self.config(task_queues=[Queue("celery"), Queue("feeds", Exchange("tasks", "topic"), routing_key="feed.#")]))
+        result = app.send_task("add", [1, 2], exchange="tasks", routing_key="feed.import")
+        self.assertEqual(len(self.jobs(result, "feeds")), 1)
+        with self.assertRaisesRegex(fairlead_client.FairleadError, "no queue is bound.*'web.x'.*task_queues"):
+            app.send_task("add", [1, 2], exchange="tasks", routing_key="web.x")
