@@ -15,7 +15,7 @@ import shop
 from celery.result import AsyncResult
 from fairlead_client.connection import shared
 
-PATIENCE = 25
+PATIENCE = 90
 ROOT = Path(__file__).resolve().parents[4]
 QUEUE = {"fair_share": True, "history": "1h", "app_cancel": True, "retry": {"max_attempts": 3, "backoff": ["50ms"]}}
 

@@ -1,0 +1,3 @@
+queues:
+  - name: celery # Celery's default queue
+    fair_share: true
