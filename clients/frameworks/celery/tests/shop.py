@@ -34,11 +34,15 @@ def note(label, event, **more):
         notes.write(json.dumps({"label": label, "event": event, "at": time.time(), "pid": os.getpid(), **more}) + "\n")
 
 
+def wait_for(gate):
+    while gate and not Path(os.environ["SHOP_FOLDER"], gate).exists():
+        time.sleep(0.02)
+
+
 def run(task, label, seconds=0, gate=None, then=None, retries=0, child=None, account=None):
     note(label, "start", redelivered=task.request.delivery_info["redelivered"])
     time.sleep(seconds)
-    while gate and not Path(os.environ["SHOP_FOLDER"], gate).exists():
-        time.sleep(0.02)
+    wait_for(gate)
     if task.request.retries < retries:
         raise task.retry(countdown=0.05, max_retries=retries)
     if then == "crash":
@@ -71,6 +75,12 @@ def lose_connection(state):
         raise state.consumer.connection_errors[0]()
 
     state.consumer.call_soon(lose)
+
+
+@control_command()
+def block(state, gate):
+    note("block", "start")
+    wait_for(gate)
 
 
 class OwnRequest(Request):

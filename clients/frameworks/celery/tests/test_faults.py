@@ -10,7 +10,7 @@ from world import PATIENCE, World, long, until
 
 
 class Crashes(World):
-    queues = {"celery": {}, "limited": {"timeout": "1s"}}
+    queues = {"celery": {}, "limited": {"timeout": "2s"}, "once": {"timeout": "2s", "retry": {"max_attempts": 1}}}
 
     def test_a_killed_worker_repeats_only_tasks_with_late_acks(self):
         worker = self.worker("-c 2")
@@ -48,16 +48,27 @@ class Crashes(World):
 
     def test_the_timeout_of_a_queue_is_a_failure_only_in_the_end(self):
         for pool in ("prefork", "gevent"):
-            worker = self.worker(f"-P {pool} -c 2 -Q limited")
-            errback = self.app.signature("early", [f"errback {pool}"], immutable=True, queue="limited")
+            worker = self.worker(f"-P {pool} -c 2 -Q limited,celery")
+            errback = self.app.signature("early", [f"errback {pool}"], immutable=True)
             late = self.send("late", f"late {pool}", {"queue": "limited"}, gate="never")
             early = self.send("early", f"early {pool}", {"queue": "limited", "link_error": errback}, gate="never")
             for result in (late, early):
                 self.assertIsInstance(result.get(PATIENCE, propagate=False), TimeLimitExceeded)
                 self.assertEqual(self.ended(result, "limited").state, "dead")
-            self.drained("limited")
-            self.assertEqual([len(self.notes("start", f"{label} {pool}")) for label in ("late", "early", "errback")], [3, 1, 1])
+            self.drained()
+            self.assertEqual(self.ended(late, "limited").attempt, 3)
+            self.assertEqual([len(self.notes("start", f"{label} {pool}")) for label in ("early", "errback")], [1, 1])
             worker.kill()
+
+    def test_a_last_attempt_that_times_out_before_it_starts_is_a_failure(self):
+        worker = self.worker("-P threads -c 1 -Q once")
+        self.app.control.broadcast("block", {"gate": "unblocked"})
+        self.starts(1, "block")
+        result = self.send("late", "too late", {"queue": "once"})
+        worker.says("was revoked: timeout")
+        self.open("unblocked")
+        self.assertIsInstance(result.get(PATIENCE, propagate=False), TimeLimitExceeded)
+        self.assertEqual((self.ended(result, "once").state, self.starts()), ("dead", ["block"]))
 
     def test_a_cold_shutdown_settles_what_it_interrupts(self):
         worker = self.worker("-c 2")

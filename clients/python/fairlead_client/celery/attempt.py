@@ -143,7 +143,8 @@ class Attempt:
         if job.message.revoked_reason == "cancelled":
             state.revoked.add(self._request.id)  # Celery reports it as revoked instead of running it
         elif job.message.revoked_reason:
-            self._end(WorkerLostError(f"its job was revoked before it started: {job.message.revoked_reason}"), stored=False)
+            kind = TimeLimitExceeded if job.message.revoked_reason == "timeout" else WorkerLostError
+            self._end(kind(f"its job was revoked before it started: {job.message.revoked_reason}"), stored=False)
         elif job.message.attempt > 1 and not self._request.task.acks_late:
             if self._stored_state() in (states.SUCCESS, states.REVOKED):  # only its ack was lost
                 job.settle("ack")
@@ -220,9 +221,9 @@ class Attempt:
     def _store_failure(self, problem: BaseException, traceback: str | None) -> None:
         """Report the failure as Celery does for a crashed task, so that nobody waits for a dead letter."""
         request = self._request
-        log.error("Task %s is a dead letter: %r", request.humaninfo(), problem)
         if self._stored_state() in states.READY_STATES:
             return
+        log.error("Task %s is a dead letter: %r", request.humaninfo(), problem)
         info = _exception_info(problem)
         traceback = traceback or info.traceback
         try:

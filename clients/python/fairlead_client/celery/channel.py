@@ -210,7 +210,9 @@ class Channel(virtual.Channel):
             log.error("%r is a dead letter: %s", job.message, problem)
             job.settle("reject", reason=cut(str(problem), MAX_REASON))
             return False
-        if self.owner is not None and not self.owner.admits(job, message):
+        if self.owner is None or not job.message.revoked_reason:  # a worker has to report what became of a revoked task
+            job.skip_if_late()
+        if job.settled or self.owner is not None and not self.owner.admits(job, message):
             return False
         if no_ack and self.owner is None:
             job.settle("ack")

@@ -36,7 +36,7 @@ class Job:
     def __init__(self, feed: Feed, message: Message, received: float) -> None:
         self.feed = feed
         self.message = message
-        self.received = received
+        self._received = received
         self.on_revoked: Callable[[], object] | None = None  #: called by the consumer's thread
 
     @property
@@ -45,6 +45,11 @@ class Job:
 
     def settle(self, result: str, **fields: object) -> None:
         self.feed.settle({"token": self.message.token, "result": result, **fields})
+
+    def skip_if_late(self) -> None:
+        """Settle a job that was revoked, or has used up much of its time limit, while its consumer was busy."""
+        if settlement := skipped(self.message, self._received):
+            self.feed.settle(settlement)
 
     def give_back(self, reason: str, delay: float = SOON) -> None:
         """Return a job that has not started, without using an attempt."""
@@ -114,10 +119,7 @@ class Feed(Crew):
         delivered = False
         try:
             while job := self._next_arrival():
-                if stale := skipped(job.message, job.received):
-                    self.settle(stale)
-                elif self._handler(job):
-                    delivered = True
+                delivered = bool(self._handler(job)) or delivered
         except BaseException:
             self._inbox.post(self._offer)  # for the rest, if the consumer goes on
             raise
