@@ -56,12 +56,12 @@ def measure(arguments: list[str], rounds: int) -> dict[str, list[float]]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="run", description=__doc__)
     parser.add_argument("experiment", nargs="?", choices=["flood", "speed"], default="flood")
-    parser.add_argument("--tasks", type=int, help="default: 1,000 for flood, 5,000 for speed")
+    parser.add_argument("--tasks", type=int, help="default: 1,000 for flood, 2,000 for speed")
     parser.add_argument("--processes", type=int, default=4, help="of the worker; default: 4")
-    parser.add_argument("--rounds", type=int, help="default: 1 for flood, 3 for speed")
+    parser.add_argument("--rounds", type=int, help="default: 1 for flood, 5 for speed")
     given = parser.parse_args()
     flood = given.experiment == "flood"
-    tasks, rounds = given.tasks or (1000 if flood else 5000), given.rounds or (1 if flood else 3)
+    tasks, rounds = given.tasks or (1000 if flood else 2000), given.rounds or (1 if flood else 5)
     if tasks < 2 or min(given.processes, rounds) < 1:
         parser.error("use at least two tasks, one process and one round")
 
