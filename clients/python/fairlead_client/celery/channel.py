@@ -12,19 +12,18 @@ from typing import Any, Callable, Protocol
 
 from kombu.common import maybe_declare
 from kombu.transport import virtual
-from kombu.utils.json import dumps
 
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
 from ..lookup import purge
 from ..topics import broadcast
-from .envelope import Envelope, read_envelope
-from .errors import BrokerError, translated
+from .envelope import Envelope, read_envelope, write_envelope
+from .errors import BrokerError, translate, translated
 from .feed import Demand, Feed, Job
 from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
 from .outgoing import sending, stop_declaring, store
-from .tenants import TENANT
+from .tenants import TENANT, Call
 
 log = logging.getLogger("fairlead_client")
 
@@ -71,20 +70,31 @@ class Channel(virtual.Channel):
         call = sending(message)
         if call is not None:
             stop_declaring(call.app)
+        try:
             if exchange:
-                self._declare_routes(call.app)
+                self._route(message, exchange, routing_key, call)
+            else:
+                store(self.options, routing_key, message, call)
+        except FairleadError as error:
+            raise translate(error) from None
+
+    def _next_delivery_tag(self) -> str:
+        return ""  # a delivery gets its job's token
+
+    def _route(self, message: Envelope, exchange: str, routing_key: str, call: Call | None) -> None:
+        if call is not None:
+            self._declare_routes(call.app)
         kind = self.typeof(exchange).type
-        with translated():
-            if is_broadcast(exchange or "", kind):
-                for topic in topics_of(exchange, kind, routing_key):
-                    broadcast(topic, dumps(message), content_type="application/json", socket=self.options.socket)
-                return
-            queues = self._lookup(exchange, routing_key)
-            if call is not None and not queues:
-                problem = f"no queue is bound to the exchange {exchange!r} with the routing key {routing_key!r}: add one to task_queues"
-                raise BrokerError("unroutable", problem)
-            for queue in queues:
-                store(self.options, queue, message, call)
+        if is_broadcast(exchange, kind):
+            for topic in topics_of(exchange, kind, routing_key):
+                broadcast(topic, write_envelope(message), content_type="application/json", socket=self.options.socket)
+            return
+        queues = self._lookup(exchange, routing_key)
+        if call is not None and not queues:
+            problem = f"no queue is bound to the exchange {exchange!r} with the routing key {routing_key!r}: add one to task_queues"
+            raise BrokerError("unroutable", problem)
+        for queue in queues:
+            store(self.options, queue, message, call)
 
     def _declare_routes(self, app: Any) -> None:
         """Learn the app's bindings, which Celery expects the broker to remember."""

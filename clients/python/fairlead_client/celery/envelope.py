@@ -10,12 +10,18 @@ from typing import Any
 
 from celery.utils.time import maybe_iso8601, maybe_make_aware
 from kombu import compression, serialization
-from kombu.utils.json import loads
+from kombu.utils.json import JSONEncoder, loads
 
 Envelope = dict[str, Any]
 
 MAX_DELAY = 364 * 86400.0
 """Seconds, just below the agent's limit. A worker snoozes a task whose ETA is later still."""
+
+_encoder = JSONEncoder(separators=(",", ":"))
+
+
+def write_envelope(envelope: Envelope) -> bytes:
+    return str(_encoder.encode(envelope)).encode()
 
 
 def read_envelope(data: bytes) -> Envelope:

@@ -20,16 +20,18 @@ class Unavailable(BrokerError):
     """The agent or NATS is away, so the same call may succeed later."""
 
 
+def translate(error: FairleadError) -> BrokerError:
+    """Return an error as one of the above, with the same code."""
+    if isinstance(error, BrokerError):
+        return error
+    away = error.code in ("no_agent", "outcome_unknown") or error.status > 500
+    message = f"the agent is too old for Celery, so upgrade it ({error.message})" if error.code == "not_found" else error.message
+    return (Unavailable if away else BrokerError)(error.code, message, status=error.status, reason=error.reason)
+
+
 @contextmanager
 def translated() -> Iterator[None]:
-    """Raise a FairleadError as one of the above, with the same code."""
     try:
         yield
-    except BrokerError:
-        raise
     except FairleadError as error:
-        away = error.code in ("no_agent", "outcome_unknown") or error.status > 500
-        message = error.message
-        if error.code == "not_found":
-            message = f"the agent is too old for Celery, so upgrade it ({message})"
-        raise (Unavailable if away else BrokerError)(error.code, message, status=error.status, reason=error.reason) from None
+        raise translate(error) from None

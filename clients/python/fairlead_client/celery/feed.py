@@ -16,7 +16,7 @@ from ..errors import FairleadError, spelled
 from ..held import Settings
 from ..messages import Message
 from ..settling import Settlement
-from .errors import translated
+from .errors import translate
 from .inbox import Inbox
 
 SOON = 0.001  # seconds: the shortest snooze
@@ -135,5 +135,4 @@ class Feed(Crew):
 
 
 def _raise(error: FairleadError) -> None:
-    with translated():
-        raise error
+    raise translate(error)

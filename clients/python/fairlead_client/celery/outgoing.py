@@ -12,11 +12,10 @@ from typing import Any
 from weakref import WeakSet
 
 from celery import Celery
-from kombu.utils.json import dumps
 
 from ..adapter.queues import Queue
 from ..adapter.tenants import read
-from .envelope import MAX_DELAY, Envelope, due, own_body
+from .envelope import MAX_DELAY, Envelope, due, own_body, write_envelope
 from .options import DRIVER, Options, check_backend
 from .tenants import PLAN, TENANT, Call, assign, parent_headers
 
@@ -63,8 +62,9 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
     if call is not None:
         if not headers.get("ignore_result"):
             check_backend(call.app)
-        assign(call, headers, group)
-    tenant = read(headers.get(TENANT, group), "the header 'tenant'")
+        tenant = assign(call, headers, group)
+    else:
+        tenant = read(headers.get(TENANT, group), "the header 'tenant'")
     job: dict[str, Any] = {"key": tenant.key, "weight": tenant.weight}
     if plan := headers.get(PLAN):
         inherited = call is not None and parent_headers(call.app).get(PLAN) == plan
@@ -86,7 +86,7 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
     def level(found: Queue) -> int:
         return priority if options.zero_first else found.levels - 1 - priority
 
-    options.queues.publish(queue, dumps(envelope), level=level, content_type="application/json", **job)
+    options.queues.publish(queue, write_envelope(envelope), level=level, content_type="application/json", **job)
 
 
 def _priority(value: Any) -> int:

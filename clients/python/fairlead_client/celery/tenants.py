@@ -41,8 +41,8 @@ def picker(app: Any) -> Picker | None:
     return found
 
 
-def assign(call: Call, headers: dict[str, Any], group: object) -> None:
-    """Write a new task's tenant into its headers: the one that is named, else the app's choice, else that of the running task."""
+def assign(call: Call, headers: dict[str, Any], group: object) -> Tenant:
+    """Return a new task's tenant, and write it into its headers: the one that is named, else the app's choice, else that of the running task."""
     builtin = call.name.startswith("celery.")  # such as chord_unlock, whose arguments the app's callable does not expect
     named = group if headers.get(TENANT) in (None, "") else headers[TENANT]
     tenant = choose(None if builtin else picker(call.app), call.name, call.args, call.kwargs, named)
@@ -55,6 +55,7 @@ def assign(call: Call, headers: dict[str, Any], group: object) -> None:
             headers.setdefault(PLAN, parent[PLAN])
     if tenant.key:
         headers[TENANT] = tenant.key if tenant.weight is None else list(tenant)
+    return tenant
 
 
 def parent_headers(app: Any) -> Mapping[str, Any]:
