@@ -15,6 +15,9 @@ var (
 	specialStart = regexp.MustCompile("(?:^\\s*|[-:,] +|[\\[{])([*@%`>])(?:[^A-Za-z]|$)|: +([@%`])")
 	twoColons    = regexp.MustCompile(`: .*:(\s|$)`)
 	quotedValue  = regexp.MustCompile(`: +(".*".*"|'.*'.*')`)
+	// Inside {…} and […], an address such as :9464 is no value. An IPv6 address looks like a list anywhere.
+	leadingColon = regexp.MustCompile(`(?:[:,] +|\[):\w`)
+	bareIPv6     = regexp.MustCompile(`[ \[]\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*\]:\d`)
 )
 
 // namesTheBlock reports whether the parser gives this error the line where the enclosing block begins.
@@ -45,6 +48,10 @@ func syntaxHint(problem, line string) string {
 		return ": remove the lines of the Markdown code fence"
 	case strings.ContainsRune(line, '\u00a0'):
 		return typingHint(line)
+	case bareIPv6.MatchString(line):
+		return ": put an IPv6 address in quotes"
+	case leadingColon.MatchString(line) && problem == "did not find expected node content":
+		return ": inside {…} and […], put a value that begins with : in quotes"
 	case special != nil && !namesTheBlock(problem):
 		return ": put a value that begins with " + special[1] + special[2] + " in quotes"
 	case strings.Contains(problem, "escape") || strings.Contains(problem, "hexdecimal"):
