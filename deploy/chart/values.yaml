@@ -37,6 +37,10 @@ resources:
 # An agent without workers: it exports the queues' numbers also while there are no workers.
 exporter: false
 
+# Where the exporter and the setup Job may run. The workers have their own, under pod.
+nodeSelector: {}
+tolerations: []
+
 # Scales the workers with KEDA by the jobs that run or could start now, from zero. Brings the exporter.
 autoscaling:
   enabled: false

@@ -18,6 +18,12 @@ spec:
       {{- with include "fairlead.pullSecrets" (list . .Values.pod) | fromJsonArray }}
       imagePullSecrets: {{ toYaml . | nindent 8 }}
       {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{ toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{ toYaml . | nindent 8 }}
+      {{- end }}
       securityContext: {fsGroup: 65532}
       containers:
         - {{- include "fairlead.container" . | nindent 10 }}

@@ -22,7 +22,7 @@ func TestEachChangeToTheSetupMakesANewJob(t *testing.T) {
 	before := name("{}")
 	for _, change := range []string{
 		"image: {tag: next}", "image: {pullPolicy: Always}", "imagePullSecrets: [r]", "credentials: {setup: other}",
-		"resources: {limits: {memory: 1Gi}}", "config: {queues: [{name: q}]}",
+		"resources: {limits: {memory: 1Gi}}", "config: {queues: [{name: q}]}", "nodeSelector: {a: b}", "tolerations: [{operator: Exists}]",
 	} {
 		if name(change) == before {
 			t.Errorf("%s keeps the immutable Job", change)
@@ -38,6 +38,26 @@ func TestEveryPodGetsThePullSecrets(t *testing.T) {
 		if pod := podOf(o); pod != nil && fmt.Sprint(pod.Spec.ImagePullSecrets) != "[{c} {a} {b}]" {
 			t.Errorf("%T has %v", o, pod.Spec.ImagePullSecrets)
 		}
+	}
+}
+
+func TestTheExporterAndTheSetupArePlaced(t *testing.T) {
+	const workers = "pod: {nodeSelector: {pool: gpu}, tolerations: [{key: gpu, operator: Exists}]}"
+	objects := rendered(t, allPods, workers, "nodeSelector: {pool: system}\ntolerations: [{key: system, operator: Exists}]")
+	var got []string
+	for _, o := range objects {
+		if pod := podOf(o); pod != nil {
+			place := pod.Spec.Containers[0].Name + " on " + pod.Spec.NodeSelector["pool"]
+			for _, toleration := range pod.Spec.Tolerations {
+				place += " despite " + toleration.Key
+			}
+			got = append(got, place)
+		}
+	}
+	slices.Sort(got)
+	want := []string{"fairlead on system despite system", "setup on system despite system", "worker on gpu despite gpu"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
