@@ -30,7 +30,7 @@ func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*a
 		}
 	}
 	q := statusOf(def, answer.Numbers, later)
-	q.Leader = answer.Leader
+	q.Leader, q.Advice = answer.Leader, adviceOn(def, q)
 	for _, k := range answer.Numbers.Busiest {
 		q.Busiest = append(q.Busiest, a.keyStat(def, k))
 	}

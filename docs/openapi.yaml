@@ -1083,6 +1083,7 @@ components:
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
+        advice: {type: string, description: a setting that would serve the tenants better}
     LevelOverview:
       type: object
       required: [runnable, priority, waiting, in_flight, delayed, oldest_age_seconds, delivered_per_second]
@@ -1154,6 +1155,7 @@ components:
         held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: "what waits because of a limit: the main reason"}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
+        advice: {type: string, description: a setting that would serve the tenants better}
     QueueList:
       type: object
       required: [queues]
@@ -1187,6 +1189,7 @@ components:
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why the queue cannot serve}
         unknown: {type: boolean, description: "in a list: the leader did not answer, so the numbers mean nothing"}
+        advice: {type: string, description: a setting that would serve the tenants better}
     Upcoming:
       type: object
       required: [name, next]

@@ -97,6 +97,8 @@ type QueueSummary struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Unknown is true in a list if the queue's leader did not answer: then the numbers mean nothing, and Problems says why.
 	Unknown bool `json:"unknown,omitempty"`
+	// Advice names a setting that would serve the queue's tenants better; "" is none. Unlike a warning, it raises no alert.
+	Advice string `json:"advice,omitempty"`
 }
 
 // Problem is a condition that keeps a queue from serving.

@@ -64,6 +64,9 @@ func printQueues(w io.Writer, list *api.QueueList) {
 		for _, h := range q.HeldBack {
 			fmt.Fprintf(w, "%s: %s\n", printable(q.Name), printable(h.Says))
 		}
+		if q.Advice != "" {
+			fmt.Fprintf(w, "%s: %s\n", printable(q.Name), printable(q.Advice))
+		}
 	}
 }
 
@@ -82,6 +85,9 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	}
 	for _, warning := range q.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", printable(warning))
+	}
+	if q.Advice != "" {
+		fmt.Fprintf(w, "advice: %s\n", printable(q.Advice))
 	}
 	fmt.Fprintln(w)
 	t := newTable(w, "LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "OLDEST")

@@ -22,17 +22,46 @@ func (a *app) statusCommand() *cobra.Command {
   fairlead status -o json | jq .broker.connected`,
 		Args: cobra.NoArgs,
 	}
-	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (*api.AgentStatus, error) {
-		return c.Status(ctx)
+	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (advisedStatus, error) {
+		s, err := c.Status(ctx)
+		if err != nil || !s.Broker.Connected || command.Flag("output").Value.String() == "json" {
+			return advisedStatus{AgentStatus: s}, err
+		}
+		return advisedStatus{s, adviceOfQueues(ctx, c)}, nil
 	}, printStatus)
 	return command
 }
 
-func printStatus(w io.Writer, s *api.AgentStatus) {
+// advisedStatus is an agent's status with its queues' advice, which JSON leaves out.
+type advisedStatus struct {
+	*api.AgentStatus
+	advice []string
+}
+
+// adviceOfQueues returns none if the leaders do not answer at once: the status matters most when they cannot.
+func adviceOfQueues(ctx context.Context, c *client.Client) (advice []string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	list, err := c.Queues(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, q := range list.Queues {
+		if q.Advice != "" {
+			advice = append(advice, "queue "+q.Name+": "+q.Advice)
+		}
+	}
+	return advice
+}
+
+func printStatus(w io.Writer, s advisedStatus) {
 	t := newTable(w, "agent", fmt.Sprintf("%s, %s, up %s, version %s, pid %d", s.Agent, s.State, seconds(s.UptimeSeconds), s.Version, s.PID))
 	t.row("broker", brokerLine(&s.Broker))
 	for _, warning := range s.Warnings {
 		t.row("warning", warning)
+	}
+	for _, advice := range s.advice {
+		t.row("advice", advice)
 	}
 	t.flush()
 	fmt.Fprintln(w)
