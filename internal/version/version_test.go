@@ -20,10 +20,26 @@ func TestOf(t *testing.T) {
 }
 
 func TestTheClientsDeclareTheSameVersion(t *testing.T) {
-	for _, file := range []string{"node/package.json", "python/fairlead_client/__init__.py"} {
-		text, err := os.ReadFile("../../clients/" + file)
+	for _, file := range []string{
+		"package.json", "clients/node/package.json", "clients/python/pyproject.toml", "clients/python/fairlead_client/__init__.py",
+		"clients/ruby/lib/fairlead/version.rb",
+	} {
+		text, err := os.ReadFile("../../" + file)
 		if err != nil || !strings.Contains(string(text), `"`+Source+`"`) {
 			t.Errorf("%s does not declare %s (%v)", file, Source, err)
+		}
+	}
+}
+
+func TestTheChartAndTheManualNameTheSameVersion(t *testing.T) {
+	for file, want := range map[string]string{
+		"deploy/chart/Chart.yaml": "\nversion: " + Source + "\nappVersion: " + Source + "\n",
+		"docs/deploy.md":          "dist/fairlead-" + Source + ".tgz",
+		"CHANGELOG.md":            "\n## " + Source,
+		"docs/upgrading.md":       "\n| " + Source + " |",
+	} {
+		if text, err := os.ReadFile("../../" + file); err != nil || !strings.Contains(string(text), want) {
+			t.Errorf("%s lacks %q (%v)", file, want, err)
 		}
 	}
 }
