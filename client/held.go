@@ -36,7 +36,7 @@ func (w *worker) keepSession(ctx context.Context) {
 
 // announceStop tells the agent of a worker that is stopping, so that a kill during the drain costs its jobs nothing.
 func (w *worker) announceStop(ctx context.Context) {
-	if s := w.session; s != nil && w.stopping {
+	if s := w.session; s != nil && s.heeded && w.stopping {
 		w.calls.Go(func() { _ = s.AnnounceStop(ctx) }) // without it, the kill counts as a crash
 	}
 }

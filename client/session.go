@@ -28,6 +28,7 @@ type Session struct {
 	body   io.ReadCloser
 	lines  *bufio.Scanner
 	quiet  *time.Timer
+	heeded bool // the agent has confirmed the process, so it knows announcements
 }
 
 // Session opens a session. It lives until Close, until ctx ends or until the connection is lost, which Next tells.
@@ -44,6 +45,7 @@ func (c *Client) openSession(ctx context.Context, header http.Header) (*Session,
 		return nil, err
 	}
 	s := &Session{client: c, ctx: ctx, cancel: cancel, body: res.Body, lines: bufio.NewScanner(res.Body)}
+	s.heeded = res.Header.Get(api.HeaderProcess) != ""
 	s.lines.Buffer(nil, maxLine)
 	// Closing the body ends a Read that waits; the context stays as it is, so that the error is told as a lost connection.
 	s.quiet = time.AfterFunc(silence, func() { _ = s.body.Close() })

@@ -54,5 +54,5 @@ const (
 	StateDraining = "draining"
 )
 
-// HeaderProcess names the process that opens a session. Sessions with the same name crash together.
+// HeaderProcess names the process that opens a session. Sessions with the same name crash together. The answer repeats it.
 const HeaderProcess = "Fairlead-Process"

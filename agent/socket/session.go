@@ -50,6 +50,9 @@ func (x *exchange) session() (any, error) {
 	}
 	s := x.Book.OpenSessionOf(process)
 	defer x.Book.End(s)
+	if process != "" {
+		x.w.Header().Set(api.HeaderProcess, process)
+	}
 	x.head(http.StatusOK, api.TypeNDJSON, -1)
 	ping := time.NewTicker(x.limits.pingInterval)
 	defer ping.Stop()

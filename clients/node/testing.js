@@ -56,6 +56,7 @@ class FakeAgent {
 
   async start() {
     this.server = http.createServer((request, answer) => this.#serve(request, answer));
+    this.server.keepAliveTimeout = 0; // Node's client would take it for the time limit of each later request, also of a pull that waits
     await new Promise((resolve, reject) => { this.server.once('error', reject).listen(this.path, resolve); });
     this.before = process.env.FAIRLEAD_SOCKET;
     process.env.FAIRLEAD_SOCKET = this.address;
