@@ -1,0 +1,96 @@
+"""How a kombu message becomes a job."""
+
+# mypy: disable-error-code="import", allow-subclassing-any
+
+from __future__ import annotations
+
+import sys
+import time
+from datetime import datetime, timezone
+from types import FrameType
+from typing import Any
+from weakref import WeakSet
+
+from celery import Celery
+
+from ..adapter.queues import Queue
+from ..adapter.tenants import read
+from .envelope import MAX_DELAY, Envelope, due, own_body, write_envelope
+from .options import DRIVER, Options, check_backend
+from .tenants import PLAN, TENANT, Call, assign, parent_headers
+
+_not_declaring: WeakSet[Any] = WeakSet()
+
+
+def sending(envelope: Envelope) -> Call | None:
+    """Return the call of ``send_task`` that is publishing this message, if there is one.
+
+    Only the stack knows the app. Signals do not name it, apps share their connections, and ``current_app`` is wrong in a new thread.
+    """
+    task_id = envelope["properties"].get("correlation_id")
+    frame: FrameType | None = sys._getframe(1) if task_id else None
+    while frame is not None:
+        if frame.f_code.co_name == "send_task":
+            given = frame.f_locals
+            if isinstance(given.get("self"), Celery) and given.get("task_id") == task_id:
+                return Call(given["self"], given["name"], given["args"] or (), given["kwargs"] or {})
+        frame = frame.f_back
+    return None
+
+
+def stop_declaring(app: Any) -> None:
+    """Keep an app from declaring one of its own queues with every task for Fairlead, which takes a fifth of its time to send one."""
+    amqp = app.amqp
+    if amqp in _not_declaring:
+        return
+    _not_declaring.add(amqp)
+    send = amqp.send_task_message
+
+    def send_task_message(producer: Any, *args: Any, **options: Any) -> Any:
+        queue = options.get("queue")
+        if producer.connection.transport.driver_type == DRIVER and queue is amqp.queues.get(getattr(queue, "name", None)):
+            options.setdefault("declare", [])
+        return send(producer, *args, **options)
+
+    amqp.send_task_message = send_task_message
+
+
+def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -> None:
+    """Publish a message to a queue, and return when it is stored."""
+    headers, properties = envelope["headers"], envelope["properties"]
+    group = properties.get("MessageGroupId")
+    if call is not None:
+        if not headers.get("ignore_result"):
+            check_backend(call.app)
+        tenant = assign(call, headers, group)
+    else:
+        tenant = read(headers.get(TENANT, group), "the header 'tenant'")
+    job: dict[str, Any] = {"key": tenant.key, "weight": tenant.weight}
+    if plan := headers.get(PLAN):
+        inherited = call is not None and parent_headers(call.app).get(PLAN) == plan
+        if not inherited or plan in (options.queues.get(queue).definition.get("plans") or ()):  # each queue has its own plans
+            job["plan"] = plan
+
+    task = own_body(envelope) if call is not None and "task" not in headers else headers  # protocol 1 has its fields in the body
+    if "task" in task and "id" in task:
+        # A retry has the id of the task that sends it. There is no TTL, because only a worker can report an expired task as revoked.
+        job.update(kind=str(task["task"]), id=task["id"], dedup="none")
+        eta, now = due(task), time.time()
+        if eta is not None and eta > now:
+            job["at"] = datetime.fromtimestamp(min(eta, now + MAX_DELAY), timezone.utc)
+    elif properties.get("expiration"):
+        job["ttl"] = max(int(properties["expiration"]), 1) / 1000
+
+    priority = _priority(properties["priority"])
+
+    def level(found: Queue) -> int:
+        return priority if options.zero_first else found.levels - 1 - priority
+
+    options.queues.publish(queue, write_envelope(envelope), level=level, content_type="application/json", **job)
+
+
+def _priority(value: Any) -> int:
+    try:
+        return int(value)
+    except (TypeError, ValueError):
+        raise ValueError(f"the priority is {value!r}: use a whole number") from None
