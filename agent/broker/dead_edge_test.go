@@ -57,3 +57,17 @@ func TestTheLargestMessageBecomesADeadLetter(t *testing.T) {
 		t.Errorf("%d bytes came back at level %d", len(m.Data), m.Level)
 	}
 }
+
+func TestAMessageWithTheLargestHeadersBecomesADeadLetter(t *testing.T) {
+	r := newOutside(t).rig(givesUp)
+	content := &nats.Msg{Header: nats.Header{"X-Long": {strings.Repeat("x", 60_000)}}}
+	given := journal.Returned{Final: queue.Rejected, Attempt: 1, Why: strings.Repeat("<", 4096)} // six bytes each in JSON
+	done := make(chan error, 1)
+	r.Dead.Store(r.q, &queue.Message{Seq: 7, Stored: time.Now(), Line: "p0.a", Content: content}, given, func(err error) { done <- err })
+	if err := wait(t, done, "the dead letter"); err != nil {
+		t.Fatal(err)
+	}
+	if list := r.dead(); len(list) != 1 || !strings.HasPrefix(list[0].LastError, "<<<") {
+		t.Errorf("%d dead letters, or none with the error", len(list))
+	}
+}

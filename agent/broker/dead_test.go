@@ -73,7 +73,7 @@ func TestADeadLetterIsTheWholeMessage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reason := "boom\r\nNats-Msg-Id: x\x00 ü " + strings.Repeat("x", 2000)
+	reason := "boom\r\nNats-Msg-Id: x\x00 ü " + strings.Repeat("x", 5000)
 	var m *Message
 	for range 3 {
 		m = r.take(1)[0]
@@ -85,7 +85,7 @@ func TestADeadLetterIsTheWholeMessage(t *testing.T) {
 		d.ID != "order-17" || d.ContentType != "application/json" || d.Reason != queue.MaxAttempts || d.Attempts != 3 || d.Agent != "test" {
 		t.Errorf("%+v", d)
 	}
-	if d.LastError != reason[:1024] {
+	if d.LastError != reason[:4096] {
 		t.Errorf("the error is %q", d.LastError)
 	}
 	if !maps.Equal(d.Headers, headers) || !bytes.Equal(d.Payload(), payload) || d.Size != int64(len(payload)) {

@@ -12,6 +12,8 @@ const (
 	recordSeparator = "~"
 	// mostInSubject bounds such a record, in bytes. The server takes protocol lines of 4,096.
 	mostInSubject = 1500
+	// mostInHeaders is how many bytes of headers JetStream stores with a message.
+	mostInHeaders = 1<<16 - 1
 )
 
 // withRecord returns a class token that carries a record, whose error is shortened to fit.

@@ -36,7 +36,7 @@ type record struct {
 }
 
 // mostError bounds how much of an error's text is kept, in bytes.
-const mostError = 1024
+const mostError = 4096
 
 // Store stores the dead letter of a message, with the content as it was stored, unless the queue keeps none for this reason. It calls
 // done once. With nil, the caller can remove the message.
@@ -140,7 +140,7 @@ func (l *Letters) letter(def config.Queue, m *queue.Message, given journal.Retur
 		r.Error = strings.ToValidUTF8(r.Error[:mostError], "")
 	}
 	h[headerRecord] = []string{r.String()}
-	if !l.Wire.Fits(letter) {
+	if !l.Wire.Fits(letter) || wire.Size(letter)-len(letter.Data) > mostInHeaders {
 		letter.Header = headers.Copy(stored.Header, headerRecord)
 		letter.Subject = l.Names.DeadPrefix(def.Name) + withRecord(class, r) + "." + token + "." + seq
 	}
