@@ -14,7 +14,12 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-const simAttempts = 4
+const (
+	simAttempts = 4
+	// simPoisonStarts bounds the starts of a job that kills its agent, so that nobody knows whether it ran alone. It is isolated after four
+	// losses and proven after two more; a pardon can take it back by two, and the journal may miss one start.
+	simPoisonStarts = 9
+)
 
 // simAgent is an agent, with an app that works on a few messages at a time.
 type simAgent struct {
@@ -40,22 +45,24 @@ type simAgent struct {
 
 // simHeld is a message that an app works on.
 type simHeld struct {
-	a       *simAgent // who speaks for it
-	at      *simAgent // where its app is
-	of      *fate
-	seq     uint64
-	key     string
-	token   journal.Delivery
-	fence   uint64
-	since   time.Duration // when it was given to the app, or adopted
-	asked   time.Duration // when its take was sent
-	ends    time.Duration // the handler does
-	result  queue.Result
-	delay   time.Duration
-	over    bool // answered, revoked, or its app has died
-	settles bool
-	twice   bool // its app had settled before, at an agent that died
-	excused bool // handed out before the power failed
+	a          *simAgent // who speaks for it
+	at         *simAgent // where its app is
+	of         *fate
+	seq        uint64
+	key        string
+	token      journal.Delivery
+	fence      uint64
+	since      time.Duration // when it was given to the app, or adopted
+	asked      time.Duration // when its take was sent
+	ends       time.Duration // the handler does
+	result     queue.Result
+	delay      time.Duration
+	stop       queue.Stop // of a lost one
+	wholeQueue bool       // of a snooze
+	over       bool       // answered, revoked, or its app has died
+	settles    bool
+	twice      bool // its app had settled before, at an agent that died
+	excused    bool // handed out before the power failed
 }
 
 func (w *weather) definition() config.Queue {
@@ -279,8 +286,12 @@ func (h *simHeld) settle() {
 }
 
 func (h *simHeld) settlement() []queue.Settlement {
-	return []queue.Settlement{{Seq: h.seq, Delivery: h.token, Result: h.result, Delay: h.delay, Fence: h.fence,
-		WholeKey: h.result == queue.Snooze, Crashed: h.result == queue.Lost}}
+	s := queue.Settlement{Seq: h.seq, Delivery: h.token, Result: h.result, Delay: h.delay, Fence: h.fence,
+		WholeKey: h.result == queue.Snooze && !h.wholeQueue, WholeQueue: h.wholeQueue, Stop: h.stop, Crashed: h.result == queue.Lost && h.stop == 0}
+	if s.Witness = queue.SawNobody; len(h.at.held) > 1 {
+		s.Witness = queue.SawOthers
+	}
+	return []queue.Settlement{s}
 }
 
 // orphan has an app whose agent crashed go to another one, or to the next run of the same.

@@ -25,6 +25,8 @@ type check struct {
 	fails     []string
 	starts    map[string][]time.Duration // by key; "": of all
 	snoozes   map[string]simSnooze
+	erasing   map[string]int           // erasures of a key that are not confirmed
+	erased    map[string]time.Duration // when the latest one was
 	turns
 }
 
@@ -57,7 +59,7 @@ type fate struct {
 func newCheck(s *sim) *check {
 	return &check{
 		s: s, snoozes: map[string]simSnooze{}, bySeq: map[uint64]*fate{}, times: map[uint64]time.Time{}, spare: map[uint64]bool{},
-		lastFirst: map[string]int{}, starts: map[string][]time.Duration{},
+		lastFirst: map[string]int{}, starts: map[string][]time.Duration{}, erasing: map[string]int{}, erased: map[string]time.Duration{},
 	}
 }
 
@@ -154,7 +156,9 @@ func (c *check) deliver(h *simHeld, m *queue.Taken, sent time.Duration) {
 		c.fail("delivered after ok", "message %d", f.id)
 	case f.dead:
 		c.fail("delivered after dead", "message %d", f.id)
-	case f.poison && f.given > simAttempts+1:
+	case m.Attempt > m.MaxAttempts:
+		c.fail("attempt too many", "message %d: %d of %d", f.id, m.Attempt, m.MaxAttempts)
+	case f.poison && f.given > simAttempts+m.Excused+1, f.poison && f.given > simPoisonStarts:
 		c.fail("poison for ever", "message %d: %d times", f.id, f.given)
 	case paused && sent > since:
 		c.fail("paused", "message %d of %s", f.id, m.Key)

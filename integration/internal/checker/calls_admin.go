@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"fmt"
 	"net/http"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -41,42 +40,6 @@ func (s *session) purge(agent int, target selector) {
 	s.record(c, func(h *history) {
 		h.removals = append(h.removals, &removal{call: c, target: target, state: api.JobPurged, count: answer.Removed})
 	})
-}
-
-// pause tells both agents: an agent follows its own call at once, but another's only within a second.
-func (s *session) pause(target selector, paused bool) {
-	action := "resume"
-	if paused {
-		action = "pause"
-	}
-	whole := &call{text: fmt.Sprint("both agents have confirmed POST ", s.tenantPath(target, action))}
-	whole.from = s.now()
-	var last *call
-	for agent := range Agents {
-		s.insist("an agent confirms a "+action, func() bool {
-			last, _ = s.send(request{agent: agent, pinned: true, admin: true, method: http.MethodPost, path: s.tenantPath(target, action)})
-			s.record(last, func(*history) {})
-			return last.outcome == confirmed || last.code == api.CodeNeedsFairShare
-		})
-		if last.outcome != confirmed {
-			return
-		}
-	}
-	whole.to = s.now()
-	s.record(whole, func(h *history) {
-		h.pauses = append(h.pauses, &pause{call: whole, target: target, paused: paused})
-		if paused {
-			s.paused = append(s.paused, target)
-		}
-	})
-}
-
-func (s *session) resumeAll() {
-	var targets []selector
-	s.locked(func() { targets, s.paused = s.paused, nil })
-	for _, target := range targets {
-		s.pause(target, false)
-	}
 }
 
 func (s *session) retry(agent int, dead uint64) {

@@ -55,8 +55,18 @@ func (s *session) recordPublishes(c *call, publishes ...*publish) {
 
 // pull returns how many jobs it got.
 func (s *session) pull(agent, most int, wait, lease time.Duration) int {
-	path := fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s", s.queue.name, most, wait, lease)
-	c, body := s.send(request{agent: agent, method: http.MethodPost, path: path, wait: wait})
+	p := s.ask(request{agent: agent, wait: wait}, most, lease, "")
+	s.record(p.call, func(h *history) {
+		h.pulls = append(h.pulls, p)
+		s.held = append(s.held, p.deliveries...)
+	})
+	return len(p.deliveries)
+}
+
+// ask sends a pull, with more in its query.
+func (s *session) ask(req request, most int, lease time.Duration, more string) *pull {
+	req.method, req.path = http.MethodPost, fmt.Sprintf("/v1/capsules/%s/pull?max=%d&wait=%s&lease=%s%s", s.queue.name, most, req.wait, lease, more)
+	c, body := s.send(req)
 	p := &pull{call: c, lease: lease}
 	var got []string
 	for _, d := range decodeLines[api.Delivery](c, body) {
@@ -64,11 +74,23 @@ func (s *session) pull(agent, most int, wait, lease time.Duration) int {
 		got = append(got, fmt.Sprintf("%s %d attempt %d/%d token %s", d.Payload(), d.Seq, d.Attempt, d.MaxAttempts, d.Token))
 	}
 	c.summarise(got)
-	s.record(c, func(h *history) {
-		h.pulls = append(h.pulls, p)
-		s.held = append(s.held, p.deliveries...)
-	})
-	return len(p.deliveries)
+	return p
+}
+
+// crash is a worker that takes jobs in a session, and is killed. It may have announced its stop.
+func (s *session) crash(agent, most int, announce bool) {
+	id, kill := s.openSession(agent)
+	defer kill()
+	if id == "" {
+		return
+	}
+	p := s.ask(request{agent: agent, pinned: true}, most, far, "&session="+id)
+	if announce {
+		c, _ := s.send(request{agent: agent, pinned: true, method: http.MethodPost, path: "/v1/session/" + id + "/stop"})
+		s.record(c, func(*history) { p.announced = c.outcome == confirmed })
+	}
+	p.lostAt = s.now()
+	s.record(p.call, func(h *history) { h.pulls = append(h.pulls, p) })
 }
 
 // settle asks again until the answer is definite, as apps must. Every try of an ack has another output, so the job shows which one counted.
@@ -79,12 +101,9 @@ func (s *session) settle(agent int, d *delivery, in intent) {
 	began := s.now()
 	s.insist("a settlement gets an answer", func() bool {
 		st := &settlement{intent: in, began: began}
-		entry := api.Settlement{Token: d.Token, Result: in.result}
+		entry := api.Settlement{Token: d.Token, Result: in.result, Scope: in.scope}
 		if in.delayed {
 			entry.Delay = in.delay.String()
-		}
-		if in.wholeKey {
-			entry.Scope = api.ScopeKey
 		}
 		if in.output {
 			s.locked(func() {

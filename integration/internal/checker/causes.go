@@ -8,6 +8,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
+// protectedAttempts is the least max_attempts under which a stop is excused.
+const protectedAttempts = 3
+
 // endStates are the ways in which a job can end.
 var endStates = filter(api.JobStates(), api.JobState.Ended)
 
@@ -68,13 +71,21 @@ func (o *oracle) mayExhaust(j *job, t moment) bool {
 	}
 	attempts := 0
 	for _, d := range j.deliveries {
-		if o.hold(d).to <= t && d.pull.taken.from <= t && !d.returned() {
+		if o.hold(d).to <= t && d.pull.taken.from <= t && !d.returned() && !o.excused(d) {
 			attempts = max(attempts, d.Attempt)
 		} else if d.pull.taken.from <= t {
 			attempts = max(attempts, d.Attempt-1)
 		}
 	}
 	return attempts+o.unseenAttempts(span{o.dueFrom(j), t}) >= o.queue.maxAttempts
+}
+
+// excused reports whether the attempt was surely lost after an announced stop, in a queue that excuses that.
+func (o *oracle) excused(d *delivery) bool {
+	// Nothing says when the agent has noticed the end of the session.
+	noticed := d.pull.lostAt + hesitation
+	return d.pull.announced && o.queue.maxAttempts >= protectedAttempts && o.queue.timeout == 0 &&
+		!o.disturbed(span{d.pull.taken.from, noticed}) && noticed < d.pull.taken.from+o.queue.ackWait/2
 }
 
 // unseenAttempts bounds how often a job can have been handed out within s without reaching the app. An agent that asks for jobs loses
@@ -166,7 +177,7 @@ func (o *oracle) hold(d *delivery) span {
 
 // safeUntil returns the earliest time at which the delivery can expire.
 func (o *oracle) safeUntil(d *delivery) moment {
-	return min(d.pull.taken.from+o.timeLimit(d.pull)-rounding, o.keptUntil(d))
+	return min(d.pull.taken.from+o.timeLimit(d.pull)-rounding, o.keptUntil(d), cmp.Or(d.pull.lostAt, forever))
 }
 
 // timeLimit returns how long the app surely has for a delivery of the pull.

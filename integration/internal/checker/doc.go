@@ -23,5 +23,5 @@
 // # Non-guarantees
 //
 //   - Timing is the machine's, so a seed that has found a race may need several runs to find it again.
-//   - Shares, rates, sessions, single active consumers and plain NATS publishers are not checked.
+//   - Shares, rates, which job ran alone, single active consumers and plain NATS publishers are not checked.
 package checker

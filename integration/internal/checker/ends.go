@@ -86,7 +86,7 @@ func (o *oracle) mayBeRetried(j *job, t moment) bool {
 // missedBy returns the reads that should show the job if it is known, and do not. A list has only the dead letters that still exist.
 func (o *oracle) missedBy(j *job) []*read {
 	return filter(o.reads, func(r *read) bool {
-		if !r.target.single() && o.mayBeRetried(j, r.to) {
+		if !r.target.single() && o.mayBeRetried(j, r.to) || o.mayErase(j, r.to) {
 			return false
 		}
 		return j.certain && r.complete && r.outcome == confirmed && r.from > j.origin.to && r.target.matches(j) &&

@@ -76,6 +76,10 @@ type pull struct {
 	deliveries []*delivery
 	// taken is when the leader can have handed out the deliveries: the agent may have asked for them on behalf of an earlier pull.
 	taken span
+	// lostAt is when the app began to end the pull's session without settling; 0 if it did not.
+	lostAt moment
+	// announced says that the agent had confirmed the session's stop before that.
+	announced bool
 }
 
 // reach returns when the agent can have asked for jobs on behalf of the pull. Its request can stay parked at the leader after a pull that
@@ -101,11 +105,11 @@ func (d *delivery) fatal(result api.Result) bool {
 
 // An intent is how the app wants to settle a delivery.
 type intent struct {
-	result   api.Result
-	output   bool
-	delayed  bool // delay is sent
-	delay    time.Duration
-	wholeKey bool
+	result  api.Result
+	output  bool
+	delayed bool // delay is sent
+	delay   time.Duration
+	scope   string // of a snooze; "" is the job alone
 	// outlastTTL makes the delay far, if the job has a TTL that ends it.
 	outlastTTL bool
 }
@@ -169,11 +173,16 @@ type read struct {
 	jobs     []api.Job
 }
 
-// A pause is a pause or resume that was sent to both agents, so that both follow it.
-type pause struct {
+// A control is what an operator does to a tenant or to the whole queue.
+type control struct {
 	*call
 	target selector
-	paused bool
+}
+
+// An assignment sets a tenant's plan at both agents. Its span ends when both have confirmed it.
+type assignment struct {
+	span
+	key, plan string // "": none
 }
 
 // A planRead shows a tenant's plan.
@@ -184,17 +193,20 @@ type planRead struct {
 
 // A history is everything that was asked of one queue, and the faults of the whole run.
 type history struct {
-	queue     definition
-	began     time.Time
-	calls     []*call
-	publishes []*publish
-	pulls     []*pull
-	removals  []*removal
-	retries   []*retry
-	reads     []*read
-	pauses    []*pause
-	planReads []*planRead
-	faults    []fault
+	queue       definition
+	began       time.Time
+	calls       []*call
+	publishes   []*publish
+	pulls       []*pull
+	removals    []*removal
+	retries     []*retry
+	reads       []*read
+	pauses      []*control // that both agents have confirmed
+	resumes     []*control // each try of whatever ends pauses and snoozes
+	erasures    []*control
+	assignments []*assignment
+	planReads   []*planRead
+	faults      []fault
 }
 
 // disturbed reports whether a fault overlaps s.

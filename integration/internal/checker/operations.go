@@ -30,6 +30,10 @@ var operations = []operation{
 	{name: "cancel", weight: 3, draw: drawCancel},
 	{name: "purge", weight: 1, draw: drawPurge},
 	{name: "pause or resume", weight: 1, draw: drawPause},
+	{name: "end a snooze", weight: 1, draw: drawResume},
+	{name: "assign a plan", weight: 1, draw: drawAssign},
+	{name: "erase a tenant", weight: 1, draw: drawErase},
+	{name: "crash", weight: 2, draw: drawCrash},
 	{name: "retry a dead letter", weight: 2, draw: drawRetry},
 	{name: "look up", weight: 3, draw: drawLookup},
 	{name: "list", weight: 1, draw: drawList},
@@ -70,8 +74,8 @@ func drawIntent(t *rapid.T) intent {
 		in.delay = millis(t, 0, 100, 500)
 		in.outlastTTL = chance(t, 2)
 	case api.Snooze:
-		in.delayed, in.delay, in.wholeKey = true, millis(t, 100, 500), chance(t, 2)
-		in.outlastTTL = !in.wholeKey && chance(t, 2)
+		in.delayed, in.delay, in.scope = true, millis(t, 100, 500), oneOf(t, "", "", api.ScopeKey, api.ScopeQueue)
+		in.outlastTTL = in.scope == "" && chance(t, 2)
 	}
 	return in
 }
@@ -122,9 +126,29 @@ func drawPause(t *rapid.T, st *style) action {
 	return func(s *session) {
 		s.resumeAll()
 		if paused {
-			s.pause(target, true)
+			s.pause(target)
 		}
 	}
+}
+
+func drawResume(t *rapid.T, st *style) action {
+	target := drawTenants(t, st)
+	return func(s *session) { s.resume(target) }
+}
+
+func drawAssign(t *rapid.T, st *style) action {
+	key, plan := oneOf(t, st.keys...), oneOf(t, "", "free", "premium")
+	return func(s *session) { s.assign(key, plan) }
+}
+
+func drawErase(t *rapid.T, st *style) action {
+	agent, key := drawAgent(t), oneOf(t, st.keys...)
+	return func(s *session) { s.erase(agent, key) }
+}
+
+func drawCrash(t *rapid.T, _ *style) action {
+	agent, most, announce := drawAgent(t), oneOf(t, 1, 2, 5), chance(t, 2)
+	return func(s *session) { s.crash(agent, most, announce) }
 }
 
 // drawTenants selects one tenant or all.

@@ -27,7 +27,9 @@ const (
 	promiseOrder       = "a tenant's jobs start in order"
 	promiseLevels      = "the highest level comes first"
 	promisePause       = "nothing starts during a pause"
-	promisePlan        = "a tenant has the plan of its latest publish"
+	promisePlan        = "a tenant has its assigned plan, or else that of its latest publish"
+	promiseErased      = "nothing shows an erased tenant's jobs"
+	promiseExcused     = "only a lost attempt is excused, and an announced stop always is"
 	promiseFound       = "a job can be found"
 	promiseState       = "a read shows the job's state"
 	promiseWait        = "a wait returns when its jobs have ended, or its time is up"
@@ -44,6 +46,8 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkIDOnce,
 	(*oracle).checkTimes,
 	(*oracle).checkRedeliveries,
+	(*oracle).checkExcuses,
+	(*oracle).checkErased,
 	(*oracle).checkSettlements,
 	(*oracle).checkSlots,
 	(*oracle).checkSize,

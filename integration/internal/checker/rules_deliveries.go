@@ -16,20 +16,32 @@ func (o *oracle) checkTimes(j *job) {
 			o.report(promiseTTL, d.pull.to, j, "expired by %s, and was delivered at %s", clock(expired), clock(d.pull.to))
 		}
 		for _, s := range d.settlements {
-			if s.wholeKey && s.answer == api.StatusOK {
-				o.forbidStarts(promiseNotEarly, s.call, selector{key: &j.key}, o.backoff(s))
+			if s.scope != "" && s.answer == api.StatusOK {
+				o.forbidStarts(promiseNotEarly, s.call, s.snoozed(j), o.backoff(j, s))
 			}
 		}
 	}
 }
 
+// snoozed returns the jobs that a snooze with a scope holds back.
+func (s *settlement) snoozed(j *job) selector {
+	if s.scope == api.ScopeQueue {
+		return selector{}
+	}
+	return selector{key: &j.key}
+}
+
 // backoff returns the time in which a confirmed nack or snooze surely keeps the job from starting.
-func (o *oracle) backoff(s *settlement) span {
+func (o *oracle) backoff(j *job, s *settlement) span {
 	delay := o.queue.backoff
 	if s.delayed {
 		delay = s.delay
 	}
-	return span{s.to, s.began + delay - rounding}
+	until := s.began + delay - rounding
+	if s.scope != "" {
+		until = min(until, o.resumedFrom(s.snoozed(j), s.began))
+	}
+	return span{s.to, until}
 }
 
 // forbidStarts reports the target's jobs that surely started within s, which the call forbade.
@@ -40,18 +52,6 @@ func (o *oracle) forbidStarts(promise string, c *call, target selector, s span) 
 				o.report(promise, d.pull.to, j, "was delivered at %s, despite: %s", clock(d.pull.to), c.text)
 			}
 		}
-	}
-}
-
-func (o *oracle) checkPauses() {
-	for _, p := range filter(o.pauses, func(p *pause) bool { return p.paused }) {
-		until := forever
-		for _, resume := range o.pauses {
-			if !resume.paused && resume.to >= p.from {
-				until = min(until, resume.from)
-			}
-		}
-		o.forbidStarts(promisePause, p.call, p.target, span{p.to, until})
 	}
 }
 
@@ -89,6 +89,30 @@ func (o *oracle) checkRedeliveries(j *job) {
 	}
 }
 
+// checkExcuses wants a job's limit to rise with each announced stop, and only with attempts that were lost.
+func (o *oracle) checkExcuses(j *job) {
+	for _, d := range j.deliveries {
+		most := o.queue.maxAttempts + o.unseenAttempts(span{j.origin.from, d.pull.to})
+		crashed := most > o.queue.maxAttempts
+		least := o.queue.maxAttempts
+		for _, earlier := range j.deliveries {
+			switch {
+			case earlier == d || earlier.pull.taken.from > d.pull.to:
+			case o.excused(earlier) && earlier.pull.to < d.pull.taken.from:
+				least, most = least+1, most+1
+			case earlier.pull.lostAt > 0 || o.keptUntil(earlier) < d.pull.to:
+				most, crashed = most+1, true
+			}
+		}
+		if crashed { // it can have used its excuses up
+			least = o.queue.maxAttempts
+		}
+		if o.queue.maxAttempts > 0 && (d.MaxAttempts < least || d.MaxAttempts > most) {
+			o.report(promiseExcused, d.pull.to, j, "was delivered with a limit of %d attempts at %s, and not %d to %d", d.MaxAttempts, clock(d.pull.to), least, most)
+		}
+	}
+}
+
 func (o *oracle) checkHandover(j *job, last, d *delivery) {
 	if d.pull.to < min(o.hold(last).to, o.hold(d).to) {
 		o.report(promiseOneHolder, d.pull.to, j, "was delivered again at %s, while the app had it", clock(d.pull.to))
@@ -101,8 +125,8 @@ func (o *oracle) checkHandover(j *job, last, d *delivery) {
 		case s.answer != api.StatusOK || s.result == api.Extend:
 		case s.result == api.Ack || s.result == api.Reject:
 			o.report(promiseOneHolder, max(s.to, d.pull.to), j, "was delivered again at %s, although the %s of the delivery before is ok", clock(d.pull.to), s.result)
-		case s.to < d.pull.to && d.pull.to < o.backoff(s).to:
-			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and backs off until %s", clock(d.pull.to), clock(o.backoff(s).to))
+		case s.to < d.pull.to && d.pull.to < o.backoff(j, s).to:
+			o.report(promiseNotEarly, d.pull.to, j, "was delivered at %s, and backs off until %s", clock(d.pull.to), clock(o.backoff(j, s).to))
 		}
 	}
 }

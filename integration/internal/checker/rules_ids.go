@@ -69,7 +69,7 @@ func (o *oracle) checkIDOnce(j *job) {
 		freed := func(other *job) bool {
 			// The newest version decides, and a delayed one can enter the queue after a job that was published later.
 			newest := !other.before(holder) || other.replace && other.handle != "" && holder.handle == "" && other.enteredBy() > holder.origin.from
-			return newest && other.origin.from <= t && slices.ContainsFunc(o.fates(other, t), isWithdrawal)
+			return newest && other.origin.from <= t && (slices.ContainsFunc(o.fates(other, t), isWithdrawal) || o.mayErase(other, t))
 		}
 		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetIDs(span{holder.origin.from, t}) {
 			continue
@@ -107,7 +107,7 @@ func (o *oracle) checkDuplicates() {
 			})
 			over := p.dedup == api.DedupNone || p.dedup == api.DedupUnfinished && j.overBy() < p.from
 			overtook := j.publish.request == p.request && o.queue.bounded() // while the line waited for room
-			return (!second.before(j) || overtook) && !withdrawn && !over
+			return (!second.before(j) || overtook) && !withdrawn && !over && o.erasedBy(j) >= p.from
 		}
 		if namesakes := o.namesakes(second); p.replace || !slices.ContainsFunc(namesakes, holds) {
 			o.report(promiseDuplicate, p.to, second, "was dropped as a duplicate of one of %v", namesakes)
@@ -130,13 +130,15 @@ func (o *oracle) checkRetries() {
 		// Of two concurrent retries, one can take the other's job for a newer version. It is refused, as it must be, under the wrong code.
 		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
 		switch next := o.successor(dead); {
+		case r.outcome == confirmed && o.erasedBy(dead) < r.from:
+			o.report(promiseErased, r.to, dead, "was retried after its erasure")
 		case r.outcome == confirmed && next != nil && next.origin.to < r.from:
 			o.report(promiseRetry, r.to, dead, "was retried after %v had replaced it", next)
 		case r.outcome == confirmed && slices.ContainsFunc(copies, func(j *job) bool { return j.seq != 0 && j.seq != r.seq }):
 			o.report(promiseRetry, r.to, dead, "was retried twice")
 		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced:
 			o.report(promiseRetry, r.to, dead, "was refused as replaced, but has no newer version")
-		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.calm(r.call):
+		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.calm(r.call) && !o.mayErase(dead, r.to):
 			o.report(promiseRetry, r.to, dead, "was dead, but a retry did not find it")
 		}
 	}

@@ -74,7 +74,7 @@ func (o *oracle) contradiction(j *job, s sighting) string {
 	started := func(d *delivery) bool { return d.pull.taken.from <= s.to }
 	backsOff := func(d *delivery) bool {
 		return slices.ContainsFunc(d.settlements, func(st *settlement) bool {
-			return (st.result == api.Nack || st.result == api.Snooze) && st.answer == api.StatusOK && o.backoff(st).covers(s.span)
+			return (st.result == api.Nack || st.result == api.Snooze) && st.answer == api.StatusOK && o.backoff(j, st).covers(s.span)
 		})
 	}
 	switch {

@@ -92,30 +92,3 @@ func (o *oracle) passedOver(j *job, p *pull) bool {
 		o.unseenAttempts(span{j.origin.from, p.to}) == 0 &&
 		!slices.ContainsFunc(o.pulls, func(other *pull) bool { return other != p && other.reach().overlaps(p.taken) })
 }
-
-// possiblePlans returns the plans that a tenant can have had within s. A publish surely counts once its job has been delivered; until
-// then the leader may not have read it.
-func (o *oracle) possiblePlans(key string, s span) (plans []string) {
-	counted := filter(o.jobs, func(j *job) bool {
-		return j.key == key && j.plan != "" && len(j.deliveries) > 0 && j.deliveries[0].pull.to < s.from
-	})
-	if len(counted) == 0 {
-		plans = append(plans, "")
-	}
-	for _, p := range o.publishes {
-		outdated := slices.ContainsFunc(counted, func(j *job) bool { return p.effect().to < j.origin.from })
-		if p.key == key && p.plan != "" && p.outcome != refused && p.from <= s.to && !outdated && !slices.Contains(plans, p.plan) {
-			plans = append(plans, p.plan)
-		}
-	}
-	return plans
-}
-
-func (o *oracle) checkPlans() {
-	for _, r := range o.planReads {
-		if plans := o.possiblePlans(r.key, r.span); !slices.Contains(plans, r.plan) {
-			named := filter(o.jobs, func(j *job) bool { return j.key == r.key && j.plan != "" })
-			o.report(promisePlan, r.to, nil, "tenant %q has the plan %q at %s, and not one of %q; plans came with %v", r.key, r.plan, clock(r.to), plans, named)
-		}
-	}
-}

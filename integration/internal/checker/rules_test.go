@@ -142,7 +142,7 @@ var stories = []struct {
 		s.deliver(p, 2)
 	}},
 	{"a snoozed tenant runs", promiseNotEarly, func(s *story, legal bool) {
-		s.settle(s.deliver(s.publish(message{}), 1), intent{result: api.Snooze, delayed: true, delay: time.Second, wholeKey: !legal}, api.StatusOK)
+		s.settle(s.deliver(s.publish(message{}), 1), intent{result: api.Snooze, delayed: true, delay: time.Second, scope: either(legal, "", api.ScopeKey)}, api.StatusOK)
 		s.deliver(s.publish(message{}), 1)
 	}},
 	{"an expired job runs", promiseTTL, func(s *story, legal bool) {
@@ -212,9 +212,38 @@ var stories = []struct {
 		s.show(s.publish(message{level: either(legal, 2, 0)}), api.JobWaiting)
 		s.deliver(s.publish(message{level: 1}), 1)
 	}},
+	{"a tenant's resume ends the queue's snooze", promiseNotEarly, func(s *story, legal bool) {
+		s.settle(s.deliver(s.publish(message{key: "a"}), 1), intent{result: api.Snooze, delayed: true, delay: time.Second, scope: api.ScopeQueue}, api.StatusOK)
+		s.resumes = append(s.resumes, &control{s.call(), selector{key: either(legal, nil, new("b"))}})
+		s.deliver(s.publish(message{key: "b"}), 1)
+	}},
+	{"an erased job is shown", promiseErased, func(s *story, legal bool) {
+		p := s.publish(message{})
+		s.finish(p, api.Ack)
+		s.erasures = append(s.erasures, &control{call: s.call()})
+		s.show(p, either(legal, "", api.JobDone))
+	}},
+	{"an announced stop costs an attempt", promiseExcused, func(s *story, legal bool) {
+		s.queue.maxAttempts = 3
+		p := s.publish(message{})
+		first := s.deliver(p, 1).pull
+		first.lostAt, first.announced = s.now, true
+		s.deliver(p, 2).MaxAttempts = either(legal, 4, 3)
+	}},
+	{"a nack is excused", promiseExcused, func(s *story, legal bool) {
+		s.queue.maxAttempts = 3
+		p := s.publish(message{})
+		s.finish(p, api.Nack)
+		s.deliver(p, 2).MaxAttempts = either(legal, 3, 4)
+	}},
+	{"a publish outranks an assigned plan", promisePlan, func(s *story, legal bool) {
+		s.assignments = append(s.assignments, &assignment{span: s.call().span, plan: "premium"})
+		s.finish(s.publish(message{plan: "free"}), api.Ack)
+		s.planReads = append(s.planReads, &planRead{call: s.call(), plan: either(legal, "premium", "free")})
+	}},
 	{"a paused queue delivers", promisePause, func(s *story, legal bool) {
 		p := s.publish(message{})
-		s.pauses = append(s.pauses, &pause{call: s.call(), paused: true})
+		s.pauses = append(s.pauses, &control{call: s.call()})
 		s.meanwhile(legal)
 		s.deliver(p, 1)
 	}},

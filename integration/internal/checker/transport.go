@@ -187,3 +187,22 @@ func decode[T any](c *call, body []byte) (v T, ok bool) {
 	}
 	return v, false
 }
+
+// openSession returns the id of a new session, or "" if the agent is away, and a function that ends it.
+func (r *run) openSession(agent int) (id string, end func()) {
+	ctx, cancel := context.WithTimeout(r.ctx, 4*patience)
+	out, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://agent/v1/session", nil)
+	if err != nil {
+		return "", cancel
+	}
+	answer, err := r.apps[agent].Do(out) //nolint:bodyclose // closed by end
+	if err != nil {
+		return "", cancel
+	}
+	var first api.Event
+	_ = json.NewDecoder(answer.Body).Decode(&first) // a refusal has no session
+	return first.Session, func() {
+		cancel()
+		_ = answer.Body.Close()
+	}
+}
