@@ -614,7 +614,7 @@ paths:
       operationId: resumeQueue
       tags: [control]
       x-fairlead-sockets: [admin]
-      summary: "Take it back"
+      summary: "End the pause, and a snooze of the same scope"
       responses:
         "200": {description: "stored", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -675,7 +675,7 @@ paths:
       operationId: resumeKey
       tags: [control]
       x-fairlead-sockets: [admin]
-      summary: "Take it back"
+      summary: "End the pause, and a snooze of the same scope"
       responses:
         "200": {description: "stored", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
         "400": {$ref: "#/components/responses/BadKey"}
@@ -740,6 +740,71 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/keys/{key}:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/Key"}]
+    get:
+      operationId: tenant
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "A tenant's plan, weight, counts, budgets and holds"
+      responses:
+        "200": {description: "also of a key that has never published", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Tenant"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/keys/{key}/plan:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/Key"}]
+    get:
+      operationId: plan
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "The plan in force for a tenant"
+      responses:
+        "200": {description: "the plan and its source", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/KeyPlan"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Other"}
+    put:
+      operationId: setPlan
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Assign a plan, which wins over the file and over publishers"
+      requestBody: {$ref: "#/components/requestBodies/Plan"}
+      responses:
+        "200": {description: "the plan from now on", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/KeyPlan"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+    delete:
+      operationId: unsetPlan
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Take the assignment back"
+      responses:
+        "200": {description: "the plan from now on", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/KeyPlan"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
+  /v1/queues/{queue}/keys/{key}/erase:
+    parameters: [{$ref: "#/components/parameters/Queue"}, {$ref: "#/components/parameters/Key"}]
+    post:
+      operationId: erase
+      tags: [control]
+      x-fairlead-sockets: [admin]
+      summary: "Cancel a tenant's jobs, and delete its dead letters, history and settings. After an error, call it again"
+      responses:
+        "200": {description: "what this call removed", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/Erased"}}}}
+        "400": {$ref: "#/components/responses/BadKey"}
+        "404": {$ref: "#/components/responses/UnknownQueue"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        default: {$ref: "#/components/responses/Other"}
 components:
   headers:
     State: {description: "active or draining", required: true, schema: {enum: [active, draining]}}
@@ -775,7 +840,7 @@ components:
     Slots: {name: Fairlead-Slots, in: header, description: "with a session: how many jobs it can run at once. A capsule without a written concurrency allows the sum over its live sessions", schema: {type: integer, minimum: 1, maximum: 100000}}
     Accept: {name: Accept, in: header, description: "application/vnd.fairlead.frames asks for frames", schema: {type: string}}
     SnoozeDelay: {name: delay, in: query, required: true, description: at most 8760h, schema: {$ref: "#/components/schemas/Duration"}}
-    Scope: {name: scope, in: query, description: key holds back all jobs of the tenant, schema: {enum: [job, key], default: job}}
+    Scope: {name: scope, in: query, description: "key holds back all jobs of the tenant, queue those of all tenants", schema: {enum: [job, key, queue], default: job}}
     UsedCost: {name: cost, in: query, description: what the attempt really used, schema: {type: integer, minimum: 0, maximum: 1000000000}}
     Output: {name: output, in: query, description: "JSON text, kept if the queue has a history", schema: {type: string}}
     Progress: {name: progress, in: query, description: JSON text, schema: {type: string, maxLength: 1024}}
@@ -804,6 +869,7 @@ components:
     OptionalSettlements: {description: "empty, or settlements of earlier deliveries; at most 4 MiB", content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Settlement"}}}}}
     DeadRetry: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/DeadRetry"}}}}
     Weight: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [weight], properties: {weight: {type: number, exclusiveMinimum: 0, maximum: 1000}}}}}}
+    Plan: {required: true, content: {application/json: {schema: {type: object, additionalProperties: false, required: [plan], properties: {plan: {type: string, description: "a name under the queue's plans"}}}}}}
   responses:
     BadRequest: {description: "nothing was done: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request]}}}}}}}}
     BadPublish: {description: "nothing was stored: correct it", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [bad_request, priority_out_of_range, invalid_key, invalid_weight, invalid_header]}}}}}}}}
@@ -857,7 +923,7 @@ components:
       properties:
         code: {$ref: "#/components/schemas/Code"}
         message: {type: string, description: what to do about it}
-        reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, lower_than_all, max_age, store_full]}
+        reason: {description: "of queue_full: which limit; of broker_unavailable: store_full, or none", enum: [max_messages, max_bytes, max_messages_per_key, max_delayed_per_key, lower_than_all, max_age, store_full]}
 
     # Publish
     Published:
@@ -936,7 +1002,7 @@ components:
         delay: {$ref: "#/components/schemas/Duration", description: "required for snooze, optional for nack. Default: the queue's backoff"}
         reason: {type: string, description: "of nack, reject and snooze"}
         lease: {$ref: "#/components/schemas/Duration", description: "of extend. Default: the delivery's own"}
-        scope: {description: "of snooze. key holds back all jobs of the tenant", enum: [job, key]}
+        scope: {description: "of snooze. key holds back all jobs of the tenant, queue those of all tenants", enum: [job, key, queue]}
         cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the attempt really used; not with extend"}
         output: {description: "of ack: any JSON value, kept if the queue has a history"}
         output_dropped: {type: boolean, description: "of an ack without output: the job had one that could not be sent"}
@@ -1221,12 +1287,14 @@ components:
         cost: {type: integer, description: "of the ended, as corrected"}
         worker_seconds: {type: number, description: "slots held, including by running jobs"}
         run_seconds: {type: number, description: "durations of the ended"}
+        snoozed_seconds: {type: number, description: the part of run_seconds that ended in a snooze}
         wait_seconds: {type: number, description: "of the started, since they were stored or could be retried"}
         age_seconds: {type: number, description: "of the started, since they were stored"}
         recent_worker_seconds: {type: number, description: "worker_seconds, halved every 30 s"}
-        recent_ended: {type: number, description: ended with a half-life of 30 seconds}
+        recent_ended: {type: number, description: "ended with a half-life of 30 seconds, without deliveries that were snoozed or reached no app"}
+        recent_snoozed: {type: number, description: snoozed with the same half-life}
         recent_failed: {type: number, description: failed with the same half-life}
-        recent_run_seconds: {type: number, description: run_seconds with the same half-life}
+        recent_run_seconds: {type: number, description: the durations of recent_ended}
         peak_wait_seconds: {type: number, description: the longest wait among the starts of the last 2 to 4 seconds}
         peak_age_seconds: {type: number, description: the greatest age among them}
         recent_started: {type: number, description: "started, halved every 30 s"}
@@ -1240,7 +1308,7 @@ components:
         limit: {type: integer, description: "how many may be in flight, or start"}
         per: {description: of a rate, enum: [second, minute, hour, day]}
         says: {type: string, description: all of it in a sentence}
-        until: {type: string, format: date-time, description: of a snooze}
+        until: {type: string, format: date-time, description: "when a snooze ends, or a rate allows the next start"}
     Problem:
       type: object
       required: [queue, reason, message, since]
@@ -1262,6 +1330,7 @@ components:
         paused: {type: boolean}
         retrying: {type: integer, description: back off or are snoozed}
         runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        cost_left: {type: integer, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
         usage: {$ref: "#/components/schemas/Usage"}
     WeightFrom: {description: "override: an operator. config: the definition in force. plan: the tenant's plan. messages: each message's own, else 1", enum: [override, config, plan, messages]}
     Peeked:
@@ -1366,6 +1435,8 @@ components:
         queue: {type: string}
         key: {type: string, description: absent for the whole queue}
         paused: {type: boolean}
+        unsnoozed: {type: boolean, description: the resume has ended a snooze}
+        note: {type: string, description: why the resume could not look for a snooze}
         agent: {type: string}
         at: {type: string, format: date-time}
     KeyWeight:
@@ -1379,6 +1450,59 @@ components:
         plan: {type: string, description: the tenant's}
         agent: {type: string, description: of an override}
         at: {type: string, format: date-time}
+    PlanFrom: {description: "by rank. override: an operator. config: the file's tenants. messages: the latest publish. default: the plan of that name", enum: [override, config, messages, default]}
+    KeyPlan:
+      type: object
+      required: [queue, key, plan]
+      properties:
+        queue: {type: string}
+        key: {type: string}
+        plan: {type: string, description: empty if it has none}
+        plan_from: {$ref: "#/components/schemas/PlanFrom"}
+        agent: {type: string, description: of an override}
+        at: {type: string, format: date-time}
+    Tenant:
+      type: object
+      required: [queue, key, waiting, in_flight, weight, weight_from, delayed, dead, budgets, held_back]
+      properties:
+        queue: {type: string}
+        key: {type: string}
+        waiting: {type: integer}
+        in_flight: {type: integer}
+        weight: {type: number}
+        weight_from: {$ref: "#/components/schemas/WeightFrom"}
+        plan: {type: string, description: the tenant's}
+        paused: {type: boolean}
+        retrying: {type: integer, description: back off or are snoozed}
+        runnable: {type: integer, description: "could start now, given enough workers: no pause, limit or snooze holds them"}
+        cost_left: {type: integer, description: "what is left of its plan's cost_rate; below zero, a debt. Absent without such a budget"}
+        usage: {$ref: "#/components/schemas/Usage"}
+        plan_from: {$ref: "#/components/schemas/PlanFrom"}
+        delayed: {type: integer}
+        dead: {type: integer}
+        in_flight_limit: {type: integer, description: "how many of its jobs may run at once. Absent: any number"}
+        budgets: {type: array, items: {$ref: "#/components/schemas/Budget"}}
+        held_back: {type: array, items: {$ref: "#/components/schemas/HeldBack"}, description: "every rule that keeps its jobs from starting, or would if it had any: its own first, then the queue's"}
+    Budget:
+      type: object
+      required: [name, limit, per, most, left]
+      properties:
+        name: {enum: [rate, cost_rate]}
+        limit: {type: integer, description: in each period}
+        per: {enum: [second, minute, hour, day]}
+        most: {type: integer, description: what it holds when it is full}
+        left: {type: integer, description: "below zero, a debt"}
+        full_at: {type: string, format: date-time, description: absent if it is full}
+    Erased:
+      type: object
+      required: [queue, key, waiting, running, dead, gone_by]
+      properties:
+        queue: {type: string}
+        key: {type: string}
+        waiting: {type: integer, description: "cancelled, with delayed and retrying jobs"}
+        running: {type: integer, description: "taken from apps, which are told"}
+        dead: {type: integer}
+        gone_by: {type: string, format: date-time, description: "when the tenant's last payload, output and error will have left NATS"}
     Purged:
       type: object
       required: [queue, removed, until, more]

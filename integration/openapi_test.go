@@ -98,6 +98,7 @@ queues:
   - {name: orders, priority_levels: [high, medium, low], fair_share: true, retry: {max_attempts: 2, backoff: [0s]}}
   - {name: small, limits: {max_messages: 1, max_payload: 10}}
   - {name: ledger, single_active_consumer: true}
+  - {name: planned, fair_share: true, limits: {max_delayed_per_key: 1}, plans: {free: {in_flight: 1, rate: 5/m, cost_rate: 100/h}}}
 capsules:
   - {name: primary, queues: [orders, small, ledger], concurrency: 100}
 `
@@ -114,6 +115,7 @@ func TestOpenAPIDescribesARealAgent(t *testing.T) {
 	c.reading()
 	c.findingJobs(a)
 	c.controlling()
+	c.tenants()
 	c.topics(a)
 	c.call(200, "POST", "/v1/queues/orders/jobs/purge", "")
 	c.call(202, "POST", "/v1/drain?wait=0s", "")
@@ -307,4 +309,24 @@ func (c *caller) controlling() {
 	c.call(200, "POST", q+"/cancel", `{"key":"acme"}`)
 	c.call(200, "POST", "/v1/dashboard", "")
 	c.call(200, "POST", q+"/purge", "")
+}
+
+func (c *caller) tenants() {
+	q := "/v1/queues/planned"
+	acme := q + "/keys/acme"
+	c.call(200, "GET", acme, "")
+	c.call(200, "GET", acme+"/plan", "")
+	c.call(400, "PUT", acme+"/plan", `{"plan":"gold"}`)
+	c.call(200, "PUT", acme+"/plan", `{"plan":"free"}`)
+	c.call(201, "POST", q+"/messages", "later", "Fairlead-Key", "acme", "Fairlead-Delay", "1h")
+	c.call(429, "POST", q+"/messages", "later", "Fairlead-Key", "acme", "Fairlead-Delay", "1h")
+	c.call(201, "POST", q+"/messages", "costly", "Fairlead-Key", "acme", "Fairlead-Cost", "150")
+	token := c.tokens(c.call(200, "POST", "/v1/capsules/queues:planned/pull?wait=20s", ""))[0]
+	c.call(204, "POST", "/v1/messages/"+token+"/snooze?delay=1h&scope=queue", "")
+	c.call(200, "GET", acme, "") // with budgets, holds and usage
+	c.call(200, "GET", q+"?keys=10", "")
+	c.call(200, "POST", q+"/resume", "")
+	c.call(200, "DELETE", acme+"/plan", "")
+	c.call(200, "POST", acme+"/erase", "")
+	c.call(400, "POST", q+"/keys/"+strings.Repeat("k", 200)+"/erase", "")
 }

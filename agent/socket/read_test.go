@@ -74,7 +74,11 @@ func TestRoutes(t *testing.T) {
 		{app, "PUT", "/v1/queues/orders/keys//weight", 404, api.CodeNotFound, "admin socket"},
 		{admin, "POST", "/v1/queues//pause", 404, api.CodeNotFound, ""},
 		{admin, "POST", "/v1/queues//keys/acme/pause", 404, api.CodeNotFound, ""},
-		{admin, "POST", "/v1/queues/orders/keys/pause", 404, api.CodeNotFound, ""},
+		{admin, "POST", "/v1/queues/orders/keys/pause", 405, api.CodeMethodNotAllowed, "use GET"}, // the tenant of that name
+		{app, "GET", "/v1/queues/orders/keys/acme", 404, api.CodeNotFound, "admin socket"},
+		{app, "PUT", "/v1/queues/orders/keys/acme/plan", 404, api.CodeNotFound, "admin socket"},
+		{app, "POST", "/v1/queues/orders/keys/acme/erase", 404, api.CodeNotFound, "admin socket"},
+		{admin, "GET", "/v1/queues/orders/keys/acme/erase", 405, api.CodeMethodNotAllowed, "use POST"},
 		{admin, "GET", "/v1/queues/orders/pause", 405, api.CodeMethodNotAllowed, "use POST"},
 		{admin, "POST", "/v1/queues/orders/keys/acme/weight", 405, api.CodeMethodNotAllowed, "use GET or PUT or DELETE"},
 		{app, "GET", "/v1/queues/orders/delayed", 404, api.CodeNotFound, "admin socket"},
