@@ -35,7 +35,7 @@ func example() *api.Overview {
 		Queues: []api.QueueOverview{
 			{
 				QueueSummary: api.QueueSummary{Name: "orders", Levels: 3, Waiting: 1004, InFlight: 8, Delayed: 2, Dead: 3,
-					HeldBack: []api.HeldBack{{Key: &acme, Waiting: 1, Because: api.HeldByInFlight, Limit: 1, Says: "3 of acme wait: 1 of 1 in flight"}}}, FairShare: true, OldestAgeSeconds: 63, DeliveredPerSecond: 120.5, TenantsActive: 15,
+					HeldBack: []api.HeldBack{{Key: &acme, Waiting: 1, Because: api.HeldByInFlight, Limit: 1, Says: "acme has 3 jobs waiting: 1 of 1 in flight"}}}, FairShare: true, OldestAgeSeconds: 63, DeliveredPerSecond: 120.5, TenantsActive: 15,
 				LevelStats: []api.LevelOverview{level(0, "high", 4, 1, 20), level(1, "medium", 700, 7, 100.5), level(2, "low", 300, 0, 0)},
 				Tenants: []api.TenantOverview{
 					{Key: "flood", Noisy: true, Waiting: 1000, InFlight: 6, Weight: 1, PerSecond: 80, Share: 0.66, Fair: 0.05, WaitedSeconds: 12, LongestSeconds: 63, OldestAgeSeconds: 63, Work: flood},
