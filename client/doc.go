@@ -11,7 +11,7 @@
 //	})
 //
 // A message whose handler returns nil is done. One whose handler fails is tried again after the queue's backoff; [Reject] sends it to
-// the dead letters instead, and [RetryAfter] says when to try again. [Snooze] and [SnoozeKey] wait without using an attempt. Messages
+// the dead letters instead, and [RetryAfter] says when to try again. [Snooze], [SnoozeKey] and [SnoozeQueue] wait without using an attempt. Messages
 // come at least once: a handler can see one twice.
 //
 // A handler reports on its job with [Message.SetProgress], [Message.SetOutput] and [Message.SetCost]. Others read that with [Job] and

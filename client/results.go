@@ -153,8 +153,13 @@ func (w *worker) resend(jobs []*job, err error) bool {
 	return true
 }
 
-// basic reduces a result to what agents of every version take.
+// basic reduces a result to what agents of every version take. The snooze of a queue first becomes that of a tenant, which still
+// uses no attempt.
 func basic(s api.Settlement) api.Settlement {
+	if s.Scope == api.ScopeQueue {
+		s.Scope = api.ScopeKey
+		return s
+	}
 	if s.Result == api.Snooze {
 		s.Result = api.Nack
 	}
@@ -170,6 +175,6 @@ func isRefusal(err error) bool {
 func (w *worker) noteRefusal(err error) {
 	if !w.degraded {
 		w.degraded = true
-		w.log.Warn("client: the agent refused a settlement and may need an upgrade; sending it without cost, output and progress, and a snooze as a retry", "error", err)
+		w.log.Warn("client: the agent refused a settlement and may need an upgrade; sending it without cost, output and progress, and a snooze with a narrower scope or as a retry", "error", err)
 	}
 }

@@ -34,6 +34,12 @@ func SnoozeKey(d time.Duration, err error) error {
 	return &verdict{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeKey}
 }
 
+// SnoozeQueue is Snooze for the whole queue: no job of any tenant starts for d. Return it when a quota that all tenants share is used up.
+// An agent too old to know it gets a SnoozeKey.
+func SnoozeQueue(d time.Duration, err error) error {
+	return &verdict{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeQueue}
+}
+
 func boundedDelay(d time.Duration) string {
 	const year = 365 * 24 * time.Hour // what the agent takes
 	return min(max(d, 0), year).String()

@@ -23,6 +23,7 @@ type Message struct {
 	dedup    api.Dedup
 	taken    bool
 	finished bool
+	erased   bool
 	session  string
 	history
 }
@@ -35,6 +36,9 @@ type Agent struct {
 	Socket string // the path, as FAIRLEAD_SOCKET has it
 	Queue  string // the name of its one queue and capsule; may be changed before the first call
 	Levels []string
+
+	// Plans, if set before the first call, are the plans that can be assigned. They limit nothing.
+	Plans []string
 
 	// Timeout, if set before the first pull, is the time limit of attempts whose message has none.
 	Timeout time.Duration
@@ -103,7 +107,7 @@ func Start(path string) (*Agent, error) {
 		sessions:    map[string]chan api.Event{},
 		subscribers: map[*subscriber]struct{}{},
 		later:       map[string]api.Content{},
-		set:         settings{keys: map[string]bool{}, weight: map[string]float64{}},
+		set:         settings{keys: map[string]bool{}, weight: map[string]float64{}, plan: map[string]string{}},
 	}
 	a.server = &http.Server{Handler: http.HandlerFunc(a.serve), BaseContext: func(net.Listener) context.Context { return ctx }, ReadHeaderTimeout: time.Minute}
 	go func() { _ = a.server.Serve(listener) }()

@@ -138,6 +138,9 @@ func (a *Agent) snapshot(payloads bool) []api.Job {
 	all := []api.Job{}
 	ahead := map[string]int{}
 	for _, m := range a.messages {
+		if m.erased {
+			continue
+		}
 		j := api.Job{
 			Queue: a.Queue, Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
@@ -240,26 +243,29 @@ func (a *Agent) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (
 	if in.Seq == 0 && in.ID == "" && in.Key == nil {
 		return nil, badRequest(errors.New("name a seq, an id or a key"))
 	}
+	var out api.Cancelled
+	a.update(func() { out = a.cancelLocked(in) })
+	return out, nil
+}
+
+func (a *Agent) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
 	meant := func(seq uint64, id, key string) bool {
 		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || in.ID == id) && (in.Key == nil || *in.Key == key)
 	}
-	var out api.Cancelled
-	a.update(func() {
-		delayed := len(a.delayed)
-		a.delayed = slices.DeleteFunc(a.delayed, func(d api.Delayed) bool { return meant(0, d.ID, d.Key) })
-		out.Waiting = delayed - len(a.delayed)
-		for _, m := range a.messages {
-			if m.finished || !meant(m.Seq, m.ID, m.Key) {
-				continue
-			}
-			a.withdrawLocked(m, api.JobCancelled)
-			if m.taken {
-				a.revokeLocked(m, api.RevokedCancelled)
-				out.Running++
-			} else {
-				out.Waiting++
-			}
+	delayed := len(a.delayed)
+	a.delayed = slices.DeleteFunc(a.delayed, func(d api.Delayed) bool { return meant(0, d.ID, d.Key) })
+	out.Waiting = delayed - len(a.delayed)
+	for _, m := range a.messages {
+		if m.finished || !meant(m.Seq, m.ID, m.Key) {
+			continue
 		}
-	})
-	return out, nil
+		a.withdrawLocked(m, api.JobCancelled)
+		if m.taken {
+			a.revokeLocked(m, api.RevokedCancelled)
+			out.Running++
+		} else {
+			out.Waiting++
+		}
+	}
+	return out
 }

@@ -23,6 +23,7 @@ type settings struct {
 	paused bool
 	keys   map[string]bool // paused
 	weight map[string]float64
+	plan   map[string]string
 }
 
 // keyIn returns the key that a path names, or nil.

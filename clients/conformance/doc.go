@@ -14,6 +14,7 @@
 //	{"fail":"later","after_ms":7}  fail, to be tried again after so long
 //	{"fail":"snooze","after_ms":7} snooze the tenant for so long, unless the job was delivered before
 //	{"fail":"deep"}                fail in invoice_step with "no invoice" and 2,000 more bytes, caused by "the root cause"
+//	{"scope":"queue"}              snooze the queue instead
 //	{"wrap":true}                  wrap a rejection or a snooze in other errors
 //	{"odd":3}                      end in the language's 3rd worst way, counted round and round
 //	{"busy_ms":200}                block as much of the process as a handler can

@@ -75,6 +75,7 @@ func say(line any) {
 type order struct {
 	MS        int
 	Fail      string
+	Scope     string
 	AfterMS   int `json:"after_ms"`
 	BusyMS    int `json:"busy_ms"`
 	CleanupMS int `json:"cleanup_ms"`
@@ -179,7 +180,11 @@ func handle(ctx context.Context, m *client.Message) error {
 	case job.Fail == "reject":
 		return job.wrapped(client.Reject(errors.New("bad")))
 	case job.Fail == "snooze" && m.Attempt+m.Snoozes == 1:
-		return job.wrapped(client.SnoozeKey(time.Duration(job.AfterMS)*time.Millisecond, errors.New("throttled")))
+		snooze := client.SnoozeKey
+		if job.Scope == api.ScopeQueue {
+			snooze = client.SnoozeQueue
+		}
+		return job.wrapped(snooze(time.Duration(job.AfterMS)*time.Millisecond, errors.New("throttled")))
 	case job.Fail == "later":
 		return client.RetryAfter(time.Duration(job.AfterMS)*time.Millisecond, errors.New("later"))
 	}

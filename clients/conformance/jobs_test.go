@@ -15,6 +15,7 @@ func TestJobs(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "snooze and cost", queue: ", fair_share: true, plans: {default: {cost_rate: 100/h}}" + oneAttempt, run: snoozeAndCost},
+		{name: "snooze the queue", queue: ", fair_share: true" + oneAttempt, run: snoozeQueue},
 		{name: "progress, output, wait, cancel", queue: ", fair_share: true, history: 1h, app_cancel: true", run: followed, pool: true},
 	})
 }
@@ -41,6 +42,18 @@ func snoozeAndCost(s *scene) {
 	if list, err := s.app.Jobs(s.Context(), s.queue, api.JobQuery{State: api.JobRetrying}); err != nil || len(list.Jobs) != 1 || list.Jobs[0].SnoozeReason != "throttled" {
 		s.Errorf("the snoozed job lacks its reason: %+v, %v", list, err)
 	}
+}
+
+const snoozeAll = `{"fail":"snooze","after_ms":3600000,"scope":"queue"}`
+
+func snoozeQueue(s *scene) {
+	s.worker(1)
+	s.putFor("throttled", snoozeAll)
+	await(s.T, "the queue is snoozed", func() bool {
+		q, err := s.app.Queue(s.Context(), s.queue, 0)
+		return err == nil && slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool { return h.Because == api.HeldBySnooze && h.Key == nil })
+	})
+	s.dead(0)
 }
 
 func followed(s *scene) {
@@ -77,14 +90,6 @@ func TestDrainTimeout(t *testing.T) {
 // An agent that knows no snooze, cost, output or progress still hears every result and extension.
 func TestOlderAgent(t *testing.T) {
 	t.Parallel()
-	const release = "e89be54"
-	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
-		t.Skip("this checkout lacks commit", release)
-	}
-	tree, err := exec.Command("../../.ci/release-tree", release).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
 	runCases(t, []testCase{{name: "an older agent", capsule: ", lease: 3s", run: func(s *scene) {
 		s.put(`{"report":true,"ms":4000}`, `{"report":true}`, `{"fail":"snooze","after_ms":100}`, quick)
 		w := s.worker(4)
@@ -93,5 +98,29 @@ func TestOlderAgent(t *testing.T) {
 		if n := w.stop(); n != 4 || len(w.all("start")) != 5 || !strings.Contains(w.errs.String(), "upgrade") {
 			s.Errorf("handled %d; want each job once, the snoozed one twice, and a warning", n)
 		}
-	}}}, func(a *agent) { a.binary = strings.TrimSpace(string(tree)) + "/fairlead" })
+	}}}, released(t, "e89be54"))
+}
+
+// The fallback uses no attempt: the job has only one.
+func TestAnAgentThatCannotSnoozeAQueueSnoozesTheTenant(t *testing.T) {
+	t.Parallel()
+	runCases(t, []testCase{{name: "an older agent", queue: ", fair_share: true" + oneAttempt, run: func(s *scene) {
+		s.worker(1)
+		s.putFor("throttled", snoozeAll, quick)
+		s.heldBack("throttled", api.HeldBySnooze)
+		s.dead(0)
+	}}}, released(t, "7565c45"))
+}
+
+// released makes an agent run the binary of a release.
+func released(t *testing.T, release string) func(*agent) {
+	t.Helper()
+	if err := exec.Command("git", "cat-file", "-e", release+"^{commit}").Run(); err != nil {
+		t.Skip("this checkout lacks commit", release)
+	}
+	tree, err := exec.Command("../../.ci/release-tree", release).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(a *agent) { a.binary = strings.TrimSpace(string(tree)) + "/fairlead" }
 }

@@ -308,8 +308,8 @@ export class RetryAfter extends Error {
 }
 
 export interface SnoozeOptions {
-  /** With `'key'`, no job of the tenant starts in this queue until the delay is over: the answer to a provider's 429. Default: `'job'`. */
-  scope?: 'job' | 'key';
+  /** With `'key'`, no job of the tenant starts in this queue until the delay is over: the answer to a provider's 429. With `'queue'`, all tenants wait. Default: `'job'`. */
+  scope?: 'job' | 'key' | 'queue';
   cause?: unknown;
 }
 
@@ -319,5 +319,5 @@ export class Snooze extends Error {
   constructor(delay: Duration, reason?: string, options?: SnoozeOptions);
   /** Milliseconds. */
   delay: number;
-  scope: 'job' | 'key';
+  scope: 'job' | 'key' | 'queue';
 }

@@ -13,7 +13,7 @@ export interface Settled {
   /** Of a failure; an agent keeps it as part of the reason. */
   stack?: string;
   /** Of a snooze. */
-  scope?: 'job' | 'key';
+  scope?: 'job' | 'key' | 'queue';
   /** If the handler has corrected it. */
   cost?: number;
   output?: unknown;

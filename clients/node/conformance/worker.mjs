@@ -66,7 +66,7 @@ async function handle(message, { signal }) {
   const wrapped = (cause) => (order(data).wrap ? new AggregateError([new Error('a step failed', { cause })]) : cause);
   if (fail === 'deep') Runner.invoice_step();
   if (fail === 'reject') throw wrapped(new Reject('bad'));
-  if (fail === 'snooze' && attempt + message.snoozes === 1) throw wrapped(new Snooze(after, 'throttled', { scope: 'key' }));
+  if (fail === 'snooze' && attempt + message.snoozes === 1) throw wrapped(new Snooze(after, 'throttled', { scope: order(data).scope ?? 'key' }));
   if (fail === 'later') throw new RetryAfter(after);
   if (fail === 'error' || (fail === 'once' && attempt === 1)) throw new Error('as asked');
   handled++;

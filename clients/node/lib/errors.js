@@ -37,6 +37,8 @@ class RetryAfter extends Error {
   }
 }
 
+const SCOPES = ['job', 'key', 'queue']; // the narrowest first
+
 class Snooze extends Error {
   constructor(delay, reason, options = typeof reason === 'object' ? reason : {}) {
     super(options === reason ? undefined : reason, options);
@@ -45,7 +47,7 @@ class Snooze extends Error {
     this.name = 'Snooze';
     this.delay = checked('snooze for', delay ?? NaN);
     this.scope = options?.scope ?? 'job';
-    if (this.scope !== 'job' && this.scope !== 'key') throw new RangeError(`scope is ${this.scope}: write 'job' or 'key'`);
+    if (!SCOPES.includes(this.scope)) throw new RangeError(`scope is ${this.scope}: write 'job', 'key' or 'queue'`);
   }
 }
 
@@ -53,4 +55,4 @@ class Snooze extends Error {
 const VERDICT = Symbol.for('fairlead.verdict');
 for (const [name, kind] of Object.entries({ Reject, RetryAfter, Snooze })) Object.defineProperty(kind.prototype, VERDICT, { value: name });
 
-module.exports = { FairleadError, Reject, RetryAfter, Snooze, VERDICT };
+module.exports = { FairleadError, Reject, RetryAfter, Snooze, SCOPES, VERDICT };

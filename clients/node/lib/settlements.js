@@ -47,9 +47,11 @@ function encode(list) {
 function reduce(list, { status }) {
   if (status !== 400 && status !== 413) return false;
   const suspects = list.filter(([, one]) => one.result === 'snooze' || (one.cost ?? one.output ?? one.output_dropped ?? one.progress) !== undefined);
-  for (const [job, { token, result, delay, reason }] of suspects) {
+  for (const [job, settlement] of suspects) {
+    const { token, result, delay, reason, scope } = settlement;
     if (result === 'extend') job.noProgress = true;
     else if (list.length > 1) job.alone = true;
+    else if (scope === 'queue') job.settlement = { ...settlement, scope: 'key' }; // which still uses no attempt
     else job.settlement = { token, result: result === 'snooze' ? 'nack' : result, delay, reason };
   }
   return suspects.length > 0;

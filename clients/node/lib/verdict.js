@@ -1,6 +1,6 @@
 'use strict';
 // What a handler's error means for its job.
-const { VERDICT } = require('./errors.js');
+const { SCOPES, VERDICT } = require('./errors.js');
 const { cut, describe, members } = require('./failure.js');
 const { duration } = require('./socket.js');
 
@@ -44,7 +44,7 @@ function unwrap(problem, depth = 0) {
   if (kind(problem)) return problem;
   const found = (members(problem).length > 0 ? members(problem) : [problem.cause]).map((inner) => unwrap(inner, depth + 1));
   /** @type {(one: any) => number} */
-  const strength = (one) => 2 * VERDICTS.indexOf(`${kind(one)}`) + Number(one.scope === 'key');
+  const strength = (one) => SCOPES.length * VERDICTS.indexOf(`${kind(one)}`) + SCOPES.indexOf(one.scope ?? 'job');
   const [strongest] = found.filter(Boolean).sort((a, b) => strength(b) - strength(a) || b.delay - a.delay);
   return found.every(Boolean) || kind(strongest) === 'Reject' ? strongest : undefined;
 }

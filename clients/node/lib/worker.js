@@ -277,7 +277,7 @@ class Worker {
 
   refused(list, problem) {
     if (!reduce(list, problem)) return false;
-    this.warn('refused', `${problem.message}. The agent may need an upgrade; settling without cost, output and progress, and a snooze as a retry`);
+    this.warn('refused', `${problem.message}. The agent may need an upgrade; settling without cost, output and progress, and a snooze with a narrower scope or as a retry`);
     return true;
   }
 

@@ -110,7 +110,7 @@ def end(message, order):
     if fail == "reject":
         raise Reject("bad")
     if fail == "snooze" and message.attempt + message.snoozes == 1:
-        raise Snooze(order["after_ms"] / 1000, "throttled", scope="key")
+        raise Snooze(order["after_ms"] / 1000, "throttled", scope=order.get("scope", "key"))
     if fail == "later":
         raise RetryAfter(order["after_ms"] / 1000)
     if fail == "error" or fail == "once" and message.attempt == 1:

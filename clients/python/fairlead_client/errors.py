@@ -88,18 +88,22 @@ class RetryAfter(_Portable):
             raise ValueError(f"delay {delay!r}: use 0 seconds to 365 days")
 
 
+SCOPES = ("job", "key", "queue")  # the narrowest first
+
+
 class Snooze(_Portable):
     """Raise it in a handler to have the job again after this long, without using an attempt.
 
     With ``scope="key"``, no job of its tenant starts in this queue until then: the answer to a provider's 429.
+    With ``scope="queue"``, all tenants wait: for a quota that they share.
     """
 
     _is_verdict = True
 
-    def __init__(self, delay: Duration, reason: str = "", *, scope: Literal["job", "key"] = "job") -> None:
+    def __init__(self, delay: Duration, reason: str = "", *, scope: Literal["job", "key", "queue"] = "job") -> None:
         retry = RetryAfter(delay, reason)
-        if scope not in ("job", "key"):
-            raise ValueError(f"scope {scope!r}: use 'job' or 'key'")
+        if scope not in SCOPES:
+            raise ValueError(f"scope {scope!r}: use 'job', 'key' or 'queue'")
         super().__init__(*retry.args)
         self.delay = retry.delay
         self.scope = scope

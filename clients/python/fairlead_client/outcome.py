@@ -6,7 +6,7 @@ import inspect
 import logging
 from typing import Any
 
-from .errors import spelled
+from .errors import SCOPES, spelled
 from .failure import MAX_REASON, cut, describe, members
 from .messages import Message
 from .reports import MAX_OUTPUT, encode
@@ -88,5 +88,5 @@ def _unwrap(problem: BaseException | None, depth: int = 0) -> Any:
         return problem
     found = [_unwrap(member, depth + 1) for member in members(problem)] or [_unwrap(problem.__cause__, depth + 1)]
     verdicts = [one for one in found if one is not None]
-    strongest = max(verdicts, key=lambda one: (VERDICTS.index(_kind(one)), getattr(one, "scope", "") == "key", getattr(one, "delay", 0)), default=None)
+    strongest = max(verdicts, key=lambda one: (VERDICTS.index(_kind(one)), SCOPES.index(getattr(one, "scope", "job")), getattr(one, "delay", 0)), default=None)
     return strongest if len(verdicts) == len(found) or strongest is not None and _kind(strongest) == "Reject" else None

@@ -45,7 +45,8 @@ class Settler:
                 return self._ask_halves(settlements)
             if not self._warned:
                 self._warned = True
-                log.warning("%s. The agent may need an upgrade; settling without cost, output and progress, and a snooze as a retry", refused)
+                log.warning("%s. The agent may need an upgrade; settling without cost, output and progress, "
+                            "and a snooze with a narrower scope or as a retry", refused)
             return self.ask([_basic(settlements[0])])
 
     def _ask_halves(self, settlements: list[Settlement]) -> list[str]:
@@ -54,6 +55,8 @@ class Settler:
 
 
 def _basic(settlement: Settlement) -> Settlement:
+    if settlement.get("scope") == "queue":  # the snooze of a tenant comes first: it still uses no attempt
+        return {**settlement, "scope": "key"}
     basic = {name: settlement[name] for name in ("token", "result", "delay", "reason", "lease") if name in settlement}
     if basic["result"] == "snooze":
         basic["result"] = "nack"

@@ -96,6 +96,7 @@ class TestJobs(Case):
 
         for problems, want in (  # noqa: B007
             ([fl.Snooze(1, "short"), fl.Snooze(9, "long")], ("snooze", "long")),
+            ([fl.Snooze(9, "one", scope="key"), fl.Snooze(1, "all", scope="queue")], ("snooze", "all")),
             ([fl.Snooze(9), fl.Reject("bad")], ("reject", "bad")),
             ([fl.Snooze(9), KeyError("a bug")], ("nack", "ExceptionGroup: unhandled errors in a TaskGroup (2 sub-exceptions)")),
         ):

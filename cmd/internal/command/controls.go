@@ -30,7 +30,7 @@ func (a *app) resumeCommand() *cobra.Command {
 		Use:   "resume QUEUE",
 		Short: "Let agents take messages of a paused queue or tenant again",
 		Long: `Let agents take messages of a paused queue or tenant again. The pause of a queue and those of its tenants are apart from
-each other: each is resumed as it was paused.`,
+each other: each is resumed as it was paused. It also ends a snooze of the queue, or with --key that of the tenant.`,
 		Example: `  fairlead resume orders
   fairlead resume orders --key acme`,
 	})
@@ -43,10 +43,21 @@ func (a *app) onOff(call func(c *client.Client, ctx context.Context, queue strin
 	command.ValidArgsFunction = completeQueue(socket)
 	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Paused, error) {
 		return call(c, ctx, args[0], key())
-	}, func(w io.Writer, p *api.Paused) {
-		fmt.Fprintf(w, "%s %s\n", controlName(p.Queue, p.Key), map[bool]string{true: "is paused", false: "is not paused"}[p.Paused])
-	})
+	}, printPaused)
 	return command
+}
+
+func printPaused(w io.Writer, p *api.Paused) {
+	state := "is not paused"
+	if p.Paused {
+		state = "is paused"
+	} else if p.Unsnoozed {
+		state += ", and its snooze has ended"
+	}
+	fmt.Fprintf(w, "%s %s\n", controlName(p.Queue, p.Key), state)
+	if p.Note != "" {
+		fmt.Fprintf(w, "note: %s\n", printable(p.Note))
+	}
 }
 
 // controlName names a queue, or a key of it, at the beginning of a sentence.

@@ -16,14 +16,14 @@ func (a *app) snoozeCommand() *cobra.Command {
 		Use:   "snooze TOKEN --delay DURATION",
 		Short: "Return a pulled job for later, without using an attempt",
 		Long: `Return the job with this TOKEN to its queue for --delay, without using an attempt. With --scope key, no job of its tenant
-starts in that queue until then: use that when a provider answers 429.`,
+starts in that queue until then: use that when a provider answers 429. With --scope queue, all tenants wait.`,
 		Example: `  fairlead snooze "$(fairlead pull default | jq -r .token)" --delay 30s --scope key`,
 		Args:    cobra.ExactArgs(1),
 	}
 	var delay time.Duration
 	s := api.Settlement{Result: api.Snooze}
 	addSpanFlag(command, &delay, "delay", 0, "how long the job waits")
-	command.Flags().StringVar(&s.Scope, "scope", api.ScopeJob, "what waits: the job, or its whole key")
+	command.Flags().StringVar(&s.Scope, "scope", api.ScopeJob, "what waits: the job, its whole key, or the whole queue")
 	command.Flags().StringVar(&s.Reason, "reason", "", "why it waits")
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		if !command.Flags().Changed("delay") {

@@ -38,9 +38,10 @@ COMMAND reports on its job by writing lines to file descriptor 3, as in: echo "s
   cost 4100        what it really used; a fraction is rounded up
   snooze 30s       run it again later without using an attempt, whatever the exit code
   snooze 30s key   the same, and start no job of its tenant until then
+  snooze 30s queue the same, and start no job of any tenant until then
   reject REASON    send it to the dead letters, whatever the exit code
 
-A reason may follow a snooze too. Any other line is ignored with a warning.
+A reason may follow a snooze too; after queue, put a colon before it. Any other line is ignored with a warning.
 
 When a job is cancelled or reaches its time limit, COMMAND's process group gets SIGTERM, and SIGKILL 10 seconds later.
 

@@ -25,7 +25,7 @@ const (
 	endOfReport = "\x00"
 )
 
-var errSnooze = errors.New(`write "snooze 30s", or "snooze 30s key" for the whole tenant; a reason may follow`)
+var errSnooze = errors.New(`write "snooze 30s", "snooze 30s key" for the whole tenant, or "snooze 30s queue" for all tenants; a reason may follow`)
 
 // report reads the lines that a command writes to file descriptor 3. No line fails a job, but for a snooze that cannot be read: its
 // command has said that the work is not done.
@@ -151,6 +151,8 @@ func (r *report) snooze(line string, words []string) {
 		snooze, reason := client.Snooze, words[n:]
 		if len(reason) > 0 && reason[0] == api.ScopeKey {
 			snooze, reason = client.SnoozeKey, reason[1:]
+		} else if namesQueue(reason) {
+			snooze, reason = client.SnoozeQueue, reason[1:]
 		}
 		r.snoozed = true
 		r.verdict = func(exit error) error { return snooze(delay, reasonOr(strings.Join(reason, " "), exit)) }
@@ -160,6 +162,11 @@ func (r *report) snooze(line string, words []string) {
 	r.verdict = func(exit error) error {
 		return errors.Join(exit, fmt.Errorf("file descriptor 3: %.80q: %w", line, errSnooze))
 	}
+}
+
+// namesQueue reports whether the words after a delay are "queue" or "queue: REASON". A reason such as "queue is full" must not stop all tenants.
+func namesQueue(words []string) bool {
+	return len(words) == 1 && words[0] == api.ScopeQueue || len(words) > 0 && words[0] == api.ScopeQueue+":"
 }
 
 func reasonOr(reason string, exit error) error {

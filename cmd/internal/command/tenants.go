@@ -1,0 +1,160 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client"
+)
+
+func (a *app) tenantCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "tenant QUEUE KEY",
+		Short: "Show a tenant's plan, jobs and budgets, and what holds it back",
+		Long: `Show a tenant's plan and weight with their sources, how many jobs it has, what is left of its budgets, and every rule
+that keeps its jobs from starting.`,
+		Example: `  fairlead tenant orders acme
+  fairlead tenant orders ''             # the jobs without a key`,
+		Args: cobra.ExactArgs(2),
+	}
+	socket := a.addAdminFlag(command)
+	command.ValidArgsFunction = completeQueue(socket)
+	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Tenant, error) {
+		return c.Tenant(ctx, args[0], args[1])
+	}, printTenant)
+	return command
+}
+
+func printTenant(w io.Writer, t *api.Tenant) {
+	line := func(name, format string, values ...any) {
+		fmt.Fprintf(w, "%-11s %s\n", name, printable(fmt.Sprintf(format, values...)))
+	}
+	line("queue", "%s", t.Queue)
+	line("key", "%s", keyName(t.Key))
+	if t.Plan != "" {
+		line("plan", "%s, %s", t.Plan, planSource(&api.KeyPlan{From: t.PlanFrom}))
+	}
+	line("weight", "%v, %s", t.Weight, weightSource(&api.KeyWeight{From: t.From, Plan: t.Plan}))
+	line("jobs", "%d waiting, %d running, %d retrying, %d delayed, %d dead", t.Waiting, t.InFlight, t.Retrying, t.Delayed, t.Dead)
+	if t.InFlightLimit > 0 {
+		line("in_flight", "%d of %d in use", t.InFlight, t.InFlightLimit)
+	}
+	for _, b := range t.Budgets {
+		line(b.Name, "%d per %s: %s", b.Limit, b.Per, budgetState(b))
+	}
+	for _, h := range t.HeldBack {
+		line("held back", "%s: %s", h.Because, h.Says)
+	}
+}
+
+func budgetState(b api.Budget) string {
+	state := fmt.Sprintf("%d of %d left", b.Left, b.Most)
+	if b.Left < 0 {
+		state = fmt.Sprintf("overdrawn by %d", -b.Left)
+	}
+	if !b.FullAt.IsZero() {
+		state += ", full again at " + b.FullAt.UTC().Format(time.RFC3339)
+	}
+	return state
+}
+
+func (a *app) planCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "plan QUEUE KEY [PLAN]",
+		Short: "Show or assign the plan of a tenant, in all agents",
+		Long: `Show a tenant's plan, or assign one of the queue's plans. An assigned plan wins over the file, which wins over what
+publishers say. It also applies to waiting jobs, and survives restarts; --unset takes it back.`,
+		Example: `  fairlead plan orders acme             # which it is, and where it comes from
+  fairlead plan orders acme premium
+  fairlead plan orders acme --unset`,
+		Args: cobra.RangeArgs(2, 3),
+	}
+	socket := a.addAdminFlag(command)
+	unset := command.Flags().Bool("unset", false, "take the assignment back")
+	command.ValidArgsFunction = completeQueue(socket)
+	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.KeyPlan, error) {
+		switch {
+		case *unset && len(args) == 3:
+			return nil, usagef("say a PLAN or --unset, not both")
+		case *unset:
+			return c.UnsetPlan(ctx, args[0], args[1])
+		case len(args) == 2:
+			return c.Plan(ctx, args[0], args[1])
+		}
+		return c.SetPlan(ctx, args[0], args[1], args[2])
+	}, func(w io.Writer, p *api.KeyPlan) {
+		if p.Plan == "" {
+			fmt.Fprintf(w, "%s has no plan\n", controlName(p.Queue, &p.Key))
+			return
+		}
+		fmt.Fprintf(w, "%s has plan %s, %s\n", controlName(p.Queue, &p.Key), printable(p.Plan), planSource(p))
+	})
+	return command
+}
+
+func planSource(p *api.KeyPlan) string {
+	switch p.From {
+	case api.PlanOverride:
+		return "set by an operator" + saidBy(p.Said)
+	case api.PlanConfig:
+		return "from the definition in force"
+	case api.PlanMessages:
+		return "from its latest publish"
+	}
+	return "because no other is named"
+}
+
+func (a *app) eraseCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "erase QUEUE KEY",
+		Short: "Delete all that a queue has of a tenant",
+		Long: `Cancel a tenant's jobs, also delayed and running ones, and delete its dead letters, history, plan, weight and pause. It
+cannot be undone. The answer says when the last of its data will have left NATS. Stop publishing for the tenant first. If the
+command fails or is interrupted, run it again.`,
+		Example: `  fairlead erase orders acme
+  fairlead erase orders acme --yes`,
+		Args: cobra.ExactArgs(2),
+	}
+	socket, output := a.addAdminFlag(command), addOutputFlag(command, "table", "json")
+	yes := command.Flags().Bool("yes", false, "do not ask; required when stdin is no terminal")
+	command.ValidArgsFunction = completeQueue(socket)
+	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
+		if !*yes {
+			if err := a.confirmErase(ctx, c, args[0], args[1]); err != nil {
+				return err
+			}
+		}
+		erased, err := c.Erase(ctx, args[0], args[1]) // it takes as long as the tenant is large, so it has no time limit
+		if err != nil {
+			return err
+		}
+		return show(a, output, erased, func(w io.Writer, e *api.Erased) {
+			fmt.Fprintf(w, "%s is erased: %d waiting, %d running, %d dead\n", controlName(e.Queue, &e.Key), e.Waiting, e.Running, e.Dead)
+			fmt.Fprintf(w, "its data will have left NATS by %s\n", e.GoneBy.UTC().Format(time.RFC3339))
+		})
+	})
+	return command
+}
+
+func (a *app) confirmErase(ctx context.Context, c *client.Client, queue, key string) error {
+	if !isTerminal(a.in) {
+		return usagef("erasing cannot be undone, and there is no terminal to ask on: add --yes")
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+	defer cancel()
+	t, err := c.Tenant(ctx, queue, key)
+	if err != nil {
+		return err
+	}
+	jobs := count(int(t.Waiting+t.InFlight+t.Retrying+t.Delayed), "unfinished job")
+	question := fmt.Sprintf("Erase %s for good, with %s, %s and its history?", controlName(queue, &key), jobs, count(int(t.Dead), "dead letter"))
+	if !confirm(a.in, a.errs, question) {
+		return errNotConfirmed
+	}
+	return nil
+}

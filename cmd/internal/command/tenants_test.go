@@ -1,0 +1,53 @@
+package command
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/client/clienttest"
+)
+
+func TestPlanTenantAndEraseCommands(t *testing.T) {
+	agent := clienttest.New(t)
+	agent.Plans = []string{"free", "premium"}
+	s := newShell(t, agent)
+	for _, key := range []string{"a/b", "a/b", "other"} {
+		agent.Put(0, key, "m")
+	}
+	s.must(0, "pull", "default")
+	s.must(exitFailure, "plan", "default", "a/b", "gold")
+	s.must(exitUsage, "plan", "default", "a/b", "free", "--unset")
+	s.must(exitUsage, "erase", "default", "a/b")
+	for _, c := range [][2]string{
+		{"plan default a/b", "key a/b of queue default has no plan\n"},
+		{"plan default a/b free", "has plan free, set by an operator, said through agent test-1"},
+		{"plan default a/b --unset", "has no plan"},
+		{"plan default a/b premium", "has plan premium"},
+		{"tenant default a/b", "premium, set by an operator\n"},
+		{"tenant default a/b", "1 waiting, 1 running"},
+		{"erase default a/b --yes", "is erased: 1 waiting, 1 running, 0 dead\n"},
+		{"erase default a/b --yes", "is erased: 0 waiting, 0 running, 0 dead\n"},
+		{"plan default a/b", "has no plan"},
+		{"tenant default other", "1 waiting, 0 running"},
+	} {
+		if out := s.must(0, strings.Fields(c[0])...); !strings.Contains(out, c[1]) {
+			t.Errorf("%s: %q, want %q in it", c[0], out, c[1])
+		}
+	}
+	if out := s.must(0, "jobs", "default"); strings.Contains(out, "a/b") || !strings.Contains(out, "other") {
+		t.Errorf("the jobs after the erasure:\n%s", out)
+	}
+}
+
+func TestResumeSaysWhatBecameOfASnooze(t *testing.T) {
+	for want, answer := range map[string]api.Paused{
+		"queue q is not paused, and its snooze has ended\n": {Queue: "q", Unsnoozed: true},
+		"queue q is not paused\nnote: no leader\n":          {Queue: "q", Note: "no leader"},
+	} {
+		var out strings.Builder
+		if printPaused(&out, &answer); out.String() != want {
+			t.Errorf("got %q, want %q", out.String(), want)
+		}
+	}
+}
