@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -27,6 +29,8 @@ const (
 	together = 64
 	// entryTries bounds how often a newcomer is tried whose place others were faster to use.
 	entryTries = 64
+	// sharedLane names the lane of those that wait for room in the whole queue. No subject is empty.
+	sharedLane = ""
 )
 
 // entryRules is the part of a definition that the entrance needs. Each message under way has a copy.
@@ -48,25 +52,30 @@ type newcomer struct {
 	msg   *nats.Msg
 	done  func(wire.PubAck, error)
 	full  *wire.FullError // the limit that refused it last
+
+	arrival uint64 // its place among all newcomers of the queue
+	alone   bool   // it is admitted by itself
 }
 
 // entrance is where messages get into a queue. When a limit refuses one, the queue's leader makes room if there can be any: it removes
-// what is finished, and with overflow: ring it evicts. Those that come meanwhile stand behind it.
+// what is finished, and with overflow: ring it evicts. Those that come meanwhile stand behind it: everybody if the queue is full, and
+// only the messages of its subject if that has reached max_messages_per_key. One subject never waits in two lanes.
 type entrance struct {
-	c *Client
+	c        *Client
+	arrivals atomic.Uint64
 
-	mu      sync.Mutex
-	waiting []*newcomer
-	busy    bool // admit runs
+	mu    sync.Mutex
+	lanes map[string][]*newcomer // by line, or sharedLane; a lane is in the map while its admitAll runs
 }
 
 // enter stores a message in a queue, where room may have to be made for it, and calls done once.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
 	have, ok := c.entrances.Load(q.Name)
 	if !ok {
-		have, _ = c.entrances.LoadOrStore(q.Name, &entrance{c: c})
+		have, _ = c.entrances.LoadOrStore(q.Name, &entrance{c: c, lanes: map[string][]*newcomer{}})
 	}
 	e, n := have.(*entrance), &newcomer{queue: rulesOf(&q), line: strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name)), msg: m, done: done}
+	n.arrival = e.arrivals.Add(1)
 	if !e.lineUp(n, false) {
 		e.store(n, func(refused bool) {
 			if refused {
@@ -76,56 +85,99 @@ func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error
 	}
 }
 
-// lineUp lets a newcomer wait for its turn, if others do or it was refused.
+// lineUp lets a newcomer wait for its turn, if it was refused or others wait whom it must not overtake.
 func (e *entrance) lineUp(n *newcomer, refused bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.busy && !refused {
+	_, shared := e.lanes[sharedLane]
+	_, own := e.lanes[n.line]
+	switch {
+	case own, !shared && refused && n.full.Reason == wire.FullKey:
+		e.joinLocked(n.line, n)
+	case shared, refused: // the shared lane may hold earlier messages of its subject, so only divert takes it from there
+		e.joinLocked(sharedLane, n)
+	default:
 		return false
-	}
-	e.waiting = append(e.waiting, n)
-	if !e.busy {
-		e.busy = true
-		go e.admitAll()
 	}
 	return true
 }
 
-// admitAll admits those that wait, in order, until nobody does.
-func (e *entrance) admitAll() {
-	for {
-		e.mu.Lock()
-		n := 0
-		for n < min(len(e.waiting), together) && (n == 0 || e.waiting[n].like(e.waiting[0])) {
-			n++
-		}
-		batch := e.waiting[:n:n]
-		e.waiting = e.waiting[n:]
-		e.busy = n > 0
-		e.mu.Unlock()
-		if n == 0 {
-			return
-		}
-		e.admit(batch)
+// joinLocked puts a newcomer into a lane by its time of arrival, and opens the lane if need be.
+func (e *entrance) joinLocked(lane string, n *newcomer) {
+	waiting, open := e.lanes[lane]
+	at, _ := slices.BinarySearchFunc(waiting, n.arrival, func(o *newcomer, arrival uint64) int { return cmp.Compare(o.arrival, arrival) })
+	e.lanes[lane] = slices.Insert(waiting, at, n)
+	if !open {
+		n.alone = true // while it is tried again, the refusals of those that were sent right after it come in
+		go e.admitAll(lane)
 	}
+}
+
+// divert gives each subject that its own limit has refused a lane, and moves its messages there from a batch and from the shared lane.
+// It returns the rest of the batch.
+func (e *entrance) divert(batch []*newcomer) []*newcomer {
+	full := map[string]bool{}
+	for _, n := range batch {
+		if n.full.Reason == wire.FullKey {
+			full[n.line] = true
+		}
+	}
+	if len(full) == 0 {
+		return batch
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	move := func(n *newcomer) bool {
+		if full[n.line] {
+			e.joinLocked(n.line, n)
+		}
+		return full[n.line]
+	}
+	batch = slices.DeleteFunc(batch, move)
+	e.lanes[sharedLane] = slices.DeleteFunc(e.lanes[sharedLane], move)
+	return batch
+}
+
+// admitAll admits those that wait in a lane, in order, and closes the lane when nobody does.
+func (e *entrance) admitAll(lane string) {
+	for batch := e.next(lane); len(batch) > 0; batch = e.next(lane) {
+		e.admit(lane, batch)
+	}
+}
+
+func (e *entrance) next(lane string) []*newcomer {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	waiting, n := e.lanes[lane], 0
+	for n < min(len(waiting), together) && (n == 0 || waiting[n].like(waiting[0])) {
+		n++
+	}
+	e.lanes[lane] = waiting[n:]
+	if n == 0 {
+		delete(e.lanes, lane)
+	}
+	return waiting[:n:n]
 }
 
 // like reports whether room can be made for both newcomers together: they have the same level, and neither can be a duplicate that needs
 // no room.
 func (n *newcomer) like(first *newcomer) bool {
 	level, _, _ := strings.Cut(n.line, ".")
-	return strings.HasPrefix(first.line, level+".") && !headers.HasWindow(n.msg.Header) && !headers.HasWindow(first.msg.Header)
+	return !n.alone && !first.alone && strings.HasPrefix(first.line, level+".") && !headers.HasWindow(n.msg.Header) && !headers.HasWindow(first.msg.Header)
 }
 
-// admit stores messages, for which room may have to be made. It returns when each has an outcome.
-func (e *entrance) admit(batch []*newcomer) {
+// admit stores messages, for which room may have to be made. It returns when each has an outcome, or is back in a lane.
+func (e *entrance) admit(lane string, batch []*newcomer) {
 	began := time.Now()
 	for range entryTries {
-		if batch = e.storeAll(batch); len(batch) == 0 {
+		if batch = e.storeAll(batch); lane == sharedLane {
+			batch = e.divert(batch)
+		}
+		if len(batch) == 0 {
 			return
 		}
 		if len(batch) > 1 && slices.ContainsFunc(batch, func(n *newcomer) bool { return n.full.Reason != wire.FullMessages }) {
-			e.admitEach(batch)
+			e.admitEach(lane, batch)
 			return
 		}
 		a := e.askForRoom(batch[0], len(batch))
@@ -134,7 +186,7 @@ func (e *entrance) admit(batch []*newcomer) {
 			time.Sleep(askAgain) // perhaps only the answer was lost: then there is room, and nothing else should go
 		case a != nil && a.Refused == "":
 		case a != nil && len(batch) > 1: // perhaps there is room for some
-			e.admitEach(batch)
+			e.admitEach(lane, batch)
 			return
 		default:
 			for _, n := range e.storeAll(batch) { // somebody may have just made room
@@ -151,11 +203,14 @@ func (e *entrance) admit(batch []*newcomer) {
 	}
 }
 
-// admitEach admits messages one by one.
-func (e *entrance) admitEach(batch []*newcomer) {
-	for i := range batch {
-		e.admit(batch[i : i+1])
+// admitEach puts messages back at the front of their lane, to be admitted one by one.
+func (e *entrance) admitEach(lane string, batch []*newcomer) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, n := range batch {
+		n.alone = true
 	}
+	e.lanes[lane] = slices.Concat(batch, e.lanes[lane])
 }
 
 // askForRoom has the leader make room for n messages like the first one. It returns nil when there is no answer.
