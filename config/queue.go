@@ -221,6 +221,8 @@ type DeadLetters struct {
 	Enabled bool `yaml:"enabled" default:"true"`
 	// How long they are kept. 0s: for ever.
 	MaxAge time.Duration `yaml:"max_age" default:"720h" range:"0s 87600h"`
+	// The most dead letters of each key; beyond it, the key's oldest is dropped. Absent: no limit.
+	MaxPerKey int64 `yaml:"max_per_key" range:"0 9007199254740992"`
 	// Level for dead letters that are retried. Default: their own.
 	RetryPriority *int `yaml:"retry_priority" as:"level"`
 	// Also keeps messages that a full ring drops.

@@ -74,6 +74,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	}
 	d.check(q.OrderedKeys && q.ConcurrencyPerKey > 1, at+".concurrency_per_key", "is %d, and ordered_keys allows one at a time: remove one of the two", q.ConcurrencyPerKey)
 	d.warn(len(q.FairShare.Weights) > 0 && !q.FairShare.Enabled, at+".fair_share.weights", "have no effect while fair_share is off")
+	d.warn(q.DeadLetters.MaxPerKey > 0 && !q.DeadLetters.Enabled, at+".dead_letters.max_per_key", "has no effect with dead_letters.enabled: false")
 	d.warn(q.DeadLetters.Evicted && q.Limits.Overflow != OverflowRing, at+".dead_letters.evicted", "has no effect without limits.overflow: ring")
 	if from := at + ".fair_share.key_from"; q.FairShare.KeyFrom != nil {
 		header, json := d.isSet(from+".header"), d.isSet(from+".json")

@@ -24,9 +24,10 @@ queues:
     priority_levels: 3
     fair_share: true
     concurrency_per_key: 2
+    dead_letters: {max_per_key: 5}
     sources: [{stream: EVENTS, subject: "events.*.>", key: "{{wildcard(1)}}"}]
-  - {name: strict, single_active_consumer: true, dedup_window: 1s, limits: {max_messages: 2}}
-  - {name: ring, priority_levels: 3, fair_share: true, limits: {max_messages: 3, overflow: ring}, dead_letters: {evicted: true}}
+  - {name: strict, single_active_consumer: true, dedup_window: 1s, limits: {max_messages: 2}, dead_letters: {enabled: false}}
+  - {name: ring, priority_levels: 3, fair_share: true, limits: {max_messages: 3, overflow: ring}, dead_letters: {evicted: true}, plans: {free: {in_flight: 1}}}
 capsules:
   - {name: main, queues: [jobs, ring], concurrency: 20}
   - {name: strict, queues: [strict]}
@@ -332,6 +333,13 @@ func everything(t *testing.T, server *natsServer, a *agent, probes string) {
 	a.must("peek", "ring")
 	a.must("weight", "ring", "acme", "3")
 	a.must("weight", "ring", "acme", "--unset")
+	a.must("plan", "ring", "acme", "free")
+	a.must("plan", "ring", "acme", "--unset")
+	a.publish("jobs", "erased", api.HeaderKey, "gone", api.HeaderDelay, "1h")
+	for _, queue := range []string{"jobs", "strict"} { // with dead letters, and without
+		a.must("tenant", queue, "gone")
+		a.must("erase", queue, "gone", "--yes")
+	}
 	a.must("purge", "ring", "--yes")
 	app.empty()
 

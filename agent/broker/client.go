@@ -152,7 +152,7 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 	c.Notify(c.bucket.Connection)
 	c.Streams = streams.New(c.wire, c.names, c.log)
 	c.Streams.Expect(o.Queues)
-	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterAndWait}
+	c.Dead = &deadletters.Letters{Wire: c.wire, Names: c.names, Counters: c.counters, Agent: c.agent, Enter: c.enterAndWait, Warn: c.throttled.Warn}
 	c.Delays = &delays.Delays{Wire: c.wire, Names: c.names, Counters: c.counters, Enter: c.enter, Ask: c.askRuling, Warn: c.throttled.Warn}
 	c.Topics = topics.New(c.wire, c.names)
 	return c.initJobs()

@@ -3,10 +3,18 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -68,5 +76,84 @@ func (r *rig) refusedAfter(key string, n int) {
 	var full *wire.FullError
 	if !errors.As(err, &full) || full.Reason != wire.FullKey {
 		r.t.Errorf("after %d more: %v", n, err)
+	}
+}
+
+// flood publishes n messages of a key without waiting. The function returns their outcomes, in the order of publishing.
+func (r *rig) flood(key string, n int, answered *atomic.Int64) func() (seqs []uint64, refused int) {
+	receipts, errs, done := make([]Receipt, n), make([]error, n), make(chan struct{}, n)
+	for i := range n {
+		r.PublishAsync(r.q, Publication{Level: 1, Key: key}, func(got Receipt, err error) {
+			receipts[i], errs[i] = got, err
+			answered.Add(1)
+			done <- struct{}{}
+		})
+	}
+	return func() (seqs []uint64, refused int) {
+		for range n {
+			wait(r.t, done, "an answer")
+		}
+		for i, err := range errs {
+			if full, ok := errors.AsType[*wire.FullError](err); ok && full.Reason == wire.FullKey {
+				refused++
+			} else if err != nil {
+				r.t.Errorf("message %d of %s: %v", i, key, err)
+			} else {
+				seqs = append(seqs, receipts[i].Seq)
+			}
+		}
+		return seqs, refused
+	}
+}
+
+func TestOnlyTheTenantAtItsLimitWaitsForRoom(t *testing.T) {
+	const limit, each = 5, 4
+	for overflow, wantRefused := range map[string]int{config.OverflowReject: 2 * each, config.OverflowRing: 0} {
+		t.Run(overflow, func(t *testing.T) {
+			r := newRig(t, func(q *config.Queue) { q.Limits.MaxMessagesPerKey, q.Limits.Overflow = limit, overflow })
+			var asked, answered atomic.Int64
+			room, release := r.Room, make(chan struct{})
+			r.Room = func(name string, want leader.Room, done func(*leader.Answer)) {
+				asked.Add(1)
+				go func() { <-release; room(name, want, done) }()
+			}
+			for range limit {
+				r.publish(1, "full", "x")
+			}
+			first := r.flood("full", each, &answered)
+			until(t, "the leader is asked for room", func() bool { return asked.Load() > 0 })
+			second := r.flood("full", each, &answered)
+
+			others, _ := r.flood("other", limit, new(atomic.Int64))()
+			if len(others) != limit || answered.Load() != 0 {
+				t.Errorf("%d of the other tenant's %d were stored, after %d answers to the full one; want all before any", len(others), limit, answered.Load())
+			}
+			close(release)
+			early, refused := first()
+			late, more := second()
+			if seqs := append(early, late...); refused+more != wantRefused || !slices.IsSorted(seqs) {
+				t.Errorf("%d were refused, want %d; the others have the sequences %v, want them in order", refused+more, wantRefused, seqs)
+			}
+		})
+	}
+}
+
+func TestATenantKeepsOnlyItsNewestDeadLetters(t *testing.T) {
+	r := newDeadRig(t, func(q *config.Queue) { q.DeadLetters.MaxPerKey = 3 })
+	for seq, line := range []string{"p0.b", "p0.a", "p1.a", "p0.a", "p2.a", "p1.b", "p0.a", "p1.a", "p0.b"} {
+		m := &queue.Message{Seq: uint64(seq + 1), Stored: time.Now(), Line: line, Content: &nats.Msg{}}
+		done := make(chan error, 1)
+		r.Dead.Store(r.q, m, journal.Returned{Final: queue.Rejected, Attempt: 1}, func(err error) { done <- err })
+		if err := wait(t, done, "the dead letter"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	until(t, "three are counted as dropped", func() bool { return r.counters.DeadTrimmed.Load(r.q.Name, "") == 3 })
+	var left []string
+	for _, d := range r.dead() {
+		left = append(left, fmt.Sprint(d.Key, d.Seq))
+	}
+	if got := strings.Join(slices.Sorted(slices.Values(left)), " "); got != "a5 a7 a8 b1 b6 b9" {
+		t.Errorf("left: %s", got)
 	}
 }

@@ -62,7 +62,7 @@ func (m *Metrics) collectCounts(out sink) {
 	c := m.o.Counters
 	for f, v := range map[*family]*counters.Vec{
 		refused: &c.Refused, evicted: &c.Evicted, dead: &c.Dead, dropped: &c.Dropped, expired: &c.Expired,
-		takes: &c.Takes, emptyTakes: &c.EmptyTakes, wakeups: &c.Wakeups, outputsLost: &c.OutputsDropped,
+		takes: &c.Takes, emptyTakes: &c.EmptyTakes, wakeups: &c.Wakeups, outputsLost: &c.OutputsDropped, deadTrimmed: &c.DeadTrimmed,
 	} {
 		v.Each(func(queue, label string, n uint64) { out.count(f, n, []string{queue, label}[:len(f.labels)]...) })
 	}

@@ -68,6 +68,7 @@ var (
 	burialsFailed = counter("fairlead_burial_failures_total", "Failed attempts to move a message to the dead letters. The agent tries again.")
 	deadRetried   = counter("fairlead_dead_retried_total", "Dead letters put back into their queues.")
 	deadPurged    = counter("fairlead_dead_purged_total", "Dead letters deleted by an operator.")
+	deadTrimmed   = counter("fairlead_dead_dropped_total", "Dead letters dropped because their tenant had more than dead_letters.max_per_key.", "queue")
 	expired       = counter("fairlead_expired_total", "Messages removed because their TTL ended before a delivery.", "queue", "priority")
 	delayedMoved  = counter("fairlead_delayed_due_total", "Delayed messages that entered their queue.")
 	cancelled     = counter("fairlead_delayed_cancelled_total", "Delayed messages that were cancelled.")

@@ -23,6 +23,7 @@ type Counters struct {
 	Expired       Vec           // messages removed because nobody took them in time, by queue and level
 	Dead          Vec           // messages moved to the dead letters, by queue and reason
 	Dropped       Vec           // messages given up and not kept, by queue and reason
+	DeadTrimmed   Vec           // dead letters dropped for dead_letters.max_per_key, by queue
 	DelayedMoved  atomic.Uint64 // delayed messages that became due and entered their queue
 	Cancelled     atomic.Uint64 // delayed messages cancelled
 	PoisonWeights atomic.Uint64 // messages whose weight header was unusable
@@ -38,7 +39,7 @@ type Counters struct {
 
 // ExpectQueue lets the numbers of a queue begin at 0, instead of being absent until something happens.
 func (c *Counters) ExpectQueue(name string, levels int) {
-	for _, v := range []*Vec{&c.Takes, &c.EmptyTakes, &c.Wakeups, &c.OutputsDropped} {
+	for _, v := range []*Vec{&c.Takes, &c.EmptyTakes, &c.Wakeups, &c.OutputsDropped, &c.DeadTrimmed} {
 		v.counter(name, "")
 	}
 	for _, reason := range []string{wire.FullMessages, wire.FullBytes, wire.FullKey, wire.FullLower, StoreFull} {
@@ -64,6 +65,9 @@ func (v *Vec) counter(queue, label string) *atomic.Uint64 {
 
 // Add adds one.
 func (v *Vec) Add(queue, label string) { v.counter(queue, label).Add(1) }
+
+// AddN adds n.
+func (v *Vec) AddN(queue, label string, n uint64) { v.counter(queue, label).Add(n) }
 
 // Load returns a queue's number under a label.
 func (v *Vec) Load(queue, label string) uint64 { return v.counter(queue, label).Load() }

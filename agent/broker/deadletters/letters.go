@@ -25,7 +25,7 @@ import (
 // ErrNotFound says that a queue has no dead letter of this sequence: it was tried again, purged, grew too old, or never was there.
 var ErrNotFound = errors.New("broker: no such dead letter")
 
-// Letters are the dead letters of an agent's queues. Its fields do not change. It is safe for several goroutines.
+// Letters are the dead letters of an agent's queues. Its exported fields do not change. It is safe for several goroutines.
 type Letters struct {
 	Wire     *wire.Wire
 	Names    names.Names
@@ -33,6 +33,10 @@ type Letters struct {
 	Agent    string // this agent's id
 	// Enter stores a message in a queue, and waits for the outcome.
 	Enter func(ctx context.Context, q config.Queue, m *nats.Msg) (wire.PubAck, error)
+	// Warn logs a problem that no caller hears of.
+	Warn func(sentence string, details ...any)
+
+	trimmer trimmer
 }
 
 // Letter is a message that was given up, as it is kept.
@@ -186,7 +190,7 @@ func (l *Letters) PurgeOf(ctx context.Context, queue, key string) (uint64, error
 	if err != nil {
 		return 0, err
 	}
-	return l.purge(ctx, queue, l.Names.DeadPrefix(queue)+"*."+token+".*")
+	return l.purge(ctx, queue, l.subjectsOf(queue, token))
 }
 
 func (l *Letters) purge(ctx context.Context, queue, filter string) (uint64, error) {
@@ -204,9 +208,14 @@ func (l *Letters) CountOf(ctx context.Context, queue, key string) (uint64, error
 	if err != nil {
 		return 0, err
 	}
-	n, err := l.Wire.CountSubjects(ctx, l.Names.DeadStream(queue), l.Names.DeadPrefix(queue)+"*."+token+".*")
+	n, err := l.Wire.CountSubjects(ctx, l.Names.DeadStream(queue), l.subjectsOf(queue, token))
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return 0, nil
 	}
 	return n, err
+}
+
+// subjectsOf returns the filter for one tenant's dead letters.
+func (l *Letters) subjectsOf(queue, token string) string {
+	return l.Names.DeadPrefix(queue) + "*." + token + ".*"
 }

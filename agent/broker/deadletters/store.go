@@ -64,6 +64,10 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		default:
 			l.Counters.DeadFailed.Add(1)
 		}
+		if keep := def.DeadLetters.MaxPerKey; err == nil && keep > 0 {
+			token, _ := names.EncodeKey(queue.AddressOf(&def, m.Line).Key) // cannot fail: the letter has it
+			l.trimSoon(owner{def.Name, token}, keep)
+		}
 		done(err)
 	})
 }

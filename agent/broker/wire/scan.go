@@ -110,3 +110,15 @@ func (w *Wire) Purge(ctx context.Context, stream string, before uint64, filter s
 	}{before, filter}, &r)
 	return r.Purged, err
 }
+
+// KeepNewest removes all messages under a filter but the newest ones, in one step, and returns how many it removed. keep is at least 1.
+func (w *Wire) KeepNewest(ctx context.Context, stream, filter string, keep int64) (purged uint64, err error) {
+	var r struct {
+		Purged uint64 `json:"purged"`
+	}
+	err = w.API(ctx, AnswerWait, "STREAM.PURGE."+stream, struct {
+		Filter string `json:"filter"`
+		Keep   int64  `json:"keep"`
+	}{filter, keep}, &r)
+	return r.Purged, err
+}

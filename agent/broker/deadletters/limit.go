@@ -1,0 +1,69 @@
+package deadletters
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// longestRest bounds the pause between two purges.
+const longestRest = 200 * time.Millisecond
+
+// owner is one tenant of one queue.
+type owner struct{ queue, token string }
+
+// trimmer holds the tenants that may have more dead letters than dead_letters.max_per_key. Nobody waits for it: a tenant is over its limit
+// for a moment, or, if the agent dies in that moment, until its next dead letter. The zero value is ready.
+type trimmer struct {
+	mu      sync.Mutex
+	order   []owner
+	keep    map[owner]int64 // of those in order
+	running bool
+}
+
+// trimSoon drops all but a tenant's newest dead letters. It does not block, and one purge serves all calls that came before it.
+func (l *Letters) trimSoon(o owner, keep int64) {
+	t := &l.trimmer
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.running {
+		t.running, t.keep = true, map[owner]int64{}
+		go l.trimAll()
+	}
+	if _, listed := t.keep[o]; !listed {
+		t.order = append(t.order, o)
+	}
+	t.keep[o] = keep
+}
+
+// next takes the tenant that has waited longest. If there is none, the caller must end.
+func (t *trimmer) next() (o owner, keep int64, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running = len(t.order) > 0
+	if !t.running {
+		return owner{}, 0, false
+	}
+	o, t.order = t.order[0], t.order[1:]
+	keep = t.keep[o]
+	delete(t.keep, o)
+	return o, keep, true
+}
+
+// trimAll ends when no tenant is left, which is soon after the connection has closed.
+func (l *Letters) trimAll() {
+	for {
+		o, keep, ok := l.trimmer.next()
+		if !ok {
+			return
+		}
+		began := time.Now()
+		n, err := l.Wire.KeepNewest(context.Background(), l.Names.DeadStream(o.queue), l.subjectsOf(o.queue, o.token), keep)
+		if err != nil {
+			l.Warn("a tenant's oldest dead letters could not be dropped: its next one tries again", "queue", o.queue, "error", err)
+			continue
+		}
+		l.Counters.DeadTrimmed.AddN(o.queue, "", n)
+		time.Sleep(min(time.Since(began), longestRest)) // a purge locks the stream, which other tenants' dead letters need too
+	}
+}
