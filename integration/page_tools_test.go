@@ -9,15 +9,15 @@ import (
 	"testing"
 )
 
-// givenDjango returns what a page's installation of Django becomes: the Python of .ci/frameworks goes first on the PATH.
-func givenDjango(t *testing.T) []string {
+// givenFramework returns what a page's installation of Celery or Django becomes: the Python of .ci/frameworks goes first on the PATH.
+func givenFramework(t *testing.T, extra string) []string {
 	t.Helper()
 	python := os.Getenv("FAIRLEAD_FRAMEWORKS_PYTHON")
 	if python == "" {
-		unavailable(t, "no Python with Django 6: export FAIRLEAD_FRAMEWORKS_PYTHON=$(.ci/frameworks)")
+		unavailable(t, "no Python with Celery and Django 6: export FAIRLEAD_FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
 	return []string{
-		"pip install '/path/to/fairlead/clients/python[django]'",
+		"pip install '/path/to/fairlead/clients/python[" + extra + "]'",
 		fmt.Sprintf("export PYTHONPATH=$REPOSITORY/clients/python PYTHONDONTWRITEBYTECODE=1 PATH='%s':$PATH", filepath.Dir(python)),
 	}
 }

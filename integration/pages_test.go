@@ -23,7 +23,7 @@ import (
 
 // mostNotRun is how many blocks of all pages may be for reading only. Each has its reason in the page. Lower it when you can;
 // a new one is worth a second thought.
-const mostNotRun = 9
+const mostNotRun = 6
 
 // documented lists the pages whose blocks are run.
 func documented(t *testing.T) []*page {
@@ -106,8 +106,8 @@ func read(t *testing.T, p *page) {
 		case "nats":
 			url = startNATSWith(t, `server_name: "nats-0"`).url
 			replaced = append(replaced, "nats://nats:4222", url)
-		case "django":
-			replaced = append(replaced, givenDjango(t)...)
+		case "celery", "django":
+			replaced = append(replaced, givenFramework(t, given)...)
 		case "postgres":
 			replaced = append(replaced, givenPostgres(t)...)
 		case "flask":
