@@ -30,9 +30,11 @@ type Entry struct {
 const (
 	// markAge is how long JetStream keeps the mark of a deleted or expired record, so that every agent hears of it.
 	markAge = wire.MarkerAge
-	// watchLimit is how long a watch may be behind a confirmed write before it is opened again: a watch can fall silent
-	// when a server dies.
+	// watchLimit is how long a watch may be silent while it is behind a confirmed write before it is opened again: a watch can fall
+	// silent when a server dies.
 	watchLimit = 3 * time.Second
+	// mostDoublings bounds how often that time doubles for watches that never catch up.
+	mostDoublings = 3
 )
 
 // Bucket mirrors the coordination bucket in memory and writes to it. One watch feeds the mirror and all subscribers. It is safe for
@@ -54,6 +56,9 @@ type Bucket struct {
 	subs    []subscription
 	seen    uint64        // the newest revision that the watch has shown since it was opened
 	moved   chan struct{} // closed when seen grows
+
+	lastSign time.Time // when seen grew, or a silent watch was given up
+	givenUp  int       // silent watches since one caught up
 
 	scope    scope
 	families map[string]bool // first tokens of the keys in use
@@ -247,7 +252,7 @@ func (b *Bucket) apply(e Entry, watched scope) {
 		b.tellLocked(e)
 	}
 	if e.Revision > b.seen && watched == b.scope {
-		b.seen = e.Revision
+		b.seen, b.lastSign = e.Revision, time.Now()
 		close(b.moved)
 		b.moved = make(chan struct{})
 	}
@@ -273,7 +278,7 @@ func (b *Bucket) complete(snapshot map[string]bool, watched scope) {
 			b.tellLocked(Entry{Key: key, Revision: e.Revision, Deleted: true})
 		}
 	}
-	b.everLoaded, b.failure = true, nil
+	b.everLoaded, b.failure, b.givenUp = true, nil, 0
 	b.load()
 }
 
@@ -349,7 +354,7 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 	return ack.Sequence, err
 }
 
-// shown waits until the watch has shown a revision. If that takes too long, the watch is opened again.
+// shown waits until the watch has shown a revision. It goes on waiting while the watch moves: a large bucket takes a while to read.
 func (b *Bucket) shown(ctx context.Context, revision uint64) error {
 	late := time.NewTimer(watchLimit)
 	defer late.Stop()
@@ -362,9 +367,12 @@ func (b *Bucket) shown(ctx context.Context, revision uint64) error {
 		}
 		select {
 		case <-moved:
+			late.Reset(watchLimit)
 		case <-late.C:
-			b.log.Info("the watch on the coordination bucket is behind; opening it again")
-			b.reopen()
+			if b.giveUpWatch() {
+				b.log.Info("the watch on the coordination bucket is behind; opening it again")
+				b.reopen()
+			}
 			return fmt.Errorf("%w: the watch on the coordination bucket is behind", wire.ErrOutcomeUnknown)
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, ctx.Err())
@@ -372,4 +380,17 @@ func (b *Bucket) shown(ctx context.Context, revision uint64) error {
 			return wire.ErrClosed
 		}
 	}
+}
+
+// giveUpWatch reports whether the watch has been silent for too long. A new one reads everything again, so writers that wait together
+// open only one, and each gets twice the time of the last: a server can need seconds to begin a watch on many records.
+func (b *Bucket) giveUpWatch() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.lastSign) < watchLimit<<min(b.givenUp, mostDoublings) {
+		return false
+	}
+	b.lastSign = time.Now()
+	b.givenUp++
+	return true
 }
