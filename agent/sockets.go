@@ -68,7 +68,7 @@ func (a *Agent) serve() {
 	if a.dashboardListener != nil { // before the admin socket, which gives out links to it
 		a.dashboard = dashboard.Start(a.dashboardListener, dashboard.Options{
 			Address: a.settings().Listen.DashboardHTTP, Overviews: a.overviews, Admin: a.admin, Logger: a.log.Named("dashboard"),
-			Tenants: a.overviews, Jobs: engine{a},
+			Tenants: a.overviews, Profiles: engine{a}, Jobs: engine{a},
 		})
 		a.loops.Go(func() { a.overviews.Remember(a.background) })
 		a.log.Info("the dashboard is there", "url", a.dashboard.URL())

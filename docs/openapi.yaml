@@ -1168,6 +1168,8 @@ components:
       properties:
         key: {type: string}
         noisy: {type: boolean, description: "it has far more waiting or far more worker time than others, or had within the window"}
+        outsized: {type: boolean, description: "it has far more waiting, but gets less than its fair share: it counts as neither noisy nor quiet"}
+        cost_left: {type: integer, description: "what is left of its plan's cost_rate; below zero, a debt"}
         retrying: {type: integer}
         plan: {type: string}
         work: {$ref: "#/components/schemas/Work"}
@@ -1205,6 +1207,9 @@ components:
         measured: {type: boolean, description: false if no attempt has ended for minutes}
         failure_rate: {type: number, description: "of the attempts that ended, 0 to 1"}
         run_seconds: {type: number, description: their mean duration}
+        done_per_second: {type: number, description: acks within the window}
+        snoozed_per_second: {type: number, description: "snoozes within the window; they are no attempts"}
+        cost_per_second: {type: number, description: cost settled within the window}
     QueueSummary:
       type: object
       required: [name, priority_levels, waiting, in_flight, delayed, dead, bytes, held_back]

@@ -46,6 +46,10 @@ type Work struct {
 	Measured    bool    `json:"measured"`
 	FailureRate float64 `json:"failure_rate"` // of the attempts that ended, 0 to 1
 	RunSeconds  float64 `json:"run_seconds"`  // their mean duration
+	// These three are rates within the overview's window. A snooze is neither done nor an attempt.
+	DonePerSecond    float64 `json:"done_per_second,omitempty"`
+	SnoozedPerSecond float64 `json:"snoozed_per_second,omitempty"`
+	CostPerSecond    float64 `json:"cost_per_second,omitempty"`
 }
 
 // Moment is what a queue did since the moment before, over all agents. The counts are the peaks of that time.
@@ -84,6 +88,9 @@ type TenantOverview struct {
 	Retrying         uint64  `json:"retrying,omitempty"` // back off or are snoozed
 	Plan             string  `json:"plan,omitempty"`
 	Work             Work    `json:"work,omitzero"`
+	CostLeft         *int64  `json:"cost_left,omitempty"` // as in [KeyStat]
+	// Outsized is set instead of Noisy on a tenant with a large backlog that gets less than its fair share. It is not quiet either.
+	Outsized bool `json:"outsized,omitempty"`
 }
 
 // TenantsOverview is several tenants together. The waits of the quiet and the noisy leave out backoffs, which no neighbour causes.

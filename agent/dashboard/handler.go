@@ -78,6 +78,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/tenant" && h.Tenants != nil:
 		h.tenant(w, r)
 		return
+	case r.URL.Path == "/profile" && h.Profiles != nil:
+		h.profile(w, r)
+		return
 	case r.URL.Path == "/jobs" && h.Jobs != nil:
 		h.jobs(w, r)
 		return

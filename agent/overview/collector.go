@@ -118,7 +118,7 @@ func (r *observed) take(ctx context.Context, source Source, def config.Queue, p 
 		q.ShareBy = def.FairShare.Mode()
 	}
 	noisy := r.trend.add(q, held, p, min(max(MaxRows/queues, LeastRows), MostRows))
-	r.sample = Sample{QueueStatus: held, At: p.at, NoisyTenants: q.Noisy.Tenants, NoisyWaiting: q.Noisy.Waiting, Noisy: noisy}
+	r.sample = Sample{QueueStatus: held, At: p.at, NoisyTenants: r.trend.apart.tenants, NoisyWaiting: r.trend.apart.waiting, Noisy: noisy}
 	if viewers {
 		if err := addAges(ctx, source, q, max(agesAsked/queues, 1)); err != nil {
 			return err
@@ -151,7 +151,10 @@ func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int)
 		if err != nil {
 			return err
 		}
-		t.OldestAgeSeconds, class.OldestAgeSeconds = age, max(class.OldestAgeSeconds, age)
+		t.OldestAgeSeconds = age
+		if !t.Outsized {
+			class.OldestAgeSeconds = max(class.OldestAgeSeconds, age)
+		}
 		most--
 	}
 	return nil

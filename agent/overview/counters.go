@@ -40,13 +40,13 @@ func (c *counters) advance(held *api.QueueStatus, local *page) *page {
 		// A tenant that was counted before, but not named, has no baseline: it stays in the rest this once. Clocks can differ, so the
 		// count is checked as well as the time.
 		unknown := before == nil && k.Usage.Since.Before(last.at) || g.deliveries > rest.deliveries
-		if unknown || g.deliveries+g.cost == 0 {
+		if unknown || g == (got{}) {
 			continue
 		}
 		g.weight = local.tenants[k.Key].weight
 		p.tenants[k.Key] = g
 		rest.deliveries -= g.deliveries
-		rest.cost -= min(g.cost, rest.cost)
+		rest.settled = rest.minus(g.settled)
 		rest.waited -= min(g.waited, rest.waited)
 		rest.aged -= min(g.aged, rest.aged)
 	}
@@ -64,7 +64,7 @@ func growth(before, now *api.Usage) got {
 	}
 	g := got{
 		deliveries: now.Started - min(before.Started, now.Started),
-		cost:       now.Cost - min(before.Cost, now.Cost),
+		settled:    settled{now.Cost, now.Acked, now.Snoozed}.minus(settled{before.Cost, before.Acked, before.Snoozed}),
 		waited:     duration(now.WaitSeconds - before.WaitSeconds),
 		aged:       duration(now.AgeSeconds - before.AgeSeconds),
 	}
@@ -74,7 +74,7 @@ func growth(before, now *api.Usage) got {
 // withPeaks completes g. The leader's peaks cover another period than g, so each is kept between the mean and the sum.
 func (g got) withPeaks(wait, age time.Duration) got {
 	if g.deliveries == 0 {
-		return got{cost: g.cost}
+		return got{settled: g.settled}
 	}
 	n := time.Duration(g.deliveries)
 	g.waits = g.deliveries

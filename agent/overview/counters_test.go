@@ -99,6 +99,36 @@ func TestNoisyByWorkerTime(t *testing.T) {
 	}
 }
 
+func TestSnoozesAreNoWork(t *testing.T) {
+	for name, c := range map[string]struct {
+		done, snoozed uint64
+		noisy         bool
+	}{
+		"most of its turns are snoozed": {done: 2, snoozed: 98},
+		"it has its fair share":         {done: 20, snoozed: 80, noisy: true},
+	} {
+		var q trend
+		var read counters
+		var v api.QueueOverview
+		for second := range uint64(2) {
+			uses := func(key string, waiting, done, snoozed uint64) api.KeyStat {
+				u := &api.Usage{Since: start, Started: second * (done + snoozed), Acked: second * done, Snoozed: second * snoozed, Cost: second * done * 10}
+				return api.KeyStat{Key: key, Waiting: waiting, Weight: 1, CostLeft: new(int64(-5)), Usage: u}
+			}
+			held := counted(start, uses("big", 1000, c.done, c.snoozed), uses("small", 2, 20, 0))
+			after := time.Duration(second) * time.Second
+			v = q.cut(after, MostRows, held, read.advance(held, &page{at: start.Add(after)}))
+		}
+		big := v.Tenants[0]
+		if big.Noisy != c.noisy || big.Outsized == c.noisy || (v.Noisy.Tenants == 1) != c.noisy || v.Quiet.Tenants != 1 || v.TenantsActive != 2 || *big.CostLeft != -5 {
+			t.Errorf("%s: %+v, with %d noisy and %d quiet", name, big, v.Noisy.Tenants, v.Quiet.Tenants)
+		}
+		near(t, name+": done", big.Work.DonePerSecond, float64(c.done))
+		near(t, name+": snoozed", v.Work.SnoozedPerSecond, float64(c.snoozed))
+		near(t, name+": cost", v.Work.CostPerSecond, float64(10*c.done+200))
+	}
+}
+
 // slowAges needs a second for each age.
 type slowAges struct{ *fakeAgent }
 

@@ -56,7 +56,18 @@ type got struct {
 	weight  float64 // with which it was delivered last; 0 is unknown
 	// aged and oldest are like waited and longest, for all deliveries and from the time of their publish.
 	aged, oldest time.Duration
-	cost         uint64
+	settled
+}
+
+// settled counts how deliveries ended. Only the leader's counters have it.
+type settled struct{ cost, done, snoozed uint64 }
+
+func (s settled) plus(o settled) settled {
+	return settled{s.cost + o.cost, s.done + o.done, s.snoozed + o.snoozed}
+}
+
+func (s settled) minus(o settled) settled {
+	return settled{s.cost - min(o.cost, s.cost), s.done - min(o.done, s.done), s.snoozed - min(o.snoozed, s.snoozed)}
 }
 
 func (g *got) add(o got) {
@@ -65,7 +76,7 @@ func (g *got) add(o got) {
 	g.waited += o.waited
 	g.aged += o.aged
 	g.oldest = max(g.oldest, o.oldest)
-	g.cost += o.cost
+	g.settled = g.plus(o.settled)
 	g.longest = max(g.longest, o.longest)
 	g.weight = cmp.Or(o.weight, g.weight)
 }

@@ -21,6 +21,7 @@ type trend struct {
 	pages []*page                       // the oldest first; what is in the first one was delivered before the window
 	noisy map[string]time.Time          // when each tenant was noisy last, up to a window ago
 	rows  map[string]api.TenantOverview // of all tenants that the last look knew of, listed or not
+	apart tally                         // the noisy and the outsized, at the last look
 }
 
 // tally is what one tenant, or several together, have waiting and got within the window.
@@ -44,7 +45,7 @@ func (t tally) overview(all tally, window float64) api.TenantsOverview {
 		Tenants: t.tenants, Waiting: t.waiting, Deliveries: t.deliveries, PerSecond: ratio(float64(t.deliveries), window),
 		Share: ratio(float64(t.deliveries), float64(all.deliveries)), Fair: ratio(t.weight, all.weight),
 		WaitedSeconds: ratio(t.waited.Seconds(), float64(t.waits)), LongestSeconds: t.longest.Seconds(), OldestAgeSeconds: -1,
-		Work: t.work(all),
+		Work: t.work(all, window),
 	}
 }
 
@@ -65,7 +66,7 @@ func (t tenant) row(all tally, window float64) api.TenantOverview {
 	c := t.sincePublish().overview(all, window)
 	return api.TenantOverview{
 		Key: t.Key, Paused: t.Paused, Plan: t.Plan, Waiting: c.Waiting, InFlight: t.InFlight, Retrying: t.Retrying, Weight: cmp.Or(t.weight, t.Weight),
-		PerSecond: c.PerSecond, Share: c.Share, Fair: c.Fair, Work: c.Work,
+		PerSecond: c.PerSecond, Share: c.Share, Fair: c.Fair, Work: c.Work, CostLeft: t.CostLeft,
 		WaitedSeconds: c.WaitedSeconds, LongestSeconds: c.LongestSeconds, OldestAgeSeconds: -1,
 	}
 }
@@ -87,7 +88,7 @@ func (t *trend) slide(p *page) (window float64, sum *page) {
 }
 
 // add takes what a queue holds now, and what was delivered since the last time. It completes the overview of the queue, with at most rows
-// tenants, and returns the keys of those that are noisy.
+// tenants, and returns the keys of those that are noisy or outsized.
 func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows int) (isNoisy map[string]bool) {
 	window, sum := t.slide(p)
 	all := activeTenants(held, sum.tenants)
@@ -108,16 +109,14 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 		isNoisy[key] = true
 	}
 
-	quiet, noisy := hidden, tally{} // those with the most waiting are not hidden
+	total := hidden
 	for _, one := range all {
-		if isNoisy[one.Key] {
-			noisy.add(one.tally)
-		} else {
-			quiet.add(one.tally)
-		}
+		total.add(one.tally)
 	}
-	total := quiet
-	total.add(noisy)
+	outsized := func(one tenant) bool { // an older leader has no counters, and this agent's deliveries say nothing of shares
+		return isNoisy[one.Key] && held.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom && one.belowShare(total, q.ShareBy)
+	}
+	quiet, noisy := t.classify(all, hidden, outsized)
 	shown, rest := pick(all, rows, hogs)
 	rest.add(hidden)
 
@@ -132,7 +131,8 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 	}
 	for _, one := range all {
 		row := one.row(total, window)
-		row.Noisy = isNoisy[one.Key]
+		row.Outsized = outsized(one)
+		row.Noisy = isNoisy[one.Key] && !row.Outsized
 		t.rows[one.Key] = row
 	}
 	for _, one := range shown {
@@ -142,6 +142,22 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 		q.LevelStats = append(q.LevelStats, api.LevelOverview{LevelStat: l, DeliveredPerSecond: ratio(float64(sum.levels[l.Priority]), window)})
 	}
 	return isNoisy
+}
+
+// classify sums up the quiet and the noisy. An outsized tenant is neither: it takes nothing from others, and waits behind its own backlog.
+func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool) (quiet, noisy tally) {
+	quiet, t.apart = hidden, tally{} // those with the most waiting are not hidden
+	for _, one := range all {
+		if _, marked := t.noisy[one.Key]; !marked {
+			quiet.add(one.tally)
+			continue
+		}
+		t.apart.add(one.tally)
+		if !outsized(one) {
+			noisy.add(one.tally)
+		}
+	}
+	return quiet, noisy
 }
 
 // activeTenants returns those that have messages, or got some, by what waits and then by what they got.

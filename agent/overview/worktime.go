@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/config"
 )
 
 const (
@@ -15,6 +16,8 @@ const (
 	// It needs at least hogSeconds of recent worker time and hogShare of the queue's, which also bounds the comparisons.
 	hogSeconds = 2
 	hogShare   = 0.05
+	// shareSlack is the part of its fair share that a tenant still counts as getting: equal tenants swing around theirs.
+	shareSlack = 0.9
 	// assumedSeconds stands in for the job length of a tenant that has not been given a worker.
 	assumedSeconds = 1
 )
@@ -22,14 +25,14 @@ const (
 // recent holds the leader's decaying counters for one tenant or several. They need no earlier reading, and are the same at every agent.
 type recent struct {
 	held, ran              float64 // seconds: of all slots, and of the attempts that ended
-	started, ended, failed float64
+	started, ended, failed float64 // without snoozes
 }
 
 func recentOf(u *api.Usage) recent {
 	if u == nil {
 		return recent{}
 	}
-	return recent{u.RecentSeconds, u.RecentRunSeconds, u.RecentStarts, u.RecentEnded, u.RecentFailed}
+	return recent{u.RecentSeconds, u.RecentRunSeconds, max(u.RecentStarts-u.RecentSnoozed, 0), u.RecentEnded, u.RecentFailed}
 }
 
 func (r recent) plus(o recent) recent {
@@ -42,15 +45,18 @@ func (r recent) minus(o recent) recent {
 
 // jobSeconds is the worker time per start. Unlike the running time, it includes jobs that hang.
 func (r recent) jobSeconds() float64 {
-	if r.started == 0 {
+	if r.started < faded {
 		return max(r.held, assumedSeconds)
 	}
 	return r.held / r.started
 }
 
-// work describes the attempts of a part of all tenants.
-func (t tally) work(all tally) api.Work {
-	w := api.Work{CostShare: ratio(float64(t.cost), float64(all.cost))}
+// work describes the attempts of a part of all tenants, over a window in seconds.
+func (t tally) work(all tally, window float64) api.Work {
+	w := api.Work{
+		CostShare: ratio(float64(t.cost), float64(all.cost)), CostPerSecond: ratio(float64(t.cost), window),
+		DonePerSecond: ratio(float64(t.done), window), SnoozedPerSecond: ratio(float64(t.snoozed), window),
+	}
 	if all.recent.started >= faded || all.recent.held >= hogSeconds {
 		w.TimeShare = min(ratio(t.recent.held, all.recent.held), 1)
 	}
@@ -60,6 +66,25 @@ func (t tally) work(all tally) api.Work {
 		w.RunSeconds = t.recent.ran / t.recent.ended
 	}
 	return w
+}
+
+// turns is how many deliveries were not snoozed.
+func (g got) turns() uint64 { return g.deliveries - min(g.snoozed, g.deliveries) }
+
+// belowShare reports whether a tenant gets clearly less than its fair share of what the queue shares. While nobody is served, that is
+// unknown, unless the reason is that the jobs are snoozed.
+func (t tenant) belowShare(all tally, by string) bool {
+	has, total := float64(t.turns()), float64(all.turns())
+	switch by {
+	case config.ShareByTime:
+		has, total = t.recent.held, all.recent.held
+	case config.ShareByCost:
+		has, total = float64(t.cost), float64(all.cost)
+	}
+	if total == 0 {
+		return t.Usage != nil && t.Usage.RecentSnoozed >= faded
+	}
+	return has/total < shareSlack*t.weight/all.weight
 }
 
 // noisyByTime returns the tenants whose long jobs hold more than their fair share of the workers while another tenant waits. Using

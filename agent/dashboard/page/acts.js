@@ -62,6 +62,26 @@ const pause = (path, name, paused) => [paused ? 'Resume' : 'Pause', async () => 
 export const changeQueue = (queue) => open(`Queue ${queue.name}`, { waiting: count(queue.waiting), running: count(queue.in_flight) }, '',
   [pause(() => queue.name, queue.name, queue.paused)]);
 
+const assignPlan = (queue, tenant, name) => ['Assign a plan…', async () => {
+  const plan = prompt(`Plan of ${name}: ${tenant.plans.join(', ')}. Leave it empty to take an assignment back.`, tenant.plan ?? '');
+  if (plan === null) return '';
+  const path = `${keyPath(queue.name, tenant.key)}/plan`;
+  const now = plan.trim() === '' ? await call('DELETE', path) : await call('PUT', path, { plan: plan.trim() });
+  return now.plan ? `${name} has the plan ${now.plan}.` : `${name} has no plan.`;
+}];
+
+const unsnooze = (queue, tenant, name) => ['End its snooze', async () => {
+  const done = await call('POST', `${keyPath(queue.name, tenant.key)}/resume`);
+  return done.note ?? `${name} is not snoozed any more.`;
+}];
+
+const erase = (queue, tenant, name) => ['Erase…', async () => {
+  if (!confirm(`Erase ${name} from ${queue.name}, with its jobs, dead letters, history and settings? This cannot be undone.`)) return '';
+  const done = await call('POST', `${keyPath(queue.name, tenant.key)}/erase`);
+  const removed = `${plural(done.waiting + done.running, 'job')} and ${plural(done.dead, 'dead letter')}`;
+  return `${name} is erased, with ${removed}. Its data will have left NATS by ${new Date(done.gone_by).toLocaleString()}.`;
+}];
+
 export const changeTenant = (queue, tenant) => {
   const name = short(keyName(tenant.key), 40);
   const known = 'weight' in tenant; // a tenant without figures may be paused or not
@@ -79,6 +99,9 @@ export const changeTenant = (queue, tenant) => {
       const done = await call('POST', `${queue.name}/cancel`, { key: tenant.key });
       return `Cancelled ${plural(done.waiting, 'message')} that waited, and ${count(done.running)} that apps worked on.`;
     }],
+    ...(tenant.plans ? [assignPlan(queue, tenant, name)] : []),
+    ...(tenant.held_back?.some((limit) => limit.because === 'snoozed' && limit.key === tenant.key) && !tenant.paused ? [unsnooze(queue, tenant, name)] : []),
+    erase(queue, tenant, name),
   ]);
 };
 

@@ -1,5 +1,5 @@
 // What a view needs beside the overview. A view asks while it is built, gets the last answer, and is built again when a new one comes.
-/** @import { JobPage, Moment, Tenant } from './types.js' */
+/** @import { JobPage, Moment, Profile, Tenant } from './types.js' */
 import { redraw } from './dom.js';
 
 /** @template T @typedef {{ value?: T, error?: string }} Answer */
@@ -57,6 +57,9 @@ export function findJobs(query, fresh = FRESH.list) {
 
 /** @type {(queue: string, key: string) => Answer<Tenant | null>} */
 export const findTenant = (queue, key) => ask(`/tenant?${new URLSearchParams({ queue, key })}`, FRESH.live);
+
+/** @type {(queue: string, key: string) => Answer<Profile>} */
+export const findProfile = (queue, key) => ask(`/profile?${new URLSearchParams({ queue, key })}`, FRESH.list);
 
 /** @type {(queue: string) => Moment[]} */
 export function lastHour(queue) {

@@ -1,7 +1,7 @@
 // The building blocks that views share.
 /** @import { Child, Level, Queue, Work } from './types.js' */
 import { h } from './dom.js';
-import { percent, span, visible } from './words.js';
+import { percent, rate, span, visible } from './words.js';
 
 /** @type {(title: string, hint: string, ...body: Child[]) => HTMLElement} */
 export const card = (title, hint, ...body) => h('section.card', { 'data-row': title }, h('h2', {}, title), hint && h('p.hint', {}, hint), ...body);
@@ -27,9 +27,9 @@ export const heading = (trail, title, badges = [], buttons = []) => h('div.headi
   h('h1', {}, h('bdi', {}, title), ...badges),
   h('div.choices', {}, ...buttons));
 
-/** @type {(figures: Record<string, string>) => HTMLElement} */
+/** Leaves out figures without a value. @type {(figures: Record<string, Child>) => HTMLElement} */
 export const tiles = (figures) => h('section.tiles', { 'aria-label': 'Summary' },
-  ...Object.entries(figures).map(([name, value]) => h('div.tile', { 'data-row': name }, h('span', {}, name), h('b', {}, value))));
+  ...Object.entries(figures).filter(([, value]) => value).map(([name, value]) => h('div.tile', { 'data-row': name }, h('span', {}, name), h('b', {}, value))));
 
 /** Leaves out facts without a value. @type {(pairs: Record<string, Child>) => HTMLElement} */
 export const facts = (pairs) => h('dl', {}, ...Object.entries(pairs).flatMap(([term, value]) => (value ? [h('dt', {}, term), h('dd', {}, value)] : [])));
@@ -37,8 +37,28 @@ export const facts = (pairs) => h('dl', {}, ...Object.entries(pairs).flatMap(([t
 /** Shows an app's text with its lines. @type {(text: string, tone?: string) => HTMLElement} */
 export const block = (text, tone = '') => h(`pre.${tone}`, { tabindex: '0' }, text.replaceAll('\t', '    ').split(/\r?\n/).map(visible).join('\n'));
 
-/** @type {(work?: Work) => string} */
-export const failureRate = (work) => (work?.measured ? percent(work.failure_rate) : '–');
+const FAILING = { warn: 0.05, bad: 0.25 }; // failure rates from which the figure is coloured
+
+/** @type {(work?: Work) => Child} */
+export function failureRate(work) {
+  if (!work?.measured) return '–';
+  const said = percent(work.failure_rate);
+  if (work.failure_rate < FAILING.warn) return said;
+  return h(`strong.toned.${work.failure_rate < FAILING.bad ? 'warn' : 'bad'}`, {}, said);
+}
+
+/** @type {(queue: Queue) => boolean} */
+export const showsCost = (queue) => queue.share_by === 'cost' || queue.tenants.some((tenant) => tenant.cost_left !== undefined) ||
+  (queue.work?.cost_per_second ?? 0) > 2 * Math.max(queue.delivered_per_second, 1); // jobs declare more than the default of 1
+/** @type {(part: { work?: Work }) => number} */
+export const donePerSecond = (part) => part.work?.done_per_second ?? 0;
+
+/** Returns the tiles for what became of the jobs that started. @type {(queue: Queue, work?: Work) => Record<string, Child>} */
+export const outcomes = (queue, work) => ({
+  'Done/s': queue.local ? '–' : rate(donePerSecond({ work })),
+  'Snoozed/s': queue.local ? '–' : rate(work?.snoozed_per_second ?? 0),
+  'Cost/s': showsCost(queue) && rate(work?.cost_per_second ?? 0),
+});
 /** @type {(work?: Work) => string} */
 export const runningTime = (work) => (work?.measured ? span(work.run_seconds) : '–');
 /** @type {(part: Queue | Level) => string} */

@@ -1,13 +1,21 @@
 // The parts of the agent's answers that the page reads. docs/openapi.yaml describes the fields.
 
-export interface Work { time_share: number; cost_share: number; measured: boolean; failure_rate: number; run_seconds: number }
-export interface HeldBack { key?: string; says: string }
+export interface Work {
+  time_share: number; cost_share: number; measured: boolean; failure_rate: number; run_seconds: number;
+  done_per_second?: number; snoozed_per_second?: number; cost_per_second?: number;
+}
+export interface HeldBack { key?: string; because: string; says: string }
 
 interface Figures { waiting: number; delivered_per_second: number; oldest_age_seconds: number; work?: Work }
 interface Shares extends Figures { share: number; fair_share: number; waited_seconds: number; longest_wait_seconds: number }
 
 export interface Tenant extends Shares {
-  key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number;
+  key: string; noisy: boolean; paused?: boolean; plan?: string; weight: number; in_flight: number; retrying?: number; cost_left?: number;
+}
+export interface Budget { name: string; limit: number; per: string; most: number; left: number; full_at?: string }
+export interface Profile {
+  key: string; plan?: string; plan_from?: string; plans?: string[]; weight: number; weight_from: string; paused?: boolean;
+  waiting: number; in_flight: number; in_flight_limit?: number; delayed: number; dead: number; budgets: Budget[]; held_back: HeldBack[];
 }
 export interface Tenants extends Shares { tenants: number; deliveries: number }
 export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; usage?: { failed: number } }

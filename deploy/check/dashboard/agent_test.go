@@ -75,6 +75,12 @@ func newAgent(t *testing.T) *agent {
 // startAgent starts an agent with this nats section.
 func startAgent(t *testing.T, id, nats string) *agent {
 	t.Helper()
+	return startAgentWith(t, id, nats, queues)
+}
+
+// startAgentWith is startAgent with other queues.
+func startAgentWith(t *testing.T, id, nats, queues string) *agent {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "fl") // a socket's path must be short
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,7 @@
 import { openDead } from '../acts.js';
 import { h } from '../dom.js';
 import { jobLink, queueLink, queueURL, tenantLink } from '../links.js';
-import { between, button, card, failureRate, oldest, queueBadges, runningTime, tiles } from '../parts.js';
+import { between, button, card, donePerSecond, failureRate, oldest, queueBadges, runningTime, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { count, rate, span } from '../words.js';
 import { errorLine, kindColumn } from './jobs.js';
@@ -18,7 +18,8 @@ const queueTable = ({ queues, at }) => table('queues', queues, [
   figure('Waiting', (q) => q.waiting, count),
   figure('Running', (q) => q.in_flight, count),
   figure('Delayed', (q) => q.delayed, count, 'minor'),
-  figure('Started/s', (q) => q.delivered_per_second, rate),
+  figure('Started/s', (q) => q.delivered_per_second, rate, 'minor'),
+  figure('Done/s', donePerSecond, rate),
   { name: 'Failure rate', kind: 'num', sort: (q) => q.work?.failure_rate ?? 0, cell: (q) => failureRate(q.work) },
   { name: 'Running time', kind: 'num.minor', sort: (q) => q.work?.run_seconds ?? 0, cell: (q) => runningTime(q.work) },
   { name: 'Oldest', kind: 'num', sort: (q) => q.oldest_age_seconds, cell: oldest },

@@ -3,7 +3,7 @@
 import { changeQueue } from '../acts.js';
 import { h } from '../dom.js';
 import { queueURL, tenantLink } from '../links.js';
-import { badge, button, card, failureRate, heading, levelName, notice, oldest, queueBadges, runningTime, tab, tiles } from '../parts.js';
+import { badge, button, card, failureRate, heading, levelName, notice, oldest, outcomes, queueBadges, runningTime, tab, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { hourCharts, shareChart, waitChart } from '../trends.js';
 import { count, percent, plural, rate, span } from '../words.js';
@@ -21,7 +21,9 @@ export function verdict(queue, ...lead) {
   const { noisy, quiet } = queue;
   const only = noisy.tenants === 1 && queue.tenants.find((tenant) => tenant.noisy);
   const who = only ? [tenantLink(queue.name, only.key), ' is'] : [`${plural(noisy.tenants, 'tenant')} are`];
-  const used = queue.local ? `${percent(noisy.share)} of the deliveries` : `${percent(noisy.work?.time_share ?? 0)} of the worker time`;
+  const time = noisy.work?.time_share ?? 0;
+  const shared = queue.share_by === 'cost' ? `${percent(noisy.work?.cost_share ?? 0)} of the cost` : `${percent(noisy.share)} of the deliveries`;
+  const used = !queue.local && (time >= noisy.fair_share || queue.share_by === 'time') ? `${percent(time)} of the worker time` : shared;
   const others = quiet.deliveries
     ? ` Quiet tenants wait ${span(quiet.waited_seconds)} on average.`
     : quiet.waiting > 0 && queue.window_seconds > 0 && ` Quiet tenants have ${count(quiet.waiting)} waiting, and none started in the last seconds.`;
@@ -63,6 +65,7 @@ export const queueView = (overview, queue) => ({
       Running: count(queue.in_flight),
       Delayed: count(queue.delayed),
       'Started/s': rate(queue.delivered_per_second),
+      ...outcomes(queue, queue.work),
       'Failure rate': failureRate(queue.work),
       'Running time': runningTime(queue.work),
       'Oldest waiting': oldest(queue),

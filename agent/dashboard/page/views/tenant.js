@@ -1,14 +1,16 @@
 // The tenants of a queue, and the page of one: what does it get, and what holds it back?
 /** @import { Child, Overview, Queue, Tenant, View } from '../types.js' */
+/** @import { Column } from '../table.js' */
 import { changeTenant } from '../acts.js';
-import { findTenant } from '../data.js';
+import { findProfile, findTenant } from '../data.js';
 import { h } from '../dom.js';
 import { queueLink, tenantLink } from '../links.js';
-import { badge, button, card, empty, failureRate, heading, notice, runningTime, tiles } from '../parts.js';
+import { badge, button, card, donePerSecond, empty, failureRate, heading, notice, outcomes, runningTime, showsCost, tiles } from '../parts.js';
 import { figure, table } from '../table.js';
 import { tenantCharts, tenantColour } from '../trends.js';
 import { count, keyName, percent, plural, rate, span } from '../words.js';
 import { jobList } from './jobs.js';
+import { budgetLeft, planCard } from './plan.js';
 
 /** @type {(tenant: Tenant) => Child[]} */
 const badges = (tenant) => [tenant.noisy && badge('noisy', 'noisy'), tenant.paused && badge('paused', 'bad')];
@@ -40,6 +42,21 @@ function inOrder(tenants) {
   return [...tenants].sort((a, b) => fromBottom.indexOf(b.key) - fromBottom.indexOf(a.key) || Number(b.noisy) - Number(a.noisy));
 }
 
+/** Snoozes and budgets get a column only in a queue that has them. @type {(queue: Queue) => Column<Tenant>[]} */
+function rateColumns(queue) {
+  /** @type {Column<Tenant>[]} */
+  const columns = [queue.local ? figure('Started/s', (t) => t.delivered_per_second, rate, 'minor') : figure('Done/s', donePerSecond, rate)];
+  if (queue.work?.snoozed_per_second || queue.held_back.some((limit) => limit.because === 'snoozed')) {
+    columns.push(figure('Snoozed/s', (t) => t.work?.snoozed_per_second ?? 0, rate));
+  }
+  if (queue.tenants.some((t) => t.cost_left !== undefined)) {
+    columns.push({ name: 'Budget left', kind: 'num', sort: (t) => t.cost_left ?? Infinity, cell: (t) => (t.cost_left === undefined ? '–' : budgetLeft(t.cost_left)) });
+  } else if (showsCost(queue)) {
+    columns.push(figure('Cost/s', (t) => t.work?.cost_per_second ?? 0, rate, 'minor'));
+  }
+  return columns;
+}
+
 /** @type {(queue: Queue) => HTMLElement} */
 export function tenantTable(queue) {
   const { rest } = queue;
@@ -52,7 +69,7 @@ export function tenantTable(queue) {
     figure('Waiting', (t) => t.waiting, count),
     figure('Running', (t) => t.in_flight, count, 'minor'),
     figure('Retrying', (t) => t.retrying ?? 0, count, 'minor'),
-    figure('Started/s', (t) => t.delivered_per_second, rate, 'minor'),
+    ...rateColumns(queue),
     { name: 'Worker time', kind: 'num', sort: (t) => t.work?.time_share ?? 0, cell: (t) => workerTime(queue, t) },
     { name: 'Failed', kind: 'num.minor', sort: (t) => t.work?.failure_rate ?? 0, cell: (t) => failureRate(t.work) },
     { name: 'Ran', kind: 'num.minor', sort: (t) => t.work?.run_seconds ?? 0, cell: (t) => runningTime(t.work) },
@@ -69,6 +86,7 @@ const figures = (queue, tenant) => tiles({
   Running: count(tenant.in_flight),
   Retrying: count(tenant.retrying ?? 0),
   'Started/s': rate(tenant.delivered_per_second),
+  ...outcomes(queue, tenant.work),
   'Failure rate': failureRate(tenant.work),
   'Running time': runningTime(tenant.work),
   'Worker time': workerTime(queue, tenant),
@@ -79,15 +97,19 @@ const figures = (queue, tenant) => tiles({
 export function tenantView(overview, queue, query) {
   const { key } = query;
   const tenant = queue.tenants.find((one) => one.key === key) ?? findTenant(queue.name, key).value;
+  const { value: profile, error } = queue.local ? { value: undefined, error: undefined } : findProfile(queue.name, key);
+  const holds = profile?.held_back ?? queue.held_back.filter((limit) => (limit.key ?? key) === key);
   const marks = tenant ? [badge(`weight ${tenant.weight}`), tenant.plan && badge(`plan ${tenant.plan}`), ...badges(tenant)] : [];
   return {
     title: keyName(key),
     body: [
-      heading([queueLink(queue.name)], keyName(key), marks, [button('Change…', () => changeTenant(queue, tenant ?? { key }))]),
-      queue.paused && notice('The queue is paused.'),
-      ...queue.held_back.filter((limit) => (limit.key ?? key) === key).map((limit) => notice(limit.says)),
+      heading([queueLink(queue.name)], keyName(key), marks, [button('Change…', () => changeTenant(queue, { key, ...profile, ...tenant }))]),
+      queue.paused && !profile && notice('The queue is paused.'),
+      ...holds.map((limit) => notice(limit.says)),
+      error && notice(error),
       tenant === null && h('p.verdict', {}, 'This tenant has no figures: it is idle, or not among the largest or busiest of its queue.'),
       tenant ? figures(queue, tenant) : false,
+      profile && planCard(profile, overview.at),
       h('div.pair', {}, ...tenantCharts(queue, key)),
       jobList(queue, query, overview.at),
     ],

@@ -1,0 +1,54 @@
+package dashboard
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Profiles describes single tenants, as the admin socket does. It is safe for several goroutines.
+type Profiles interface {
+	Definition(queue string) (config.Queue, bool)
+	Tenant(ctx context.Context, queue, key string) (*api.Tenant, error)
+}
+
+// profile answers /profile.
+type profile struct {
+	*api.Tenant
+	Plans []string `json:"plans,omitempty"` // that can be assigned
+}
+
+// profile answers /profile?queue=&key=.
+func (h *handler) profile(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), lookupTime)
+	defer cancel()
+	p, err := h.findProfile(ctx, r.URL.Query().Get("queue"), r.URL.Query().Get("key"))
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, p)
+}
+
+func (h *handler) findProfile(ctx context.Context, queue, key string) (*profile, error) {
+	def, known := h.Profiles.Definition(queue)
+	if !known {
+		return nil, badRequest("queue=%.64q is not a queue of this agent", queue)
+	}
+	if _, err := names.EncodeKey(key); err != nil {
+		return nil, badRequest("key=%.64q cannot be a tenant: %v", key, err)
+	}
+	select {
+	case h.lookups <- struct{}{}:
+		defer func() { <-h.lookups }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	tenant, err := h.Profiles.Tenant(ctx, queue, key)
+	return &profile{tenant, slices.Sorted(maps.Keys(def.Plans))}, err
+}
