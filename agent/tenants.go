@@ -15,6 +15,9 @@ import (
 
 var errLeaderKnowsNoTenants = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
 
+var errOlderAgentsForget = &api.Error{Code: api.CodeBroker,
+	Message: "an agent of the queue runs an older version of Fairlead, and would show the tenant's history again: finish the upgrade"}
+
 // askAbout asks a queue's leader about a tenant.
 func (a *Agent) askAbout(ctx context.Context, name string, t leader.Tenant) (*leader.TenantAnswer, error) {
 	answer, err := a.askLeader(ctx, name, leader.Do{Tenant: &t}.Optional())
@@ -97,8 +100,11 @@ func (e engine) Tenant(ctx context.Context, name, key string) (*api.Tenant, erro
 
 // Erase takes steps that can all be repeated. The settings go last, so that a paused tenant's jobs never start.
 func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
-	if _, err := e.askAbout(ctx, name, leader.Tenant{}); err != nil { // an older leader could do only half of it
+	switch fleet, err := e.askAbout(ctx, name, leader.Tenant{}); {
+	case err != nil: // an older leader could do only half of it
 		return nil, err
+	case fleet.Older > 0:
+		return nil, errOlderAgentsForget
 	}
 	def, _ := e.followed(name)
 	delayed, err := e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &key})

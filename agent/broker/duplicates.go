@@ -1,12 +1,10 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/nats-io/nats.go"
@@ -98,9 +96,7 @@ func (ds *duplicates) checkAll() {
 func (ds *duplicates) check(list []duplicate) []duplicate {
 	holders := make([]queue.Holder, min(len(list), checkedTogether))
 	for i := range holders {
-		m := list[i].msg
-		token := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
-		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: token + ":" + cmp.Or(m.Header.Get(headers.ID), m.Header.Get(headers.StandIn))}
+		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: idOf(list[i].msg)}
 	}
 	standings, err := ds.c.Standings(context.Background(), list[0].queue.Name, holders)
 	if err != nil { // to say "duplicate" could lose the job

@@ -86,7 +86,8 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		c.replacing.take(func() { done(c.replace(context.Background(), *q, p)) }, turnOf(q, &p))
 	case p.ID != "" && p.Dedup == api.DedupUnfinished:
 		c.publishUnique(q, p, done)
-	case p.ID != "" && p.At.After(now): // it takes several steps, in which a later publish of its id must not overtake it
+	case p.ID != "" && (p.At.After(now) || p.Dedup != api.DedupNone && c.replacing.taken(turnOf(q, &p))):
+		// A delayed one takes several steps, in which a later publish of its id must not overtake it.
 		c.replacing.take(func() { done(c.storeAndWait(now, q, p)) }, turnOf(q, &p))
 	default:
 		c.storeAt(now, q, p, done)

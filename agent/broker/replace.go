@@ -34,6 +34,9 @@ func (c *Client) replace(ctx context.Context, q config.Queue, p Publication) (Re
 	if err != nil {
 		return Receipt{}, err
 	}
+	if q.Limits.MaxDelayedPerKey > 0 && c.isDelayed(q.Name, r.ID) {
+		q.Limits.MaxDelayedPerKey = 0 // it takes that job's room
+	}
 	r.Turn, r.Since = before.Newest.Turn+1, time.Now()
 	return c.replaceWith(ctx, q, p, r, before.Newest.Since)
 }
@@ -141,6 +144,13 @@ func (t *turns) take(f func(), things ...string) {
 			}
 		}
 	}()
+}
+
+// taken reports whether somebody has a turn for a thing, or waits for one.
+func (t *turns) taken(thing string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.last[thing] != nil
 }
 
 // turnOf names a publication's id among the things that take turns.

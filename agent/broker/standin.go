@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -25,26 +26,49 @@ const readsAtATime = 8
 
 func isStandIn(h nats.Header) bool { return len(h[headers.StandIn]) > 0 }
 
-// holdID stores the stand-in of a delayed message, and then calls duplicate or proceed. Without one, for instance in a full queue, the id
+// holdID stores the stand-in of a delayed message, and then calls answer or proceed. Without one, for instance in a full queue, the id
 // still suppresses other delayed jobs.
-func (c *Client) holdID(q *config.Queue, m *nats.Msg, duplicate func(Receipt, error), proceed func()) {
+func (c *Client) holdID(q *config.Queue, m *nats.Msg, answer func(Receipt, error), proceed func()) {
 	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), ownMark) {
 		proceed()
 		return
 	}
-	standIn := &nats.Msg{Subject: m.Subject, Header: nats.Header{headers.MsgID: m.Header[headers.MsgID], headers.StandIn: m.Header[headers.ID]}}
+	id := m.Header[headers.ID] // an older leader remembers the end only of a message that has one
+	standIn := &nats.Msg{Subject: m.Subject, Header: nats.Header{headers.MsgID: m.Header[headers.MsgID], headers.ID: id, headers.StandIn: id}}
 	headers.SetExpiry(standIn.Header, time.Unix(1, 0), time.Now())
 	go func() {
 		var r Receipt
-		if c.rules(q.Name) {
-			r, _ = wire.Await(context.Background(), func(done func(Receipt, error)) { c.enterOnce(q, standIn, done) })
+		var err error
+		if c.rules(q.Name) && !c.willRefuse(q, m) {
+			r, err = wire.Await(context.Background(), func(done func(Receipt, error)) { c.enterOnce(q, standIn, done) })
 		}
-		if r.Duplicate {
-			duplicate(r, nil)
+		if r.Duplicate || errors.Is(err, wire.ErrOutcomeUnknown) { // another job may have the id
+			answer(r, err)
 		} else {
 			proceed()
 		}
 	}()
+}
+
+// willRefuse reports whether a message is new, and its tenant has as many delayed jobs as it may. Each try would leave a stand-in behind.
+func (c *Client) willRefuse(q *config.Queue, m *nats.Msg) bool {
+	if q.Limits.MaxDelayedPerKey == 0 {
+		return false
+	}
+	key := queue.AddressOf(q, strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name))).Key
+	n, err := c.Delays.CountOf(context.Background(), q.Name, key)
+	return err == nil && n >= uint64(q.Limits.MaxDelayedPerKey) && !c.isDelayed(q.Name, idOf(m))
+}
+
+// isDelayed reports whether a job that is still delayed is known to have an id.
+func (c *Client) isDelayed(name, id string) bool {
+	standings, err := c.Standings(context.Background(), name, []queue.Holder{{ID: id}})
+	return err == nil && standings[0].Delayed.Taken && !standings[0].Delayed.Entered
+}
+
+// idOf returns the id of a message together with its tenant, as the leader knows it.
+func idOf(m *nats.Msg) string {
+	return m.Subject[strings.LastIndexByte(m.Subject, '.')+1:] + ":" + m.Header.Get(headers.ID)
 }
 
 // rules reports whether a queue has a leader that knows about delayed jobs. An older one could take a stand-in for a job that waits.
@@ -66,8 +90,14 @@ func (c *Client) markStandIns(name string, holders []queue.Holder, standings []q
 		if s := &standings[i]; s.Unread && s.Withdrawn == 0 {
 			reads.Go(func() error {
 				var stored *wire.Stored
-				if stored, failed[i] = c.wire.Read(context.Background(), c.names.Stream(name), wire.Look{Seq: h.Seq}); stored != nil && isStandIn(stored.Header) {
+				switch stored, failed[i] = c.wire.Read(context.Background(), c.names.Stream(name), wire.Look{Seq: h.Seq}); {
+				case stored != nil && isStandIn(stored.Header):
 					s.Withdrawn = h.Seq
+				case stored == nil && failed[i] == nil: // the leader has seen and removed it meanwhile
+					var again []queue.Standing
+					if again, failed[i] = c.Standings(context.Background(), name, holders[i:i+1]); failed[i] == nil {
+						*s = again[0]
+					}
 				}
 				return nil
 			})

@@ -32,6 +32,8 @@ func (b *Book) loseLocked(e *entry, f fate, how Result, reason string) giveBack 
 		back.how.Stop, back.how.Reason = queue.WorkerStop, "the worker stopped while the job was running"
 	case how == SessionLost, how == Expired && e.blockedSince(b.now()):
 		e.crash(&back.how)
+	case how == Expired && e.owner == (nobody{}): // an adopted delivery has no session, so this is how its worker's crash shows
+		back.how.Crashed = true
 	}
 	if how == Expired && e.written && e.session != nil {
 		e.session.process.outlived = true

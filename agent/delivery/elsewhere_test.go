@@ -194,6 +194,9 @@ func TestAnExtendAdopts(t *testing.T) {
 				if len(back) != returned || len(f.finishing) != finished || len(f.asked()) != 1 {
 					t.Errorf("%d given back, %d finished", len(back), len(f.finishing))
 				}
+				if name == "the lease ends" && (!back[0].how.Crashed || back[0].how.Witness != 0) {
+					t.Errorf("a worker without a session may have died of any job, but it is given back as %+v", back[0].how)
+				}
 				for _, m := range append(f.finishing, func() (list []*broker.Message) {
 					for _, r := range back {
 						list = append(list, r.m)

@@ -33,7 +33,7 @@ func TestRead(t *testing.T) {
 		{api.Settlement{Token: "t", Result: "extend", Lease: "25h"}, "to 24h"},
 		{api.Settlement{Token: "t", Result: "snooze", Delay: "30s", Scope: "key", Cost: new(int64(0))}, ""},
 		{api.Settlement{Token: "t", Result: "snooze"}, "delay is missing"},
-		{api.Settlement{Token: "t", Result: "snooze", Delay: "1s", Scope: "queue"}, `scope "queue"`},
+		{api.Settlement{Token: "t", Result: "snooze", Delay: "1s", Scope: "world"}, `scope "world"`},
 		{api.Settlement{Token: "t", Result: "nack", Scope: "key"}, "scope goes with snooze"},
 		{api.Settlement{Token: "t", Result: "ack", Cost: new(int64(-1))}, "cost -1"},
 		{api.Settlement{Token: "t", Result: "ack", Cost: new(int64(api.MaxCost + 1))}, "to 1000000000"},

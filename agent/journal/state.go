@@ -303,6 +303,10 @@ func (s *State) cut(seq uint64) {
 	for key, p := range s.Plans {
 		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1), p.At}
 	}
+	for key, a := range s.Ledger.Tenants {
+		a.ErasedTo = min(a.ErasedTo, seq-1)
+		s.Ledger.Tenants[key] = a
+	}
 	maps.DeleteFunc(s.Newest, func(_ string, n Newest) bool { return max(n.Seq, n.Freed) >= seq })
 	maps.DeleteFunc(s.Ledger.Revoked, func(q uint64, _ Revoked) bool { return q >= seq })
 	maps.DeleteFunc(s.Stale, func(q uint64, _ bool) bool { return q >= seq })

@@ -40,7 +40,7 @@ func (m *Member) sendBeat() {
 	if !all {
 		b.Open = 0 // so that none is taken for lost
 	}
-	self := Peer{Features: journal.KnownFeatures(), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
+	self := Peer{Features: append(journal.KnownFeatures(), knowsErasures), Watch: m.o.Watch, Leads: m.o.Balance.Add(0)}
 	self.Willing = m.mayLead() && m.setUp && m.w.Now().Sub(m.election.failed) > keepBeats*m.o.Beat
 	m.ask(Request{Beat: b, Agent: m.o.Agent, Peer: self}, m.beatAnswered, m.sendBeat)
 }

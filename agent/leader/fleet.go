@@ -10,7 +10,7 @@ import (
 
 // Peer is what a member says about its agent in each beat. Older agents say nothing, which reads as "may lead, and knows no feature".
 type Peer struct {
-	Features []string `json:"features,omitempty"` // of the journal, that it understands
+	Features []string `json:"features,omitempty"` // of the journal, that it understands, and knowsErasures
 	Watch    bool     `json:"watch,omitempty"`    // it never leads
 	Willing  bool     `json:"willing,omitempty"`  // it would take the queue over now
 	Leads    int      `json:"leads,omitempty"`    // how many queues it leads

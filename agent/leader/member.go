@@ -36,7 +36,7 @@ type Options struct {
 	NewLeader func()
 	// CountDelayed counts the delayed messages by level, and calls done on the member's goroutine, with nil if that fails. It may be nil.
 	CountDelayed func(done func([]uint64))
-	// Assigned returns the plan that an operator has assigned to a tenant, or ""; nil is none. See [Member.Replan].
+	// Assigned returns the plan that an operator has assigned to a tenant, or ""; nil is none. Any goroutine may call it. See [Member.Replan].
 	Assigned func(key string) string
 	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
 	Advised func(queue.Advice)

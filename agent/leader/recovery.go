@@ -141,8 +141,8 @@ func (l *leader) inspected(state *journal.State, cut *journal.Op) {
 // build indexes the state, also beside the member's goroutine.
 func (l *leader) build() {
 	var q *queue.Queue
-	def, defined, state, now := l.m.o.Definition, l.m.defined, l.recovery.state, l.w.Now()
-	l.m.aside(func() { q = queue.New(def, state, now) }, l.unless(func() {
+	def, defined, assigned, state, now := l.m.o.Definition, l.m.defined, l.m.o.Assigned, l.recovery.state, l.w.Now()
+	l.m.aside(func() { q = queue.NewAssigned(def, state, now, assigned) }, l.unless(func() {
 		if l.m.defined != defined {
 			q.Define(l.m.o.Definition)
 		}
@@ -156,7 +156,7 @@ func (l *leader) open(q *queue.Queue) {
 	l.q = q
 	l.track()
 	l.q.Control(l.m.controls)
-	l.q.AssignWith(l.m.o.Assigned)
+	l.q.ReplanAll() // for what was assigned while it was built
 	l.log.Open(state)
 	if cut := l.recovery.cut; cut != nil {
 		l.log.Add(*cut)

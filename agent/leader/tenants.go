@@ -11,6 +11,9 @@ const (
 	scrubBeats = 10
 	// eraseMargin covers that, the snapshot itself, and the removal of a tenant's messages.
 	eraseMargin = time.Minute
+	// knowsErasures is among the features of a member that would keep an erased tenant hidden if it led. Records do not name it, because
+	// an older agent must still be able to lead after a rollback.
+	knowsErasures = "erasures"
 )
 
 // Tenant is a request about one tenant. Send it as [Do.Optional]. Without another field it asks for the tenant's profile.
@@ -24,8 +27,10 @@ type Tenant struct {
 
 // TenantAnswer answers a [Tenant]. An older leader gives none.
 type TenantAnswer struct {
-	Profile   *queue.Profile `json:"profile,omitempty"`
-	Unsnoozed bool           `json:"unsnoozed,omitempty"`
+	Profile *queue.Profile `json:"profile,omitempty"`
+	// Older counts the members that may lead, and would forget an erasure.
+	Older     int  `json:"older,omitempty"`
+	Unsnoozed bool `json:"unsnoozed,omitempty"`
 	// GoneIn is how long an erased tenant's messages and records can stay. It is 0 if the tenant is not erased, because one of its jobs
 	// cannot be moved to the dead letters.
 	GoneIn time.Duration `json:"gone_in,omitempty"`
@@ -41,7 +46,7 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 		l.refuse() // a replaced leader must not answer before its successor
 		answer(TenantAnswer{Unsnoozed: l.q.Unsnooze(l.w.Now(), t.Key)})
 	case t.Key == nil:
-		answer(TenantAnswer{})
+		answer(TenantAnswer{Older: l.fleet.lacking(knowsErasures)})
 	case t.Erase != nil:
 		erase := func() {
 			l.q.Erase(l.w.Now(), *t.Key, *t.Erase)

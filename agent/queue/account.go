@@ -18,6 +18,7 @@ type accounts struct {
 	stretch      journal.Instant     // the oldest stretch of starts that has changed; 0: none
 	snoozed      journal.Instant     // when the last snooze of a key ends
 	expiries     timers.Heap[string] // one for each tenant in the ledger
+	charged      map[uint64]int64    // to the queue's budget, for each running job that costs more than a period's worth
 	lastSnoozed  []string            // keys, the latest first; for status where tenants are not told apart
 }
 
@@ -32,7 +33,7 @@ func (a *accounts) noteSnooze(key string) {
 
 // openAccounts takes over the ledger of the previous leader.
 func (q *Queue) openAccounts() {
-	q.accounts.changed = map[string]bool{}
+	q.accounts.changed, q.accounts.charged = map[string]bool{}, map[uint64]int64{}
 	for _, key := range slices.Sorted(maps.Keys(q.state.Ledger.Tenants)) {
 		a := q.accountOf(key)
 		q.accounts.snoozed = max(q.accounts.snoozed, a.Snoozed)
@@ -161,7 +162,7 @@ func (q *Queue) followPlan(t *tenant) {
 }
 
 // pay charges the start of a job to the rates and budgets.
-func (q *Queue) pay(t *tenant, cost int64) {
+func (q *Queue) pay(t *tenant, seq uint64, cost int64) {
 	ledger := &q.state.Ledger
 	if q.ceiling.most > 0 {
 		stretch := q.ceiling.start(ledger.Starts, q.at)
@@ -171,17 +172,25 @@ func (q *Queue) pay(t *tenant, cost int64) {
 		}
 	}
 	q.pace.start(&ledger.Queue, q.at)
+	if forgiven, most := q.spendShared(cost), q.def.Limits.CostRate.Cost; most > 0 && cost > most {
+		q.accounts.charged[seq] = cost - forgiven
+	}
 	q.spend(t, t.pace, cost)
 }
 
-// spend charges a cost to the budgets, and takes a token of a pace from the tenant's bucket.
-func (q *Queue) spend(t *tenant, p pace, cost int64) {
+// spendShared charges a cost to the queue's budget. One tenant's job must not stop all others for long, so it returns what it has forgiven.
+func (q *Queue) spendShared(cost int64) (forgiven int64) {
 	if b := budget(q.def.Limits.CostRate); b.Cost > 0 || q.pace.every > 0 {
 		b.spend(&q.state.Ledger.Queue, q.at, cost)
-		b.forgive(&q.state.Ledger.Queue) // one tenant's job must not stop all others for long
+		forgiven = b.forgive(&q.state.Ledger.Queue)
 		q.accounts.queueChanged = true
 		q.reckonQueue()
 	}
+	return forgiven
+}
+
+// spend charges a cost to a tenant's budget, and takes a token of a pace from its bucket.
+func (q *Queue) spend(t *tenant, p pace, cost int64) {
 	if b := budget(t.plan.CostRate); b.Cost > 0 || p.every > 0 {
 		a := q.accountOf(t.key)
 		p.start(&a, q.at)
@@ -214,9 +223,15 @@ func (q *Queue) refund(j *jobs.Job) {
 // correct replaces the declared cost of a job that still has its slot with the actual one.
 func (q *Queue) correct(j *jobs.Job, r *journal.Running, actual int64) {
 	declared, s := r.Terms.Cost(), shareOfJob(j)
+	charged, known := q.accounts.charged[j.Seq]
+	delete(q.accounts.charged, j.Seq)
 	if actual == declared {
 		return
 	}
+	if !known { // after a change of leader, this is the least that it was charged
+		charged = min(declared, q.def.Limits.CostRate.Cost)
+	}
+	q.spendShared(max(actual-declared, 0) + min(actual-charged, 0)) // what was forgiven is not refunded
 	q.sched.correct(j, declared, actual)
 	q.spend(s.tenant, pace{}, actual-declared)
 	q.refreshTenant(s.tenant)

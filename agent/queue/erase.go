@@ -11,6 +11,8 @@ import (
 const (
 	// erasedFor is how long an erasure is remembered beyond the history's max_age. A new leader repeats its removals for that long.
 	erasedFor = 24 * time.Hour
+	// searchedErasures is for how many erased tenants the finished messages are searched without a look at their subjects.
+	searchedErasures = 4
 	// noPlan overwrites the plan that a tenant's publisher has named. No plan can have this name.
 	noPlan = "(none)"
 )
@@ -18,12 +20,13 @@ const (
 // erasures is the work that erased tenants leave behind.
 type erasures struct {
 	stored []string // tenants whose finished messages may still be in the stream
+	sifted bool     // stored has only tenants that had some
 	scrub  bool     // the journal may have records of one
 }
 
 func (e *erasures) resume(key string, age time.Duration) {
 	if age < erasedFor && !slices.Contains(e.stored, key) {
-		e.stored, e.scrub = append(e.stored, key), true
+		e.stored, e.sifted, e.scrub = append(e.stored, key), false, true
 	}
 }
 
@@ -77,6 +80,7 @@ func (q *Queue) erasedUntil(a *journal.Account) journal.Instant {
 
 // cleanErased chooses messages of an erased tenant to remove: a subject as far as it can go with one purge, and then single ones.
 func (q *Queue) cleanErased(batch int) journal.Op {
+	q.siftErased()
 	for e := &q.erasures; len(e.stored) > 0; e.stored = e.stored[1:] {
 		key, upTo := e.stored[0], q.accountOf(e.stored[0]).ErasedTo
 		var singles []uint64
@@ -104,4 +108,25 @@ func (q *Queue) cleanErased(batch int) journal.Op {
 		}
 	}
 	return journal.Op{}
+}
+
+// siftErased drops the erased tenants that have no messages, if there are several. A new leader begins with all of a day, and to search
+// the finished messages for each would hold it up for seconds.
+func (q *Queue) siftErased() {
+	e := &q.erasures
+	if e.sifted || len(e.stored) <= searchedErasures {
+		return
+	}
+	left := map[string]bool{}
+	for _, key := range e.stored {
+		left[key] = false
+	}
+	subjects := q.state.Remains.Subjects()
+	for line, ok := subjects.Next(); ok; line, ok = subjects.Next() {
+		key := AddressOf(&q.def, line).Key
+		if _, erased := left[key]; erased {
+			left[key] = true
+		}
+	}
+	e.stored, e.sifted = slices.DeleteFunc(e.stored, func(key string) bool { return !left[key] }), true
 }

@@ -42,10 +42,8 @@ func (q *Queue) setPlan(key string, latest journal.Named) {
 	}
 }
 
-// AssignWith sets the function that returns the plan that an operator has assigned to a tenant, or "". Call [Queue.Replan] when its
-// answer changes.
-func (q *Queue) AssignWith(assigned func(key string) string) {
-	q.assigned = assigned
+// ReplanAll applies the plan of each tenant that has jobs.
+func (q *Queue) ReplanAll() {
 	for _, key := range slices.Sorted(maps.Keys(q.tenants)) {
 		q.Replan(q.now, key)
 	}

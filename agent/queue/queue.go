@@ -73,7 +73,7 @@ type Queue struct {
 	pauses  map[string]bool             // tenants
 	weights map[string]fairshare.Weight // set by operators
 
-	assigned func(key string) string // see AssignWith
+	assigned func(key string) string // see NewAssigned
 	erasures erasures
 }
 
@@ -85,7 +85,13 @@ type shareKey struct {
 // New returns a queue in which nothing is known to wait: see [Queue.TakeIn]. The state is the queue's from now on. now is when the
 // runs of agents that have messages count as heard last.
 func New(def config.Queue, state *journal.State, now time.Time) *Queue {
-	q := &Queue{state: state, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
+	return NewAssigned(def, state, now, nil)
+}
+
+// NewAssigned is [New] with a function that returns the plan that an operator has assigned to a tenant, or "". The queue needs that from
+// the start: under another plan, a tenant's debt would be cut. Call [Queue.Replan] when the function's answer changes.
+func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
+	q := &Queue{state: state, assigned: assigned, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
 	q.at = q.origin
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, registrar{q})

@@ -143,8 +143,15 @@ func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	a.Spent, a.Budget, a.BudgetPer = min(max(a.Spent+cost, 0), saturated), b.Cost, b.Per
 }
 
-// forgive cuts a debt to one period's worth.
-func (b budget) forgive(a *journal.Account) { a.Spent = min(a.Spent, 2*b.Cost) }
+// forgive cuts a debt to one period's worth, and returns the rest.
+func (b budget) forgive(a *journal.Account) int64 {
+	if b.Cost == 0 {
+		return 0
+	}
+	rest := max(a.Spent-2*b.Cost, 0)
+	a.Spent -= rest
+	return rest
+}
 
 // follow carries what was spent under another budget over to this one, under which it is a period's debt at worst. It reports whether that
 // changed anything.

@@ -53,10 +53,14 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	if a.Snoozed <= q.at {
 		return false
 	}
+	until := q.timeOf(a.Snoozed)
 	a.Snoozed = 0
 	q.rewrite(*key, a)
 	q.wakeSnoozed(func(j *jobs.Job, scope journal.Scope) bool {
-		return scope == journal.OfKey && q.keyOf(shareOfJob(j), j.Subject) == *key
+		// An older leader writes no scope, but has the job wait as long as its tenant.
+		b := q.state.Back[j.Seq]
+		asked := scope == journal.OfKey || scope == 0 && b.Past.Snoozes > 0 && b.Until.Sub(until).Abs() < time.Second
+		return asked && q.keyOf(shareOfJob(j), j.Subject) == *key
 	})
 	return true
 }

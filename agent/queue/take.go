@@ -117,7 +117,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if ticket != (fairshare.Ticket{}) {
 		q.jobs.Get(m.Seq).Ticket = ticket
 	}
-	q.pay(s.tenant, cost)
+	q.pay(s.tenant, m.Seq, cost)
 	if q.recap(s.tenant) || q.early(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {

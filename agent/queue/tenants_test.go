@@ -1,10 +1,13 @@
 package queue
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
@@ -33,7 +36,7 @@ func twoPlans() config.Queue {
 func TestADowngradeLeavesOnePeriodOfDebtAtMost(t *testing.T) {
 	for _, idle := range []bool{false, true} {
 		f, plan := newFleet(t, twoPlans(), 0, 0), "premium"
-		f.q.AssignWith(func(string) string { return plan })
+		f.q.assigned = func(string) string { return plan }
 		f.publishCosting(1, "p0.a", 900_000)
 		job := f.expect(1, "")
 		if idle {
@@ -155,5 +158,104 @@ func TestAnErasedTenantsMessagesGoFirst(t *testing.T) {
 				t.Error("the erasure is remembered for ever")
 			}
 		}
+	}
+}
+
+func TestANewLeaderKeepsTheDebtUnderAnAssignedPlan(t *testing.T) {
+	f := newFleet(t, twoPlans(), 0, 0)
+	f.q.assigned = func(string) string { return "premium" }
+	f.publishCosting(1, "p0.a", 1_900_000)
+	f.next(1)
+	f.failover()
+	if left := *f.q.Profile(f.now, "a").CostLeft; left != -900_000 {
+		t.Errorf("%d are left", left)
+	}
+}
+
+func TestWhatWasForgivenIsNotRefunded(t *testing.T) {
+	for _, test := range []struct {
+		declared, actual, spent int64
+		failover                bool
+	}{
+		{declared: 5000, actual: 900, spent: 1300},
+		{declared: 1500, actual: 100, spent: 500},
+		{declared: 5000, actual: 3000, spent: 2000},
+		{declared: 5000, actual: 0, spent: 400},
+		{declared: 500, actual: 100, spent: 500, failover: true},
+		{declared: 5000, actual: 900, spent: 1900, failover: true}, // rather too much
+	} {
+		f := newFleet(t, config.Queue{Limits: config.Limits{CostRate: config.CostRate{Cost: 1000, Per: time.Hour}}}, 0, 0)
+		f.publishCosting(1, "p0.other", 400)
+		f.publishCosting(1, "p0.a", test.declared)
+		job := f.next(2)[1]
+		if test.failover {
+			f.failover()
+		}
+		f.say(job, Settlement{Result: Ack, Cost: &test.actual})
+		if spent := f.q.state.Ledger.Queue.Spent; spent != test.spent {
+			t.Errorf("%+v: %d are spent", test, spent)
+		}
+	}
+}
+
+func TestAnOlderLeadersSnoozeCanBeLifted(t *testing.T) {
+	f := newFleet(t, fair(1), 0, 0)
+	f.publish("p0.a", "p0.a")
+	got := f.next(2)
+	f.say(got[0], Settlement{Result: Snooze, Delay: 1000 * time.Hour, WholeKey: true})
+	f.say(got[1], Settlement{Result: Snooze, Delay: time.Hour})
+	b := f.q.state.Back[1]
+	b.Past.Scope = 0
+	f.q.state.Back[1] = b
+	f.stream.restart()
+	f.q.Unsnooze(f.now, new("a"))
+	if got = f.next(2); len(got) != 1 || got[0].Seq != 1 {
+		t.Errorf("%d started, want the job that snoozed its tenant", len(got))
+	}
+}
+
+func TestErasingFreesTheIDOfADelayedJobThatHasRun(t *testing.T) {
+	def := fair(1)
+	def.DedupWindow = time.Hour
+	f := newFleet(t, def, 0, 0)
+	job := &DelayedJob{Job: delayed.Job{Handle: "h1", Line: "p0.a", ID: "x", Published: f.now, Due: true}}
+	f.q.Publish(f.now, job, 1)
+	f.q.Enter(f.now, job)
+	m := f.store("p0.a")
+	m.ID, m.Delayed, m.Published = "x", "h1", f.now
+	f.q.Stored(m.Line, m.Mark(), "")
+	f.q.Admit(f.now, m)
+	f.q.Delayed(f.now).Moved("h1")
+	f.ack(f.next(1))
+	taken := func() bool { return f.q.IDs(f.now).StandingOf(Holder{ID: "a:x"}).Delayed.Taken }
+	before := taken()
+	if f.q.Erase(f.now, "a", f.last); !before || taken() {
+		t.Errorf("the id is taken before: %t, and afterwards: %t", before, taken())
+	}
+}
+
+func TestAnErasureDoesNotCoverReusedSequences(t *testing.T) {
+	f := newFleet(t, fair(1), 0, 0)
+	f.q.Erase(f.now, "a", 5000)
+	f.q.state.Apply(&journal.Op{Kind: journal.Cut, Seq: 1})
+	f.stream.restart()
+	m := f.store("p0.a")
+	m.ID = "x"
+	f.q.Stored(m.Line, m.Mark(), "")
+	f.ack(f.next(1))
+	if s := f.q.IDs(f.now).StandingOf(Holder{Seq: 1, ID: "a:x"}); s.Withdrawn != 0 {
+		t.Errorf("the id of a later job is free: %+v", s)
+	}
+}
+
+func TestOnlyErasedTenantsWithMessagesAreSearchedFor(t *testing.T) {
+	f := newFleet(t, fair(1), 0, 0)
+	f.publish("p0.stays", "p0.gone7")
+	f.ack(f.next(2))
+	for i := range 100 {
+		f.q.Erase(f.now, fmt.Sprint("gone", i), f.last)
+	}
+	if f.q.siftErased(); !slices.Equal(f.q.erasures.stored, []string{"gone7"}) {
+		t.Errorf("%d tenants are left", len(f.q.erasures.stored))
 	}
 }

@@ -73,6 +73,9 @@ func readOwnHeaders(q *queue.Message, h nats.Header) {
 			q.Expires = headers.ParseExpiry(values[0])
 		}
 	}
+	if q.StandIn { // it is no job of its id
+		q.ID = ""
+	}
 }
 
 // surveyHeaders returns about how many bytes headers take, and whether any of them is a Fairlead-* one.

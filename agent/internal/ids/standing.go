@@ -86,7 +86,7 @@ func (r *Registry) free(key, handle string, d *journal.Delayed) bool {
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
 		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0
 	}
-	return r.delayed.Withdrawn(d)
+	return r.delayed.Withdrawn(d) || d.Seq != 0 && d.Seq <= r.erasedTo(key) && r.state.Finished.Has(d.Seq)
 }
 
 // Claim has a delayed job that JetStream has stored hold its id. If another one does, which JetStream has forgotten, the job ends.

@@ -264,6 +264,25 @@ func TestOneSnapshotMoreIsKept(t *testing.T) {
 	}
 }
 
+func TestAScrubWaitsUntilItsSnapshotIsOnDisk(t *testing.T) {
+	r := newRig(t, 1, 1<<20)
+	r.config.Sync = time.Minute
+	r.retry(5, 5, "a secret")
+	r.run()
+	r.Scrub()
+	r.run()
+	anchor, began := r.Anchor(), r.clock
+	for _, after := range []time.Duration{2 * time.Minute, 2*time.Minute + time.Second} {
+		r.clock = began.Add(after)
+		r.Tidy(r.clock)
+		r.run()
+		if trimmed := r.records[0].Seq == anchor; trimmed != (after > 2*time.Minute) {
+			t.Errorf("after %v, the journal begins at %d and the snapshot at %d", after, r.records[0].Seq, anchor)
+		}
+	}
+	r.verify()
+}
+
 // Without the records of the jobs that back off, the reader must not skip them.
 func TestRecoveryFromTheLastRecordAlone(t *testing.T) {
 	r := newRig(t, 1, 1<<20)

@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+func TestAnOrdinaryPublishDoesNotOvertakeADelayedOneOfItsID(t *testing.T) {
+	r := newRig(t, nil)
+	r.publish(-1, "a", "so that there is a leader")
+	r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "first"})
+	for i := range 20 {
+		p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), At: time.Now().Add(time.Hour)}
+		first := make(chan Receipt, 1)
+		r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
+		p.At = time.Time{}
+		second, err := r.Publish(within(t), r.q, p)
+		if stored := wait(t, first, "the delayed publish"); err != nil || stored.Duplicate || !second.Duplicate || second.Delayed != stored.Delayed {
+			t.Fatalf("%+v, and then %+v, %v", stored, second, err)
+		}
+	}
+}
+
+func TestATenantAtItsLimitOfDelayedJobs(t *testing.T) {
+	r := newRig(t, func(q *config.Queue) { q.Limits.MaxDelayedPerKey = 1 })
+	r.publish(-1, "a", "so that there is a leader")
+	publish := func(id string, replace bool) (Receipt, error) {
+		return r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: id, Replace: replace, At: time.Now().Add(time.Hour)})
+	}
+	first := r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "x"})
+	if again, err := publish("x", false); err != nil || !again.Duplicate || again.Delayed != first {
+		t.Errorf("a repeat: %+v, %v", again, err)
+	}
+	for range 2 {
+		if newer, err := publish("x", true); err != nil || newer.Duplicate {
+			t.Errorf("a replacement: %+v, %v", newer, err)
+		}
+	}
+	before := r.stored()
+	for _, replace := range []bool{false, true, false} {
+		if _, err := publish("y", replace); !errors.Is(err, wire.ErrQueueFull) {
+			t.Errorf("another job: %v", err)
+		}
+	}
+	if after := r.stored(); after > before {
+		t.Errorf("refusals have left %d messages in the queue", after-before)
+	}
+}
