@@ -39,9 +39,6 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 		checks = append(checks, func() []string { return s.checkQueue(ctx, q) })
 		if q.DeadLetters.Enabled {
 			stream(rights.OfDeadLetters(s.names, q), s.deadLetters(q))
-		} else {
-			former := rights.OfFormerDeadLetters(s.names, q)
-			checks = append(checks, func() []string { return s.tries(ctx, former.Owner, former.List) })
 		}
 		stream(rights.OfDelayed(s.names, q), s.delayed(q))
 		stream(rights.OfJournal(s.names, q), s.journal(q))
