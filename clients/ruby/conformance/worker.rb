@@ -80,7 +80,9 @@ def fail_as_ordered(message, order)
   when "deep" then invoice_step
   when "reject" then raise Fairlead::Reject, "bad"
   when "later" then raise Fairlead::RetryAfter, order["after_ms"] / 1000.0
-  when "snooze" then raise Fairlead::Snooze.new(order["after_ms"] / 1000.0, "throttled", scope: :key) if message.attempt + message.snoozes == 1
+  when "snooze"
+    first = message.attempt + message.snoozes == 1
+    raise Fairlead::Snooze.new(order["after_ms"] / 1000.0, "throttled", scope: order.fetch("scope", :key)) if first
   when "once" then raise "as asked" if message.attempt == 1
   when "error" then raise "as asked"
   end

@@ -52,12 +52,13 @@ module Fairlead
   # Retries the job after this long instead of the queue's backoff. It uses an attempt; to wait out a rate limit, raise Snooze.
   class RetryAfter < Postponement; end
 
-  # Runs the job again after this long without using an attempt. With <tt>scope: :key</tt>, its whole tenant waits.
+  # Runs the job again after this long without using an attempt. With <tt>scope: :key</tt>, its whole tenant waits;
+  # with <tt>scope: :queue</tt>, all tenants do.
   class Snooze < Postponement
     attr_reader :scope
 
     def initialize(delay, reason = nil, scope: :job)
-      raise ArgumentError, "scope is #{scope.inspect}: use :job or :key" unless %w[job key].include?(scope.to_s)
+      raise ArgumentError, "scope is #{scope.inspect}: use :job, :key or :queue" unless %w[job key queue].include?(scope.to_s)
 
       super(delay, reason)
       @scope = scope.to_sym

@@ -53,6 +53,8 @@ module Fairlead
       end
 
       def basic(settlement)
+        return settlement.merge(scope: "key") if settlement[:scope] == "queue" # which still uses no attempt
+
         settlement.slice(*BASIC).merge(result: settlement[:result].sub("snooze", "nack"))
       end
 
