@@ -1178,7 +1178,7 @@ components:
         in_flight: {type: integer}
         weight: {type: number}
         delivered_per_second: {type: number}
-        share: {type: number, description: "of the deliveries, 0 to 1"}
+        share: {type: number, description: "of the deliveries that were not snoozed, 0 to 1"}
         fair_share: {type: number, description: "of the weights of all active tenants, 0 to 1"}
         waited_seconds: {type: number, description: "the mean time from publish to delivery, retries included"}
         longest_wait_seconds: {type: number}

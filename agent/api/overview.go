@@ -77,7 +77,7 @@ type TenantOverview struct {
 	InFlight  uint64  `json:"in_flight"`
 	Weight    float64 `json:"weight"`
 	PerSecond float64 `json:"delivered_per_second"`
-	// Share is its part of the deliveries within the window, Fair its part of the weights of all tenants that are active.
+	// Share is its part of the deliveries within the window that were not snoozed, Fair its part of the weights of all tenants that are active.
 	Share float64 `json:"share"`
 	Fair  float64 `json:"fair_share"`
 	// WaitedSeconds is how long its deliveries within the window had waited since they were published, on average, retries included;

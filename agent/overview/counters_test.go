@@ -123,6 +123,7 @@ func TestSnoozesAreNoWork(t *testing.T) {
 		if big.Noisy != c.noisy || big.Outsized == c.noisy || (v.Noisy.Tenants == 1) != c.noisy || v.Quiet.Tenants != 1 || v.TenantsActive != 2 || *big.CostLeft != -5 {
 			t.Errorf("%s: %+v, with %d noisy and %d quiet", name, big, v.Noisy.Tenants, v.Quiet.Tenants)
 		}
+		near(t, name+": share", big.Share, float64(c.done)/float64(c.done+20))
 		near(t, name+": done", big.Work.DonePerSecond, float64(c.done))
 		near(t, name+": snoozed", v.Work.SnoozedPerSecond, float64(c.snoozed))
 		near(t, name+": cost", v.Work.CostPerSecond, float64(10*c.done+200))

@@ -43,7 +43,7 @@ func (t *tally) add(o tally) {
 func (t tally) overview(all tally, window float64) api.TenantsOverview {
 	return api.TenantsOverview{
 		Tenants: t.tenants, Waiting: t.waiting, Deliveries: t.deliveries, PerSecond: ratio(float64(t.deliveries), window),
-		Share: ratio(float64(t.deliveries), float64(all.deliveries)), Fair: ratio(t.weight, all.weight),
+		Share: ratio(float64(t.turns()), float64(all.turns())), Fair: ratio(t.weight, all.weight),
 		WaitedSeconds: ratio(t.waited.Seconds(), float64(t.waits)), LongestSeconds: t.longest.Seconds(), OldestAgeSeconds: -1,
 		Work: t.work(all, window),
 	}
