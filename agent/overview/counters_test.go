@@ -105,6 +105,7 @@ func TestSnoozesAreNoWork(t *testing.T) {
 		noisy         bool
 	}{
 		"most of its turns are snoozed": {done: 2, snoozed: 98},
+		"its flood has just begun":      {done: 2, noisy: true},
 		"it has its fair share":         {done: 20, snoozed: 80, noisy: true},
 	} {
 		var q trend
@@ -127,6 +128,17 @@ func TestSnoozesAreNoWork(t *testing.T) {
 		near(t, name+": done", big.Work.DonePerSecond, float64(c.done))
 		near(t, name+": snoozed", v.Work.SnoozedPerSecond, float64(c.snoozed))
 		near(t, name+": cost", v.Work.CostPerSecond, float64(10*c.done+200))
+	}
+}
+
+func TestABacklogBelowItsShareIsNoisyForOneWindow(t *testing.T) {
+	var q trend
+	for _, after := range []time.Duration{0, Window - time.Second, Window} {
+		served := &page{tenants: map[string]got{"big": gets(1, 0), "small": gets(20, 0)}}
+		v := q.cut(after, MostRows, counted(start, api.KeyStat{Key: "big", Waiting: 1000, Usage: &api.Usage{}}, api.KeyStat{Key: "small", Usage: &api.Usage{}}), served)
+		if got := v.Tenants[0].Noisy; got != (after < Window) {
+			t.Errorf("after %v: noisy is %v", after, got)
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ const (
 type trend struct {
 	pages []*page                       // the oldest first; what is in the first one was delivered before the window
 	noisy map[string]time.Time          // when each tenant was noisy last, up to a window ago
+	since map[string]time.Time          // when each of those became noisy
 	rows  map[string]api.TenantOverview // of all tenants that the last look knew of, listed or not
 	apart tally                         // the noisy and the outsized, at the last look
 }
@@ -105,16 +106,20 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 		t.noisy[key] = p.at
 	}
 	isNoisy = map[string]bool{}
+	since := make(map[string]time.Time, len(t.noisy))
 	for key := range t.noisy {
-		isNoisy[key] = true
+		isNoisy[key], since[key] = true, cmp.Or(t.since[key], p.at)
 	}
+	t.since = since
 
 	total := hidden
 	for _, one := range all {
 		total.add(one.tally)
 	}
 	outsized := func(one tenant) bool { // an older leader has no counters, and this agent's deliveries say nothing of shares
-		return isNoisy[one.Key] && held.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom && one.belowShare(total, q.ShareBy)
+		large := isNoisy[one.Key] && held.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom
+		judged := p.at.Sub(since[one.Key]) >= Window || one.snoozes() // a flood that has just begun had no time to get its share
+		return large && judged && one.belowShare(total, q.ShareBy)
 	}
 	quiet, noisy := t.classify(all, hidden, outsized)
 	shown, rest := pick(all, rows, hogs)

@@ -71,6 +71,11 @@ func (t tally) work(all tally, window float64) api.Work {
 // turns is how many deliveries were not snoozed.
 func (g got) turns() uint64 { return g.deliveries - min(g.snoozed, g.deliveries) }
 
+// snoozes reports whether a job of the tenant was snoozed lately.
+func (t tenant) snoozes() bool {
+	return t.snoozed > 0 || t.Usage != nil && t.Usage.RecentSnoozed >= faded
+}
+
 // belowShare reports whether a tenant gets clearly less than its fair share of what the queue shares. While nobody is served, that is
 // unknown, unless the reason is that the jobs are snoozed.
 func (t tenant) belowShare(all tally, by string) bool {
@@ -82,7 +87,7 @@ func (t tenant) belowShare(all tally, by string) bool {
 		has, total = float64(t.cost), float64(all.cost)
 	}
 	if total == 0 {
-		return t.Usage != nil && t.Usage.RecentSnoozed >= faded
+		return t.snoozes()
 	}
 	return has/total < shareSlack*t.weight/all.weight
 }
