@@ -86,10 +86,11 @@ func (q *Queue) suggestion() string {
 	slow := busiest[0]
 	for _, t := range q.census.byAge.top(busiestKeys) {
 		u := q.usage.tenants[t.key].read(q.at)
-		if u == nil || u.RecentStarts < evidenceStarts || !q.waitsBeside(t, slow.key) {
+		if u == nil || u.RecentStarts-u.RecentSnoozed < evidenceStarts || !q.waitsBeside(t, slow.key) {
 			continue
 		}
-		longer := slow.RecentSeconds*u.RecentStarts > slowFactor*u.RecentSeconds*slow.RecentStarts
+		// A snooze is no short job.
+		longer := slow.RecentSeconds*(u.RecentStarts-u.RecentSnoozed) > slowFactor*u.RecentSeconds*(slow.RecentStarts-slow.RecentSnoozed)
 		if longer && slow.RecentSeconds/q.setWeight(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.setWeight(t) {
 			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait, because turns ignore how long jobs take; "+
 				"set fair_share: {by: time}", q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds)

@@ -259,3 +259,22 @@ func TestOnlyErasedTenantsWithMessagesAreSearchedFor(t *testing.T) {
 		t.Errorf("%d tenants are left", len(f.q.erasures.stored))
 	}
 }
+
+func TestSnoozesDoNotSuggestSharingByTime(t *testing.T) {
+	for result, suggests := range map[Result]bool{Ack: true, Snooze: false} {
+		s := newStream(t, fair(1))
+		for range 200 {
+			s.publish("p0.slow", "p0.quick")
+		}
+		for range 200 {
+			m, how := s.next(1)[0], Settlement{Result: result}
+			if s.now = s.now.Add(10 * time.Millisecond); m.Key == "slow" {
+				s.now, how.Result = s.now.Add(time.Second), Ack
+			}
+			s.say(m, how)
+		}
+		if got := s.q.Numbers(s.now, 5).Suggestion; (got != "") != suggests {
+			t.Errorf("after each %s: %q", result, got)
+		}
+	}
+}
