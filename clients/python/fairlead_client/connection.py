@@ -15,7 +15,8 @@ import socket
 import threading
 import weakref
 from contextlib import contextmanager
-from typing import Any, BinaryIO, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple
+from functools import lru_cache
+from typing import Any, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple, Union
 from urllib.parse import quote
 
 from .answers import parse
@@ -24,6 +25,8 @@ from .discovery import discover
 from .errors import FairleadError
 
 CONTROL = re.compile("[\0-\x1f\x7f]")
+
+_BROKEN = (OSError, ValueError, IndexError)  # what an answer raises that breaks off or is not HTTP
 
 PATIENCE = 60.0
 """Seconds until an agent that says nothing counts as gone. It pings every 15 s, and answers each call within 30 s."""
@@ -37,13 +40,18 @@ def socket_path(address: Optional[str] = None) -> str:
     return configured(address) or discover()
 
 
+@lru_cache(maxsize=1024)
 def queue_path(queue: str) -> str:
     return f"/v1/queues/{quote(queue, safe='')}"
 
 
 def configured(address: Optional[str]) -> str:
     """Return the path that the caller or ``FAIRLEAD_SOCKET`` names, or "" to have a connection look for the agent each time it opens."""
-    address = os.fspath(address or os.environ.get("FAIRLEAD_SOCKET") or "")
+    return _path_in(os.fspath(address or os.environ.get("FAIRLEAD_SOCKET") or ""))
+
+
+@lru_cache(maxsize=64)
+def _path_in(address: str) -> str:
     path = address[len("unix://") :] if address.startswith("unix://") else address
     if "://" in path or path is not address and not path.startswith("/"):
         raise ValueError(f"{address!r} is not the address of a Unix socket: write unix:///path, with three slashes")
@@ -60,8 +68,9 @@ class Connection:
     def __init__(self, path: str) -> None:
         self._path = path
         self._sock: Optional[socket.socket] = None
-        self._file: BinaryIO
-        self.fields: Dict[bytes, bytes] = {}  #: the headers of the last answer, with names in lower case
+        self._unread = bytearray()
+        self._readable: select.poll
+        self.fields: Mapping[bytes, bytes] = {}  #: the headers of the last answer, with names in lower case
         _connections.add(self)
 
     def __del__(self) -> None:
@@ -69,7 +78,6 @@ class Connection:
 
     def close(self) -> None:
         if self._sock is not None:
-            self._file.close()
             self._sock.close()
             self._sock = None
 
@@ -83,26 +91,36 @@ class Connection:
 
     def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
-        return b"".join(self._request(method, path, body, headers))
+        request = _request_head(method, path, headers, len(body)) + body
+        reusable = False
+        try:
+            _send(self._connected(), request)
+            status, self.fields, size, last = _parse_head(self._until(b"\r\n\r\n"))
+            answer = b"".join(self._chunks()) if size is None else self._read(size)
+            reusable = not last
+        except _BROKEN as problem:
+            raise _unanswered(problem) from problem
+        finally:
+            if not reusable:  # also after a greenlet's timeout: the answer may still come
+                self.close()
+        if status >= 400:
+            raise refusal(status, answer)
+        return answer
 
     def lines(self, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> Iterator[Any]:
         """Get an answer that goes on, or post a body, and yield each line of JSON when it comes."""
-        for line in _lines(self._request("POST" if body else "GET", path, body, headers, duplex=bool(body))):
+        for line in _lines(self._stream("POST" if body else "GET", path, body, headers, duplex=bool(body))):
             yield json.loads(line)
 
     def converse(self, path: str, unsent: queue.Queue[bytes]) -> Iterator[Any]:
         """Post what is put into a queue, up to an empty piece, and meanwhile yield each line of JSON that comes back."""
-        for line in _lines(self._request("POST", path, b"", {}, duplex=True, unsent=unsent)):
+        for line in _lines(self._stream("POST", path, b"", {}, duplex=True, unsent=unsent)):
             yield parse(line)
 
-    def _request(
+    def _stream(
         self, method: str, path: str, body: bytes, headers: Mapping[str, str], *, duplex: bool = False, unsent: Optional[queue.Queue[bytes]] = None
     ) -> Iterator[bytes]:
-        sent = [f"{method} {path} HTTP/1.1", "Host: agent", f"Content-Length: {len(body)}" if unsent is None else "Transfer-Encoding: chunked"]
-        sent += [f"{name}: {value}" for name, value in headers.items()]
-        if any(CONTROL.search(line) for line in sent):
-            raise ValueError("a header, a name or a path has a line break or another control character: leave it out")
-        request = "\r\n".join([*sent, "", ""]).encode() + body
+        request = _request_head(method, path, headers, len(body) if unsent is None else None) + body
         whole = False
         sender = None
         try:
@@ -112,21 +130,16 @@ class Connection:
                 sender.start()
             else:
                 _send(sock, request)
-            status = int(self._line().split(b" ", 2)[1])
-            fields = self.fields = {}
-            while field := self._line():
-                name, _, value = field.partition(b":")
-                fields[name.lower()] = value.strip()
-            pieces = self._chunks() if b"transfer-encoding" in fields else iter([self._read(int(fields.get(b"content-length", 0)))])
-            last = fields.get(b"connection") == b"close"
+            status, self.fields, size, last = _parse_head(self._until(b"\r\n\r\n"))
+            pieces = self._chunks() if size is None else iter([self._read(size)])
             if status >= 400:
                 refused = refusal(status, b"".join(pieces))
                 whole = not last
                 raise refused
             yield from pieces
             whole = not last
-        except (OSError, ValueError, IndexError) as problem:
-            raise FairleadError("outcome_unknown", f"the agent's answer did not come: {problem or type(problem).__name__}") from problem
+        except _BROKEN as problem:
+            raise _unanswered(problem) from problem
         finally:
             if sender is not None:
                 if not whole:
@@ -139,9 +152,7 @@ class Connection:
 
     def _connected(self) -> socket.socket:
         if self._sock is not None:
-            idle = select.poll()
-            idle.register(self._sock, select.POLLIN)
-            if not idle.poll(0):
+            if not self._readable.poll(0):
                 return self._sock
             self.close()  # as the agent has done; a request on it would be lost
         sock = None
@@ -160,26 +171,61 @@ class Connection:
             raise FairleadError(
                 "no_agent", f"no agent answers on {path}: {problem}. Start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET"
             ) from None
-        self._sock, self._file = sock, sock.makefile("rb")
+        self._readable = select.poll()
+        self._readable.register(sock, select.POLLIN)
+        self._sock, self._unread = sock, bytearray()
         return sock
 
-    def _line(self) -> bytes:
-        line = self._file.readline()
-        if not line.endswith(b"\r\n"):
+    def _receive(self) -> None:
+        sock = self._sock
+        if sock is None or not (piece := sock.recv(65536)):
             raise ConnectionError("the connection ended")
-        return line[:-2]
+        self._unread += piece
+
+    def _until(self, end: bytes) -> bytes:
+        while (size := self._unread.find(end)) < 0:
+            self._receive()
+        data = bytes(self._unread[:size])
+        del self._unread[: size + len(end)]
+        return data
 
     def _read(self, size: int) -> bytes:
-        data = self._file.read(size)
-        if len(data) < size:
-            raise ConnectionError("the connection ended")
+        while len(self._unread) < size:
+            self._receive()
+        data = bytes(self._unread[:size])
+        del self._unread[:size]
         return data
 
     def _chunks(self) -> Iterator[bytes]:
-        while size := int(self._line(), 16):
+        while size := int(self._until(b"\r\n"), 16):
             yield self._read(size)
-            self._line()
-        self._line()
+            self._until(b"\r\n")
+        self._until(b"\r\n")
+
+
+def _request_head(method: str, path: str, headers: Mapping[str, str], size: Optional[int]) -> bytes:
+    """Return the request line and the headers. A body without a size is sent in chunks."""
+    lines = [f"{method} {path} HTTP/1.1", "Host: agent", "Transfer-Encoding: chunked" if size is None else f"Content-Length: {size}"]
+    lines += [f"{name}: {value}" for name, value in headers.items()]
+    if CONTROL.search("".join(lines)):
+        raise ValueError("a header, a name or a path has a line break or another control character: leave it out")
+    return ("\r\n".join(lines) + "\r\n\r\n").encode()
+
+
+@lru_cache(maxsize=16)  # within a second, answers to the same kind of call have the same head
+def _parse_head(head: bytes) -> Tuple[int, Mapping[bytes, bytes], Optional[int], bool]:
+    """Return an answer's status, its headers, the size of its body (None if it is chunked), and whether it is the connection's last."""
+    first, *lines = head.split(b"\r\n")
+    fields = {}
+    for line in lines:
+        name, _, value = line.partition(b":")
+        fields[name.lower()] = value.strip()
+    size = None if b"transfer-encoding" in fields else int(fields.get(b"content-length", 0))
+    return int(first.split(b" ", 2)[1]), fields, size, fields.get(b"connection") == b"close"
+
+
+def _unanswered(problem: Exception) -> FairleadError:
+    return FairleadError("outcome_unknown", f"the agent's answer did not come: {problem or type(problem).__name__}")
 
 
 def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
@@ -227,24 +273,28 @@ def refusal(status: int, body: bytes) -> FairleadError:
 class Pool:
     """The connections of this process to one agent. A call owns its connection until it has read the answer."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, green: bool) -> None:
         self.path = path
-        self._turns = threading.Semaphore(MAX_CALLS)
+        # A semaphore, as a queue of tokens. SimpleQueue is by far the fastest, but waiting for it would block every greenlet.
+        self._turns: Union[queue.Queue[None], queue.SimpleQueue[None]] = queue.Queue() if green else queue.SimpleQueue()
+        for _ in range(MAX_CALLS):
+            self._turns.put(None)
         self._idle: List[Connection] = []
 
     @contextmanager
     def borrow(self) -> Iterator[Connection]:
         """Lend a connection for a short call, once fewer than ``MAX_CALLS`` are under way."""
-        with self._turns, self.borrow_for_long() as connection:
-            yield connection
+        self._turns.get()
+        try:
+            with self.borrow_for_long() as connection:
+                yield connection
+        finally:
+            self._turns.put(None)
 
     @contextmanager
     def borrow_for_long(self) -> Iterator[Connection]:
         """Lend a connection at once, for a call that others must not queue behind."""
-        try:
-            connection = self._idle.pop()
-        except IndexError:
-            connection = Connection(self.path)
+        connection = self._take()
         try:
             yield connection
         except BaseException as raised:
@@ -252,13 +302,29 @@ class Pool:
                 connection.close()
             raise
         finally:
-            if len(self._idle) < MAX_CALLS:
-                self._idle.append(connection)
+            self._keep(connection)
 
     def call(self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] = {}) -> bytes:
         """Send a request, and return the body of the answer."""
-        with self.borrow() as connection:
-            return connection.call(method, path, body, headers)
+        self._turns.get()  # borrow() would cost every publish two generators, and an interrupted call closes its connection itself
+        try:
+            connection = self._take()
+            try:
+                return connection.call(method, path, body, headers)
+            finally:
+                self._keep(connection)
+        finally:
+            self._turns.put(None)
+
+    def _take(self) -> Connection:
+        try:
+            return self._idle.pop()
+        except IndexError:
+            return Connection(self.path)
+
+    def _keep(self, connection: Connection) -> None:
+        if len(self._idle) < MAX_CALLS:
+            self._idle.append(connection)
 
 
 _pools: Dict[Tuple[object, ...], Pool] = {}
@@ -274,4 +340,4 @@ def shared(address: Optional[str]) -> Pool:
     path = configured(address)
     green = socket.socket.__module__ != "socket"
     place = os.getpid(), path, threading.get_native_id() if green else None
-    return _pools.get(place) or _pools.setdefault(place, Pool(path))
+    return _pools.get(place) or _pools.setdefault(place, Pool(path, green))

@@ -28,6 +28,8 @@ HEADER_NAME = re.compile("[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 
 def text(option: str, value: Any) -> str:
     """Return a name or a number as text: 42 and 42.0 are the same tenant."""
+    if type(value) is str or type(value) is int:  # the usual cases, which need none of the slow checks below
+        return str(value)
     if isinstance(value, Enum):
         value = value.value
     if isinstance(value, bytes):
@@ -88,6 +90,7 @@ _WRITERS: dict[str, Callable[[str, Any], str]] = {
     "replace": _replace,
     "compress": _compress,
 }
+_DURATIONS = {option for option, writer in _WRITERS.items() if writer in (_duration, _replace)}  # the other writers leave text as it is
 
 
 def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **options: Any) -> tuple[bytes, dict[str, str], dict[str, str]]:
@@ -96,14 +99,14 @@ def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **option
     for option, value in options.items():
         if option not in _WRITERS:
             raise TypeError(f"a message has no option {option}")
-        if value is not None and (written := _WRITERS[option](option, value)):
+        if value is not None and (written := value if type(value) is str and option not in _DURATIONS else _WRITERS[option](option, value)):
             fields[option] = written
-    if isinstance(data, (Mapping, list)):
+    if type(data) is not bytes and isinstance(data, (Mapping, list)):
         data = json.dumps(dict(data) if isinstance(data, Mapping) else data)
         fields.setdefault("content_type", "application/json")
     if not isinstance(data, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"data is of type {type(data).__name__}: use bytes, a str, a dict or a list")
-    own = {name: f"{value}" for name, value in (headers or {}).items() if value is not None}
+    own = {name: f"{value}" for name, value in headers.items() if value is not None} if headers else {}
     for name in own:
         if not HEADER_NAME.fullmatch(name):
             raise ValueError(f"{name!r} cannot name a header: use letters, digits and -")

@@ -5,9 +5,10 @@ import tempfile
 import threading
 import unittest
 from datetime import datetime, timedelta, timezone
+from unittest import mock
 
 from fairlead_client import FairleadError, Published, Worker, publish, run
-from fairlead_client.connection import Connection, socket_path
+from fairlead_client.connection import MAX_CALLS, Connection, socket_path
 from fairlead_client.testing import FakeAgent
 
 
@@ -64,6 +65,13 @@ class TestPublish(unittest.TestCase):
         error = refused.exception
         self.assertEqual((error.code, error.reason, error.status, str(error)), ("queue_full", "max_messages", 429, "queue_full: the queue is full"))
 
+    def test_an_interrupted_call_gives_up_its_turn_and_its_answer(self):
+        with FakeAgent():
+            with mock.patch.object(Connection, "_receive", side_effect=KeyboardInterrupt):
+                for _ in range(MAX_CALLS + 1):
+                    self.assertRaises(KeyboardInterrupt, publish, "q", key="interrupted")
+            self.assertEqual(publish("q", key="next").key, "next")
+
     def test_finds_an_agent_that_has_restarted_and_says_when_there_is_none(self):
         with FakeAgent() as agent:
             publish("q")
@@ -102,6 +110,16 @@ class TestConnection(unittest.TestCase):
         )
         self.assertEqual(connection.call("GET", "/"), b"a\nbc\n")
         self.assertEqual(connection.call("GET", "/"), b"")
+
+    def test_a_head_that_takes_several_reads(self):
+        long = b"x" * 200_000
+        connection = self.answers(b"HTTP/1.1 200 OK\r\nLong: %s\r\nContent-Length: %d\r\n\r\n%s" % (long, len(long), long))
+        self.assertEqual((connection.call("GET", "/"), connection.fields[b"long"]), (long, long))
+
+    def test_what_is_left_of_one_answer_is_not_the_start_of_the_next(self):
+        connection = self.answers(b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n12", b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+        self.assertRaises(FairleadError, connection.call, "GET", "/")
+        self.assertEqual(connection.call("GET", "/"), b"ok")
 
     def test_an_answer_that_breaks_off_is_none(self):
         head = b"HTTP/1.1 200 OK\r\n"

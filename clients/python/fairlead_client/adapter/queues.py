@@ -6,6 +6,7 @@ import json
 import re
 import time
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from typing import Any, Callable, NamedTuple
 
 from ..connection import configured, queue_path, shared
@@ -17,6 +18,11 @@ MAX_NAME = 48
 REFRESH = 60.0  # seconds for which a queue's levels are remembered
 
 _FOREIGN = re.compile("[^A-Za-z0-9_-]")
+
+
+@lru_cache(maxsize=1024)
+def _plain(name: str) -> str:
+    return _FOREIGN.sub("-", name)
 
 
 class Queue(NamedTuple):
@@ -55,7 +61,7 @@ class Queues:
 
     def name(self, theirs: str) -> str:
         """Return the agent's name for a queue, or raise ValueError if it can have none."""
-        ours = self._names.get(theirs) or _FOREIGN.sub("-", theirs)
+        ours = self._names.get(theirs) or _plain(theirs)
         if not 0 < len(ours) <= MAX_NAME:
             raise ValueError(f"the queue {theirs!r} needs a name of 1 to {MAX_NAME} characters in Fairlead: give it one in {self._setting}")
         return ours

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from celery.exceptions import ImproperlyConfigured
 from kombu.utils.imports import symbol_by_name
@@ -31,7 +31,11 @@ class Call(NamedTuple):
 
 def picker(app: Any) -> Picker | None:
     """Return the app's ``fairlead_tenant``, which is a callable or its import path."""
-    setting = app.conf.get("fairlead_tenant")
+    conf = app.conf
+    assigned = None if conf.prefix else conf.changes.get("fairlead_tenant")  # where conf.get looks first, after much slow work
+    if callable(assigned):
+        return cast(Picker, assigned)
+    setting = conf.get("fairlead_tenant")
     try:
         found: Picker | None = symbol_by_name(setting)
     except (ImportError, AttributeError, ValueError) as problem:
