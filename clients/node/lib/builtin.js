@@ -8,6 +8,7 @@ const legacy = {
   'node:fs': () => require('node:fs'),
   'node:http': () => require('node:http'),
   'node:inspector': () => require('node:inspector'),
+  'node:net': () => require('node:net'),
   'node:os': () => require('node:os'),
   'node:path': () => require('node:path'),
   'node:timers/promises': () => require('node:timers/promises'),

@@ -3,12 +3,14 @@ const { builtin } = require('./builtin.js');
 const http = builtin('node:http');
 const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
+const { ShortCalls } = require('./short-calls.js');
 
 // The agent closes a connection that idles for five minutes. These are given up before, so that no request meets that. An agent that is asked
 // answers within 30 s, and pings sessions every 15 s: one that is silent for longer than this stands still.
 const idle = { keepAlive: true, timeout: 60_000 };
 // Pulls wait on their connections, and publishers must not wait for those. An agent takes 1024 connections.
-const pools = { work: new http.Agent(idle), publish: new http.Agent({ ...idle, maxSockets: 64 }) };
+const short = { ...idle, maxSockets: 64 };
+const pools = { work: new http.Agent(idle), publish: new ShortCalls(short), traced: new http.Agent(short) };
 
 // pathOf returns the path in an address: unix:///path or just a path. Without an address it is '', and each request looks for the agent.
 function pathOf(address = process.env.FAIRLEAD_SOCKET || '') {
@@ -32,7 +34,7 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
     request.on('timeout', () => request.destroy(new Error(`it is silent for ${pool.options.timeout} ms`)));
     request.on('error', (problem) => {
       // The agent was replaced while this thread was busy, and has got nothing of this.
-      if (pool === pools.publish && request.reusedSocket && problem.code === 'EPIPE') resolve(open(socketPath, { pool, body, ...options }));
+      if (pool === pools.traced && request.reusedSocket && problem.code === 'EPIPE') resolve(open(socketPath, { pool, body, ...options }));
       else reject(lost(socketPath, problem));
     });
     if (!endless) request.end(body);
@@ -45,7 +47,12 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
 // call sends a request and resolves with the whole body of the answer.
 async function call(configured, options) {
   const socketPath = configured || discover();
-  return read(socketPath, await open(socketPath, options));
+  if (options.pool !== pools.publish) return read(socketPath, await open(socketPath, options));
+  // OpenTelemetry wraps http.request to add a traceparent, which joins the job to its publisher's trace.
+  if (http.request.__wrapped) return call(socketPath, { ...options, pool: pools.traced });
+  const { status, body } = await pools.publish.send(socketPath, options).catch((problem) => { throw lost(socketPath, problem); });
+  if (status >= 400) throw refused(socketPath, status, body);
+  return body;
 }
 
 // lines yields each line of JSON of an answer when it comes.

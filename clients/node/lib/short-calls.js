@@ -1,0 +1,165 @@
+'use strict';
+// Calls that the agent answers at once, such as publishes. They use bare sockets, because node:http would double their cost.
+const { Answer } = require('./answer.js');
+const { builtin } = require('./builtin.js');
+const { validateHeaderName, validateHeaderValue } = builtin('node:http');
+const net = builtin('node:net');
+
+/**
+ * @typedef {{ method?: string, path: string, headers?: Record<string, string>, body?: Uint8Array | string, signal?: AbortSignal }} Request
+ *   The path is escaped already, and a header has one character for each byte.
+ * @typedef {{ bytes: Buffer, signal?: AbortSignal, resolve: (answer: Answer) => void, reject: (problem: unknown) => void }} Call
+ * @typedef {{ timeout: number, maxSockets: number }} Options milliseconds of silence that end a connection, and connections to one agent
+ */
+
+/** The connections to all agents. A call owns its connection until it has the whole answer; idle ones do not keep the process alive. */
+class ShortCalls {
+  /** @type {Map<string, Pool>} */
+  #pools = new Map();
+
+  /** @param {Options} options */
+  constructor(options) { this.options = options; }
+
+  /**
+   * Sends a request when a connection is free. Throws at once for a bad header or an aborted signal.
+   * The promise rejects if the whole answer does not come.
+   * @type {(socketPath: string, request: Request) => Promise<Answer>}
+   */
+  send(socketPath, request) {
+    const { signal } = request;
+    const bytes = encode(request);
+    signal?.throwIfAborted();
+    const pool = this.#pools.get(socketPath) ?? new Pool(socketPath, this.options, () => this.#pools.delete(socketPath));
+    this.#pools.set(socketPath, pool);
+    return new Promise((resolve, reject) => {
+      const call = { bytes, signal, resolve, reject };
+      if (signal) {
+        const abort = () => pool.abort(call);
+        signal.addEventListener('abort', abort);
+        call.resolve = (answer) => { signal.removeEventListener('abort', abort); resolve(answer); };
+        call.reject = (problem) => { signal.removeEventListener('abort', abort); reject(problem); };
+      }
+      pool.add(call);
+    });
+  }
+}
+
+/** @type {(request: Request) => Buffer} */
+function encode({ method = 'GET', path, headers = {}, body = '' }) {
+  const bytes = typeof body === 'string' ? Buffer.from(body) : body;
+  /** @type {Map<string, string>} of names that differ only in case, the last one counts */
+  const lines = new Map();
+  for (const [name, value] of Object.entries(headers)) {
+    validateHeaderName(name);
+    validateHeaderValue(name, value);
+    lines.set(name.toLowerCase(), `${name}: ${value}\r\n`);
+  }
+  const head = `${method} ${path} HTTP/1.1\r\nHost: agent\r\nContent-Length: ${bytes.length}\r\n${[...lines.values()].join('')}\r\n`;
+  return Buffer.concat([Buffer.from(head, 'latin1'), bytes]);
+}
+
+/** @typedef {{ socket: import('node:net').Socket, reused: boolean, call?: Call, answer?: Answer }} Connection it has an answer from the first byte on */
+
+/** The connections to one agent, and the calls that wait for one in their order. */
+class Pool {
+  #socketPath;
+  #options;
+  #onEmpty;
+  /** @type {Set<Connection>} */
+  #open = new Set();
+  /** @type {Connection[]} */
+  #idle = [];
+  /** @type {Call[]} */
+  #waiting = [];
+
+  /**
+   * @param {string} socketPath
+   * @param {Options} options
+   * @param {() => void} onEmpty is called when the last connection has ended
+   */
+  constructor(socketPath, options, onEmpty) {
+    this.#socketPath = socketPath;
+    this.#options = options;
+    this.#onEmpty = onEmpty;
+  }
+
+  /** @type {(call: Call) => void} */
+  add(call) {
+    this.#waiting.push(call);
+    this.#dispatch();
+  }
+
+  /** @type {(call: Call) => void} */
+  abort(call) {
+    call.reject(new Error('the call was aborted', { cause: call.signal?.reason }));
+    const connection = [...this.#open].find((open) => open.call === call);
+    if (connection) this.#close(connection);
+  }
+
+  #dispatch() {
+    while (this.#waiting.length && (this.#idle.length || this.#open.size < this.#options.maxSockets)) {
+      const call = /** @type {Call} */ (this.#waiting.shift());
+      if (call.signal?.aborted) continue;
+      try {
+        const connection = this.#idle.pop() ?? this.#connect();
+        connection.call = call;
+        connection.socket.ref().write(call.bytes);
+      } catch (problem) { // Node refuses the socket's path
+        call.reject(problem);
+      }
+    }
+    if (!this.#open.size) this.#onEmpty();
+  }
+
+  /** @returns {Connection} */
+  #connect() {
+    const { timeout } = this.#options;
+    const socket = net.connect({ path: this.#socketPath, timeout });
+    const connection = { socket, reused: false };
+    socket.on('data', (piece) => this.#receive(connection, /** @type {Buffer} */ (piece)));
+    socket.on('error', (problem) => this.#fail(connection, problem));
+    socket.on('end', () => this.#fail(connection, Object.assign(new Error('the connection ended'), { code: 'ECONNRESET' })));
+    socket.on('timeout', () => this.#fail(connection, new Error(`it is silent for ${timeout} ms`)));
+    this.#open.add(connection);
+    return connection;
+  }
+
+  /** @type {(connection: Connection, piece: Buffer) => void} */
+  #receive(connection, piece) {
+    const { call, socket } = connection;
+    if (!call) return this.#close(connection);
+    const answer = connection.answer ??= new Answer();
+    try {
+      if (!answer.add(piece)) return undefined;
+    } catch (problem) {
+      return this.#fail(connection, /** @type {Error} */ (problem));
+    }
+    call.resolve(answer);
+    if (!answer.reusable || socket.writableLength) return this.#close(connection); // an agent can refuse a request before it has read all of it
+    connection.call = connection.answer = undefined;
+    connection.reused = true;
+    socket.unref();
+    this.#idle.push(connection);
+    return this.#dispatch();
+  }
+
+  /** @type {(connection: Connection, problem: NodeJS.ErrnoException) => void} */
+  #fail(connection, problem) {
+    const { call, reused, answer } = connection;
+    // The agent was replaced while this thread was busy, and has got nothing of this.
+    if (call && reused && !answer && problem.code === 'EPIPE') this.#waiting.unshift(call);
+    else call?.reject(problem);
+    this.#close(connection);
+  }
+
+  /** @type {(connection: Connection) => void} */
+  #close(connection) {
+    if (!this.#open.delete(connection)) return;
+    connection.call = undefined;
+    connection.socket.destroy();
+    this.#idle = this.#idle.filter((idle) => idle !== connection);
+    this.#dispatch();
+  }
+}
+
+module.exports = { ShortCalls };
