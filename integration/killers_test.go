@@ -57,7 +57,10 @@ func TestOnlyTheJobsThatKillTheirWorkerDie(t *testing.T) {
 			equal(t, "dead letters", list.Total, killers)
 			for _, d := range list.Dead {
 				equal(t, "the tenant of a dead letter", d.Key, "killer")
-				equal(t, "its attempts", d.Attempts, c.attempts)
+				// Four losses beside other jobs isolate it, and two crashes of its own prove that those count.
+				if d.Attempts < c.attempts || d.Attempts > max(c.attempts, 6) {
+					t.Errorf("it had %d attempts", d.Attempts)
+				}
 			}
 		})
 	}

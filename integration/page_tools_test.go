@@ -12,9 +12,9 @@ import (
 // givenFramework returns what a page's installation of Celery or Django becomes: the Python of .ci/frameworks goes first on the PATH.
 func givenFramework(t *testing.T, extra string) []string {
 	t.Helper()
-	python := os.Getenv("FAIRLEAD_FRAMEWORKS_PYTHON")
+	python := os.Getenv("FRAMEWORKS_PYTHON")
 	if python == "" {
-		unavailable(t, "no Python with Celery and Django 6: export FAIRLEAD_FRAMEWORKS_PYTHON=$(.ci/frameworks)")
+		unavailable(t, "no Python with Celery and Django 6: export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
 	return []string{
 		"pip install '/path/to/fairlead/clients/python[" + extra + "]'",

@@ -81,10 +81,14 @@ func (q *Queue) reclaim(b *Beat) {
 	}
 }
 
-// lose takes back a delivery whose agent is gone.
-func (q *Queue) lose(seq uint64, why string) {
+// lose takes back a delivery whose agent is gone. If that agent had no other job, this one counts as having crashed alone.
+func (q *Queue) lose(seq uint64, alone bool, why string) {
 	r, _ := q.delivery(seq)
-	q.end(&r, Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why})
+	how := Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why}
+	if alone {
+		how.Witness = SawNobody
+	}
+	q.end(&r, how)
 }
 
 // Heard notes that a run of an agent is alive.
@@ -114,26 +118,34 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 		}
 	}
 	slices.Sort(silent)
-	q.silent = append(q.silent, silent...)
+	for _, boot := range silent {
+		q.silent = append(q.silent, silentAgent{boot, q.jobs.Holds(boot) == 1})
+	}
 	q.Chores(now)
 	q.reviewIsolation()
 	q.recount()
 	return silent
 }
 
+// silentAgent is a run of an agent whose messages are to be taken back.
+type silentAgent struct {
+	boot  string
+	alone bool // it had only one
+}
+
 // loseSilent takes back some of the messages of silent agents, and reports whether those were all. An agent that is heard again before
 // its turn keeps what it has.
 func (q *Queue) loseSilent() bool {
 	for left := turnSteps; len(q.silent) > 0; q.silent = q.silent[1:] {
-		if _, heard := q.heard[q.silent[0]]; heard {
+		if _, heard := q.heard[q.silent[0].boot]; heard {
 			continue
 		}
-		for seq := range q.jobs.HeldBy(q.silent[0]) {
+		for seq := range q.jobs.HeldBy(q.silent[0].boot) {
 			if left == 0 {
 				return false
 			}
 			left--
-			q.lose(seq, "its agent has died, or was cut off for "+q.def.AckWait.String())
+			q.lose(seq, q.silent[0].alone, "its agent has died, or was cut off for "+q.def.AckWait.String())
 		}
 	}
 	return true
@@ -169,7 +181,7 @@ func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	}
 	for j := range q.inFlight() { // a clean hand-over leaves nothing out, so this is an attempt
 		if r, _ := q.delivery(j.Seq); r.Boot != boot || r.Token() == r.Delivery {
-			q.lose(j.Seq, "its consumer has died, or lost the lease of the queue")
+			q.lose(j.Seq, true, "its consumer has died, or lost the lease of the queue")
 		}
 	}
 	return true

@@ -68,7 +68,7 @@ type Queue struct {
 	size    int                       // theirs
 
 	heard   map[string]time.Time        // when each agent's run was heard last
-	silent  []string                    // runs whose jobs are being taken back
+	silent  []silentAgent               // runs whose jobs are being taken back
 	paused  bool                        // the whole queue
 	pauses  map[string]bool             // tenants
 	weights map[string]fairshare.Weight // set by operators

@@ -50,7 +50,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	if q.paused || !q.room() {
 		return Taken{}, false
 	}
-	if _, heard := q.heard[t.Boot]; !heard && !slices.Contains(q.silent, t.Boot) { // it was given up while its take waited
+	if _, heard := q.heard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // it was given up while its take waited
 		q.heard[t.Boot] = now
 	}
 	s, m, degree := q.choose(t.Accepts)

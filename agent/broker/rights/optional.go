@@ -20,3 +20,14 @@ func ForPayloads(n names.Names, queues []config.Queue) (list []Permission) {
 	}
 	return list
 }
+
+// ForFormerDeadLetters lists what an agent uses in addition for queues that keep no dead letters. A stream may be left from when they kept
+// them, so status counts there, and erasing a tenant purges there.
+func ForFormerDeadLetters(n names.Names, queues []config.Queue) (list []Permission) {
+	for _, q := range queues {
+		if stream, owner := n.DeadStream(q.Name), "dead letters of queue "+q.Name; !q.DeadLetters.Enabled {
+			list = append(list, Call("STREAM.INFO", stream, "be counted").permission(owner), Call("STREAM.PURGE", stream, "be purged").permission(owner))
+		}
+	}
+	return list
+}

@@ -42,12 +42,6 @@ func OfAgent(n names.Names, queues []config.Queue) []Permission {
 			list = append(list, r.permission(group.Owner))
 		}
 	}
-	for _, q := range queues {
-		former := OfFormerDeadLetters(n, q)
-		for _, r := range former.List {
-			list = append(list, r.permission(former.Owner))
-		}
-	}
 	return append(list, Answers(n).permission("other agents"), inbox(n).permission("NATS"))
 }
 

@@ -131,16 +131,6 @@ func OfDeadLetters(n names.Names, q config.Queue) Group {
 	}}
 }
 
-// OfFormerDeadLetters are those of a queue that keeps no dead letters; for others, none. A stream may be left from when it kept them, so
-// status counts there, and erasing a tenant purges there. No check requires them: permissions that an older version printed lack them.
-func OfFormerDeadLetters(n names.Names, q config.Queue) Group {
-	g := Group{Owner: "dead letters of queue " + q.Name, Stream: n.DeadStream(q.Name)}
-	if !q.DeadLetters.Enabled {
-		g.List = []Right{Call("STREAM.INFO", g.Stream, "be counted"), {Subject: "$JS.API.STREAM.PURGE." + g.Stream, May: "be purged", Body: badPurge}}
-	}
-	return g
-}
-
 // OfHistory are those of the history of a queue. Only its leader uses the stream.
 func OfHistory(n names.Names, q config.Queue) Group {
 	stream := n.History(q.Name)

@@ -21,9 +21,9 @@ func TestCelery(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts real programs")
 	}
-	python := os.Getenv("FAIRLEAD_FRAMEWORKS_PYTHON")
+	python := os.Getenv("FRAMEWORKS_PYTHON")
 	if python == "" {
-		const why = "no Python with Celery: export FAIRLEAD_FRAMEWORKS_PYTHON=$(.ci/frameworks)"
+		const why = "no Python with Celery: export FRAMEWORKS_PYTHON=$(.ci/frameworks)"
 		if os.Getenv("CI") != "" {
 			t.Fatal(why)
 		}

@@ -20,9 +20,9 @@ func unavailable(t *testing.T, why string) {
 
 // Each file of tests/ runs in a process of its own, beside the others.
 func TestDjango(t *testing.T) {
-	python := os.Getenv("FAIRLEAD_FRAMEWORKS_PYTHON")
+	python := os.Getenv("FRAMEWORKS_PYTHON")
 	if python == "" {
-		unavailable(t, "no Python with Django 6: export FAIRLEAD_FRAMEWORKS_PYTHON=$(.ci/frameworks)")
+		unavailable(t, "no Python with Django 6: export FRAMEWORKS_PYTHON=$(.ci/frameworks)")
 	}
 	bin := t.TempDir()
 	if out, err := exec.Command("go", "build", "-o", filepath.Join(bin, "fairlead"), "../../../cmd/fairlead").CombinedOutput(); err != nil {

@@ -36,6 +36,7 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 		}
 		n := names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket)
 		list := slices.Concat(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n), rights.ForTopics(n))
+		list = append(list, rights.ForFormerDeadLetters(n, cfg.Queues)...)
 		if *leaf || cfg.NATS.Domain != "" {
 			list = append(list, rights.BehindLeaf(n, cfg.Queues)...)
 		}
