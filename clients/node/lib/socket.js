@@ -44,12 +44,15 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
   throw refused(socketPath, answer.statusCode, await read(socketPath, answer));
 }
 
+// intercepted reports whether http.request is not Node's own. Mocks replace it, and so do tracers, which join a job to its publisher's trace.
+// They may have done so before this package was loaded, so only its source tells. If Node rewrites that, calls are merely slower.
+const intercepted = () => !/^function request\([^)]*\) \{\s*return new ClientRequest\([^)]*\);\s*\}$/.test(Function.prototype.toString.call(http.request));
+
 // call sends a request and resolves with the whole body of the answer.
 async function call(configured, options) {
   const socketPath = configured || discover();
   if (options.pool !== pools.publish) return read(socketPath, await open(socketPath, options));
-  // OpenTelemetry wraps http.request to add a traceparent, which joins the job to its publisher's trace.
-  if (http.request.__wrapped) return call(socketPath, { ...options, pool: pools.traced });
+  if (intercepted()) return call(socketPath, { ...options, pool: pools.traced });
   const { status, body } = await pools.publish.send(socketPath, options).catch((problem) => { throw lost(socketPath, problem); });
   if (status >= 400) throw refused(socketPath, status, body);
   return body;

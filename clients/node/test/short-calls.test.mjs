@@ -79,7 +79,7 @@ test('a tracer that wraps node:http still sees publishes', async (t) => {
   const { server, socket } = await serve(t, (request, answer) => answer.end(JSON.stringify(request.headers.traceparent ?? null)));
   const { request } = http;
   t.after(() => { http.request = request; });
-  http.request = Object.assign((options) => request({ ...options, headers: { ...options.headers, traceparent: '00-1' } }), { __wrapped: true });
+  http.request = (options) => request({ ...options, headers: { ...options.headers, traceparent: '00-1' } });
   assert.equal(await publish('q', '', { socket }), '00-1');
   server.closeAllConnections();
   assert.equal(await publish('q', '', { socket }), '00-1');
