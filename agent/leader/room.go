@@ -59,6 +59,7 @@ func (l *leader) makeRoom() {
 		}
 		victims, verdict := l.q.Evictable(l.w.Now(), r.Newcomer)
 		switch verdict {
+		case queue.Freed: // the next round removes it
 		case queue.Unread:
 			l.read()
 			return

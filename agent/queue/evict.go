@@ -28,12 +28,17 @@ const (
 	Unread            // the next one has to be read first: see Reads
 	Ranked            // all that waits ranks above the newcomer
 	AllInHand         // nothing waits
+	Freed             // a job has just expired, which may have made the room
 )
 
 // Evictable chooses the messages that make room for a newcomer: the oldest waiting messages of the lowest level, and none that rank
-// above it. A returned message waits like any other, also during its backoff. Nothing is decided.
+// above it. A returned message waits like any other, also during its backoff. No eviction is decided.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
-	q.Due(now)
+	finished := q.state.Remains.Len()
+	if q.Due(now); q.state.Remains.Len() > finished {
+		q.backlog.Unpin()
+		return nil, Freed
+	}
 	e := eviction{Newcomer: n, level: AddressOf(&q.def, n.Line).Level}
 	verdict := AllInHand
 	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -144,6 +145,10 @@ func (o *oracle) evict(t *rapid.T, line string, n int) {
 		switch {
 		case verdict == Unread:
 			continue
+		case verdict == Freed:
+			if !slices.ContainsFunc(o.messages, func(m *Message) bool { return !o.done[m.Seq] && o.q.state.Finished.Has(m.Seq) }) {
+				t.Fatal("no job has expired")
+			}
 		case len(want) == n && verdict == Victims:
 			for i, m := range victims {
 				if m.Seq != want[i] {
@@ -316,4 +321,19 @@ func TestAgainstAnOracle(t *testing.T) {
 			t.Fatalf("left in memory: %s", fmt.Sprint(o.q.waiting, o.q.backlog.Bytes(), len(o.q.shares), len(o.q.tenants), o.q.backlog.Lines()))
 		}
 	})
+}
+
+func TestAJobThatHasJustExpiredSparesAVictim(t *testing.T) {
+	s := newStream(t, config.Queue{Levels: 1})
+	for i := range 2 {
+		m := s.store("p0.a")
+		m.Expires = s.now.Add(time.Duration(1+i) * time.Second)
+		s.q.Stored(m.Line, m.Mark(), "")
+	}
+	newcomer := Newcomer{Line: "p0.a", Size: 1, Messages: 1}
+	s.q.Evictable(s.now, newcomer)
+	s.fill()
+	if victims, _ := s.q.Evictable(s.now.Add(1500*time.Millisecond), newcomer); len(victims) > 0 || !s.q.state.Finished.Has(1) {
+		t.Errorf("%d have to go, although the first job's room is free", len(victims))
+	}
 }
