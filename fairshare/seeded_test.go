@@ -1,0 +1,3 @@
+package fairshare
+
+import _ "github.com/fairlead/fairlead/internal/seeded"
