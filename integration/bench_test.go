@@ -29,6 +29,19 @@ func TestBenchOverANetworkBesideABaseline(t *testing.T) {
 	equal(t, "a ping takes the round trip", ping >= 4e6, true)
 }
 
+func TestBenchWithSyncSaysSoAndIsComparedOnlyWithItsLike(t *testing.T) {
+	t.Parallel()
+	dir := folder(t)
+	synced, unsynced := dir+"/synced", dir+"/unsynced"
+	benchSays(t, "--sync --run Publish/concurrent --json "+synced+" --baseline "+fairlead, 0, "\nsync: always\n", "concurrent/baseline", "of-baseline")
+	benchSays(t, "--sync --run Publish/concurrent -o table --compare "+synced, 0, "synced every write", "too few rounds")
+	out := benchSays(t, "--run Publish/async --json "+unsynced, 0, "Publish/async")
+	equal(t, "a run without --sync speaks of it", strings.Contains(out, "sync: always"), false)
+	benchSays(t, "--compare "+synced, 1, "measured with --sync")
+	benchSays(t, "--sync --compare "+unsynced, 1, "measured without --sync")
+	benchSays(t, "--sync --nats nats://127.0.0.1:1", 2, "leave out --nats")
+}
+
 func TestBenchProfilesAndReports(t *testing.T) {
 	t.Parallel()
 	dir := folder(t)

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"regexp"
 	"runtime"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -99,6 +101,23 @@ func TestNothingStaysOnTheServer(t *testing.T) {
 	}
 	for name := range js.StreamNames(t.Context()).Name() {
 		t.Errorf("stream %s is still there", name)
+	}
+}
+
+func TestSyncReachesEveryServer(t *testing.T) {
+	for _, sync := range []bool{false, true} {
+		started := 0
+		b := &bench{Options: Options{Dir: t.TempDir(), Sync: sync, Start: func(args ...string) (func(), error) {
+			started++
+			o, err := server.ConfigureOptions(flag.NewFlagSet("", flag.ContinueOnError), args[2:], nil, nil, nil)
+			if err == nil && (o.SyncAlways != sync || !o.JetStream || o.StoreDir == "") {
+				t.Errorf("sync is %t, and %q gives %t with the store %q", sync, args, o.SyncAlways, o.StoreDir)
+			}
+			return func() {}, err
+		}}}
+		if err := b.startServers(&servers{}, 3); err != nil || started != 3 {
+			t.Errorf("%d started: %v", started, err)
+		}
 	}
 }
 

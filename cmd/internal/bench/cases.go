@@ -61,6 +61,7 @@ var Cases = []Case{
 	{Name: "Work/publishing", Shows: "64 handlers work while the batch is published", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, live: true},
 	{Name: "Publish/async", Shows: "plain JetStream's asynchronous publish", measure: (*bench).publishAsync, unread: true, direct: true},
 	{Name: "Publish/batch", Shows: "one batch through the socket", measure: (*bench).publishBatch, beside: "Publish/async", tenants: 10},
+	{Name: "Publish/concurrent", Shows: "64 publishers through the socket, each awaiting its answer", measure: (*bench).publishConcurrent, beside: "Publish/async", tenants: 10},
 	{Name: "Ping", Shows: "a round trip to the server", measure: (*bench).ping, direct: true},
 	{Name: "Deliver/plain", Shows: "from publish to an idle handler of a plain work queue", measure: (*bench).deliverPlain, direct: true},
 	{Name: "Deliver/leader", Shows: "the same at the agent that leads the queue", measure: (*bench).deliver, agents: 2},

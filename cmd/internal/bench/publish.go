@@ -51,6 +51,28 @@ func (b *bench) publishBatch(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
+// publishConcurrent measures single publishes through the socket. Each publisher awaits its answer before it sends the next job.
+func (b *bench) publishConcurrent(ctx context.Context, c Case) (r Result, err error) {
+	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
+		data := make([]byte, payloadSize)
+		began := time.Now()
+		if err := together(publishers, func(first int) error {
+			for i := first; i < b.Messages; i += publishers {
+				m := client.Message{Data: data, Key: fmt.Sprint("tenant-", i%c.tenants)}
+				if _, err := apps[0].Publish(ctx, name, m); err != nil {
+					return fmt.Errorf("bench: publish: %w", err)
+				}
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+		r = b.throughput(c, b.Messages, float64(b.Messages)/time.Since(began).Seconds())
+		return nil
+	})
+	return r, err
+}
+
 // whilePublishing runs work beside the publisher of c. A publisher that fails ends the work.
 func (b *bench) whilePublishing(ctx context.Context, app *client.Client, c Case, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)

@@ -9,8 +9,11 @@ import (
 	"strings"
 )
 
+const syncNote = "The servers synced every write."
+
 // Report holds every round of a run.
 type Report struct {
+	Sync     bool     `json:"sync,omitempty"` // the servers synced every write
 	Results  []Result `json:"results"`
 	Compared []Change `json:"compared,omitempty"`
 }
@@ -33,6 +36,17 @@ func ParseReport(data []byte) (r Report, err error) {
 		return r, errors.New(`it has no "results": measure again with --json, or compare binaries with --baseline`)
 	}
 	return r, nil
+}
+
+// CheckComparable returns an error if only one of the two runs synced every write.
+func (r Report) CheckComparable(earlier Report) error {
+	switch {
+	case earlier.Sync && !r.Sync:
+		return errors.New("it was measured with --sync, and this run is not; add --sync")
+	case r.Sync && !earlier.Sync:
+		return errors.New("it was measured without --sync; leave out --sync")
+	}
+	return nil
 }
 
 // cases returns the first round of each case.
@@ -95,6 +109,9 @@ func verdict(then, now []float64, unit string) string {
 // Markdown returns a table of the medians.
 func (r Report) Markdown() string {
 	var out strings.Builder
+	if r.Sync {
+		out.WriteString(syncNote + "\n\n")
+	}
 	out.WriteString("| case | median | ratios |\n| --- | --- | --- |\n")
 	for _, c := range r.cases() {
 		var figures, ratios []string
@@ -132,6 +149,10 @@ func (r Report) SVG() string {
 	const width, left, longest, line = 900, 380, 380, 24 // pixels
 	var bars strings.Builder
 	y := 0
+	if r.Sync {
+		y += line
+		fmt.Fprintf(&bars, `<text x="8" y="%d">%s</text>`, y, syncNote)
+	}
 	for _, unit := range []string{"msg/s", "p50-ns"} {
 		var names []string
 		var values []float64

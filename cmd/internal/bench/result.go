@@ -26,9 +26,13 @@ type Value struct {
 // units are those of which more is better. benchstat takes less for better where it is not told.
 var units = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-baseline"}
 
-// WriteHeader writes what stands above the results: where they were measured, and what their units mean.
-func WriteHeader(w io.Writer) error {
+// WriteHeader writes what stands above the results: where they were measured, and what their units mean. With sync it adds a line
+// by which benchstat keeps the run apart from those without.
+func WriteHeader(w io.Writer, sync bool) error {
 	text := fmt.Sprintf("goos: %s\ngoarch: %s\npkg: github.com/fairlead/fairlead\n", runtime.GOOS, runtime.GOARCH)
+	if sync {
+		text += "sync: always\n"
+	}
 	for _, unit := range units {
 		text += "Unit " + unit + " better=higher\n"
 	}

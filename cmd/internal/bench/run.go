@@ -12,6 +12,7 @@ import (
 
 const (
 	handlers    = 64
+	publishers  = 64
 	payloadSize = 256 // bytes
 )
 
@@ -35,6 +36,7 @@ type Options struct {
 	// StartBaseline does the same with another binary; see WithBaseline.
 	StartBaseline func(args ...string) (stop func(), err error)
 	RTT           time.Duration // added to each round trip to the servers of this run
+	Sync          bool          // the servers of this run sync every write
 
 	Cases    []Case // what to measure; see Match
 	Messages int    // of one case, 2 or more

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -85,8 +86,13 @@ func (b *bench) startServers(s *servers, n int) error {
 		s.url = "nats://" + proxy.Addr().String()
 		s.stops = append(s.stops, func() { _ = proxy.Close() })
 	}
+	settings, err := b.syncFlags()
+	if err != nil {
+		return err
+	}
 	for i := range n {
 		args := []string{"bench", "nats-server", "-js", "-sd", filepath.Join(b.Dir, "server-"+ports[i]), "-a", "127.0.0.1", "-p", ports[i], "-n", ports[i]}
+		args = append(args, settings...)
 		if n > 1 {
 			routes := "nats://127.0.0.1:" + strings.Join(ports[n:], ",nats://127.0.0.1:")
 			args = append(args, "--cluster_name", "bench", "--cluster", "nats://127.0.0.1:"+ports[n+i], "--routes", routes)
@@ -98,6 +104,18 @@ func (b *bench) startServers(s *servers, n int) error {
 		s.stops = append(s.stops, stop)
 	}
 	return nil
+}
+
+// syncFlags returns the server's flags for b.Sync. The setting has no flag of its own, so it goes into a file.
+func (b *bench) syncFlags() ([]string, error) {
+	if !b.Sync {
+		return nil, nil
+	}
+	path := filepath.Join(b.Dir, "nats.conf")
+	if err := os.WriteFile(path, []byte("jetstream {sync_interval: always}\n"), 0o600); err != nil {
+		return nil, fmt.Errorf("bench: %w", err)
+	}
+	return []string{"-c", path}, nil
 }
 
 // freePorts returns ports of the loopback on which nobody listens.

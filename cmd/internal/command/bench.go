@@ -33,6 +33,7 @@ gives other figures in the next minute, so look at ratios: of-plain is the rate 
 ` + cases.String(),
 		Example: `  fairlead bench
   fairlead bench --run 'plain|tenants=1000'
+  fairlead bench --sync --run Publish
   fairlead bench --rtt 2ms --run handlers --baseline ./fairlead-old -o table
   fairlead bench --rounds 6 >old.txt      # and >new.txt with another version; then benchstat old.txt new.txt`,
 		Args: cobra.NoArgs,
@@ -40,6 +41,7 @@ gives other figures in the next minute, so look at ratios: of-plain is the rate 
 	var o bench.Options
 	command.Flags().StringVar(&o.URL, "nats", "", "a NATS server with JetStream, which leaves out replicas=3 (default: servers of its own)")
 	addSpanFlag(command, &o.RTT, "rtt", 0, "add this much to each round trip to NATS")
+	command.Flags().BoolVar(&o.Sync, "sync", false, "the servers sync every write to disk, as with sync_interval: always")
 	baseline := command.Flags().String("baseline", "", "also measure with the agents of this fairlead binary")
 	list := command.Flags().Bool("list", false, "name the profiles, and measure nothing")
 	selection, output := addBenchSelection(command), addBenchOutput(command)
@@ -51,6 +53,9 @@ gives other figures in the next minute, so look at ratios: of-plain is the rate 
 		}
 		if o.RTT > 0 && o.URL != "" {
 			return usagef("--rtt delays only the servers that bench starts; leave out --nats")
+		}
+		if o.Sync && o.URL != "" {
+			return usagef("--sync configures only the servers that bench starts; leave out --nats, or set sync_interval: always on that server and leave out --sync")
 		}
 		if o.Cases, err = selection(o.URL != ""); err != nil {
 			return err
@@ -74,7 +79,7 @@ gives other figures in the next minute, so look at ratios: of-plain is the rate 
 
 // runBench measures in a temporary folder, with a progress bar.
 func (a *app) runBench(ctx context.Context, o bench.Options, output *benchOutput) error {
-	if err := output.begin(a.out); err != nil {
+	if err := output.begin(a.out, o.Sync); err != nil {
 		return err
 	}
 	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {

@@ -32,11 +32,15 @@ func addBenchOutput(command *cobra.Command) *benchOutput {
 }
 
 // begin reads the earlier report first, so that a wrong path does not cost a run.
-func (o *benchOutput) begin(w io.Writer) error {
+func (o *benchOutput) begin(w io.Writer, sync bool) error {
+	o.report.Sync = sync
 	if o.compare != "" {
 		data, err := os.ReadFile(o.compare)
 		if err == nil {
 			o.earlier, err = bench.ParseReport(data)
+		}
+		if err == nil {
+			err = o.report.CheckComparable(o.earlier)
 		}
 		if err != nil {
 			return fmt.Errorf("--compare %s: %w", o.compare, err)
@@ -45,7 +49,7 @@ func (o *benchOutput) begin(w io.Writer) error {
 	if o.format.value != "text" {
 		return nil
 	}
-	return bench.WriteHeader(w)
+	return bench.WriteHeader(w, sync)
 }
 
 func (o *benchOutput) add(w io.Writer, r bench.Result) (err error) {
