@@ -47,7 +47,11 @@ func Setup(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
 	}
 	var errs []error
 	for _, q := range cfg.Queues {
-		errs = append(errs, client.Streams.Ensure(ctx, q))
+		if err := client.Streams.Ensure(ctx, q); err != nil {
+			errs = append(errs, err)
+		} else if err := client.Streams.AllowGroups(ctx, q.Name); err != nil { // agents do it when it pays, unless they may not
+			log.Warn("publishes will not be able to share the server's syncs", "queue", q.Name, "error", err)
+		}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)

@@ -13,13 +13,13 @@ import (
 
 // startSlowDisk runs a server that syncs after every write, and whose syncs take 7 ms. It answers a burst of publishes only after
 // all of their syncs.
-func startSlowDisk(t *testing.T) *natsServer {
+func startSlowDisk(t *testing.T, settings ...string) *natsServer {
 	t.Helper()
 	if out, err := exec.Command("strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
 		unavailable(t, fmt.Sprintf("strace does not work here: %v %s", err, out))
 	}
 	file := filepath.Join(folder(t), "nats.conf")
-	if err := os.WriteFile(file, []byte("jetstream {sync_interval: always}\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("jetstream {sync_interval: always\n"+strings.Join(settings, "\n")+"}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s := &natsServer{t: t, port: freePort(t), dir: folder(t), binary: "strace", flags: []string{

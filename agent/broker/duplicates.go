@@ -61,7 +61,7 @@ func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, erro
 		}
 	}
 	if standIn { // it is worth no room
-		c.wire.Store(m, q.DedupWindow, stored)
+		c.entranceOf(q.Name).writer.Store(m, q.DedupWindow, stored)
 		return
 	}
 	c.enter(*q, m, stored)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/groupcommit"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -62,19 +63,25 @@ type newcomer struct {
 // only the messages of its subject if that has reached max_messages_per_key. One subject never waits in two lanes.
 type entrance struct {
 	c        *Client
+	writer   *groupcommit.Writer // of all that this agent stores in the queue's stream, so that nothing overtakes a write that waits
 	arrivals atomic.Uint64
 
 	mu    sync.Mutex
 	lanes map[string][]*newcomer // by line, or sharedLane; a lane is in the map while its admitAll runs
 }
 
+func (c *Client) entranceOf(queue string) *entrance {
+	have, ok := c.entrances.Load(queue)
+	if !ok {
+		writer := groupcommit.New(queueStream{c.wire, c, queue})
+		have, _ = c.entrances.LoadOrStore(queue, &entrance{c: c, writer: writer, lanes: map[string][]*newcomer{}})
+	}
+	return have.(*entrance)
+}
+
 // enter stores a message in a queue, where room may have to be made for it, and calls done once.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	have, ok := c.entrances.Load(q.Name)
-	if !ok {
-		have, _ = c.entrances.LoadOrStore(q.Name, &entrance{c: c, lanes: map[string][]*newcomer{}})
-	}
-	e, n := have.(*entrance), &newcomer{queue: rulesOf(&q), line: strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name)), msg: m, done: done}
+	e, n := c.entranceOf(q.Name), &newcomer{queue: rulesOf(&q), line: strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name)), msg: m, done: done}
 	n.arrival = e.arrivals.Add(1)
 	if !e.lineUp(n, false) {
 		e.store(n, func(refused bool) {
@@ -252,7 +259,7 @@ func (e *entrance) storeAll(batch []*newcomer) (left []*newcomer) {
 
 // store stores a message. refused is true if it would get in if there was room; otherwise its publisher has been answered.
 func (e *entrance) store(n *newcomer, then func(refused bool)) {
-	e.c.wire.Store(n.msg, n.queue.dedupWindow, func(ack wire.PubAck, err error) {
+	e.writer.Store(n.msg, n.queue.dedupWindow, func(ack wire.PubAck, err error) {
 		limit := n.queue.maxBytes // the stream can have one although the definition has none
 		refused := errors.As(err, &n.full) && e.c.Room != nil && (n.full.Reason != wire.FullBytes || limit <= 0 || n.size() <= limit)
 		if !refused {

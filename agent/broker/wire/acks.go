@@ -15,6 +15,7 @@ type PubAck struct {
 	Error     *APIError `json:"error"`
 	Sequence  uint64    `json:"seq"`
 	Duplicate bool      `json:"duplicate"`
+	Count     int       `json:"count"` // of the messages of a group
 	// Repeated is true if an earlier try went unanswered, so that a duplicate may be one of the message itself.
 	Repeated bool `json:"-"`
 }

@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/groupcommit"
+	"github.com/fairlead/fairlead/agent/leader"
+)
+
+// errSampleGone ends a measurement of messages that were finished and removed before it could look at them.
+var errSampleGone = errors.New("broker: a message of the sample is gone")
+
+// queueStream is a queue's stream as a [groupcommit.Writer] needs it.
+type queueStream struct {
+	*wire.Wire
+	c     *Client
+	queue string
+}
+
+// Now implements groupcommit.Stream.
+func (queueStream) Now() time.Time { return time.Now() }
+
+// After implements groupcommit.Stream.
+func (queueStream) After(d time.Duration, done func()) { time.AfterFunc(d, done) }
+
+// Measure implements groupcommit.Stream.
+func (s queueStream) Measure(seqs []uint64, size int, done func(groupcommit.Disk, error)) {
+	go func() {
+		ctx, cancel := context.WithTimeout(s.c.life, leaderless)
+		defer cancel()
+		done(s.measure(ctx, seqs, size))
+	}()
+}
+
+func (s queueStream) measure(ctx context.Context, seqs []uint64, size int) (groupcommit.Disk, error) {
+	groups, err := s.c.Streams.Groups(ctx, s.queue)
+	if err != nil || !groups.Help || s.c.Lead == nil {
+		return groupcommit.Disk{}, err
+	}
+	stored, err := s.timesOf(ctx, seqs)
+	sync := groupcommit.SyncOf(stored, size)
+	if err != nil || sync == 0 {
+		return groupcommit.Disk{}, err
+	}
+	if !groups.Allowed {
+		if err := s.c.Streams.AllowGroups(ctx, s.queue); err != nil {
+			s.c.throttled.Warn("NATS waits for the disk after each publish, and publishes cannot share that wait", "queue", s.queue, "error", err)
+			return groupcommit.Disk{}, nil
+		}
+	}
+	s.c.log.Debug("NATS waits for the disk after each publish; publishes are grouped", "queue", s.queue, "sync", sync)
+	return groupcommit.Disk{Sync: sync, OneSubject: groups.PerKey}, nil
+}
+
+// timesOf returns when messages were stored. It asks the queue's leader, because only an agent that may lead has the right to read.
+func (s queueStream) timesOf(ctx context.Context, seqs []uint64) ([]time.Time, error) {
+	stored := make([]time.Time, len(seqs))
+	var all errgroup.Group
+	for i, seq := range seqs {
+		all.Go(func() error {
+			a, err := s.c.Lead(ctx, s.queue, leader.Do{Where: seq})
+			if err != nil {
+				return err
+			}
+			if a.Newest == nil || a.Newest.Seq != seq {
+				return errSampleGone
+			}
+			stored[i] = a.Newest.Since
+			return nil
+		})
+	}
+	err := all.Wait()
+	return stored, err
+}

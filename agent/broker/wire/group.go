@@ -1,0 +1,62 @@
+package wire
+
+import (
+	"crypto/rand"
+	"errors"
+	"maps"
+	"strconv"
+
+	"github.com/nats-io/nats.go"
+)
+
+// The headers of an atomic batch. They are stored with its messages.
+const (
+	groupID     = "Nats-Batch-Id"
+	groupPlace  = "Nats-Batch-Sequence"
+	groupCommit = "Nats-Batch-Commit"
+
+	// groupIDLength has 60 bits of chance: an id has to differ only from those of the stream's open batches.
+	groupIDLength = 12
+	// groupHeaders bounds the bytes that they add to a message.
+	groupHeaders = len(groupID+groupPlace+groupCommit) + 3*len(": \r\n") + groupIDLength + len("1000") + len("1")
+
+	codeDuplicateInGroup = 10201
+)
+
+// ErrDuplicateInGroup says that a message of a group has the id of a stored message, or of another one in the group. Nothing was stored.
+var ErrDuplicateInGroup = errors.New("broker: a message of the group is a duplicate")
+
+// FitsGroup reports whether the server takes a message with the headers of a group.
+func (w *Wire) FitsGroup(m *nats.Msg) bool { return int64(Size(m)+groupHeaders) <= w.MaxPayload() }
+
+// WriteGroup writes up to 1,000 messages with headers once, as an atomic batch of a stream that allows those. done gets the sequence of the
+// last one; the others have those before it. It is called once, and must not block. After any error but [ErrOutcomeUnknown] nothing
+// was stored.
+func (w *Wire) WriteGroup(list []*nats.Msg, done func(last uint64, err error)) {
+	id := []string{rand.Text()[:groupIDLength]}
+	member := &nats.Msg{Header: nats.Header{}} // sending copies it, so one serves for all
+	for i, m := range list {
+		clear(member.Header)
+		maps.Copy(member.Header, m.Header)
+		member.Header[groupID], member.Header[groupPlace] = id, []string{strconv.Itoa(i + 1)}
+		member.Subject, member.Data = m.Subject, m.Data
+		if i == len(list)-1 {
+			break
+		}
+		w.SawSize(Size(member) + len(member.Subject))
+		if err := w.NC.PublishMsg(member); err != nil {
+			done(0, ErrUnavailable)
+			return
+		}
+	}
+	member.Header[groupCommit] = []string{"1"}
+	w.Write(member, func(ack PubAck, err error) {
+		switch {
+		case ack.Error != nil && ack.Error.ErrCode == codeDuplicateInGroup:
+			err = ErrDuplicateInGroup
+		case err == nil && ack.Count != len(list): // a server that knows no batches has stored them one by one
+			err = ErrOutcomeUnknown
+		}
+		done(ack.Sequence, err)
+	})
+}

@@ -1,0 +1,29 @@
+// Package groupcommit lets the writes to one stream share the syncs of a server that waits for its disk after each.
+//
+// A [Writer] passes writes straight on until several are under way at once. It then sends a sample of them back to back, and looks at
+// the times that the server gave them: a server that syncs cannot store two messages closer together than one sync takes. Load on
+// either side hardly disturbs that, as it would any timing of answers. The sample is repeated each minute.
+//
+// With such a server, writes wait while others are under way, and leave together as one atomic batch, a group, if there are enough
+// to pay for its fixed cost. Nothing is sent behind a group, because the server refuses it whole for the sake of one message:
+//
+//	the group is   because                      its writes
+//	stored                                      are answered, each with its sequence
+//	refused        one of them is a duplicate   go again in groups of half the size, and at last one by one
+//	refused        of anything else             go again one by one, and get their own answers
+//	unanswered                                  go again one by one; their ids keep them from being stored twice
+//
+// # Guarantees
+//
+//   - Each write is answered exactly once, and stored at most once.
+//   - Writes are stored in the order of the calls, unless one that went by itself has to be repeated.
+//   - A duplicate or a refusal fails no other write.
+//   - A write is confirmed only when the server has synced it, and refused only when it will not be stored.
+//   - Without a server that syncs, and a stream that takes groups, no write is part of one.
+//
+// # Non-guarantees
+//
+//   - A server that runs out of room in the middle of a group keeps the first part unsynced, says nothing, and may add the rest when
+//     it restarts. The outcome of all these writes is unknown.
+//   - A write of the sample waits up to 5 ms for the others.
+package groupcommit

@@ -1,0 +1,86 @@
+package groupcommit
+
+import "time"
+
+const (
+	// leastSync is the shortest wait for the disk that counts as one. Without any, a server stores a small message in about 10 µs.
+	leastSync = 60 * time.Microsecond
+	// perByte is allowed for the transfer and the copying of a message: 100 MB a second.
+	perByte = 10 * time.Nanosecond
+	// A group costs the server groupCost, and groupSyncs syncs, however small it is: it stages the messages in a store of their own.
+	groupCost  = 3 * time.Millisecond
+	groupSyncs = 3
+	// groupWrites is the server's default bound of a group, and groupBytes is what a slow link carries in the time for an answer.
+	groupWrites = 1000
+	groupBytes  = 512 << 10
+	// leastSingles is how many writes may be under way one by one while groups are avoided.
+	leastSingles = 16
+)
+
+// Disk is what a measurement has found out about a stream. The zero value gets no groups.
+type Disk struct {
+	Sync time.Duration // what the server takes for each write; 0 if it does not wait for the disk, or groups would not help
+	// OneSubject is true if the stream limits its subjects. The server then checks a group of several subjects against the wrong
+	// counts, and may stop in the middle of it.
+	OneSubject bool
+}
+
+// SyncOf returns how long a server waits for its disk, from the times at which it stored messages of at most size bytes that were sent
+// back to back. It returns 0 if the server does not wait, or its clock does not show it.
+func SyncOf(stored []time.Time, size int) time.Duration {
+	var least time.Duration
+	for i := 1; i < len(stored); i++ {
+		if gap := stored[i].Sub(stored[i-1]); i == 1 || gap < least {
+			least = gap
+		}
+	}
+	least -= time.Duration(size) * perByte
+	if least < leastSync {
+		return 0
+	}
+	return least
+}
+
+// pace decides how many writes go together. Its zero value sends each one at once.
+type pace struct {
+	Disk
+	clean   int  // about how many writes in a row were stored; a group has at most half as many
+	resting bool // the store was full, and the next group could break off: there is none until the next measurement
+}
+
+// measured takes the result of a measurement.
+func (p *pace) measured(d Disk) {
+	if p.Sync == 0 {
+		p.clean = 2 * groupWrites
+	}
+	p.Disk, p.resting = d, false
+}
+
+// smallest returns the size from which a group is faster than its writes one by one. Sync must not be 0.
+func (p *pace) smallest() int { return int(groupCost/p.Sync) + groupSyncs + 1 }
+
+// largest returns the size of the largest group to try.
+func (p *pace) largest() int {
+	if p.resting {
+		return 0
+	}
+	return p.clean / 2
+}
+
+// singles returns how many writes may be under way one by one. Those that come meanwhile gather for a group. The bound also keeps a
+// refused group from coming back as a burst that a slow disk cannot answer in time.
+func (p *pace) singles() int {
+	if p.largest() < p.smallest() {
+		return max(p.smallest(), leastSingles)
+	}
+	return p.smallest()
+}
+
+// stored notes that writes were stored as new messages.
+func (p *pace) stored(writes int) { p.clean = min(p.clean+writes, 2*groupWrites) }
+
+// halve notes that there is a duplicate among so many writes.
+func (p *pace) halve(writes int) { p.clean = writes }
+
+// avoid notes a write that stored nothing, and would have spoiled a group.
+func (p *pace) avoid() { p.clean = 0 }

@@ -1,0 +1,184 @@
+package groupcommit
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// A server is a stream as nats-server keeps it, in simulated time. It does one thing after the other, in the order of arrival.
+type server struct {
+	now    time.Time
+	free   time.Time // when it has done all that has arrived
+	events []event
+	random *rand.Rand
+
+	sync       time.Duration
+	oneSubject bool
+	most       int     // messages that the stream takes; 0: any number
+	room       int     // messages that the store takes; 0: any number
+	silence    float64 // the chance that a group is lost, and that its answer is
+	frozen     bool
+
+	stored   []storedMessage
+	seqOf    map[string]uint64
+	synced   int         // how many are on the disk
+	staged   []*nats.Msg // the rest of a broken group, which a restart would add
+	syncs    int
+	groups   [][]*nats.Msg
+	slowest  time.Duration // that an answer took
+	measures int
+}
+
+type storedMessage struct {
+	id string
+	at time.Time
+}
+
+type event struct {
+	at time.Time
+	f  func()
+}
+
+const (
+	trip    = 100 * time.Microsecond
+	perItem = 10 * time.Microsecond
+)
+
+var errNoRoom = &wire.RefusedError{Code: 10023}
+
+func newServer(seed uint64, sync time.Duration) *server {
+	return &server{now: time.Unix(1e9, 0), random: rand.New(rand.NewPCG(seed, 0)), sync: sync, seqOf: map[string]uint64{}}
+}
+
+func idOf(m *nats.Msg) string { return m.Header.Get("Nats-Msg-Id") }
+
+func (s *server) Now() time.Time                  { return s.now }
+func (s *server) After(d time.Duration, f func()) { s.at(s.now.Add(d), f) }
+func (s *server) FitsGroup(m *nats.Msg) bool      { return len(m.Data) < 100<<10 }
+
+func (s *server) at(t time.Time, f func()) {
+	i, _ := slices.BinarySearchFunc(s.events, t, func(e event, t time.Time) int {
+		if e.at.After(t) {
+			return 1
+		}
+		return -1
+	})
+	s.events = slices.Insert(s.events, i, event{t, f})
+}
+
+func (s *server) run() {
+	for len(s.events) > 0 {
+		e := s.events[0]
+		s.events, s.now = s.events[1:], e.at
+		e.f()
+	}
+}
+
+// work keeps the server busy for a while.
+func (s *server) work(d time.Duration) {
+	if s.free.Before(s.now) {
+		s.free = s.now
+	}
+	s.free = s.free.Add(d)
+}
+
+func (s *server) answer(f func()) {
+	s.slowest = max(s.slowest, s.free.Sub(s.now))
+	s.at(s.free.Add(trip), f)
+}
+
+func (s *server) flush() {
+	s.work(s.sync)
+	s.syncs++
+	s.synced = len(s.stored)
+}
+
+func (s *server) add(m *nats.Msg) uint64 {
+	s.stored, s.staged = append(s.stored, storedMessage{idOf(m), s.free}), nil
+	s.seqOf[idOf(m)] = uint64(len(s.stored))
+	return uint64(len(s.stored))
+}
+
+func (s *server) full() bool { return s.room > 0 && len(s.stored) >= s.room }
+
+func (s *server) Store(m *nats.Msg, _ time.Duration, done func(wire.PubAck, error)) {
+	if s.frozen {
+		s.After(3*wire.AnswerWait, func() { done(wire.PubAck{}, wire.ErrOutcomeUnknown) })
+		return
+	}
+	s.work(perItem)
+	var ack wire.PubAck
+	var err error
+	switch seq, have := s.seqOf[idOf(m)]; {
+	case have:
+		ack = wire.PubAck{Sequence: seq, Duplicate: true}
+	case s.full():
+		err = errNoRoom
+	case s.most > 0 && len(s.stored) >= s.most:
+		err = &wire.FullError{Reason: wire.FullMessages}
+	default:
+		ack.Sequence = s.add(m)
+		s.flush()
+	}
+	s.answer(func() { done(ack, err) })
+}
+
+func (s *server) WriteGroup(list []*nats.Msg, done func(uint64, error)) {
+	s.groups = append(s.groups, list)
+	silent := func() { s.After(wire.AnswerWait, func() { done(0, wire.ErrOutcomeUnknown) }) }
+	if s.frozen || s.random.Float64() < s.silence {
+		silent()
+		return
+	}
+	s.work(groupCost + s.sync + time.Duration(len(list))*perItem)
+	s.syncs++
+	if err := s.refuses(list); err != nil {
+		s.answer(func() { done(0, err) })
+		return
+	}
+	for i, m := range list {
+		if s.full() {
+			s.staged = list[i:]
+			silent()
+			return
+		}
+		s.add(m)
+	}
+	s.flush()
+	if last := uint64(len(s.stored)); s.random.Float64() >= s.silence {
+		s.answer(func() { done(last, nil) })
+	} else {
+		silent()
+	}
+}
+
+func (s *server) refuses(list []*nats.Msg) error {
+	seen := map[string]bool{}
+	for _, m := range list {
+		if seen[idOf(m)] || s.seqOf[idOf(m)] > 0 {
+			return wire.ErrDuplicateInGroup
+		}
+		seen[idOf(m)] = true
+	}
+	switch {
+	case s.full():
+		return errNoRoom
+	case s.most > 0 && len(s.stored)+len(list) > s.most:
+		return &wire.FullError{Reason: wire.FullMessages}
+	}
+	return nil
+}
+
+func (s *server) Measure(seqs []uint64, size int, done func(Disk, error)) {
+	s.measures++
+	var times []time.Time
+	for _, seq := range seqs {
+		times = append(times, s.stored[seq-1].at)
+	}
+	s.After(2*trip, func() { done(Disk{Sync: SyncOf(times, size), OneSubject: s.oneSubject}, nil) })
+}

@@ -1,0 +1,194 @@
+package groupcommit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// Stream is what a [Writer] writes to. No method blocks. Each calls done once, from any goroutine, also from the caller's.
+type Stream interface {
+	// Store is [wire.Wire.Store].
+	Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error))
+	// WriteGroup is [wire.Wire.WriteGroup].
+	WriteGroup(list []*nats.Msg, done func(last uint64, err error))
+	// FitsGroup is [wire.Wire.FitsGroup].
+	FitsGroup(m *nats.Msg) bool
+	// Measure looks at messages of at most size bytes that were sent back to back.
+	Measure(seqs []uint64, size int, done func(Disk, error))
+	Now() time.Time
+	After(d time.Duration, done func())
+}
+
+// errNotSent answers the writes that waited behind one to which the server stayed silent.
+var errNotSent = fmt.Errorf("%w: it has not answered the writes before this one", wire.ErrUnavailable)
+
+// write is a message that is to be stored.
+type write struct {
+	msg    *nats.Msg
+	window time.Duration
+	done   func(wire.PubAck, error)
+	doubt  *doubt // nil unless it was in a group that went unanswered
+}
+
+// Writer stores the messages of one stream. It is safe for several goroutines.
+type Writer struct {
+	stream Stream
+
+	mu      sync.Mutex
+	waiting []*write // not sent yet, in order
+	singles int      // under way
+	group   bool     // one is under way
+	sending bool     // a goroutine is in send, which keeps the order
+	pace    pace
+	gauge   gauge
+}
+
+// New returns a writer that knows nothing of its stream's disk yet.
+func New(s Stream) *Writer { return &Writer{stream: s} }
+
+// Store is [wire.Wire.Store], except that the message may wait for others, and go with them.
+func (w *Writer) Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error)) {
+	w.change(func() { w.waiting = append(w.waiting, &write{msg: m, window: window, done: done}) })
+}
+
+// change calls f under the lock, and then sends what can be sent, unless another goroutine is doing that.
+func (w *Writer) change(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+	if w.sending {
+		return
+	}
+	w.sending = true
+	for send := w.nextLocked(); send != nil; send = w.nextLocked() {
+		w.mu.Unlock()
+		send()
+		w.mu.Lock()
+	}
+	w.sending = false
+}
+
+// nextLocked returns what is to be done next, outside the lock, or nil.
+func (w *Writer) nextLocked() func() {
+	if len(w.waiting) == 0 || w.group {
+		return nil
+	}
+	if len(w.waiting)+w.singles > busy && w.gauge.wanted(w.stream.Now()) || w.gauge.phase == gathering {
+		return w.sampleLocked()
+	}
+	if w.pace.Sync > 0 {
+		n := w.groupableLocked()
+		switch pays := n >= w.pace.smallest(); {
+		case pays && w.singles == 0:
+			list := w.takeLocked(n)
+			w.group = true
+			return func() { w.sendGroup(list) }
+		case pays, w.singles >= w.pace.singles(): // the server is busy, so the group may as well grow
+			return nil
+		}
+	}
+	x := w.takeLocked(1)[0]
+	w.singles++
+	return func() { w.sendSingle(x, nil) }
+}
+
+// groupableLocked returns how many of the first waiting writes can be one group.
+func (w *Writer) groupableLocked() int {
+	most, bytes := min(len(w.waiting), w.pace.largest()), 0
+	if w.singles > 0 { // it only matters whether there are enough
+		most = min(most, w.pace.smallest())
+	}
+	for n, x := range w.waiting[:most] {
+		bytes += wire.Size(x.msg)
+		mixed := w.pace.OneSubject && x.msg.Subject != w.waiting[0].msg.Subject
+		if x.doubt != nil || bytes > groupBytes || mixed || !w.stream.FitsGroup(x.msg) {
+			return n
+		}
+	}
+	return most
+}
+
+func (w *Writer) takeLocked(n int) []*write {
+	list := slices.Clone(w.waiting[:n])
+	clear(w.waiting[:n])
+	w.waiting = w.waiting[n:]
+	return list
+}
+
+// sendSingle sends a write by itself. also, unless nil, is told the sequence of a new message, or 0.
+func (w *Writer) sendSingle(x *write, also func(seq uint64)) {
+	answered := func(ack wire.PubAck, err error) {
+		fresh := err == nil && !ack.Duplicate
+		var unsent []*write
+		x.answer(ack, err) // first, so that a publisher who must wait for room is in line before more is sent
+		w.change(func() {
+			w.singles--
+			if fresh {
+				w.pace.stored(1)
+			} else {
+				w.pace.avoid()
+			}
+			if errors.Is(err, wire.ErrStoreFull) {
+				w.pace.resting = true
+				w.gauge.postpone(w.stream.Now())
+			}
+			if errors.Is(err, wire.ErrOutcomeUnknown) && w.pace.Sync > 0 { // else each would wait as long again, a few at a time
+				unsent = w.takeLocked(len(w.waiting))
+			}
+		})
+		for _, behind := range unsent {
+			behind.answer(wire.PubAck{}, errNotSent)
+		}
+		if also != nil && fresh {
+			also(ack.Sequence)
+		} else if also != nil {
+			also(0)
+		}
+	}
+	if window, ok := x.windowLeft(w.stream); ok {
+		w.stream.Store(x.msg, window, answered)
+	} else {
+		answered(wire.PubAck{}, wire.ErrOutcomeUnknown)
+	}
+}
+
+func (w *Writer) sendGroup(list []*write) {
+	messages := make([]*nats.Msg, len(list))
+	for i, x := range list {
+		messages[i] = x.msg
+	}
+	sent := w.stream.Now()
+	w.stream.WriteGroup(messages, func(last uint64, err error) {
+		if err != nil {
+			w.change(func() { w.againLocked(list, sent, err) })
+			return
+		}
+		for i, x := range list {
+			x.done(wire.PubAck{Sequence: last - uint64(len(list)-1-i)}, nil)
+		}
+		w.change(func() {
+			w.group = false
+			w.pace.stored(len(list))
+		})
+	})
+}
+
+// againLocked puts the writes of a group that has failed back in front.
+func (w *Writer) againLocked(list []*write, sent time.Time, err error) {
+	w.group, w.waiting = false, slices.Concat(list, w.waiting)
+	if errors.Is(err, wire.ErrDuplicateInGroup) {
+		w.pace.halve(len(list))
+		return
+	}
+	w.pace.avoid()
+	if errors.Is(err, wire.ErrOutcomeUnknown) {
+		doubtAll(list, sent)
+	}
+}
