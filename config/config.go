@@ -13,7 +13,7 @@ import (
 type Config struct {
 	// The agent itself.
 	Agent Agent `yaml:"agent"`
-	// The NATS server that stores the messages: url, or embedded.
+	// The NATS server that stores the jobs: url, or embedded.
 	NATS NATS `yaml:"nats" required:"'nats: {url: nats://HOST:4222}', or 'nats: {embedded: {store_dir: ./data}}' for a server inside the agent"`
 	// The agent's sockets and addresses.
 	Listen Listen `yaml:"listen"`
@@ -186,9 +186,9 @@ type Capsule struct {
 	Queues []string `yaml:"queues" as:"name" items:"1 1000 queue names" required:"the queues to work through, such as 'queues: [orders]'"`
 	// With strict, a later queue waits while an earlier one has work. With turns, all queues that have work get equally many starts.
 	Order string `yaml:"order" oneof:"strict turns" default:"strict"` // one of the Order constants; "" is strict
-	// The most messages that apps of this agent hold together. If it is not written, it grows to the slots that workers declare.
+	// The most jobs that apps of this agent hold together. If it is not written, it grows to the slots that workers declare.
 	Concurrency int `yaml:"concurrency" default:"10" range:"1 100000"`
-	// How long an app has to settle or extend each message.
+	// How long an app has to settle or extend each job.
 	Lease time.Duration `yaml:"lease" default:"60s" range:"100ms 24h"`
 	// While a capsule with a higher number serves a queue, those with a lower one stand by.
 	ConsumerPriority int `yaml:"consumer_priority" default:"0" range:"-1000000 1000000"`

@@ -31,45 +31,45 @@ type Queue struct {
 	Levels int `yaml:"priority_levels" as:"levels" default:"1" range:"1 100" items:"1 100 level names"`
 	// LevelNames are nil when the file has a number. No name is all digits.
 	LevelNames []string
-	// Level of messages without a priority. Default: the middle level, (levels-1)/2.
+	// Level of jobs without a priority. Default: the middle level, (levels-1)/2.
 	DefaultPriority int `yaml:"default_priority" as:"level" default:"0"`
 	// After this many deliveries of a level, one turn goes to the next lower level that has work. 0: strict.
 	StarvationGuard int `yaml:"starvation_guard" default:"0" range:"0 1000000"`
 	// Whether tenants share the queue by weight: true, or a mapping. Default: false, arrival order.
 	FairShare FairShare `yaml:"fair_share" default:"false"`
-	// One worker for the queue, strictly in order, one message in flight.
+	// One worker for the queue, strictly in order, one job in flight.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
 	// Limits on what waits and what runs. Default: none.
 	Limits Limits `yaml:"limits"`
 	// Limits and weights for tenants, by the plan's name. `default` is for tenants without another plan.
 	Plans map[string]Plan `yaml:"plans" keys:"plan" items:"0 1000 plans"`
-	// Names of plans by tenant key. The file may have 1 MiB, which holds about 20,000 UUIDs; for more, let publishers send Fairlead-Plan. Absent: the plan that the publisher names, else default.
+	// Names of plans by tenant. The file may have 1 MiB, which holds about 20,000 UUIDs; for more, let publishers send Fairlead-Plan. Absent: the plan that the publisher names, else default.
 	Tenants map[string]string `yaml:"tenants" keys:"tenant" as:"plan" items:"0 100000 tenants"`
-	// Retries of failed messages.
+	// Retries of failed jobs.
 	Retry Retry `yaml:"retry"`
-	// Messages that were given up.
+	// Jobs that were given up.
 	DeadLetters DeadLetters `yaml:"dead_letters"`
-	// If an agent is silent for this long, its messages go to others. This does not limit handlers.
+	// If an agent is silent for this long, its jobs go to others. This does not limit handlers.
 	AckWait time.Duration `yaml:"ack_wait" default:"30s" range:"100ms 1h"`
-	// Time limit for one attempt, however often its lease is extended. Fairlead-Timeout overrides it for one message. Absent: no limit.
+	// Time limit for one attempt, however often its lease is extended. Fairlead-Timeout overrides it for one job. Absent: no limit.
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
 	// Keeps ended jobs with their attempts and output, but not their payload. A time is short for {max_age: TIME}. Absent: off.
 	History *History `yaml:"history"`
 	// Lets apps cancel single jobs on their own socket. Default: false.
 	AppCancel bool `yaml:"app_cancel"`
-	// Drops messages that nobody took within this time. 0s: never.
+	// After this time from its publish, a job no longer starts, not even for a retry. 0s: no limit.
 	TTL time.Duration `yaml:"ttl" default:"0s" range:"0s 87600h"`
 	// How long the queue recognises duplicates by their id.
 	DedupWindow time.Duration `yaml:"dedup_window" default:"2m" range:"100ms 168h"`
 	// Stores payloads compressed. Apps get the original. Absent: off.
 	Compress *Compress `yaml:"compress"`
-	// The most messages of each key in flight, over all agents and levels, unless its plan sets in_flight. 0: no limit.
+	// The most jobs of each tenant in flight, over all agents and levels, unless its plan sets in_flight. 0: no limit.
 	ConcurrencyPerKey int `yaml:"concurrency_per_key" default:"0" range:"0 1000"`
-	// Hands out one message of each key at a time, in order, also through retries.
+	// Hands out one job of each tenant at a time, in order, also through retries.
 	OrderedKeys bool `yaml:"ordered_keys" default:"false"`
 	// Other JetStream streams that feed the queue.
 	Sources []Source `yaml:"sources" items:"0 100 sources"`
-	// Messages that the queue's leader publishes again and again.
+	// Jobs that the queue's leader publishes again and again.
 	Schedules []Schedule `yaml:"schedules" items:"0 1000 schedules"`
 	// How JetStream keeps the queue.
 	Storage Storage `yaml:"storage"`
@@ -81,9 +81,9 @@ type FairShare struct {
 	Enabled bool `yaml:"enabled" default:"true"`
 	// What tenants share: turns counts deliveries, time counts worker time, cost counts what jobs declare in Fairlead-Cost. Default: turns.
 	By string `yaml:"by" oneof:"turns time cost"` // one of the ShareBy constants
-	// Weights by tenant key. A tenant of weight 3 gets three turns for each turn of one with weight 1. Absent: what the message says, else 1.
+	// Weights by tenant. A tenant of weight 3 gets three turns for each turn of one with weight 1. Absent: what the job says, else 1.
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
-	// Takes the key from the message if the publisher gives none.
+	// Takes the tenant from the job if the publisher gives no key.
 	KeyFrom *KeyFrom `yaml:"key_from"`
 }
 
@@ -121,25 +121,25 @@ type KeyFrom struct {
 
 // Limits bound a queue; 0 is unlimited everywhere.
 type Limits struct {
-	// The most messages in the queue, including those in flight. 0: no limit.
+	// The most jobs in the queue, including those in flight. 0: no limit.
 	MaxMessages int64 `yaml:"max_messages" default:"0" range:"0 9007199254740992"`
 	// The most bytes in the queue, as JetStream counts them. 0: no limit.
 	MaxBytes int64 `yaml:"max_bytes" as:"size" default:"0" range:"0 1048576GiB"`
-	// The most messages of each key in each level. 0: no limit.
+	// The most jobs of each tenant in each level. 0: no limit.
 	MaxMessagesPerKey int64 `yaml:"max_messages_per_key" default:"0" range:"0 9007199254740992"`
-	// The most delayed messages of each key. Absent: no limit.
+	// The most delayed jobs of each tenant. Absent: no limit.
 	MaxDelayedPerKey int64 `yaml:"max_delayed_per_key" range:"0 9007199254740992"`
 	// The largest payload, as published. 0: as large as the server takes.
 	MaxPayload int64 `yaml:"max_payload" as:"size" default:"0" range:"0 64MiB"`
-	// What a full queue does. reject: refuses new messages. ring: drops the oldest waiting message of the lowest level. none: the queue has no limit.
+	// What a full queue does. reject: refuses new jobs. ring: drops the oldest waiting job of the lowest level. none: the queue has no limit.
 	Overflow string `yaml:"overflow" oneof:"reject ring none" default:"reject"`
-	// The most messages in flight, over all agents. Absent: no limit.
+	// The most jobs in flight, over all agents. Absent: no limit.
 	InFlight int `yaml:"in_flight" range:"0 1000000"`
 	// How many of the in_flight slots are reserved for the highest level. Needs in_flight and at least two levels. Absent: none.
 	Headroom int `yaml:"headroom" range:"0 1000000"`
-	// The most messages that start in any second, minute, hour or day, over all agents. Retries count. Absent: any number.
+	// The most jobs that start in any second, minute, hour or day, over all agents. Retries count. Absent: any number.
 	Rate Rate `yaml:"rate"`
-	// Turns rate into a token bucket: this many messages may start at once after a pause. Absent: rate is a strict ceiling.
+	// Turns rate into a token bucket: this many jobs may start at once after a pause. Absent: rate is a strict ceiling.
 	Burst int `yaml:"burst" range:"1 1000000"`
 	// The cost that jobs may use in a second, minute, hour or day, over all agents. Absent: no limit.
 	CostRate CostRate `yaml:"cost_rate"`
@@ -190,11 +190,11 @@ func (r CostRate) Unit() string { return periodNames[r.Per] }
 
 // Plan holds the weight and the limits of a tenant.
 type Plan struct {
-	// Weight of each tenant of the plan, with fair_share. Absent: what the message says, else 1.
+	// Weight of each tenant of the plan, with fair_share. Absent: what the job says, else 1.
 	Weight Weight `yaml:"weight" range:"0.001 1000"`
-	// The most messages of each tenant in flight, over all agents and levels. Absent: as concurrency_per_key says.
+	// The most jobs of each tenant in flight, over all agents and levels. Absent: as concurrency_per_key says.
 	InFlight int `yaml:"in_flight" range:"0 1000000"`
-	// The most messages of each tenant that start in a second, minute, hour or day, over all agents and levels. Absent: any number.
+	// The most jobs of each tenant that start in a second, minute, hour or day, over all agents and levels. Absent: any number.
 	Rate Rate `yaml:"rate"`
 	// How many of them start at once after a pause. Default: as many as in a second, at least 1.
 	Burst int `yaml:"burst" range:"1 1000000"`
@@ -207,7 +207,7 @@ const DefaultPlan = "default"
 
 // Retry is how failed messages are tried again.
 type Retry struct {
-	// Attempts before a message is given up. 0: never.
+	// Attempts before a job is given up. 0: never.
 	MaxAttempts int `yaml:"max_attempts" default:"5" range:"0 1000000"`
 	// Delays after the first attempt, the second, and so on. The last one repeats.
 	Backoff []time.Duration `yaml:"backoff" default:"[5s, 10s, 20s, 40s]" range:"0s 720h" items:"1 100 times such as 5s"`
@@ -217,15 +217,15 @@ type Retry struct {
 
 // DeadLetters says what happens to messages that are given up.
 type DeadLetters struct {
-	// false drops messages that are given up, and counts them.
+	// false drops jobs that are given up, and counts them.
 	Enabled bool `yaml:"enabled" default:"true"`
 	// How long they are kept. 0s: for ever.
 	MaxAge time.Duration `yaml:"max_age" default:"720h" range:"0s 87600h"`
-	// The most dead letters of each key; beyond it, the key's oldest is dropped. Absent: no limit.
+	// The most dead letters of each tenant; beyond it, the tenant's oldest is dropped. Absent: no limit.
 	MaxPerKey int64 `yaml:"max_per_key" range:"0 9007199254740992"`
 	// Level for dead letters that are retried. Default: their own.
 	RetryPriority *int `yaml:"retry_priority" as:"level"`
-	// Also keeps messages that a full ring drops.
+	// Also keeps jobs that a full ring drops.
 	Evicted bool `yaml:"evicted" default:"false"`
 }
 
@@ -241,9 +241,9 @@ type Compress struct {
 type Source struct {
 	// The stream to read from.
 	Stream string `yaml:"stream" as:"stream" required:"'stream: EVENTS'"`
-	// Which messages to read, by subject, with wildcards.
+	// Which of its messages become jobs, by subject, with wildcards.
 	Subject string `yaml:"subject" as:"subject" required:"'subject: \"events.>\"'"`
-	// The tenant key, or {{wildcard(1)}} for the part that the first * of subject matches. Absent: unkeyed.
+	// The jobs' tenant, or {{wildcard(1)}} for the part that the first * of subject matches. Absent: unkeyed.
 	Key string `yaml:"key" as:"template"`
 	// The level. Default: the queue's default_priority, also when that changes.
 	Priority *int `yaml:"priority" as:"level"`
@@ -265,15 +265,15 @@ func (s Source) Wildcard() int {
 
 // Schedule publishes a message again and again. It has either Cron or Every.
 type Schedule struct {
-	// The schedule's name, which begins the ids of its messages.
+	// The schedule's name, which begins the ids of its jobs.
 	Name string `yaml:"name" as:"name" required:"'name: nightly'"`
 	// When, as in a crontab: minute, hour, day of the month, month, day of the week. Or @hourly, @daily, @weekly, @monthly, @yearly.
 	Cron string `yaml:"cron" as:"cron"`
 	// The time zone of cron, such as Europe/Berlin. Default: UTC.
 	Timezone string `yaml:"timezone" as:"zone"`
-	// Instead of cron: the time between two messages. It is counted in UTC, so that 10m is at :00, :10 and so on.
+	// Instead of cron: the time between two jobs. It is counted in UTC, so that 10m is at :00, :10 and so on.
 	Every time.Duration `yaml:"every" range:"1s 8760h"`
-	// The tenant key. Absent: unkeyed.
+	// The jobs' tenant. Absent: unkeyed.
 	Key string `yaml:"key" as:"tenant"`
 	// The payload. Put JSON in quotes. Absent: empty.
 	Data string `yaml:"data" as:"data"`
@@ -310,7 +310,7 @@ type Storage struct {
 	Compression string `yaml:"compression" oneof:"s2 none" default:"s2"`
 	// Size of the queue's journal. Absent: no limit, unless the NATS account requires one.
 	JournalBytes int64 `yaml:"journal_bytes" as:"size" range:"1MiB 1048576GiB"`
-	// Size of the stream of delayed messages. Absent: no limit, unless the NATS account requires one.
+	// Size of the stream of delayed jobs. Absent: no limit, unless the NATS account requires one.
 	DelayedBytes int64 `yaml:"delayed_bytes" as:"size" range:"1MiB 1048576GiB"`
 	// Size of the stream of dead letters. Absent: no limit, unless the NATS account requires one.
 	DeadLetterBytes int64 `yaml:"dead_letter_bytes" as:"size" range:"1MiB 1048576GiB"`
