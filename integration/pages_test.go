@@ -96,7 +96,9 @@ func read(t *testing.T, p *page) {
 		"bin/fairlead", fairlead,
 		"pip install /path/to/fairlead/clients/python", "export PYTHONPATH=$REPOSITORY/clients/python",
 		"npm install git+file:///path/to/fairlead", "mkdir node_modules && ln -s $REPOSITORY/clients/node node_modules/fairlead",
-		"go run worker.go", "go run $PWD/worker.go",
+		"go run ./worker", "go run $PWD/worker/main.go",
+		"go run ./send", "go run $PWD/send/main.go",
+		"go test ./worker", "go test $PWD/worker/*.go",
 		"127.0.0.1:9464", fmt.Sprintf("127.0.0.1:%d", freePort(t)),
 		"127.0.0.1:9465", fmt.Sprintf("127.0.0.1:%d", freePort(t)),
 	}
@@ -185,7 +187,11 @@ func (r *reader) block(b block, printed *string) bool {
 	switch {
 	case b.NotRun != "":
 	case b.File != "":
-		if err := os.WriteFile(filepath.Join(r.dir, b.File), []byte(b.Text), 0o600); err != nil {
+		file := filepath.Join(r.dir, b.File)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			r.t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(b.Text), 0o600); err != nil {
 			r.t.Fatal(err)
 		}
 	case b.Lang == "sh" && natsLine.MatchString(b.Text) && !natsCommand(r.t):
