@@ -74,7 +74,7 @@ type Embedded struct {
 	StoreDir string `yaml:"store_dir" as:"folder" default:"./data"`
 	// host:port for other NATS clients. Absent: only the agent itself reaches the server.
 	Listen string `yaml:"listen" as:"address"`
-	// Time between syncs to disk. A power cut can lose the confirmed writes since the last one. always: each write is synced, at a fifth of the speed or less.
+	// Time between syncs to disk. A power cut can lose the confirmed writes since the last one. always, recommended in production, syncs each write before confirming it; batches and concurrent publishes share their syncs.
 	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"2m" range:"1ms 1h"`
 }
 
