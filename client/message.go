@@ -38,7 +38,7 @@ type Message struct {
 	Replace  string        // with an ID: "true" takes the place of the waiting message of that ID; a duration bounds how long that can go on
 	Delay    time.Duration // deliver not before this long from now
 	At       time.Time     // or not before then
-	TTL      time.Duration // drop it if it was not delivered within this long
+	TTL      time.Duration // after this long it no longer starts, not even for a retry
 	Compress string        // "gzip": compress this one, whatever the queue says
 	Timeout  time.Duration // the time limit of each attempt
 

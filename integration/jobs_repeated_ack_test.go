@@ -33,3 +33,36 @@ func TestARepeatedAckWaitsForItsOutput(t *testing.T) {
 		})
 	}
 }
+
+func TestTheHistoryOutlivesAnOutageAndItsLeader(t *testing.T) {
+	t.Parallel()
+	for name, x := range map[string]struct {
+		killed   bool
+		attempts int
+	}{"a leader that stops writes what it has": {false, 2}, "one that is killed leaves the repeated ack": {true, 1}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := startTracked(t, "history: 1h, retry: {backoff: [1ms]}")
+			config := q.historyStream().Config
+			if err := q.jetStream().DeleteStream(t.Context(), config.Name); err != nil {
+				t.Fatal(err)
+			}
+			q.member.submit("report")
+			q.member.runNext(api.Settlement{Result: api.Nack})
+			held, ack := q.member.app("q").hold(1)[0], api.Settlement{Result: api.Ack, Output: "17"}
+			equal(t, "the ack", q.member.say(held, ack), api.StatusUnavailable)
+			if x.killed {
+				q.leader.kill()
+			}
+			if _, err := q.jetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
+				t.Fatal(err)
+			}
+			if !x.killed {
+				q.leader.stop()
+			}
+			q.startLeader()
+			eventually(t, "the ack is confirmed", patience, func() bool { return q.member.say(held, ack) == api.StatusAlreadySettled })
+			equal(t, "the attempts", q.member.jobBySeq(held.Seq).Attempt, x.attempts)
+		})
+	}
+}

@@ -33,6 +33,8 @@ type Tracker interface {
 	Ask(query []byte, reply func(result []byte))
 	// Warning returns a sentence for status while the history cannot be written or due jobs cannot enter, or "".
 	Warning() string
+	// Drain is the last chance of the term to write the history. It calls then within half a second.
+	Drain(then func())
 	// Stop ends the tracker with the term.
 	Stop()
 }
@@ -84,6 +86,7 @@ func (untracked) Before(proceed func())            { proceed() }
 func (untracked) Ask(_ []byte, reply func([]byte)) { reply(nil) }
 func (untracked) Warning() string                  { return "" }
 func (untracked) Interrupted()                     {}
+func (untracked) Drain(then func())                { then() }
 func (untracked) Stop()                            {}
 
 func (untracked) DelayedEnded(_ delayed.Removal, then func()) { then() }

@@ -93,7 +93,11 @@ func (s *search) fromHistory(seq, pos uint64) (*api.Job, error) {
 	if err := s.merge(job, ends[1:]); err != nil {
 		return nil, err
 	}
-	return job, s.complete(job)
+	err = s.complete(job)
+	if job.State == api.JobDone { // of one whose attempts died with a leader, only the repeated ack tells
+		job.Attempt = max(job.Attempt, 1)
+	}
+	return job, err
 }
 
 // complete adds the attempts that earlier leaders saw.

@@ -36,6 +36,7 @@ type recorder struct {
 	written  uint64
 	dropped  uint64 // found no room in memory, and have no number
 	writing  bool   // a write is under way, or pauses after a failure
+	pausing  bool   // the latter
 	slow     bool   // somebody has given up waiting for that write
 	failure  error  // of the last write
 	waiting  []writeWaiter
@@ -158,11 +159,24 @@ func (t *Tracker) wrote(left []history.Entry, err error) {
 		r.size += left[i].Size()
 	}
 	r.pending = append(left, r.pending...)
+	r.pausing = true
 	t.releaseWaiters()
-	t.after(retryPause, func() {
-		r.writing = false
+	t.after(retryPause, t.endPause)
+}
+
+func (t *Tracker) endPause() {
+	if r := &t.recorder; r.pausing {
+		r.pausing, r.writing = false, false
 		t.flush()
-	})
+	}
+}
+
+// Drain tries once more to write the entries that the journal has not waited for, because they would end with the term. It calls then
+// when they are stored, or within half a second.
+func (t *Tracker) Drain(then func()) {
+	t.recorder.failure = nil
+	t.endPause()
+	t.whenRecorded(func(bool) { then() })
 }
 
 const unwritable = "the history cannot be written: jobs still run, but acks with an output are answered unavailable"
