@@ -39,6 +39,9 @@ func TestComposeForDevelopment(t *testing.T) {
 	goes(t, env, fairlead, strings.Fields(local(strings.Join(agent.Command, " ")))...)
 	must(t, env, fairlead, "wait")
 	must(t, env, fairlead, agent.HealthCheck.Test[2:]...)
+	if out := must(t, env, fairlead, "status"); !strings.Contains(out, "every write is synced") {
+		t.Errorf("a power cut can lose jobs:\n%s", out)
+	}
 	_, worked := goes(t, env, app.Entrypoint[0], p.Configs["worker"].File)
 	must(t, env, fairlead, "publish", "orders", "--priority", "high", "--key", "acme", "an order")
 	eventually(t, "the worker works on it", func() bool { return strings.Contains(worked.String(), "working on: an order") })

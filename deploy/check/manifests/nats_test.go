@@ -1,6 +1,9 @@
 package manifests
 
 import (
+	"encoding/json"
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -28,4 +31,26 @@ func serverFiles(t *testing.T) string {
 // nats-server takes its files.
 func TestNATSTakesTheConfiguration(t *testing.T) {
 	must(t, []string{"AGENT_PASSWORD=a", "SETUP_PASSWORD=s"}, natsServer, "-t", "-c", serverFiles(t))
+}
+
+// The server itself says whether it has understood the setting.
+func TestSingleServersSyncEveryWrite(t *testing.T) {
+	for _, file := range []string{"compose/nats.conf", "systemd/nats.conf"} {
+		t.Run(file, func(t *testing.T) {
+			dir, monitor := t.TempDir(), fmt.Sprint(freePort(t))
+			local := strings.NewReplacer("/data", dir, "/var/lib/nats", dir, "http_port: 8222", "")
+			write(t, dir, "accounts.conf", "")
+			goes(t, []string{"AGENT_PASSWORD=a", "SETUP_PASSWORD=s"}, natsServer,
+				"-c", write(t, dir, "nats.conf", local.Replace(read(t, file))), "-a", "127.0.0.1", "-p", "-1", "-m", monitor)
+			eventually(t, "the server reports sync_always", func() bool {
+				answer, err := http.Get("http://127.0.0.1:" + monitor + "/jsz")
+				if err != nil {
+					return false
+				}
+				defer answer.Body.Close()
+				var state struct{ Config map[string]any }
+				return json.NewDecoder(answer.Body).Decode(&state) == nil && state.Config["sync_always"] == true
+			})
+		})
+	}
 }

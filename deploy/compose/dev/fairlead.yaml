@@ -1,7 +1,9 @@
 # After a change: docker compose restart agent
 agent: {id: dev}
 nats:
-  embedded: {store_dir: /var/lib/fairlead}
+  embedded:
+    store_dir: /var/lib/fairlead
+    sync_interval: always     # a confirmed job survives a power cut
 listen:
   socket: /run/fairlead/agent.sock
   mode: "0660"
