@@ -84,6 +84,7 @@ type Agent struct {
 	serving    chan struct{} // closed when the sockets answer
 	applied    sync.Map      // queue name -> *config.Queue that the capsules follow; never changed
 	sources    sync.Map      // queue name -> []string, what is wrong with its sources
+	storage    sync.Map      // queue name -> broker.Storage, as its stream was last seen
 	drainBegan chan struct{} // closed when nothing more is taken
 	drained    chan struct{} // closed when the drain is over
 	drain      sync.Once

@@ -56,8 +56,8 @@ func (d *definer) run() {
 	}
 }
 
-// lookAtStreams looks whether the sources of queues can be read, and tries again to put limits per key in force that would have dropped
-// messages.
+// lookAtStreams looks whether the sources of queues can be read and how they are stored, and tries again to put limits per key in force
+// that would have dropped messages.
 func (d *definer) lookAtStreams() {
 	ctx, cancel := context.WithTimeout(d.a.background, 10*time.Second)
 	defer cancel()
@@ -67,6 +67,7 @@ func (d *definer) lookAtStreams() {
 		if slices.Contains(pending, def.Name) {
 			_ = d.a.client.Streams.Ensure(ctx, def) // the warning stays
 		}
+		d.a.reviewStorage(ctx, def)
 	}
 }
 
@@ -158,6 +159,7 @@ func (d *definer) define(ctx context.Context) error {
 				}
 				m.Hold(starting, "")
 			})
+			d.a.lookAtStorage(ctx, def.Name)
 		}
 		if err != nil {
 			errs = append(errs, err)

@@ -21,6 +21,7 @@ func (e engine) Status() *api.AgentStatus {
 		UptimeSeconds: time.Since(a.started).Seconds(),
 		Broker:        a.client.Connection(), Capsules: []api.CapsuleStatus{}, Peers: []api.Peer{}, Warnings: a.warnings(),
 	}
+	s.Durability = a.durability()
 	s.Problems = a.allProblems()
 	s.Warnings = append(s.Warnings, problemWarnings(s.Problems)...)
 	written := a.settings().Capsules

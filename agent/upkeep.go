@@ -66,7 +66,11 @@ func (a *Agent) auditStreams() {
 func (a *Agent) auditQueue(def config.Queue) bool {
 	shared := a.client.Streams.CheckDomain(a.background, def.Name)
 	a.bar(def.Name, sharedPrefix, shared)
-	return len(a.client.Streams.Audit(a.background, def)) > 0 || shared != nil
+	changed := len(a.client.Streams.Audit(a.background, def)) > 0
+	if changed {
+		a.lookAtStorage(a.background, def.Name) // it may have lost replicas
+	}
+	return changed || shared != nil
 }
 
 // bar reports a queue's problem, and keeps this agent from leading the queue until it is called with nil.

@@ -1057,6 +1057,18 @@ components:
         peers: {type: array, items: {$ref: "#/components/schemas/Peer"}}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why queues cannot serve}
+        durability: {type: array, items: {$ref: "#/components/schemas/Durability"}, description: "what a power cut can lose; without the queues whose streams the agent has not seen"}
+    Durability:
+      type: object
+      description: queues that are stored alike
+      required: [queues, storage, replicas, at_risk, says]
+      properties:
+        queues: {type: array, items: {type: string}}
+        storage: {enum: [file, memory]}
+        replicas: {type: integer}
+        at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: it depends on the sync_interval of an outside server"}
+        sync_interval_seconds: {type: number, description: "the age of the oldest write at risk, if an embedded server syncs at intervals"}
+        says: {type: string, description: all of it in a sentence}
     BrokerStatus:
       type: object
       required: [connected, embedded, reconnects]

@@ -15,7 +15,28 @@ type AgentStatus struct {
 	Peers         []Peer          `json:"peers"`
 	Warnings      []string        `json:"warnings,omitempty"` // for instance: another definition is in force
 	Problems      []Problem       `json:"problems,omitempty"` // why queues cannot serve; each is also among the warnings
+	// Durability is information, and raises no alert. It lacks the queues whose streams the agent has not seen.
+	Durability []Durability `json:"durability,omitempty"`
 }
+
+// Durability says what a power cut can lose of queues that are stored alike.
+type Durability struct {
+	Queues   []string `json:"queues"`
+	Storage  string   `json:"storage"` // file | memory
+	Replicas int      `json:"replicas"`
+	AtRisk   string   `json:"at_risk"` // one of the Risk constants
+	// SyncIntervalSeconds bounds the age of the writes at risk; 0 unless an embedded server syncs at intervals.
+	SyncIntervalSeconds float64 `json:"sync_interval_seconds,omitempty"`
+	Says                string  `json:"says"` // all of it in a sentence
+}
+
+// What a power cut at all of a queue's servers can lose.
+const (
+	RiskNothing      = "nothing"
+	RiskRecentWrites = "recent_writes"
+	RiskEverything   = "everything"
+	RiskUnknown      = "unknown" // it depends on the sync_interval of an outside server
+)
 
 // BrokerStatus is the agent's connection to NATS.
 type BrokerStatus struct {

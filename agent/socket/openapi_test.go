@@ -230,7 +230,7 @@ func TestOpenAPIHasEveryMember(t *testing.T) {
 	schemas := openAPI(t).Schemas
 	for _, v := range []any{
 		api.Published{}, api.BatchMessage{}, api.BatchResult{}, api.Delivery{}, api.Settlement{}, api.SettleResult{}, api.SettleResponse{},
-		api.SettleFailed{}, api.Event{}, api.AgentStatus{}, api.BrokerStatus{}, api.CapsuleStatus{}, api.CapsuleQueue{}, api.Peer{},
+		api.SettleFailed{}, api.Event{}, api.AgentStatus{}, api.BrokerStatus{}, api.Durability{}, api.CapsuleStatus{}, api.CapsuleQueue{}, api.Peer{},
 		api.QueueSummary{}, api.QueueList{}, api.QueueStatus{}, api.LevelStat{}, api.KeyStat{}, api.Peeked{}, api.PeekList{}, api.Said{},
 		api.Paused{}, api.KeyWeight{}, api.Purged{}, api.CancelRequest{}, api.Cancelled{}, api.DashboardLink{}, api.QueueControls{}, api.PausedKey{}, api.SetWeight{}, api.DeadLetter{}, api.DeadList{},
 		api.KeyPlan{}, api.Tenant{}, api.Budget{}, api.Erased{},

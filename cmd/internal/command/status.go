@@ -57,6 +57,9 @@ func adviceOfQueues(ctx context.Context, c *client.Client) (advice []string) {
 func printStatus(w io.Writer, s advisedStatus) {
 	t := newTable(w, "agent", fmt.Sprintf("%s, %s, up %s, version %s, pid %d", s.Agent, s.State, seconds(s.UptimeSeconds), s.Version, s.PID))
 	t.row("broker", brokerLine(&s.Broker))
+	for _, d := range s.Durability {
+		t.row("store", count(len(d.Queues), "queue")+" ("+someOf(d.Queues)+"): "+d.Says)
+	}
 	for _, warning := range s.Warnings {
 		t.row("warning", warning)
 	}
@@ -83,6 +86,15 @@ func printStatus(w io.Writer, s advisedStatus) {
 		t.row(p.Agent, p.Capsule, p.ConsumerPriority, yesNo(p.Demand), heard.String()+" ago", strings.Join(p.Queues, ", "))
 	}
 	t.flush()
+}
+
+// someOf lists the first few names.
+func someOf(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return strings.Join(names[:most], ", ") + ", …"
+	}
+	return strings.Join(names, ", ")
 }
 
 func brokerLine(b *api.BrokerStatus) string {
