@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -30,4 +31,52 @@ func TestNewSettlementsUnderAnOlderLeader(t *testing.T) {
 
 	a.publish("jobs", "later", api.HeaderDelay, "1h")
 	equal(t, "delayed jobs", a.queue("jobs").Delayed, 1)
+}
+
+// An older leader could do only half of an erasure, and an older member would show the history again once it leads.
+func TestEraseWaitsForTheEndOfAnUpgrade(t *testing.T) {
+	t.Parallel()
+	for _, commit := range journalReleases {
+		for role, refusal := range map[string]string{"leader": "the queue's leader runs an older version", "member": "would show the tenant's history again"} {
+			t.Run(commit+" as "+role, func(t *testing.T) {
+				t.Parallel()
+				current := settings{id: "new", yaml: "queues: [{name: jobs, fair_share: true}]\n"}
+				released := settings{id: "old", yaml: current.yaml, binary: releasedAgent(t, commit)}
+				current.nats = startNATS(t).url
+				released.nats = current.nats
+				lead := func(s settings) *agent {
+					a := startAgent(t, s)
+					eventually(t, s.id+" leads", patience, func() bool { return a.queue("jobs").Leader == s.id })
+					return a
+				}
+				var a, old *agent
+				if role == "leader" {
+					old = lead(released)
+					a = startAgent(t, current)
+				} else {
+					a = lead(current)
+					old = startAgent(t, released)
+				}
+				a.publish("jobs", "waits", api.HeaderKey, "acme")
+				a.publish("jobs", "later", api.HeaderKey, "acme", api.HeaderDelay, "1h")
+				eventually(t, "the leader knows its members", patience, func() bool {
+					_, complaint, _ := command(t, a, "erase", "jobs", "nobody", "--yes")
+					return strings.Contains(complaint, refusal)
+				})
+
+				_, complaint, code := command(t, a, "erase", "jobs", "acme", "--yes")
+				mentions(t, "the refusal", complaint, refusal, "finish the upgrade")
+				equal(t, "it fails", code != 0, true)
+				q := a.queue("jobs")
+				equal(t, "the waiting and the delayed jobs", [2]uint64{q.Waiting, q.Delayed}, [2]uint64{1, 1})
+
+				old.stop()
+				eventually(t, "erasing is possible again", patience, func() bool {
+					_, _, code := command(t, a, "erase", "jobs", "nobody", "--yes")
+					return code == 0
+				})
+				mentions(t, "the answer", a.must("erase", "jobs", "acme", "--yes"), "is erased: 2 waiting")
+			})
+		}
+	}
 }

@@ -1,0 +1,75 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/fairlead/fairlead/client/clienttest"
+)
+
+// terminalWith returns a pseudo-terminal on which somebody has typed text.
+func terminalWith(t *testing.T, text string) *os.File {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	t.Cleanup(func() { _ = keyboard.Close() })
+	check(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
+	check(err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	t.Cleanup(func() { _ = terminal.Close() })
+	_, err = keyboard.WriteString(text)
+	check(err)
+	return terminal
+}
+
+func TestEraseAsksOnATerminal(t *testing.T) {
+	const endOfInput = "\x04"
+	const question = "Erase key acme of queue default for good, with 3 unfinished jobs, 0 dead letters and its history? [y/N] "
+	for typed, erases := range map[string]bool{"y\n": true, " YES \n": true, "n\n": false, "\n": false, "yes please\n": false, endOfInput: false} {
+		t.Run(fmt.Sprintf("%q", typed), func(t *testing.T) {
+			agent := clienttest.New(t)
+			s := newShell(t, agent)
+			for _, key := range []string{"acme", "acme", "acme", "other"} {
+				agent.Put(0, key, "m")
+			}
+			s.must(0, "pull", "default")
+			code, says, left := exitFailure, "nothing was removed", "2 waiting, 1 running"
+			if erases {
+				code, says, left = 0, "is erased: 2 waiting, 1 running", "0 waiting"
+			}
+			s.app.in = terminalWith(t, typed)
+			out := s.must(code, "erase", "default", "acme")
+			if errs := s.errs.String(); !strings.HasPrefix(errs, question) || !strings.Contains(out+errs, says) {
+				t.Errorf("stdout: %q\nstderr: %q", out, errs)
+			}
+			for key, want := range map[string]string{"acme": left, "other": "1 waiting"} {
+				if out := s.must(0, "tenant", "default", key); !strings.Contains(out, want) {
+					t.Errorf("%s does not have %s:\n%s", key, want, out)
+				}
+			}
+		})
+	}
+}
+
+func TestEraseTakesNoAnswerFromAPipe(t *testing.T) {
+	agent := clienttest.New(t)
+	agent.Put(0, "acme", "m")
+	s := newShell(t, agent)
+	s.app.in = strings.NewReader("yes\n")
+	s.must(exitUsage, "erase", "default", "acme")
+	if waiting, _ := agent.Waiting(); waiting != 1 || !strings.Contains(s.errs.String(), "add --yes") {
+		t.Errorf("%d wait after: %s", waiting, s.errs.String())
+	}
+}
