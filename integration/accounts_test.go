@@ -107,6 +107,7 @@ func TestTheQuickstartInALimitedAccount(t *testing.T) {
 }
 
 func TestValidateFailsWhereSetupDoes(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const shortWindow = "jetstream: {limits: {duplicate_window: 30s}}"
 	for name, c := range map[string]struct{ server, queue, want string }{
@@ -138,6 +139,7 @@ func TestValidateFailsWhereSetupDoes(t *testing.T) {
 }
 
 func TestTheBucketFollowsTheQueuesReplicas(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startCluster(t).metaLeader()
 	for _, replicas := range []int{1, 3, 5} {
@@ -175,6 +177,7 @@ func TestADefinitionLargerThanTheServerTakes(t *testing.T) {
 }
 
 func TestAnAgentWithoutABucketConsumerDoesNotLead(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATSWith(t, accountWith("max_consumers: 1"))
 	file := fileWith(t, "url: "+server.url, "queues: [{name: q}]")

@@ -13,6 +13,7 @@ import (
 // app is told, and the message cannot be settled. The other one takes over, under a higher fence. Other cuts than the first one are for
 // the fault matrix: package leases simulates them all.
 func TestAHolderThatIsCutOff(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	// Between the end of the trust and the end of the lease there is time for a process to stand still, and to be seen too late.
 	const leaseTTL = 12 * time.Second

@@ -16,6 +16,7 @@ import (
 // The holder is paused past its lease in the middle of a message. The other one works on the same message under a higher
 // fence. The old one wakes up and hands out nothing; its app's ack is refused, and its session was told.
 func TestAPausedHolderIsFencedOff(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const leaseTTL = 6 * time.Second // long beside the moments for which processes stand still
 	server, log := startNATS(t), newHistory()
@@ -80,6 +81,7 @@ func TestAPausedIdleHolderHandsOutNothing(t *testing.T) {
 
 // The server is killed and comes back, again and again: never two at work, and somebody soon after it is back.
 func TestTheServerIsKilledUnderTwoAgents(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	times := often(10, 3)
 	server, log := startNATS(t), newHistory()

@@ -267,6 +267,7 @@ func TestAnIdleHolderIsFollowedAtOnce(t *testing.T) {
 
 // The holder is killed: the other one goes on within the lease's TTL and half a second.
 func TestAKilledHolderIsFollowedWithinTheLease(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server, log := startNATS(t), newHistory()
 	a := join(t, log, ordered(server, "a", "", ""), busyFor(2*time.Millisecond))

@@ -19,6 +19,7 @@ const canary = "c4n4ry-in-the-coal-mine"
 
 // However an agent signs in, and whether it may, its secret is in no log, answer, metric, error, and nowhere in NATS.
 func TestNoSecretIsShown(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	pair, err := nkeys.CreateUser()
 	if err != nil {

@@ -74,6 +74,7 @@ func (p *app) pullKey(key string, most int, wait time.Duration) (all []api.Deliv
 // The agent that holds both permits of a key is killed: others have them after the acknowledgement wait, and not before. Until then other
 // keys go on.
 func TestPermitsOfAKilledAgentComeBack(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const ackWait = 6 * time.Second // the leader last heard of the permits up to a third of it before the kill
 	server := startNATS(t)

@@ -31,6 +31,9 @@ func TestChecker(t *testing.T) {
 	for i := range seeds {
 		n := int(seed()) + i
 		t.Run(fmt.Sprint("seed", n), func(t *testing.T) {
+			if i > 0 {
+				slow(t)
+			}
 			t.Parallel()
 			defer func() {
 				if t.Failed() {

@@ -39,6 +39,7 @@ func main() {
 // Outside the checkout, each client installs without a registry, and finds a dev agent without a file or a variable.
 // deploy/release tests the packages of a release.
 func TestClientsInstall(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	if _, err := os.Stat(client.DefaultSocket); err == nil {
 		t.Skip("the clients would find the agent that is installed on this machine")

@@ -26,6 +26,7 @@ func (f *fleet) killNode(c *cluster, what string, n *node) {
 
 // A server of three is killed, the one that leads the ordered queue, and started again.
 func TestAServerOfAClusterIsKilled(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	c := startCluster(t)
 	f := startFleet(t, c.natsServer, 2, 3)

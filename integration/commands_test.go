@@ -75,6 +75,7 @@ func TestNothingStaysOfACommandThatNobodyReads(t *testing.T) {
 
 // bench runs agents, one server and three of them, and prints a line for each measurement.
 func TestBenchPrintsRatios(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	out, err := children.adopt(exec.Command(fairlead, "bench", "--messages", "300", "--run", "plain$|tenants=10$|leader")).CombinedOutput()
 	if err != nil || strings.Count(string(out), "\nBenchmark") != 6 || strings.Count(string(out), " of-plain\n") != 2 {

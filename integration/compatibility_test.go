@@ -99,6 +99,7 @@ func handOverStore(t *testing.T, writer, reader string) {
 }
 
 func TestAnAgentWaitsForThoseWithoutAJournal(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for _, first := range []string{"old", "new"} {
 		t.Run(first+" agent first", func(t *testing.T) {

@@ -68,6 +68,7 @@ func TestAMixedFleetOutgrowsTheDefaultConsumerLimit(t *testing.T) {
 }
 
 func TestSetupLiftsOnlyTheDefaultConsumerLimit(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATSWith(t, twoConsumers+fmt.Sprintf(
 		"authorization: {users: [{user: owner, password: owner}, {user: setup, password: setup, %s}, {user: a, password: a, %[2]s}, "+
@@ -89,6 +90,7 @@ func TestSetupLiftsOnlyTheDefaultConsumerLimit(t *testing.T) {
 }
 
 func TestAnAccountGetsAConsumerLimitLater(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATSWith(t, accountWith("max_streams: 10"))
 	file := func(more string) identity { return fileWith(t, "url: "+server.url, fleetQueues+more) }

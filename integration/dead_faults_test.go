@@ -13,6 +13,7 @@ import (
 
 // A message that takes its agent down each time is handed out max_attempts times, whoever runs it.
 func TestAMessageThatKillsItsAgents(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	t.Run("many consumers", func(t *testing.T) { t.Parallel(); killAgents(t, threeAttempts) })
 	t.Run("single active consumer", func(t *testing.T) {

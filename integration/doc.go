@@ -3,7 +3,7 @@
 //
 // # Layers
 //
-// go test ./integration/ builds the binary and the server once and takes a few minutes on two cores. Two variables add to it:
+// go test ./integration/ builds the binary and the server once and takes about a minute on two cores. Two variables add to it:
 //
 //   - LONG_TESTS=1, which CI sets, adds the tests that call slow. They run side by side, so shared widens their time limits.
 //   - FAIRLEAD_SLOW=1, which make faults and make scale set, also adds those that call benchmarkOnly. Every test then runs at its

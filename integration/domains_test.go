@@ -51,6 +51,7 @@ func TestManyDelayedJobsBehindALeafNode(t *testing.T) {
 }
 
 func TestTwoDomainsCannotShareAPrefix(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const queues = "queues: [{name: q}]"
 	hub, edge := startDomains(t)

@@ -43,6 +43,7 @@ func exampleWorkers(t *testing.T) map[string]func() *exec.Cmd {
 
 // Each worker handles a mixed backlog, some of them side by side, goes on when the agent is killed and started again, and drains.
 func TestExampleWorkers(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	workers := exampleWorkers(t)
 	for name, worker := range workers {

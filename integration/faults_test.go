@@ -40,6 +40,7 @@ func TestAgentsAreKilledUnderLoad(t *testing.T) {
 // The broker is away for a minute under load: publishers are told, pulls wait, the process is alive, and everything goes on
 // alone. Without FAIRLEAD_SLOW the minute has four seconds.
 func TestTheBrokerIsAwayForAMinute(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	minute := time.Duration(often(60, 4)) * time.Second
 	server := startNATS(t)
@@ -97,6 +98,7 @@ func TestTheBrokerIsAwayForAMinute(t *testing.T) {
 
 // The journals are deleted underneath, again and again: the leaders write them anew, and nothing is lost.
 func TestTheJournalsAreDeletedUnderneath(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	f := startFleet(t, server, 2, 1)
@@ -120,6 +122,7 @@ func TestTheJournalsAreDeletedUnderneath(t *testing.T) {
 
 // A queue's stream is deleted underneath: it is told, nothing is invented, and work goes on when setup has made it again.
 func TestTheStreamIsDeletedUnderneath(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: threeLevels})
@@ -269,6 +272,7 @@ func TestAMessageThatKillsItsApp(t *testing.T) {
 
 // The server and the agent restart while messages back off: attempts and delays are kept.
 func TestBackoffsSurviveTheServer(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	s := settings{nats: server.url, dir: folder(t), yaml: strings.Replace(threeLevels, "name: jobs", "name: jobs, retry: {max_attempts: 0}", 1)}

@@ -35,6 +35,7 @@ func TestJobsThatNeverRanAreNotRetrying(t *testing.T) {
 }
 
 func TestJobWaitEndsWithTheTTL(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const wait = 25 * time.Second
 	q := startTracked(t, "history: 1h, fair_share: true, ttl: 4s")
@@ -72,6 +73,7 @@ func TestJobPastItsTimeoutIsListedAsRunning(t *testing.T) {
 }
 
 func TestJobSnoozedPastItsTTLFreesItsKey(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startTracked(t, "ordered_keys: true").member
 	a.submit("first", "Fairlead-TTL", "4s")

@@ -118,6 +118,7 @@ func TestJobHistoryHasEveryEnd(t *testing.T) {
 }
 
 func TestFullJobHistoryDropsItsOldest(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ server, queue string }{
 		"jobs":    {"", "history: {max_jobs: 10}"},
@@ -168,6 +169,7 @@ func TestMissingJobHistoryStopsNothing(t *testing.T) {
 
 // The leader is killed several times while acks are under way.
 func TestJobOutputsSurviveTheLeader(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const jobs, workers = 600, 6
 	q := startTracked(t, "history: 1h")
@@ -206,6 +208,7 @@ func withIDs(all []note) []note {
 }
 
 func TestThousandJobWaitersDoNotPoll(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const waiters = 1000
 	q := startTracked(t, "history: 1h")
@@ -280,6 +283,7 @@ func TestJobWaitOutlastsTheLeaderAndADelay(t *testing.T) {
 }
 
 func TestJobHistoryWithPrintedPermissions(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const yaml = "queues: [{name: q, history: {max_jobs: 10}}]\n"
 	server := startNATSWith(t, fmt.Sprintf(

@@ -160,6 +160,7 @@ func TestJournalWithALimit(t *testing.T) {
 }
 
 func TestJournalThatCannotBeRead(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	s := newJournalScene(t, "", journalYAML)
 	s.finish(1)

@@ -127,6 +127,7 @@ func (p *pool) tell(i int, d *api.Delivery, s api.Settlement) {
 // Whoever leads is killed, again and again. Apps outlive their agents and ack at others. Never are more of a key in their hands than
 // may be.
 func TestTheCapHoldsThroughKillsOfLeaders(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	p := startPool(t, startNATS(t), 3, `
 queues: [{name: jobs, fair_share: true, concurrency_per_key: 2, ack_wait: 4s}]
@@ -168,6 +169,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 
 // The same with ordered keys: each key in its order, one at a time, whoever leads.
 func TestOrderedKeysThroughKillsOfLeaders(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	p := startPool(t, startNATS(t), 3, `
 queues: [{name: jobs, ordered_keys: true, ack_wait: 4s}]
@@ -211,6 +213,7 @@ capsules: [{name: main, queues: [jobs], concurrency: 10}]
 // The leader stands still, another one leads, and the first one goes on: it decides nothing more and says why. What its app had is
 // still the app's.
 func TestAFrozenLeader(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	p := startPool(t, startNATS(t), 3, `
 queues: [{name: jobs, ack_wait: 60s}]
@@ -344,6 +347,7 @@ func handedOut(t *testing.T, server *natsServer) (terms func() [][]out) {
 // Four agents with pulls of 1, 8 and 64: over all together levels are strict, and shares never more than a turn off. While they are
 // restarted one after the other, it is so again within two rounds after each change of the leader.
 func TestOrderOverFourAgentsAtEveryPullSize(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	p := startPool(t, server, 4, `

@@ -44,6 +44,7 @@ func (f *fleet) pause(queue string, from time.Duration, gone *member) (longest t
 // Whoever leads a queue is killed under load, and in other rounds stopped. The others are served again soon; what their apps have in
 // hand stays theirs, and nothing that was acked comes again.
 func TestLeadersComeAndGo(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	f := startFleet(t, startNATS(t), 4, 1)
 	var killed, stopped []time.Duration

@@ -30,6 +30,7 @@ func startBareLeaf(t *testing.T) *natsServer {
 
 // A large job is found by a new leader, retried, rejected, revived and delayed, and no read of it closes the leaf node's link.
 func TestLargeJobsBehindALeafNode(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	leaf := startBareLeaf(t)
 	s := settings{nats: leaf.url, dir: folder(t), yaml: `

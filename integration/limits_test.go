@@ -79,6 +79,7 @@ func (s *slots) work(a *agent, stop <-chan struct{}) {
 // Twenty at once over three agents with 200 handlers, whose apps die now and then: never one more, and a slot that gets free is soon taken.
 // Beside it each tenant has what its plan, or the cap for all, allows it.
 func TestLimitsOverAgents(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const total = 20
 	for name, c := range map[string]struct {
@@ -178,6 +179,7 @@ func TestPlansAreLive(t *testing.T) {
 // A hundred a minute, ten of them at once after a pause: never more in any stretch of time, also when the leader is killed, and never much
 // less. Other tenants do not notice.
 func TestARateHoldsAcrossAKilledLeader(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const rate, burst, late = 100, 10, 2 * time.Second // late: what has started can reach its app later than the next one
 	server := startNATS(t)

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // What is built once per run.
@@ -64,9 +66,7 @@ func atFullSize() bool { return os.Getenv("FAIRLEAD_SLOW") != "" }
 // slow marks a test that takes too long for go test ./... and runs in CI. It must pass on a busy machine.
 func slow(t *testing.T) {
 	t.Helper()
-	if os.Getenv("LONG_TESTS") == "" && !atFullSize() {
-		t.Skip("takes long; set LONG_TESTS=1 to run it")
-	}
+	longtest.Only(t)
 }
 
 // benchmarkOnly marks a measurement that means nothing on a busy machine. A table in integration/faults must list it.

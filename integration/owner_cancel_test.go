@@ -73,6 +73,7 @@ func (a *agent) wantAllCancelled(ids []string) {
 
 // No app pulls meanwhile, so every cancellation finds its job: delayed, on its way, or waiting.
 func TestCancelAsTheDelayEndsHasOneOutcome(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startTracked(t, "app_cancel: true, history: 1h").member
 	const apart = 4 * time.Millisecond
@@ -114,6 +115,7 @@ func TestCancelByIDDuringAFailoverLeavesAHistory(t *testing.T) {
 
 // Without a leader a cancellation may fail. One that is confirmed must not make its job vanish.
 func TestCancelWithoutALeaderLeavesAHistory(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for _, by := range []string{"handle", "key"} {
 		t.Run(by, func(t *testing.T) {

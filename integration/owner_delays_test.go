@@ -37,6 +37,7 @@ func TestADueJobThatDoesNotFitHoldsUpNobodyElse(t *testing.T) {
 }
 
 func TestAStoreFullOfDelayedJobsDrains(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, config := range map[string]string{
 		"server":  "jetstream {max_file_store: 4MB}\n",
@@ -65,6 +66,7 @@ func TestAStoreFullOfDelayedJobsDrains(t *testing.T) {
 }
 
 func TestADueJobDoesNotBringBackItsOldPlan(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, meanwhile := range map[string]func(*trackedQueue){"same leader": func(*trackedQueue) {}, "next leader": (*trackedQueue).crash} {
 		t.Run(name, func(t *testing.T) {

@@ -63,6 +63,7 @@ func (q *trackedQueue) awaitDue(n int) {
 }
 
 func TestAReplacedDelayedVersionStaysReplacedAfterARestart(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, due := range map[string]bool{"before its time": false, "while it waits for room": true} {
 		t.Run(name, func(t *testing.T) {

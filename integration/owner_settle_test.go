@@ -20,6 +20,7 @@ func (a *agent) sayUntilAnswered(d api.Delivery, s api.Settlement) (status api.S
 
 // Nothing but the pull asks about the queue until the key is free.
 func TestATTLThatEndsDuringABackoffFreesItsKey(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startTracked(t, "ordered_keys: true, history: 1h").member
 	const ttl = 5 * time.Second

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 )
@@ -68,4 +69,11 @@ func givenPostgres(t *testing.T) []string {
 		"pip install psycopg2-binary", ":",
 		"python3 relay.py", python + " relay.py",
 	}
+}
+
+// isLongPage reports whether a page needs a tool that a fresh machine lacks, or takes long to type.
+func isLongPage(p *page) bool {
+	needsTool := func(given string) bool { return given != "nats" && given != "examples" }
+	long := []string{"docs/tutorial.md", "docs/python.md", "clients/python/README.md", "clients/node/README.md"}
+	return slices.ContainsFunc(p.Given, needsTool) || slices.Contains(long, p.Name)
 }

@@ -66,6 +66,9 @@ func TestPages(t *testing.T) {
 	}
 	for _, p := range all {
 		t.Run(strings.ReplaceAll(p.Name, "/", "_"), func(t *testing.T) {
+			if isLongPage(p) {
+				slow(t)
+			}
 			t.Parallel()
 			read(t, p)
 		})

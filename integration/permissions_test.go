@@ -188,6 +188,7 @@ authorization: {users: [
 
 // An agent that never leads a queue needs fewer rights, and does everything while another one leads.
 func TestAnAgentThatNeverLeads(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	follows := "coordination: {lead: false}" + allFeatures
 	rights := permissionsOf(t, follows)
@@ -366,6 +367,7 @@ func everything(t *testing.T, server *natsServer, a *agent, probes string) {
 // What an app and an operator are told when the agent lacks a permission: the publisher in its answer, the operator in the
 // status and the log, each time by the permission's name.
 func TestWhoeverMeetsAMissingPermissionIsTold(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	all := linesOf(permissions(t))
 	may := func(user string, not ...string) string {

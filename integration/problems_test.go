@@ -18,6 +18,7 @@ func mentions(t *testing.T, what, text string, words ...string) {
 }
 
 func TestAQueueThatNeverHadALeaderSaysSo(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const both = "queues: [{name: orphan}, {name: jobs}]\n"
 	server, address := startNATS(t), fmt.Sprint("127.0.0.1:", freePort(t))

@@ -32,9 +32,10 @@ func TestEveryReleaseIsTested(t *testing.T) {
 var building sync.Mutex
 
 // releaseTree returns a folder with the source of an earlier commit and its agent, named fairlead.
-// A checkout without that commit skips the test, except in CI.
+// A checkout without that commit skips the test, except in CI. Building a release makes any test a long one.
 func releaseTree(t *testing.T, commit string) string {
 	t.Helper()
+	slow(t)
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		unavailable(t, "commit "+commit+" is not in this checkout")
 	}

@@ -60,6 +60,7 @@ func TestATimeoutFreesAnOrderedKey(t *testing.T) {
 }
 
 func TestACancelledJobNeverOverlapsItsSuccessor(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, queue := range map[string]string{"ordered": "ordered_keys: true", "capped": "limits: {in_flight: 1}"} {
 		t.Run(name, func(t *testing.T) {

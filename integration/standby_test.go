@@ -57,6 +57,7 @@ func handOut(t *testing.T, via *agent, n int, counters ...*atomic.Int64) {
 // The capsule with the higher consumer priority has the work; the other has it as soon as that one is gone, however it
 // went, and gives it up again when it is back.
 func TestTheStandbyTakesOverAndBacksOffAgain(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	primary, standby := startAgent(t, roleSettings(server, "primary", 0)), startAgent(t, roleSettings(server, "standby", -3))

@@ -81,6 +81,7 @@ func (q *trackedQueue) restoreAll(copies ...streamCopy) {
 
 // The jobs lie behind others that take long to read, and the queue is full, so they stay among the delayed ones when they fall due.
 func TestABackupHoldsJobsThatFallDueMeanwhile(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	q := startTracked(t, "limits: {max_messages: 50}")
 	a, operator := q.member, streamOperator{t, q.server.connect()}
@@ -109,6 +110,7 @@ func TestABackupHoldsJobsThatFallDueMeanwhile(t *testing.T) {
 
 // A receipt from between the backup and the restore names a job that is gone. It must not come to name another.
 func TestReceiptsNameNoOtherJobAfterARestore(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, x := range map[string]struct {
 		streams []string

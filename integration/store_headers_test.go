@@ -67,6 +67,7 @@ capsules: [{name: q, queues: [q], concurrency: 100}]
 }
 
 func TestAPlainPublishersReplaceHeaderFinishesNoOtherJob(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const (
 		since   = `"since":"2026-01-01T00:00:00Z"`

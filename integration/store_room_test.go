@@ -11,6 +11,7 @@ import (
 
 // Giving up more of the history is of no use when another stream takes whatever becomes free.
 func TestAStoreFilledByAnotherStreamLeavesSomeHistory(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const jobs = 16
 	q := startTrackedOn(t, startNATSWith(t, "jetstream {max_file_store: 4MB}\n"), "history: 1h")

@@ -98,6 +98,7 @@ func (s *natsServer) publishPlain(jobs []note) {
 }
 
 func TestJobsAcceptedAfterAPowerCutRunBehindALeafNode(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, jobs := range map[string]int{"as many as were lost": 50, "more": 60} {
 		t.Run(name, func(t *testing.T) {
@@ -181,6 +182,7 @@ func (n *node) awaitWritable(streams ...string) {
 
 // Each of these streams has an index at the leader, which has to notice that sequences are given again.
 func TestLookupsFindJobsStoredAfterALostEnd(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for stream, x := range map[string]struct {
 		state api.JobState

@@ -60,6 +60,7 @@ func (s summaries) get(path string) (job summaryJob) {
 }
 
 func TestExampleApplication(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
 		unavailable(t, err.Error())

@@ -18,6 +18,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/longtest"
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
@@ -186,9 +187,7 @@ func TestAWaitingFloodIsNotListedAgain(t *testing.T) {
 
 // More messages than one page lists, or than the mover remembers, enter once, in turns and by time.
 func TestAFloodBeyondTheMoversWindow(t *testing.T) {
-	if os.Getenv("FAIRLEAD_SLOW") == "" && os.Getenv("LONG_TESTS") == "" {
-		t.Skip("set LONG_TESTS=1")
-	}
+	longtest.Only(t)
 	const each = 52_000
 	r := newRig(t, nil)
 	r.plant(each, names.Delayed{Due: true, Class: "p1", Token: "a"})

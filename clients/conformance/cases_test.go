@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // A scene is a client's program, with a queue of its own and a capsule of the same name.
@@ -79,6 +80,7 @@ func TestClients(t *testing.T) {
 
 // TestFlood runs by itself: it keeps the processors busy, and other cases have leases of a second.
 func TestFlood(t *testing.T) {
+	longtest.Only(t)
 	runCases(t, []testCase{{name: "10,000 quick jobs", run: flood}})
 }
 

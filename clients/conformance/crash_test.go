@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -10,20 +9,19 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 const threeAttempts = ", retry: {max_attempts: 3, backoff: [100ms]}"
 
 func TestCrashes(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
-	cases := []testCase{
+	runCases(t, []testCase{
 		{name: "a worker that is killed twice", queue: threeAttempts, run: killedTwice},
 		{name: "a job that blocks past its timeout", queue: threeAttempts + ", timeout: 2s", run: blocker(2600)},
-	}
-	if os.Getenv("LONG_TESTS") != "" {
-		cases = append(cases, testCase{name: "a job that blocks for ever", queue: threeAttempts + ", timeout: 2s", capsule: ", lease: 6s", run: blocker(600_000)})
-	}
-	runCases(t, cases)
+		{name: "a job that blocks for ever", queue: threeAttempts + ", timeout: 2s", capsule: ", lease: 6s", run: blocker(600_000)},
+	})
 }
 
 // byItself runs a case for each client at an agent of its own, which has the queues a and b.
@@ -71,6 +69,7 @@ func (s *scene) emptied(queues ...string) bool {
 }
 
 func TestDeploysAreNoCrashes(t *testing.T) {
+	longtest.Only(t)
 	byItself(t, "deploys that cut jobs off", func(s *scene) {
 		s.put(slices.Repeat([]string{slow}, 8)...)
 		for deploy := 1; deploy <= 4; deploy++ {
@@ -119,6 +118,7 @@ func blocker(ms int) func(*scene) {
 }
 
 func TestASessionStandsForAProcess(t *testing.T) {
+	longtest.Only(t)
 	byItself(t, "a crasher in another worker of the process", func(s *scene) {
 		s.put(`{"ms":300,"crash":true}`)
 		s.publish(s.T, "b", `{"ms":1500}`)
@@ -133,9 +133,7 @@ func TestASessionStandsForAProcess(t *testing.T) {
 
 // Three tenants have jobs of 4 s for two workers of eight slots, and a fourth sends a crasher every 3 s.
 func TestCrashersUseTheirOwnShare(t *testing.T) {
-	if os.Getenv("LONG_TESTS") == "" {
-		t.Skip("it takes a minute: set LONG_TESTS=1")
-	}
+	longtest.Only(t)
 	t.Parallel()
 	const job, warmUp, measured = 4 * time.Second, 20 * time.Second, 40 * time.Second
 	queue := [2]string{", storage: {type: memory}, fair_share: {by: time}"}

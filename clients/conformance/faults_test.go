@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // duringFault has a worker of each client running when the fault comes, and judges all of them after it.
@@ -77,6 +78,7 @@ func TestAgentKilled(t *testing.T) {
 
 // What ends while NATS is away is settled when it is back, and the worker goes on.
 func TestNATSAway(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	b := newBroker(t)
 	duringFault(t, "NATS away for seconds", b.url(), `{"ms":1500}`, func(*agent) { b.away(4 * time.Second) }, func(s *scene, w *worker) {

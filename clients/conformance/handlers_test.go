@@ -10,6 +10,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 const (
@@ -20,6 +21,7 @@ const (
 
 // A worker survives whatever its handlers do.
 func TestHandlers(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "busy handlers", queue: oneAttempt, capsule: ", lease: 3s", run: busy},

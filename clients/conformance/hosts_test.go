@@ -16,6 +16,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // These tests run the clients inside the programs that people run them in. .ci/hosts installs those.
@@ -86,6 +87,7 @@ func (a *agent) result(t *testing.T, queue, payload string) *api.Job {
 
 // With --preload the client is imported before gevent patches threading, so all greenlets are one thread to it.
 func TestEachCallerUnderGeventGetsItsOwnOutput(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	python := pythonWith(t, "gunicorn, gevent")
 	a := newAgent(t, "", map[string][2]string{"web": {", fair_share: true, history: 1h"}})
@@ -159,6 +161,7 @@ func postgres(t *testing.T, a *agent) (dir string, start func() (stop func())) {
 }
 
 func TestADjangoWorkerOutlivesARestartOfItsDatabase(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	python := pythonWith(t, "django, psycopg2")
 	a := newAgent(t, "", map[string][2]string{"orm": {", history: 1h" + oneAttempt}})
@@ -175,6 +178,7 @@ func TestADjangoWorkerOutlivesARestartOfItsDatabase(t *testing.T) {
 
 // A bundle has no files of the package beside it, and as an ES module no require.
 func TestANodeWorkerRunsFromABundle(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	if _, err := exec.LookPath("esbuild"); err != nil {
 		unavailable(t, "esbuild is missing: run .ci/hosts")
@@ -197,6 +201,7 @@ func TestANodeWorkerRunsFromABundle(t *testing.T) {
 
 // The kernel keeps every signal from a container's first process unless it has a handler, even SIGKILL.
 func TestAsTheFirstProcess(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	unshare := []string{"unshare", "--map-root-user", "--pid", "--mount-proc", "--kill-child"}
 	if _, err := exec.LookPath(unshare[0]); err != nil {

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestIsolation(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "a fresh context for each job", queue: ", fair_share: true", run: freshContext, pool: true},

@@ -9,9 +9,11 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestJobs(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "snooze and cost", queue: ", fair_share: true, plans: {default: {cost_rate: 100/h}}" + oneAttempt, run: snoozeAndCost},
@@ -73,6 +75,7 @@ func followed(s *scene) {
 
 // When an agent gives up waiting for a job, its handler is told, and returning early does not finish the job.
 func TestDrainTimeout(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	restart := func(a *agent) {
 		if err := a.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -89,6 +92,7 @@ func TestDrainTimeout(t *testing.T) {
 
 // An agent that knows no snooze, cost, output or progress still hears every result and extension.
 func TestOlderAgent(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{{name: "an older agent", capsule: ", lease: 3s", run: func(s *scene) {
 		s.put(`{"report":true,"ms":4000}`, `{"report":true}`, `{"fail":"snooze","after_ms":100}`, quick)
@@ -103,6 +107,7 @@ func TestOlderAgent(t *testing.T) {
 
 // The fallback uses no attempt: the job has only one.
 func TestAnAgentThatCannotSnoozeAQueueSnoozesTheTenant(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{{name: "an older agent", queue: ", fair_share: true" + oneAttempt, run: func(s *scene) {
 		s.worker(1)

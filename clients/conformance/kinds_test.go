@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestKindsAndDedup(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "a kind reaches handlers and lists", queue: ", history: 1h", run: kinds},

@@ -20,6 +20,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // staysUnder checks the most memory that the agent has had. The chart allows 256 MiB.
@@ -41,6 +42,7 @@ func (a *agent) staysUnder(t *testing.T, mib int) {
 
 // 10,000 callers, shared between the clients, wait for a job each, while workers and publishers go on. It runs by itself, as TestFlood does.
 func TestACrowdWaits(t *testing.T) {
+	longtest.Only(t)
 	each := 10_000 / len(programs)
 	a := newAgent(t, newBroker(t).url(), map[string][2]string{"crowd": {", history: 1h"}, "other": {", history: 1h"}})
 	a.flood(t, "crowd", each*len(programs), "")
@@ -71,6 +73,7 @@ func TestACrowdWaits(t *testing.T) {
 
 // Released clients and curl hold a connection for each wait.
 func TestWaitsLeaveRoomForWork(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const callers, room = 1500, 1024
 	a := newAgent(t, "", map[string][2]string{"q": {", history: 1h"}})
@@ -117,6 +120,7 @@ func TestWaitsLeaveRoomForWork(t *testing.T) {
 }
 
 func TestLargeBodiesAndListsHaveABudget(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const jobs = 300 // more than a page takes
 	a := newAgent(t, newBroker(t).url(), map[string][2]string{"q": {", history: 1h"}})

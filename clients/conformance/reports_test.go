@@ -10,11 +10,13 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 const remembered = ", history: 1h" + oneAttempt
 
 func TestReports(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "no report fails a job", queue: remembered, run: oddReports, pool: true},

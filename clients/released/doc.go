@@ -7,4 +7,5 @@
 // # Non-guarantees
 //
 //   - A checkout without the releases' commits skips these tests, except in CI.
+//   - They run only with LONG_TESTS=1, which CI sets.
 package released

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 var releases = []string{"e89be54", "7565c45"}
@@ -48,6 +50,7 @@ func TestReleasedSuites(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs real programs")
 	}
+	longtest.Only(t)
 	today, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

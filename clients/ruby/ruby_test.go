@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestRuby(t *testing.T) {
@@ -18,15 +20,15 @@ func TestRuby(t *testing.T) {
 		long       bool
 	}{
 		{"client", "minitest", false},
-		{"process", "minitest", false},
-		{"active_job", "minitest activejob", false},
+		{"process", "minitest", true},
+		{"active_job", "minitest activejob", true},
 		{"command", "minitest activejob bundler", true},
 		{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true},
 	} {
 		t.Run(suite.name, func(t *testing.T) {
 			t.Parallel()
-			if suite.long && os.Getenv("LONG_TESTS") == "" {
-				t.Skip("set LONG_TESTS=1")
+			if suite.long {
+				longtest.Only(t)
 			}
 			need(t, suite.gems)
 			cmd := exec.CommandContext(t.Context(), "ruby", "test/"+suite.name+"_test.rb")
