@@ -56,6 +56,7 @@ func waitUntil(t *testing.T, what string, condition func() bool) {
 }
 
 func TestAdHocCapsulesAreBoundedAndGoAway(t *testing.T) {
+	t.Parallel()
 	e := startWithQueues(t)
 	ctx, endAll := context.WithCancel(t.Context())
 	first, endFirst := context.WithCancel(ctx)
@@ -92,6 +93,7 @@ func TestAdHocCapsulesAreBoundedAndGoAway(t *testing.T) {
 
 // A pull that meets the removal of its capsule must not report an empty queue.
 func TestAPullOutlivesTheRemovalOfItsCapsule(t *testing.T) {
+	t.Parallel()
 	e := startWithQueues(t)
 	if _, err := e.Publish(t.Context(), "q1", broker.Publication{}); err != nil {
 		t.Fatal(err)

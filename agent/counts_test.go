@@ -23,6 +23,7 @@ func TestCountsWhileLevelsChange(t *testing.T) {
 
 // Who looks at a queue while NATS is away is told so, and not that nothing waits.
 func TestNobodyPeeksWithoutNATS(t *testing.T) {
+	t.Parallel()
 	server := startAgent(t, func(c *config.Config) {
 		c.NATS.Embedded.Listen, c.NATS.Prefix, c.Coordination.Bucket = "127.0.0.1:0", "other", "other"
 	})

@@ -179,6 +179,7 @@ func TestADefaultAddressIsTaken(t *testing.T) {
 
 // An agent that may not make streams is not ready before setup has made them, and says where they are those of another file.
 func TestASetupIsMissing(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	cfg := settings(t, dir, embedded(dir))
 	cfg.NATS.Embedded.Listen = "127.0.0.1:0"

@@ -249,8 +249,10 @@ func (r *rig) halfMove(filter string) {
 
 // A mover that died between the two halves of a move leaves one copy: the leader knows of it, also when the dedup window is over.
 func TestAMoverDiesBetweenCopyAndDelete(t *testing.T) {
+	t.Parallel()
 	for _, window := range []time.Duration{2 * time.Minute, 100 * time.Millisecond} {
 		t.Run(window.String(), func(t *testing.T) {
+			t.Parallel()
 			r := newRig(t, func(q *config.Queue) { arrivalOrder(q); q.DedupWindow = window })
 			r.delayed(150*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
 			r.backlog(10, "p0.x")
@@ -268,6 +270,7 @@ func TestAMoverDiesBetweenCopyAndDelete(t *testing.T) {
 
 // The same when the copy was handed out and finished before the next mover came.
 func TestACopyIsFinishedBeforeItsOriginalIsRemoved(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, func(q *config.Queue) { arrivalOrder(q); q.DedupWindow = 100 * time.Millisecond })
 	r.delayed(150*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
 	r.due(1)
@@ -370,6 +373,7 @@ func TestATooLargeMessageHoldsUpNobody(t *testing.T) {
 
 // What JetStream brings late, when an agent has already done it, comes once.
 func TestAMessageThatJetStreamBringsTooLate(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, arrivalOrder)
 	r.delayed(700*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
 	r.halfMove("at.>")

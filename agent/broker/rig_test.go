@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -18,7 +19,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "6") // the parallel tests mostly wait; the command line overrides it
+	goleak.VerifyTestMain(m)
+}
 
 // patience is how long a test waits for what must happen; nothing in a passing test takes nearly as long.
 const patience = 20 * time.Second

@@ -430,6 +430,7 @@ func TestKeepAlive(t *testing.T) {
 
 // Settlements that the queue's leader does not answer are waited for as long as the pull waits, and told when it ends without that.
 func TestSettlementsOfAPullWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, func(o *Options) { o.limits.settleTimeout = 200 * time.Millisecond })
 	r.add(message(1))
 	ds := lines(t, r.call("POST", pullPath, ""))

@@ -118,6 +118,7 @@ func TestSettlementsThatTakeTooLong(t *testing.T) {
 }
 
 func TestVerbs(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	take := func() string {
 		r.add(message(uint64(time.Now().UnixNano())))
