@@ -45,6 +45,7 @@ func TestAnIDMeansTheSameWhetherItsJobIsDelayed(t *testing.T) {
 }
 
 func TestAnIDHasOneUnfinishedJob(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	s := settings{nats: startNATS(t).url, yaml: "queues: [{name: jobs, dedup_window: 200ms, retry: {max_attempts: 2, backoff: [1h]}}]\n"}
 	a := startAgent(t, s)

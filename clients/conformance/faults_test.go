@@ -44,6 +44,7 @@ func duringFault(t *testing.T, name string, url string, job string, fault func(*
 
 // A job that runs while the agent is killed and started again is not run a second time.
 func TestAgentKilled(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	var kept api.Status // what a token of the killed agent is to the next one
 	restart := func(a *agent) {
