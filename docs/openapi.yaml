@@ -826,7 +826,7 @@ components:
     Replace: {name: Fairlead-Replace, in: header, description: "with an id: take the place of the message of that id and key that waits, instead of being dropped. true, or a duration after which the first one is delivered at the latest", schema: {type: string}}
     Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 8760h", schema: {$ref: "#/components/schemas/Duration"}}
     At: {name: Fairlead-At, in: header, description: "deliver not before this time, within a year; not with Fairlead-Delay", schema: {type: string, format: date-time}}
-    TTL: {name: Fairlead-TTL, in: header, description: "drop it if it is not delivered within this long from now, above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
+    TTL: {name: Fairlead-TTL, in: header, description: "after this long from now the job no longer starts, not even for a retry; above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
     Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, minimum: 0, maximum: 1000000000, default: 1}}
     Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one attempt, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
     Compress: {name: Fairlead-Compress, in: header, description: store this one compressed, schema: {enum: [gzip]}}

@@ -61,7 +61,7 @@ if any did.`,
 	flags.Lookup("replace").NoOptDefVal = "true"
 	addSpanFlag(command, &f.message.Delay, "delay", 0, "deliver not before this long from now")
 	flags.StringVar(&f.at, "at", "", "deliver not before this time (RFC 3339)")
-	addSpanFlag(command, &f.message.TTL, "ttl", time.Millisecond, "drop it if it is not delivered within this long from now")
+	addSpanFlag(command, &f.message.TTL, "ttl", time.Millisecond, "after this long from now, do not start it any more, not even for a retry")
 	flags.StringVar(&f.cost, "cost", "", "what the job will use, such as tokens: a whole number (default 1)")
 	addSpanFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit of one attempt (default: the queue's)")
 	flags.StringVar(&f.message.Compress, "compress", "", "gzip: compress this one, whatever the queue says")
