@@ -103,7 +103,8 @@ for byte.`,
 }
 
 func printDeadLetter(w io.Writer, d *api.DeadLetter) {
-	line := func(name string, value any) { fmt.Fprintf(w, "%-13s %s\n", name, printable(fmt.Sprint(value))) }
+	const width = 13
+	line := func(name string, value any) { fmt.Fprintf(w, "%-*s %s\n", width, name, printable(fmt.Sprint(value))) }
 	line("queue", d.Queue)
 	line("seq", d.Seq)
 	level := strconv.Itoa(d.Priority)
@@ -114,7 +115,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	line("key", keyName(d.Key))
 	line("reason", d.Reason)
 	line("attempts", d.Attempts)
-	line("last error", d.LastError)
+	printLines(w, width, "last error", d.LastError)
 	line("enqueued at", d.EnqueuedAt.Format(time.RFC3339Nano))
 	line("died at", d.DiedAt.Format(time.RFC3339Nano))
 	for _, v := range []struct{ name, value string }{{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"content type", d.ContentType}} {
@@ -136,11 +137,17 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	}
 }
 
+// printLines prints a name in a column of that width, and beside it a value whose further lines are indented under its first.
+func printLines(w io.Writer, width int, name, value string) {
+	indent := "\n" + strings.Repeat(" ", width+1)
+	fmt.Fprintf(w, "%-*s %s\n", width, name, strings.ReplaceAll(printableText(strings.TrimRight(value, "\n")), "\n", indent))
+}
+
 // printableText is printable for text of several lines.
 func printableText(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, l := range lines {
-		lines[i] = strings.ReplaceAll(printable(strings.ReplaceAll(l, "\t", "    ")), "\r", "")
+		lines[i] = printable(strings.ReplaceAll(strings.TrimSuffix(l, "\r"), "\t", "    "))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -101,10 +101,10 @@ func printStories(w io.Writer, list *api.JobList) {
 }
 
 func printJob(w io.Writer, j *api.Job) {
-	const indent = "\n            "
+	const width = 11
 	line := func(name, value string) {
 		if value != "" {
-			fmt.Fprintf(w, "%-11s %s\n", name, strings.ReplaceAll(printableText(strings.TrimRight(value, "\n")), "\n", indent))
+			printLines(w, width, name, value)
 		}
 	}
 	line("queue", j.Queue)

@@ -1,6 +1,11 @@
 package command
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
 
 func TestPrintable(t *testing.T) {
 	for in, want := range map[string]string{
@@ -49,5 +54,14 @@ func TestSelfName(t *testing.T) {
 	}
 	if got := shellQuote("it's"); got != `'it'\''s'` {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestADeadLettersTracebackKeepsItsLines(t *testing.T) {
+	var out strings.Builder
+	printDeadLetter(&out, &api.DeadLetter{LastError: "Traceback:\r\n  in send\nKeyError: \x1b[2J\n"})
+	const want = "last error    Traceback:\n                in send\n              KeyError: "
+	if !strings.Contains(out.String(), want) || strings.Contains(out.String(), "\x1b") {
+		t.Errorf("got\n%s", &out)
 	}
 }

@@ -54,6 +54,9 @@ func printTenant(w io.Writer, t *api.Tenant) {
 
 func budgetState(b api.Budget) string {
 	state := fmt.Sprintf("%d of %d left", b.Left, b.Most)
+	if b.Name == api.HeldByRate {
+		state = fmt.Sprintf("%d left of a burst of %d", b.Left, b.Most)
+	}
 	if b.Left < 0 {
 		state = fmt.Sprintf("overdrawn by %d", -b.Left)
 	}

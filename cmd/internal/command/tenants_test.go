@@ -51,3 +51,16 @@ func TestResumeSaysWhatBecameOfASnooze(t *testing.T) {
 		}
 	}
 }
+
+func TestATenantsRateNamesItsBurst(t *testing.T) {
+	var out strings.Builder
+	printTenant(&out, &api.Tenant{Budgets: []api.Budget{
+		{Name: api.HeldByRate, Limit: 100, Per: "minute", Most: 1},
+		{Name: api.HeldByCostRate, Limit: 50, Per: "hour", Most: 50, Left: 7},
+	}})
+	for _, want := range []string{"100 per minute: 0 left of a burst of 1\n", "50 per hour: 7 of 50 left\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in\n%s", want, &out)
+		}
+	}
+}
