@@ -826,7 +826,7 @@ components:
     Replace: {name: Fairlead-Replace, in: header, description: "with an id: take the place of the message of that id and key that waits, instead of being dropped. true, or a duration after which the first one is delivered at the latest", schema: {type: string}}
     Delay: {name: Fairlead-Delay, in: header, description: "deliver not before this long from now, up to 8760h", schema: {$ref: "#/components/schemas/Duration"}}
     At: {name: Fairlead-At, in: header, description: "deliver not before this time, within a year; not with Fairlead-Delay", schema: {type: string, format: date-time}}
-    TTL: {name: Fairlead-TTL, in: header, description: "drop it if it is not delivered within this long from now, above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
+    TTL: {name: Fairlead-TTL, in: header, description: "after this long from now the job no longer starts, not even for a retry; above 0s, up to 87600h. Default: the queue's ttl", schema: {$ref: "#/components/schemas/Duration"}}
     Cost: {name: Fairlead-Cost, in: header, description: "what the job will use, such as tokens", schema: {type: integer, minimum: 0, maximum: 1000000000, default: 1}}
     Timeout: {name: Fairlead-Timeout, in: header, description: "time limit of one attempt, above 0s, up to 8760h. Default: the queue's timeout", schema: {$ref: "#/components/schemas/Duration"}}
     Compress: {name: Fairlead-Compress, in: header, description: store this one compressed, schema: {enum: [gzip]}}
@@ -1057,6 +1057,18 @@ components:
         peers: {type: array, items: {$ref: "#/components/schemas/Peer"}}
         warnings: {type: array, items: {type: string}}
         problems: {type: array, items: {$ref: "#/components/schemas/Problem"}, description: why queues cannot serve}
+        durability: {type: array, items: {$ref: "#/components/schemas/Durability"}, description: "what a power cut can lose; without the queues whose streams the agent has not seen"}
+    Durability:
+      type: object
+      description: queues that are stored alike
+      required: [queues, storage, replicas, at_risk, says]
+      properties:
+        queues: {type: array, items: {type: string}}
+        storage: {enum: [file, memory]}
+        replicas: {type: integer}
+        at_risk: {enum: [nothing, recent_writes, everything, unknown], description: "in a power cut at all their servers; unknown: it depends on the sync_interval of an outside server"}
+        sync_interval_seconds: {type: number, description: "the age of the oldest write at risk, if an embedded server syncs at intervals"}
+        says: {type: string, description: all of it in a sentence}
     BrokerStatus:
       type: object
       required: [connected, embedded, reconnects]
