@@ -8,7 +8,6 @@ import (
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/adhoc"
-	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -57,7 +56,7 @@ func (e engine) stored(queue string, r broker.Receipt, err error) {
 	if err != nil || r.Duplicate || r.Delayed != "" {
 		return
 	}
-	e.seat(queue).Post(func(m *leader.Member) { m.Stored(r.Seq) })
+	e.seat(queue).Stored(r.Seq)
 	for _, c := range e.readers(queue) {
 		c.Stored(queue)
 	}

@@ -77,6 +77,7 @@ type Client struct {
 	entrances  sync.Map // queue -> *entrance
 	absent     sync.Map // queue -> time.Time since when nobody answers at its stream
 	replacing  turns
+	recent     world.Recent
 	duplicates sync.Map // queue -> *duplicates
 	ruled      sync.Map // queues whose leader has given a ruling
 	unled      sync.Map // queues for whose leader a delayed publish has waited in vain
@@ -160,7 +161,7 @@ func (c *Client) init(nc *nats.Conn, o Options) (err error) {
 
 // NewWorld returns the world of a queue's member that runs on a loop. def returns the definition in force. The world is to be closed.
 func (c *Client) NewWorld(name string, def func() config.Queue, loop *loop.Loop) (*world.World, error) {
-	return world.New(world.Parts{Wire: c.wire, Names: c.names, Streams: c.Streams, Dead: c.Dead, Delays: c.Delays, Log: c.throttled}, name, def, loop)
+	return world.New(world.Parts{Wire: c.wire, Names: c.names, Streams: c.Streams, Dead: c.Dead, Delays: c.Delays, Log: c.throttled, Recent: &c.recent}, name, def, loop)
 }
 
 // CheckAccess checks whether this agent could work with NATS; see [streams.Streams.Check].

@@ -42,6 +42,8 @@ type Publication struct {
 	TTL         time.Duration     // not to be delivered later than this after the publish; 0: the queue's
 	Cost        *int64            // nil: none declared
 	Timeout     time.Duration     // of one attempt; 0: the queue's
+
+	single bool // it is no line of a batch, whose jobs the leader reads together
 }
 
 // Receipt describes a publication that JetStream has stored.
@@ -59,6 +61,7 @@ type Receipt struct {
 // once, and a stream that was just made is waited for. Errors wrap [names.ErrInvalidKey], [wire.ErrTooLarge], [wire.ErrQueueFull],
 // [wire.ErrStoreFull], [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]; after all but the last nothing was stored.
 func (c *Client) Publish(ctx context.Context, q config.Queue, p Publication) (Receipt, error) {
+	p.single = true
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) { c.PublishAsync(q, p, done) })
 	if err == nil && r.Duplicate && r.Seq > 0 {
 		if first, _ := c.wire.Read(ctx, c.names.Stream(q.Name), wire.Look{Seq: r.Seq}); first != nil {
@@ -104,6 +107,9 @@ func (c *Client) storeAt(now time.Time, q *config.Queue, p Publication, done fun
 	if err != nil {
 		done(Receipt{}, err)
 		return
+	}
+	if id := m.Header.Get(headers.MsgID); p.single && strings.HasPrefix(id, ownMark) && !p.At.After(now) {
+		c.recent.Keep(id, m.Subject, m.Data)
 	}
 	c.store(q, m, p.At, now, func(r Receipt, err error) {
 		if !errors.Is(err, wire.ErrNobody) {

@@ -109,10 +109,8 @@ func (s *State) smallFields() *snapshot {
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}
 	}
-	for _, seq := range s.byOrder[max(s.byHead, len(s.byOrder)-latestFinishers):] {
-		if f, ok := s.by[seq]; ok {
-			j.By = append(j.By, byBody{seq, f.Boot, f.Take, f.cancelled})
-		}
+	for _, f := range s.by.latest(latestFinishers) {
+		j.By = append(j.By, byBody{f.seq, f.Boot, f.Take, f.cancelled})
 	}
 	return j
 }
@@ -214,7 +212,7 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Stale[seq] = true
 	}
 	for _, b := range j.By {
-		s.remember(b.Seq, finisher{Delivery{b.By, b.Take}, b.Cancelled})
+		s.by.add(finisher{Delivery{b.By, b.Take}, b.Seq, b.Cancelled})
 	}
 	return s, nil
 }

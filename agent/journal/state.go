@@ -11,9 +11,6 @@ import (
 	"unique"
 )
 
-// rememberFinishers bounds for how many messages it is known which delivery finished them.
-const rememberFinishers = 1 << 14
-
 // Running is a message that was handed out and is not settled.
 type Running struct {
 	Line     string
@@ -109,23 +106,15 @@ type State struct {
 	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
 	Stream *Stream
 
-	by      map[uint64]finisher // who finished a message
-	byOrder []uint64            // its sequences, the oldest first, from byHead on
-	byHead  int
+	by      finishers
 	encoder *Encoder // of the snapshot being written
-}
-
-// finisher is a delivery that was acked, or cancelled.
-type finisher struct {
-	Delivery
-	cancelled bool
 }
 
 // NewState returns the state of an empty journal.
 func NewState() *State {
 	return &State{
 		Out: map[uint64]Running{}, Back: map[uint64]Returned{}, Begins: map[string]uint64{}, Plans: map[string]Named{},
-		Newest: map[string]Newest{}, Stale: map[uint64]bool{}, Delayed: map[string]Delayed{}, by: map[uint64]finisher{},
+		Newest: map[string]Newest{}, Stale: map[uint64]bool{}, Delayed: map[string]Delayed{},
 	}
 }
 
@@ -214,7 +203,7 @@ func (s *State) finish(op *Op) {
 		line, plain = r.Line, r.Plain
 		delete(s.Out, op.Seq)
 		if op.Why == Acked || op.Why == Cancelled {
-			s.remember(op.Seq, finisher{r.Token(), op.Why == Cancelled})
+			s.by.add(finisher{r.Token(), op.Seq, op.Why == Cancelled})
 		}
 	} else if b, back := s.Back[op.Seq]; back {
 		line, plain = b.Line, plain || b.Plain
@@ -228,24 +217,9 @@ func (s *State) finish(op *Op) {
 	s.Remains.add(op.Seq, line, plain)
 }
 
-// remember notes which delivery finished a message. An app whose ack got no answer repeats it, and an app that works on a cancelled
-// message is told so.
-func (s *State) remember(seq uint64, f finisher) {
-	s.by[seq] = f
-	s.byOrder = append(s.byOrder, seq)
-	if len(s.byOrder)-s.byHead > rememberFinishers {
-		delete(s.by, s.byOrder[s.byHead])
-		s.byHead++
-	}
-	if s.byHead > rememberFinishers {
-		s.byOrder = append(s.byOrder[:0], s.byOrder[s.byHead:]...)
-		s.byHead = 0
-	}
-}
-
 // FinishedBy returns the delivery with which a message ended not long ago, and how: Acked or Cancelled; "" when it is not known.
 func (s *State) FinishedBy(seq uint64) (d Delivery, why string) {
-	f, ok := s.by[seq]
+	f, ok := s.by.find(seq)
 	switch {
 	case !ok:
 		return d, ""
@@ -295,11 +269,7 @@ func (s *State) cut(seq uint64) {
 			delete(s.Back, q)
 		}
 	}
-	for q := range s.by {
-		if q >= seq {
-			delete(s.by, q)
-		}
-	}
+	s.by.cut(seq)
 	for key, p := range s.Plans {
 		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1), p.At}
 	}

@@ -35,8 +35,6 @@ type taking struct {
 }
 
 const (
-	// unheardWait is how long a take waits for a message that the member knows of, and the leader does not yet.
-	unheardWait = 100 * time.Millisecond
 	// topUpWait is how long a take waits for a read when its pull already has messages.
 	topUpWait = 30 * time.Millisecond
 	// wakeNext is how long a member that was woken has to come before the next one is.
@@ -44,6 +42,10 @@ const (
 	// farBytes bounds an answer to another agent, as does half of the server's max_payload. A larger message travels alone.
 	farBytes = 512 << 10
 )
+
+// unheardWait is how long a take waits for a message that the member knows of, and the leader does not yet. It must end before the
+// take's deadline: the server may have lost that message, and the member goes on naming it until a take has been tried.
+func (l *leader) unheardWait() time.Duration { return l.m.o.Patience / 20 }
 
 func (l *leader) take(r *Request, reply func(*Answer), work func()) {
 	now := l.w.Now()
@@ -61,8 +63,8 @@ func (l *leader) take(r *Request, reply func(*Answer), work func()) {
 		l.w.After(topUpWait, l.expireTakes)
 	}
 	if t.After > l.q.Known() {
-		t.until = now.Add(unheardWait)
-		l.w.After(unheardWait, l.pump)
+		t.until = now.Add(l.unheardWait())
+		l.w.After(l.unheardWait(), l.pump)
 	}
 	l.takes = append(l.takes, t)
 }
@@ -152,12 +154,12 @@ func (t *taking) delivery() journal.Delivery { return journal.Delivery{Boot: t.b
 
 // makeSure has a take wait until the leader has heard of all that the stream holds now.
 func (l *leader) makeSure(t *taking, now time.Time) {
-	t.Sure, t.After, t.until = false, math.MaxUint64, now.Add(unheardWait)
+	t.Sure, t.After, t.until = false, math.MaxUint64, now.Add(l.unheardWait())
 	l.w.Look(func(ends Ends, _ error) { // without an answer, what is known has to do
 		t.After = ends.Last
 		l.pump()
 	})
-	l.w.After(unheardWait, l.pump)
+	l.w.After(l.unheardWait(), l.pump)
 }
 
 // serve answers a take once the journal has its messages.

@@ -117,7 +117,7 @@ func (m *Member) campaign(asked time.Time) {
 			m.cannotLead(unreadable.Error())
 		case head.Term > m.term && !m.breaks(ruleStarting): // news: ask that one first
 			m.learn(head.Term)
-			m.abandon()
+			m.redirect(m.w.Now().Add(1))
 		default:
 			m.stand(head)
 		}

@@ -177,7 +177,7 @@ func (m *Member) ask(r Request, done func(*Answer), work func()) {
 func (m *Member) heard(a *Answer, sent time.Time) {
 	if a.Term > m.term {
 		if m.term > 0 { // later requests have reached the new leader too, and so have a new member's first ones
-			defer m.abandonBefore(sent)
+			defer m.redirect(sent)
 		}
 		m.learn(a.Term)
 	}
@@ -229,21 +229,40 @@ func (m *Member) aside(work, done func()) {
 }
 
 // abandon gives up all open requests, because the agent that was asked leads no more.
-func (m *Member) abandon() { m.abandonBefore(m.w.Now().Add(1)) }
+func (m *Member) abandon() {
+	for _, q := range m.askedBefore(m.w.Now().Add(1)) {
+		q.giveUp()
+	}
+}
 
-// abandonBefore gives up the open requests that were sent before a time.
-func (m *Member) abandonBefore(t time.Time) {
+// redirect gives up the open requests that were sent before a time, so that a new leader is asked. That one may have them already. An
+// operator's request gets a moment more for its answer: a repetition could not say what the first try has done.
+func (m *Member) redirect(before time.Time) {
+	for _, q := range m.askedBefore(before) {
+		if q.slow && q.done != nil {
+			m.w.After(m.o.Beat/4, q.giveUp)
+		} else {
+			q.giveUp()
+		}
+	}
+}
+
+// askedBefore removes the requests that were sent before a time from the list, and returns them.
+func (m *Member) askedBefore(t time.Time) []*question {
 	n := 0
 	for n < len(m.asked) && m.asked[n].sent.Before(t) {
 		n++
 	}
 	asked := m.asked[:n:n]
 	m.asked = m.asked[n:]
-	for _, q := range asked {
-		if done := q.done; done != nil {
-			q.done = nil
-			done(nil)
-		}
+	return asked
+}
+
+// giveUp ends a request without an answer, unless it has one.
+func (q *question) giveUp() {
+	if done := q.done; done != nil {
+		q.done = nil
+		done(nil)
 	}
 }
 

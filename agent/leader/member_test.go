@@ -54,3 +54,41 @@ func TestClosingEndsThoughTheOwnTermIsNotReady(t *testing.T) {
 	a.member.Close(func() { closed = true })
 	s.until("it is closed", func() bool { return closed })
 }
+
+// answering is a world whose answers and timers the test gives.
+type answering struct {
+	asked
+	now     time.Time
+	answers []func(*Answer, error)
+	timers  map[time.Duration]func()
+}
+
+func (w *answering) Now() time.Time                  { return w.now }
+func (w *answering) After(d time.Duration, f func()) { w.timers[d] = f }
+func (w *answering) Soon(func())                     {}
+
+func (w *answering) Ask(_ *Request, done func(*Answer, error), _ func()) {
+	w.answers, w.now = append(w.answers, done), w.now.Add(time.Millisecond)
+}
+
+// A cancel waits for the journal, so the answer to a later beat can bring the news of its leader first.
+func TestTheNewsOfALeaderDoesNotDropItsAnswerToAnOperator(t *testing.T) {
+	for _, answered := range []bool{true, false} {
+		w := &answering{now: time.Unix(1e9, 0), timers: map[time.Duration]func(){}}
+		m := NewMember(Options{World: w, Boot: "b", Watch: true})
+		m.learn(1)
+		var got []*Answer
+		m.Do(Do{Purge: &Purge{}}, func(a *Answer) { got = append(got, a) })
+		m.ask(Request{Beat: &queue.Beat{}}, func(*Answer) {}, nil)
+		w.answers[1](&Answer{Term: 2, Leader: "new"}, nil)
+		if answered {
+			w.answers[0](&Answer{Term: 2, Leader: "new", Removed: 7}, nil)
+		}
+		if grace := w.timers[m.o.Beat/4]; grace != nil {
+			grace()
+		}
+		if len(got) != 1 || (got[0] != nil) != answered {
+			t.Errorf("answered: %v; the operator got %v", answered, got)
+		}
+	}
+}

@@ -177,13 +177,25 @@ func (l *leader) warnOfSkipped(r queue.Read, m *queue.Message) {
 func (l *leader) saw(m *queue.Message) { l.q.Admit(l.w.Now(), m) }
 
 // early answers a read of the message that was heard of last. Its headers say all that a decision needs, so that its content is read while
-// the journal is written. It does so for one message at a time: of many, several are read together.
+// the journal is written. It does so for one message at a time: of many, several are read together. A message that this agent has
+// published may have come with its content.
 func (l *leader) early(r queue.Read) bool {
 	m := l.newest
-	if m == nil || l.reading != nil || r.Max != 1 || r.From != m.Seq || r.Filter == "" || !journal.Covers(r.Filter, m.Line) {
+	if m == nil || l.reading != nil && m.Content == nil || r.Max != 1 || r.From != m.Seq || r.Filter == "" || !journal.Covers(r.Filter, m.Line) {
 		return false
 	}
-	l.newest, l.reading = nil, m
+	l.newest = nil
+	if m.Content == nil {
+		l.readContent(m)
+	}
+	l.q.Got(r, []*queue.Message{m}, false)
+	l.w.Soon(l.unless(l.pump))
+	return true
+}
+
+// readContent completes a message that the queue has already.
+func (l *leader) readContent(m *queue.Message) {
+	l.reading = m
 	over := func(found []*queue.Message, _ bool, _ error) {
 		if len(found) > 0 && found[0].Stored.Equal(m.Stored) { // else it is gone, or another one has its number
 			m.Content = found[0].Content // also after the timeout: the message may still be waiting
@@ -199,9 +211,6 @@ func (l *leader) early(r queue.Read) bool {
 	}
 	l.w.Read(queue.Read{From: m.Seq, Max: 1, Stored: m.Stored}, over)
 	l.w.After(l.m.o.Patience/4, func() { over(nil, false, nil) })
-	l.q.Got(r, []*queue.Message{m}, false)
-	l.w.Soon(l.unless(l.pump))
-	return true
 }
 
 // complete calls then when the contents of messages are there. A message that could not be read goes back at once, with those

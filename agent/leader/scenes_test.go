@@ -169,7 +169,7 @@ func TestALostMessageDelaysOneTakeOnly(t *testing.T) {
 	s.agents[1].member.Stored(1000)
 	_, first := s.take(s.agents[1], Take{Max: 1})
 	_, second := s.take(s.agents[1], Take{Max: 1})
-	if first < unheardWait || second >= unheardWait/2 {
+	if wait := s.leading().member.lead.unheardWait(); first < wait || second >= wait/2 {
 		t.Errorf("the takes took %v and %v", first, second)
 	}
 }

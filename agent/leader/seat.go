@@ -45,6 +45,9 @@ func (s *Seat) Take(t Take, done func(TakeResult)) {
 	s.Post(func(m *Member) { m.Take(t, done) })
 }
 
+// Stored is [Member.Stored]. Only the next take or beat needs to know, so it saves waking the member for each publish.
+func (s *Seat) Stored(seq uint64) { s.loop.Leave(func() { s.m.Stored(seq) }) }
+
 // Unpark is [Member.Unpark].
 func (s *Seat) Unpark() { s.Post((*Member).Unpark) }
 

@@ -46,6 +46,7 @@ type fate struct {
 	poison    bool // it kills its agent
 	cancelled bool // somebody has asked for that
 	doubted   bool // see check.cut
+	revived   bool // it had been removed, and a second power failure brought it back
 	given     int  // to apps
 	outs      int  // decided
 
@@ -247,10 +248,10 @@ func (c *check) left() (list []int) {
 }
 
 // powerFailed forgets what nobody can know any more.
-func (c *check) powerFailed(v *simServer) {
-	there := map[*fate]bool{}
-	for _, m := range v.msgs {
-		there[m.of] = m.gone == 0
+func (c *check) powerFailed(v *simServer, before map[*fate]bool) {
+	there := v.there()
+	for _, f := range c.all {
+		f.revived = c.power > 0 && there[f] && !before[f]
 	}
 	c.power = c.s.now
 	for _, h := range c.holds {
@@ -266,9 +267,10 @@ func (c *check) powerFailed(v *simServer) {
 }
 
 // cut is called when a leader doubts the messages from a sequence on. Once the server's clock has stepped, nothing says which of them
-// were lost: they may run again, but none may be lost.
+// were lost: they may run again, but none may be lost. Nor can the journal tell a revived job from those that the first failure took away
+// unfinished, if it lies among them: it doubts all from there on.
 func (c *check) cut(from uint64) {
-	if c.s.srv.skew == 0 {
+	if c.s.srv.skew == 0 && !slices.ContainsFunc(c.all, func(f *fate) bool { return f.revived && f.seq == from }) {
 		return
 	}
 	for _, f := range c.all {

@@ -113,9 +113,10 @@ func (s *sim) restartServer() {
 	}
 	if s.w.power && s.p(0.5) {
 		s.log("   and loses what was not synced")
+		before := v.there()
 		v.syncedQ()
 		v.syncedJ()
-		s.check.powerFailed(v)
+		s.check.powerFailed(v, before)
 		if s.w.clock {
 			v.skew += s.between(0, 10*sec) - 7*sec
 		}

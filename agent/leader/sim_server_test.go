@@ -85,7 +85,9 @@ func (v *simServer) storeFor(line string, f *fate) *simMessage {
 				a.run(func() {
 					if a.serving == srv {
 						known := v.message(m)
-						known.Content = nil
+						if m.seq%3 != 0 { // else the leader's own agent has published it
+							known.Content = nil
+						}
 						srv.Stored(known)
 					}
 				})
@@ -274,4 +276,13 @@ func (v *simServer) syncJ() {
 			}
 		}
 	}
+}
+
+// there says which jobs the stream has.
+func (v *simServer) there() map[*fate]bool {
+	there := map[*fate]bool{}
+	for _, m := range v.msgs {
+		there[m.of] = m.gone == 0
+	}
+	return there
 }

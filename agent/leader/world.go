@@ -85,7 +85,7 @@ type Server interface {
 	// Handle answers a request. reply may be called from then on, on the member's goroutine. work tells a member that had nothing
 	// that there is work.
 	Handle(r *Request, reply func(*Answer), work func())
-	// Stored tells that a message was stored. It has no content yet.
+	// Stored tells that a message was stored. It has its content only if this agent has just published it.
 	Stored(m *queue.Message)
 }
 

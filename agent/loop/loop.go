@@ -11,6 +11,7 @@ import (
 type Loop struct {
 	mu     sync.Mutex
 	mail   []func()
+	woken  bool // a signal was sent for the mail
 	closed bool
 	wake   chan struct{} // written by Post, read by run
 	soon   []func()      // owned by run
@@ -25,16 +26,22 @@ func New() *Loop {
 }
 
 // Post has f called soon. It does not block. After Close it does nothing, and returns false.
-func (l *Loop) Post(f func()) bool {
+func (l *Loop) Post(f func()) bool { return l.post(f, true) }
+
+// Leave has f called before whatever is posted next, and does not wake the loop for it. After Close it does nothing.
+func (l *Loop) Leave(f func()) { l.post(f, false) }
+
+func (l *Loop) post(f func(), wake bool) bool {
 	l.mu.Lock()
 	if l.closed {
 		l.mu.Unlock()
 		return false
 	}
 	l.mail = append(l.mail, f)
-	first := len(l.mail) == 1
+	wake = wake && !l.woken
+	l.woken = l.woken || wake
 	l.mu.Unlock()
-	if first {
+	if wake {
 		Signal(l.wake)
 	}
 	return true
@@ -70,7 +77,7 @@ func (l *Loop) run() {
 			l.mu.Lock()
 			mail, closed := l.mail, l.closed
 			if len(mail) > 0 {
-				l.mail = spare[:0]
+				l.mail, l.woken = spare[:0], false
 			}
 			l.mu.Unlock()
 			if len(mail) == 0 && len(l.soon) == 0 {

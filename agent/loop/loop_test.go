@@ -62,3 +62,17 @@ func TestSoonComesLast(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatIsLeftRunsBeforeTheNextPost(t *testing.T) {
+	l := New()
+	defer l.Close()
+	for round := range 1000 {
+		left, seen := 0, make(chan int)
+		l.Leave(func() { left++ })
+		l.Leave(func() { left++ })
+		l.Post(func() { seen <- left })
+		if n := <-seen; n != 2 {
+			t.Fatalf("round %d: %d of 2 had run", round, n)
+		}
+	}
+}

@@ -21,6 +21,20 @@ func (w *World) message(s *wire.Stored) *queue.Message {
 	return q
 }
 
+// announced converts the notice of a new message. It has its content only if this agent has just published it.
+func (w *World) announced(subject string, h nats.Header) *queue.Message {
+	at := markOf(h)
+	s := &wire.Stored{Subject: subject, Seq: at.Seq, Time: at.At, Header: h}
+	size := payloadSize(s)
+	if data, ok := w.Recent.take(h.Get(headers.MsgID), subject, size); ok {
+		s.Data = data
+		return w.message(s)
+	}
+	m := w.Parse(s)
+	m.Size += size
+	return m
+}
+
 // Parse returns a stored message as the queue sees it, without its content. It is safe for several goroutines.
 func (w *World) Parse(s *wire.Stored) *queue.Message {
 	header, own := surveyHeaders(s.Header)

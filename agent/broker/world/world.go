@@ -34,6 +34,7 @@ type Parts struct {
 	Dead    *deadletters.Letters
 	Delays  *delays.Delays
 	Log     *logthrottle.Log
+	Recent  *Recent // may be nil
 }
 
 // World connects a member of a queue with the other agents and the queue's streams. It implements leader.World.
@@ -255,10 +256,7 @@ func (w *World) hear(l leader.Server) error {
 	w.heard = append(w.heard, requests)
 	prefix := w.Names.NewPrefix(w.name)
 	news, err := w.Wire.NC.Listen(prefix+">", func(m *nats.Msg) {
-		at := markOf(m.Header)
-		stored := w.Parse(&wire.Stored{Subject: w.Names.SubjectPrefix(w.name) + strings.TrimPrefix(m.Subject, prefix), Seq: at.Seq, Time: at.At, Header: m.Header})
-		size, _ := strconv.Atoi(m.Header.Get("Nats-Msg-Size"))
-		stored.Size += size
+		stored := w.announced(w.Names.SubjectPrefix(w.name)+strings.TrimPrefix(m.Subject, prefix), m.Header)
 		w.loop.Post(func() { l.Stored(stored) })
 	})
 	if err != nil {

@@ -34,13 +34,12 @@ func (t *Tracker) started(c *queue.Transition) {
 	if c.Out.Line != "" { // another agent has adopted it
 		return
 	}
-	now := time.Now()
 	if c.Op.Attempt > 1 && t.stories.pasts[c.Seq].size == 0 { // the journal now forgets the last error
 		t.stories.remember(new(t.before(c)))
 	}
-	r := run{origin: originOf(c.Message), started: now, agent: t.stories.agents[c.Op.Boot].name}
+	r := run{origin: originOf(c.Message), started: c.At, agent: t.stories.agents[c.Op.Boot].name}
 	t.stories.running[c.Seq] = r
-	t.step(api.Job{Seq: c.Seq, State: api.JobRunning}, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: now, Agent: r.agent})
+	t.step(c.Seq, api.JobRunning, time.Time{}, api.JobAttempt{Attempt: c.Op.Attempt, StartedAt: r.started, Agent: r.agent})
 }
 
 func (t *Tracker) returned(c *queue.Transition) {
@@ -55,7 +54,7 @@ func (t *Tracker) returned(c *queue.Transition) {
 		}
 	default:
 		t.endAttempt(now, &job, op.Why)
-		t.step(api.Job{Seq: op.Seq, State: api.JobRetrying, EnqueuedAt: job.EnqueuedAt}, job.Attempts[last])
+		t.step(op.Seq, api.JobRetrying, job.EnqueuedAt, job.Attempts[last])
 	}
 	t.stories.remember(&job)
 }
@@ -115,9 +114,8 @@ func endedDelayed(def *config.Queue, handle string, d *journal.Delayed) api.Job 
 }
 
 // step records one attempt of a job that goes on.
-func (t *Tracker) step(job api.Job, a api.JobAttempt) {
+func (t *Tracker) step(seq uint64, state api.JobState, enqueued time.Time, a api.JobAttempt) {
 	if t.q.Definition().History != nil {
-		job.Attempt, job.Attempts = a.Attempt, []api.JobAttempt{a}
-		t.record(history.Entry{Job: job})
+		t.record(history.Entry{Job: api.Job{Seq: seq, State: state, EnqueuedAt: enqueued, Attempt: a.Attempt, Attempts: []api.JobAttempt{a}}})
 	}
 }
