@@ -62,9 +62,9 @@ func TestAzureTraces(t *testing.T) {
 		t.Skip("set FAIRLEAD_TRACES to a folder with the traces that docs/replay.md describes")
 	}
 	for name, want := range map[string][]float64{
-		"azure-functions-2019.csv": {56, 46, 24},
-		"azure-functions-2021.csv": {63, 41, 18},
-		"azure-llm-2023.csv":       {11, 17, 2.5},
+		"azure-functions-2019.csv": {54, 45, 23},
+		"azure-functions-2021.csv": {55.5, 36, 17},
+		"azure-llm-2023.csv":       {10, 16, 1.8},
 	} {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {

@@ -29,9 +29,9 @@ type Result struct {
 }
 
 const (
-	// Shares are judged over each of so many windows, from so many samples in each.
-	windows = 50
-	samples = 50
+	// Surplus and deficit cancel within a window, which is long enough for each slot and each tenant to run so many average jobs.
+	// Slots cannot be divided, so a much shorter window would count taking turns as unfair.
+	windowJobs = 20
 	// maxWork bounds the sum of all durations, in seconds, so that a replay fits the clock.
 	maxWork = 1e9
 )
@@ -42,17 +42,8 @@ var (
 )
 
 type tenant struct {
-	line             string
-	light            bool
-	waiting, running int
-	since            time.Duration // up to when used is counted
-	used             float64       // seconds since the last sample
-	surplus          float64       // seconds over its due in this window
-}
-
-func (t *tenant) meter(now time.Duration) {
-	t.used += float64(t.running) * (now - t.since).Seconds()
-	t.since = now
+	line  string
+	light bool
 }
 
 // ending is a running job.
@@ -71,13 +62,12 @@ type run struct {
 	stored  int      // how many jobs have arrived
 	running []ending // the earliest first
 	waits   []time.Duration
-
-	worked, misplaced float64
+	shares  *shares
 }
 
 // Run replays a trace that has at least one job.
 func Run(trace *Trace, o Options) (Result, error) {
-	r := &run{Trace: trace}
+	r := &run{Trace: trace, shares: newShares(trace.Tenants, o.Slots)}
 	work, total := make([]float64, trace.Tenants), 0.0
 	for _, j := range trace.Jobs {
 		work[j.Tenant] += j.Duration
@@ -92,12 +82,11 @@ func Run(trace *Trace, o Options) (Result, error) {
 	r.span = duration(total / o.Load / float64(o.Slots))
 	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch)
 	r.q.Begin(epoch, queue.NewListing(1, 0, nil))
-	for sample := 1; sample <= windows*samples; sample++ {
-		r.until(time.Duration(float64(r.span)*float64(sample)/(windows*samples)), o.Slots)
-		r.sample()
-		if sample%samples == 0 {
-			r.judge()
-		}
+	windowWork := windowJobs * float64(max(o.Slots, trace.Tenants)) * total / float64(len(trace.Jobs))
+	window := duration(min(windowWork/float64(o.Slots), maxWork))
+	for r.now < r.span {
+		r.until(min(r.now+window, r.span), o.Slots)
+		r.shares.judge(r.now)
 	}
 	return r.result(), nil
 }
@@ -137,7 +126,7 @@ func (r *run) until(end time.Duration, slots int) {
 		for len(r.running) > 0 && r.running[0].at == r.now {
 			seq := r.running[0].seq
 			r.running = r.running[1:]
-			r.tenantOf(seq).running--
+			r.shares.finish(r.now, r.Jobs[seq-1].Tenant)
 			r.q.Settle(now, &queue.Settlement{Seq: seq, Delivery: worker, Result: queue.Ack})
 		}
 		for len(r.running) < slots && r.q.HasWork(now) {
@@ -150,17 +139,14 @@ func (r *run) until(end time.Duration, slots int) {
 	}
 }
 
-// tenantOf returns the tenant of a job, with its time counted.
 func (r *run) tenantOf(seq uint64) *tenant {
-	t := r.tenants[r.Jobs[seq-1].Tenant]
-	t.meter(r.now)
-	return t
+	return r.tenants[r.Jobs[seq-1].Tenant]
 }
 
 func (r *run) publish(now time.Time) {
 	r.stored++
 	t := r.tenantOf(uint64(r.stored))
-	t.waiting++
+	r.shares.arrive(r.now, r.Jobs[r.stored-1].Tenant)
 	r.q.Stored(t.line, journal.Mark{Seq: uint64(r.stored), At: now}, "")
 }
 
@@ -178,9 +164,7 @@ func (r *run) read() {
 }
 
 func (r *run) start(seq uint64) {
-	t := r.tenantOf(seq)
-	t.waiting--
-	t.running++
+	r.shares.start(r.now, r.Jobs[seq-1].Tenant)
 	r.waited(seq)
 	e := ending{r.now + duration(r.Jobs[seq-1].Duration), seq}
 	i, _ := slices.BinarySearchFunc(r.running, e, func(a, b ending) int { return cmp.Compare(a.at, b.at) })
@@ -193,39 +177,13 @@ func (r *run) waited(seq uint64) {
 	}
 }
 
-// sample divides the time used since the last sample equally, except that no tenant is due more than its jobs could have used.
-func (r *run) sample() {
-	pool := 0.0
-	for _, t := range r.tenants {
-		t.meter(r.now)
-		pool += t.used
-	}
-	r.worked += pool
-	interval := r.span.Seconds() / (windows * samples)
-	modestFirst := slices.SortedFunc(slices.Values(r.tenants), func(a, b *tenant) int { return a.waiting + a.running - b.waiting - b.running })
-	for i, t := range modestFirst {
-		due := min(pool/float64(len(modestFirst)-i), float64(t.waiting+t.running)*interval)
-		pool -= due
-		t.surplus += t.used - due
-		t.used = 0
-	}
-}
-
-// judge ends a window. One tenant's surplus is another's deficit, so each counts half.
-func (r *run) judge() {
-	for _, t := range r.tenants {
-		r.misplaced += math.Abs(t.surplus) / 2
-		t.surplus = 0
-	}
-}
-
 func (r *run) result() Result {
 	for seq := uint64(1); seq <= uint64(r.stored); seq++ {
 		if r.q.Waits(seq) { // it has waited at least this long
 			r.waited(seq)
 		}
 	}
-	result := Result{Misplaced: r.misplaced / r.worked}
+	result := Result{Misplaced: r.shares.misplaced / r.shares.worked}
 	if n := len(r.waits); n > 0 {
 		slices.Sort(r.waits)
 		result.P50, result.P99 = r.waits[n/2], r.waits[n*99/100]
