@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/ids"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -21,6 +24,8 @@ const (
 	againMark = "=again:"
 	// checkedTogether bounds the duplicates in one request to the leader.
 	checkedTogether = 64
+	// expectedPause is the pause before the leader is asked again about a delayed job that is being published.
+	expectedPause = 5 * time.Millisecond
 )
 
 // errOwnWithdrawn answers a publish whose first try may have been stored and withdrawn since. To store it again would undo that.
@@ -98,14 +103,13 @@ func (ds *duplicates) check(list []duplicate) []duplicate {
 	for i := range holders {
 		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: idOf(list[i].msg)}
 	}
-	standings, err := ds.c.Standings(context.Background(), list[0].queue.Name, holders)
+	standings, unread, err := ds.settledStandings(list[0].queue.Name, holders)
 	if err != nil { // to say "duplicate" could lose the job
 		for _, d := range list {
 			d.done(Receipt{}, fmt.Errorf("%w: the id was published before, and no leader can say whether that job was cancelled", wire.ErrOutcomeUnknown))
 		}
 		return nil
 	}
-	unread := ds.c.markStandIns(list[0].queue.Name, holders, standings)
 	for i := range standings {
 		if unread[i] != nil {
 			list[i].done(Receipt{}, fmt.Errorf("%w: the id was published before, and that message cannot be read: %w", wire.ErrOutcomeUnknown, unread[i]))
@@ -114,6 +118,20 @@ func (ds *duplicates) check(list []duplicate) []duplicate {
 		}
 	}
 	return list[len(holders):]
+}
+
+// settledStandings asks for the standings until no delayed job is expected under one of the ids. unread has the error of each holder that
+// had to be read.
+func (ds *duplicates) settledStandings(name string, holders []queue.Holder) (standings []queue.Standing, unread []error, err error) {
+	for end := time.Now().Add(ids.ExpectedFor); ; time.Sleep(expectedPause) {
+		if standings, err = ds.c.Standings(context.Background(), name, holders); err != nil {
+			return nil, nil, err
+		}
+		unread = ds.c.markStandIns(name, holders, standings)
+		if !slices.ContainsFunc(standings, func(s queue.Standing) bool { return s.Expected }) || time.Now().After(end) {
+			return standings, unread, nil
+		}
+	}
 }
 
 // decide answers a duplicate, or stores it under the next id.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/ids"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -19,7 +20,7 @@ import (
 // JetStream suppresses an id within one stream, and delayed jobs have their own. So a delayed job first stores a stand-in under its id in
 // the queue's stream, which the leader drops at once. The stand-in is a duplicate of an earlier job without a delay. And a later one is a
 // duplicate of the stand-in, which sends its publisher to the leader, who knows whether a delayed job still has the id. A stand-in whose
-// job was never stored therefore blocks nothing.
+// job was never stored therefore holds up its id for a second at most, while that job is expected.
 
 // readsAtATime bounds the reads of holders that may be stand-ins.
 const readsAtATime = 8
@@ -92,7 +93,7 @@ func (c *Client) markStandIns(name string, holders []queue.Holder, standings []q
 				var stored *wire.Stored
 				switch stored, failed[i] = c.wire.Read(context.Background(), c.names.Stream(name), wire.Look{Seq: h.Seq}); {
 				case stored != nil && isStandIn(stored.Header):
-					s.Withdrawn = h.Seq
+					s.Withdrawn, s.Expected = h.Seq, !s.Delayed.Taken && time.Since(stored.Time) < ids.ExpectedFor
 				case stored == nil && failed[i] == nil: // the leader has seen and removed it meanwhile
 					var again []queue.Standing
 					if again, failed[i] = c.Standings(context.Background(), name, holders[i:i+1]); failed[i] == nil {

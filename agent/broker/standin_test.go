@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/ids"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -49,5 +50,26 @@ func TestATenantAtItsLimitOfDelayedJobs(t *testing.T) {
 	}
 	if after := r.stored(); after > before {
 		t.Errorf("refusals have left %d messages in the queue", after-before)
+	}
+}
+
+func TestADelayedAndAnOrdinaryPublishAtTwoAgentsStoreOneJob(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.publish(-1, "a", "so that there is a leader")
+	r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "first"})
+	other := r.another()
+	other.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "second"})
+	for i := range 40 {
+		p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), At: time.Now().Add(time.Hour)}
+		first, began := make(chan Receipt, 1), time.Now()
+		r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
+		time.Sleep(time.Duration(i%8) * 20 * time.Microsecond) // before, beside and behind the stand-in
+		p.At = time.Time{}
+		second, err := other.Publish(within(t), r.q, p)
+		stored := wait(t, first, "the delayed publish")
+		if stalled := time.Since(began) >= ids.ExpectedFor; err != nil || stored.Duplicate == second.Duplicate && !stalled {
+			t.Fatalf("%+v, and %+v, %v", stored, second, err)
+		}
 	}
 }

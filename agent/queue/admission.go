@@ -3,6 +3,7 @@ package queue
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -33,6 +34,9 @@ func (q *Queue) admit(m *Message) bool {
 	}
 	if m.ID != "" && (m.Replaces != nil || len(q.state.Newest) > 0) {
 		q.ids.Judge(m.job())
+	}
+	if m.StandIn != "" && q.Waits(m.Seq) {
+		q.ids.Expect(delayed.Key(m.Line, m.StandIn))
 	}
 	if q.expired(m.Expires) {
 		q.Remove(m, journal.Expired)

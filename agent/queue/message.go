@@ -21,7 +21,7 @@ type Message struct {
 	ByQueue   bool             // Expires follows from the queue's TTL, and changes with it
 	ID        string           // of its publisher's; "": none
 	Kind      string
-	StandIn   bool          // it is no job, and only holds the id of a delayed one; it has expired
+	StandIn   string        // it is no job, and only holds this id for a delayed one; it has expired. "": it is a job
 	Delayed   string        // the handle that it had while it was delayed; "": none
 	Published time.Time     // of one that was delayed; zero: unknown
 	Retried   bool          // it is the copy of a dead letter

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -78,7 +79,7 @@ func readOwnHeaders(q *queue.Message, h nats.Header) {
 		case strings.EqualFold(name, headers.Kind):
 			q.Kind, _ = headers.ParseKind(values[0])
 		case name == headers.StandIn:
-			q.StandIn = true
+			q.StandIn = cmp.Or(values[0], "?")
 		case strings.EqualFold(name, headers.Delayed):
 			q.Delayed = values[0]
 		case strings.EqualFold(name, headers.Published):
@@ -87,7 +88,7 @@ func readOwnHeaders(q *queue.Message, h nats.Header) {
 			q.Expires = headers.ParseExpiry(values[0])
 		}
 	}
-	if q.StandIn { // it is no job of its id
+	if q.StandIn != "" { // it is no job of its id
 		q.ID = ""
 	}
 }

@@ -32,6 +32,8 @@ type Registry struct {
 	state   *journal.State
 	delayed *delayed.Table
 	owner   Owner
+	// expected says by id until when a delayed job is waited for.
+	expected map[string]journal.Instant
 }
 
 // New returns a registry over a state and its delayed jobs.
@@ -40,6 +42,7 @@ func New(state *journal.State, table *delayed.Table, owner Owner) *Registry {
 }
 
 func (r *Registry) set(key string, n journal.Newest) {
+	delete(r.expected, key)
 	r.owner.Decide(journal.Op{Kind: journal.Replace, Line: key, Newest: &n})
 }
 

@@ -27,6 +27,8 @@ type Standing struct {
 	Unread bool `json:"unread,omitempty"`
 	// Delayed says whether a delayed job has the id, if the holder has not.
 	Delayed Claim `json:"delayed,omitzero"`
+	// Expected is true if none has, but one is being published: ask again in a moment.
+	Expected bool `json:"expected,omitempty"`
 }
 
 // StandingOf returns the standing of a message.
@@ -42,6 +44,7 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.free(h.ID, handle, &d) {
 		s.Delayed = takenBy(handle, &d)
 	}
+	s.Expected = s.Withdrawn > 0 && !s.Delayed.Taken && r.expects(h.ID)
 	return s
 }
 
@@ -94,6 +97,7 @@ func (r *Registry) free(key, handle string, d *journal.Delayed) bool {
 // It can be called any number of times.
 func (r *Registry) Claim(job *delayed.Job, gone string) Claim {
 	key := delayed.Key(job.Line, job.ID)
+	delete(r.expected, key)
 	handle, d := r.delayed.Holder(key)
 	switch own := r.delayed.Get(job.Handle); {
 	case own.Why == journal.Superfluous:
@@ -147,6 +151,7 @@ func (r *Registry) Supersede(seq uint64) {
 // ForgetWithdrawn forgets which messages below a sequence were withdrawn, once JetStream has forgotten their ids.
 func (r *Registry) ForgetWithdrawn(below uint64) {
 	r.forgetReservations()
+	r.forgetExpected()
 	r.state.IDs.Withdrawn.DropBelow(below)
 	maps.DeleteFunc(r.state.Newest, func(_ string, n journal.Newest) bool { return n.Turn == 0 && n.Freed <= below })
 }

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"slices"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -60,9 +61,10 @@ func (o *oracle) checkIDOnce(j *job) {
 		if !holder.certain || holder.parent != nil || j.before(holder) || holder.replace && !holder.before(j) {
 			continue
 		}
-		// Between a delayed job and another, an id holds once its publish is answered, if the queue had a leader and room.
+		// Between a delayed job and another, an id holds if the queue had a leader and room, and concurrent publishes took less than a second.
 		crossing := (holder.handle == "") != (j.handle == "")
-		if crossing && (!holder.before(j) || !o.calm(holder.origin) || !o.calm(j.origin) || o.queue.bounded()) {
+		stalled := !holder.before(j) && max(holder.origin.to-holder.origin.from, j.origin.to-j.origin.from) >= time.Second
+		if crossing && (stalled || !o.calm(holder.origin) || !o.calm(j.origin) || o.queue.bounded()) {
 			continue
 		}
 		t := max(j.origin.to, holder.origin.to)
