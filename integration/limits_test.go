@@ -161,6 +161,10 @@ func TestPlansAreLive(t *testing.T) {
 	if table, _, _ := command(t, second, "queues", "jobs"); !strings.Contains(table, "\nacme has 18 jobs waiting: 3 of 3 in flight\n") {
 		t.Errorf("it is not said why work waits:\n%s", table)
 	}
+	eventually(t, "a pull has heard that there is nothing", patience, func() bool { // on a busy machine the leader may answer none in time
+		equal(t, "messages beyond the limit", len(app.pull(20, 0)), 0)
+		return strings.Contains(second.place().Why, "a limit holds back")
+	})
 	second.saysWhy("a limit holds back", "acme has 18 jobs waiting: 3 of 3 in flight")
 	_, complaint, code := command(t, first, "publish", "jobs", "--key", "acme", "--plan", "gold", "m")
 	if code == 0 || !strings.Contains(complaint, "default, premium") {

@@ -24,7 +24,7 @@ var matrix = []row{
 	{"app-killed", "kill -9 of an app with 1000 in flight", "S5 S6", []string{"app crash", "kill -9"}, "",
 		[]string{"TestASessionThatEndsGivesEverythingBack", "TestAKilledWorkGivesItsMessagesBack"}, ""},
 	{"server-killed", "kill -9 of the server, for less and more than a lease", "S1 S3-S6 S10", []string{"kill -9"}, "nats-server",
-		[]string{"TestTheServerIsKilledUnderTwoAgents", "TestTheServerDiesWhileMessagesDie", "TestSourcesSurviveACrashOfTheServer"}, ""},
+		[]string{"TestTheServerIsKilledUnderTwoAgents", "TestTheServerDiesWhileMessagesDie", "TestSourcesSurviveACrashOfTheServer", "TestAKillInTheMiddleOfAGroup"}, ""},
 	{"broker-away", "the broker is away for a minute", "S5 S6 L6, told", []string{"kill -9"}, "nats-server",
 		[]string{"TestTheBrokerIsAwayForAMinute", "TestTheBrokerGoesAndComesBack"}, ""},
 	{"agent-stopped", "SIGSTOP of an agent past its lease", "S1 S2 S10", []string{"stopped (signal)"}, "agent",
