@@ -12,11 +12,23 @@ class Answer {
   #next = 'head';
   #missing = 0; // bytes of the body, or of its current chunk
   #unread = NOTHING;
+  #head = '';
   /** @type {Buffer[]} */
   #parts = [];
 
   /** @returns {Buffer} */
   get body() { return this.#parts.length === 1 ? this.#parts[0] : Buffer.concat(this.#parts); }
+
+  /** @returns {Record<string, string>} with names in lower case */
+  get headers() {
+    /** @type {Record<string, string>} */
+    const headers = {};
+    for (const line of this.#head.split('\r\n').slice(1)) {
+      const colon = line.indexOf(':');
+      headers[line.slice(0, colon).toLowerCase()] = line.slice(colon + 1).trim();
+    }
+    return headers;
+  }
 
   /**
    * Takes the next piece, and reports whether the answer is whole. Throws if it is not HTTP.
@@ -49,6 +61,7 @@ class Answer {
 
   /** @type {(head: string) => void} */
   #readHead(head) {
+    this.#head = head;
     this.status = Number(/^HTTP\/1\.1 (\d{3})/.exec(head)?.[1]);
     this.reusable = !/\nconnection: *close/i.test(head);
     const chunked = /\ntransfer-encoding: *chunked/i.test(head);

@@ -6,6 +6,8 @@ const MAX_COST = 1e9;
 const MAX_PROGRESS = 1024; // bytes of JSON
 const MAX_OUTPUT = (4 << 20) - 1024; // bytes of JSON that fit into a settle request
 
+const decoder = new TextDecoder();
+
 /** @typedef {{ progress: (token: string, json: string) => void, warn: (text: string) => void }} Reporter the worker that runs a job */
 
 /** The argument of a handler. Its own members are plain data, so that it can be spread, or posted to another thread. */
@@ -47,7 +49,7 @@ class Message {
   }
 
   /** @returns {any} */
-  json() { return JSON.parse(new TextDecoder().decode(this.data)); }
+  json() { return JSON.parse(decoder.decode(this.data)); }
 
   /** @returns {number} */
   get cost() { return this.#cost; }

@@ -3,14 +3,14 @@ const { builtin } = require('./builtin.js');
 const http = builtin('node:http');
 const { discover } = require('./discovery.js');
 const { FairleadError } = require('./errors.js');
-const { ShortCalls } = require('./short-calls.js');
+const { BareCalls, LAST_WORDS } = require('./bare-calls.js');
 
 // The agent closes a connection that idles for five minutes. These are given up before, so that no request meets that. An agent that is asked
 // answers within 30 s, and pings sessions every 15 s: one that is silent for longer than this stands still.
 const idle = { keepAlive: true, timeout: 60_000 };
 // Pulls wait on their connections, and publishers must not wait for those. An agent takes 1024 connections.
 const short = { ...idle, maxSockets: 64 };
-const pools = { work: new http.Agent(idle), publish: new ShortCalls(short), traced: new http.Agent(short) };
+const pools = { work: new http.Agent(idle), pull: new BareCalls({ ...idle, maxSockets: Infinity }), publish: new BareCalls(short), traced: new http.Agent(short) };
 
 // pathOf returns the path in an address: unix:///path or just a path. Without an address it is '', and each request looks for the agent.
 function pathOf(address = process.env.FAIRLEAD_SOCKET || '') {
@@ -26,10 +26,11 @@ const duration = (ms) => {
 };
 
 // open sends a request and resolves with the answer as soon as that begins. `sent` gets the request, and writes the body of an endless one.
-async function open(configured, { pool = pools.work, body, sent, endless = false, ...options }) {
+async function open(configured, { pool = pools.work, body, sent, endless = false, hangUp = false, ...options }) {
   const socketPath = configured || discover();
   const answer = await new Promise((resolve, reject) => {
-    const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options });
+    const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options, signal: hangUp ? undefined : options.signal });
+    if (hangUp) hangUpAt(options.signal, request);
     request.on('response', resolve);
     request.on('timeout', () => request.destroy(new Error(`it is silent for ${pool.options.timeout} ms`)));
     request.on('error', (problem) => {
@@ -44,19 +45,38 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
   throw refused(socketPath, answer.statusCode, await read(socketPath, answer));
 }
 
+// hangUpAt has a signal tell the agent that nobody waits for this answer any more. What it has written already still arrives.
+function hangUpAt(signal, request) {
+  const leave = () => {
+    if (request.destroyed) return;
+    request.setTimeout(LAST_WORDS, () => request.destroy());
+    if (request.socket) request.socket.end();
+    else request.once('socket', (socket) => socket.end());
+  };
+  signal.addEventListener('abort', leave);
+  request.on('close', () => signal.removeEventListener('abort', leave));
+}
+
 // intercepted reports whether http.request is not Node's own. Mocks replace it, and so do tracers, which join a job to its publisher's trace.
 // They may have done so before this package was loaded, so only its source tells. If Node rewrites that, calls are merely slower.
 const intercepted = () => !/^function request\([^)]*\) \{\s*return new ClientRequest\([^)]*\);\s*\}$/.test(Function.prototype.toString.call(http.request));
 
-// call sends a request and resolves with the whole body of the answer.
-async function call(configured, options) {
+// exchange sends a request and resolves with the headers and the whole body of the answer.
+async function exchange(configured, options) {
   const socketPath = configured || discover();
-  if (options.pool !== pools.publish) return read(socketPath, await open(socketPath, options));
-  if (intercepted()) return call(socketPath, { ...options, pool: pools.traced });
-  const { status, body } = await pools.publish.send(socketPath, options).catch((problem) => { throw lost(socketPath, problem); });
-  if (status >= 400) throw refused(socketPath, status, body);
-  return body;
+  const { pool } = options;
+  if (!(pool instanceof BareCalls)) {
+    const answer = await open(socketPath, options);
+    return { headers: answer.headers, body: await read(socketPath, answer) };
+  }
+  if (intercepted()) return exchange(socketPath, { ...options, pool: pool === pools.publish ? pools.traced : pools.work });
+  const answer = await pool.send(socketPath, options).catch((problem) => { throw lost(socketPath, problem); });
+  if (answer.status >= 400) throw refused(socketPath, answer.status, answer.body);
+  return answer;
 }
+
+// call sends a request and resolves with the whole body of the answer.
+const call = async (configured, options) => (await exchange(configured, options)).body;
 
 // lines yields each line of JSON of an answer when it comes.
 async function* lines(answer) {
@@ -96,4 +116,4 @@ function lost(socketPath, cause) {
   return new FairleadError(code, `${socketPath}: ${what}`, { cause });
 }
 
-module.exports = { call, duration, lines, open, pathOf, pools, queuePath };
+module.exports = { call, duration, exchange, lines, open, pathOf, pools, queuePath };

@@ -7,7 +7,7 @@ const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
 const { encode, first, reduce } = require('./settlements.js');
-const { call, lines, open } = require('./socket.js');
+const { call, exchange, lines, open, pools } = require('./socket.js');
 const { Watchdog } = require('./watchdog.js');
 
 const PAUSE = 200; // ms until the agent is asked again
@@ -26,7 +26,8 @@ class Worker {
   ended = new Set(); // jobs to be settled
   extended = new Set(); // jobs to be extended
   session = undefined; // its id, while the agent is there
-  pull = undefined; // the request for messages, while there is one
+  pull = false; // a request for messages is under way
+  stopping = new AbortController();
   over = new AbortController();
 
   constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper, processName }) {
@@ -93,7 +94,7 @@ class Worker {
     if (!this.stopped) this.report('stop');
     this.stopped = true;
     this.problem ??= problem;
-    if (this.pull && !this.pull.destroyed) leave(this.pull);
+    this.stopping.abort();
     this.soon();
   }
 
@@ -196,14 +197,19 @@ class Worker {
   async take() {
     const list = first(this.ended, (job) => job.settlement);
     const request = {
+      pool: pools.pull,
       method: 'POST',
       path: `${this.path}&session=${this.session}&max=${this.credit}`,
       headers: { Accept: 'application/vnd.fairlead.frames' },
       body: list.length ? encode(list) : undefined,
-      sent: (pull) => { this.pull = pull.on('response', ({ headers }) => this.noteLimit(headers)); },
+      signal: this.stopping.signal,
+      hangUp: true,
     };
+    this.pull = true;
     try {
-      const failed = this.receive(await call(this.socket, request));
+      const { headers, body } = await exchange(this.socket, request);
+      this.noteLimit(headers);
+      const failed = this.receive(body);
       this.suffered = false;
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
@@ -213,7 +219,7 @@ class Worker {
         await sleep(PAUSE);
       }
     }
-    this.pull = undefined;
+    this.pull = false;
     this.soon();
   }
 
@@ -221,7 +227,8 @@ class Worker {
     let results = [];
     let reduced = false;
     try {
-      ({ results } = JSON.parse(await call(this.socket, { method: 'POST', path: '/v1/settle', body: encode(list), signal: this.over.signal })));
+      const request = { pool: pools.pull, method: 'POST', path: '/v1/settle', body: encode(list), signal: this.over.signal };
+      ({ results } = JSON.parse(await call(this.socket, request)));
     } catch (problem) {
       reduced = this.refused(list, problem);
       if (!reduced) this.suffer(problem);
@@ -319,12 +326,5 @@ function exitMainThread() {
 
 // plain keeps of an error what a port would drop.
 const plain = ({ code, message, status, reason }) => ({ code, message, status, reason });
-
-// leave tells the agent that nobody waits for this answer any more. What it has written already still arrives.
-function leave(request) {
-  request.setTimeout(1000, () => request.destroy());
-  if (request.socket) request.socket.end();
-  else request.once('socket', (socket) => socket.end());
-}
 
 module.exports = { Worker };

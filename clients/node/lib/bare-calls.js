@@ -1,19 +1,22 @@
 'use strict';
-// Calls that the agent answers at once, such as publishes. They use bare sockets, because node:http would double their cost.
+// The frequent calls, such as publishes and pulls. They use bare sockets, because node:http would double their cost.
 const { Answer } = require('./answer.js');
 const { builtin } = require('./builtin.js');
 const { validateHeaderName, validateHeaderValue } = builtin('node:http');
 const net = builtin('node:net');
 
+const LAST_WORDS = 1000; // ms of silence that end a connection after a hang-up
+
 /**
- * @typedef {{ method?: string, path: string, headers?: Record<string, string>, body?: Uint8Array | string, signal?: AbortSignal }} Request
- *   The path is escaped already, and a header has one character for each byte.
- * @typedef {{ bytes: Buffer, signal?: AbortSignal, resolve: (answer: Answer) => void, reject: (problem: unknown) => void }} Call
+ * @typedef {{ method?: string, path: string, headers?: Record<string, string>, body?: Uint8Array | string, signal?: AbortSignal, hangUp?: boolean }} Request
+ *   The path is escaped already, and a header has one character for each byte. With hangUp, the signal only tells the agent that nobody
+ *   waits any more, and what it has written already still arrives.
+ * @typedef {{ bytes: Buffer, signal?: AbortSignal, hangUp?: boolean, resolve: (answer: Answer) => void, reject: (problem: unknown) => void }} Call
  * @typedef {{ timeout: number, maxSockets: number }} Options milliseconds of silence that end a connection, and connections to one agent
  */
 
 /** The connections to all agents. A call owns its connection until it has the whole answer; idle ones do not keep the process alive. */
-class ShortCalls {
+class BareCalls {
   /** @type {Map<string, Pool>} */
   #pools = new Map();
 
@@ -26,13 +29,13 @@ class ShortCalls {
    * @type {(socketPath: string, request: Request) => Promise<Answer>}
    */
   send(socketPath, request) {
-    const { signal } = request;
+    const { signal, hangUp } = request;
     const bytes = encode(request);
     signal?.throwIfAborted();
     const pool = this.#pools.get(socketPath) ?? new Pool(socketPath, this.options, () => this.#pools.delete(socketPath));
     this.#pools.set(socketPath, pool);
     return new Promise((resolve, reject) => {
-      const call = { bytes, signal, resolve, reject };
+      const call = { bytes, signal, hangUp, resolve, reject };
       if (signal) {
         const abort = () => pool.abort(call);
         signal.addEventListener('abort', abort);
@@ -91,8 +94,12 @@ class Pool {
 
   /** @type {(call: Call) => void} */
   abort(call) {
-    call.reject(new Error('the call was aborted', { cause: call.signal?.reason }));
     const connection = [...this.#open].find((open) => open.call === call);
+    if (connection && call.hangUp) {
+      connection.socket.setTimeout(LAST_WORDS).end();
+      return;
+    }
+    call.reject(new Error('the call was aborted', { cause: call.signal?.reason }));
     if (connection) this.#close(connection);
   }
 
@@ -135,7 +142,8 @@ class Pool {
       return this.#fail(connection, /** @type {Error} */ (problem));
     }
     call.resolve(answer);
-    if (!answer.reusable || socket.writableLength) return this.#close(connection); // an agent can refuse a request before it has read all of it
+    // An agent can refuse a request before it has read all of it.
+    if (!answer.reusable || socket.writableLength || socket.writableEnded) return this.#close(connection);
     connection.call = connection.answer = undefined;
     connection.reused = true;
     socket.unref();
@@ -147,7 +155,7 @@ class Pool {
   #fail(connection, problem) {
     const { call, reused, answer } = connection;
     // The agent was replaced while this thread was busy, and has got nothing of this.
-    if (call && reused && !answer && problem.code === 'EPIPE') this.#waiting.unshift(call);
+    if (call && reused && !answer && problem.code === 'EPIPE' && !call.signal?.aborted) this.#waiting.unshift(call);
     else call?.reject(problem);
     this.#close(connection);
   }
@@ -162,4 +170,4 @@ class Pool {
   }
 }
 
-module.exports = { ShortCalls };
+module.exports = { BareCalls, LAST_WORDS };

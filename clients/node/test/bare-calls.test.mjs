@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { publish } from 'fairlead';
 import { Answer } from '../lib/answer.js';
-import { ShortCalls } from '../lib/short-calls.js';
+import { BareCalls } from '../lib/bare-calls.js';
 
 async function serve(t, handler) {
   const folder = mkdtempSync(`${tmpdir()}/fl`);
@@ -91,7 +91,7 @@ test('an aborted call frees its connection, or is never sent', async (t) => {
     paths.push(request.url);
     if (request.url === '/next') answer.end('next');
   });
-  const calls = new ShortCalls({ timeout: 60_000, maxSockets: 1 });
+  const calls = new BareCalls({ timeout: 60_000, maxSockets: 1 });
   const stops = { '/sent': new AbortController(), '/waiting': new AbortController(), '/next': new AbortController() };
   const [sent, waiting, next] = Object.entries(stops).map(([path, { signal }]) => calls.send(socket, { path, signal }));
   await once(server, 'request');
