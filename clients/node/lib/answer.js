@@ -19,15 +19,13 @@ class Answer {
   /** @returns {Buffer} */
   get body() { return this.#parts.length === 1 ? this.#parts[0] : Buffer.concat(this.#parts); }
 
-  /** @returns {Record<string, string>} with names in lower case */
-  get headers() {
-    /** @type {Record<string, string>} */
-    const headers = {};
-    for (const line of this.#head.split('\r\n').slice(1)) {
-      const colon = line.indexOf(':');
-      headers[line.slice(0, colon).toLowerCase()] = line.slice(colon + 1).trim();
-    }
-    return headers;
+  /**
+   * Returns the value of a header, whose name is given in lower case.
+   * @type {(name: string) => string | undefined}
+   */
+  header(name) {
+    const at = this.#head.toLowerCase().indexOf(`\n${name}:`);
+    return at < 0 ? undefined : this.#head.slice(at + name.length + 2).split('\r', 1)[0].trim();
   }
 
   /**

@@ -17,13 +17,25 @@ const STALE_SHARE = 0.1;
 /** @typedef {Message & import('../index.js').Delivery} Delivery */
 /** @typedef {import('./verdict.js').Verdict} Verdict */
 /** @typedef {{ code: string, message: string, status?: number, reason?: string }} Problem */
-/** @typedef {{ token: string, message: Delivery, revoked: AbortController, scope: import('node:async_hooks').AsyncResource, received: number, canSnooze: boolean }} Task */
+/**
+ * @typedef {object} Task
+ * @property {string} token
+ * @property {number} position in the answer that brought it
+ * @property {Delivery} message
+ * @property {AbortController} controller
+ * @property {string} revoked why, or ''
+ * @property {import('node:async_hooks').AsyncResource} scope
+ * @property {number} received
+ * @property {boolean} canSnooze
+ */
 
 class Runner {
   /** @type {Map<string, Task>} from delivery until the handler has ended */
   #tasks = new Map();
   /** @type {Task[]} */
   #unstarted = [];
+  /** @type {Task[]} the newest answer's, until it is reported that all have started: their acks go through shared memory */
+  #newest = [];
   #started = 0; // since the last report
   #freed = 0;
   #scheduled = false;
@@ -33,16 +45,19 @@ class Runner {
   /** The async context in which work() was called. Each job starts from it, whatever earlier jobs have entered. */
   #home = new AsyncResource('fairlead.Worker');
   #port;
+  #acks;
   #handler;
   #onError;
 
   /**
    * @param {import('node:worker_threads').MessagePort} port
+   * @param {import('./acks.js').Acks} acks
    * @param {Handler} handler
    * @param {import('../index.js').WorkOptions['onError']} onError
    */
-  constructor(port, handler, onError) {
+  constructor(port, acks, handler, onError) {
     this.#port = port;
+    this.#acks = acks;
     this.#handler = handler;
     this.#onError = onError ?? print;
   }
@@ -72,8 +87,10 @@ class Runner {
       if (!delivery.token) continue;
       const message = /** @type {Delivery} */ (new Message(delivery, data, reporter));
       const scope = this.#home.runInAsyncScope(() => new AsyncResource('fairlead.Job'));
-      const task = { token: delivery.token, message, revoked: new AbortController(), scope, received, canSnooze: 'snoozes' in delivery };
+      const [position, controller] = [this.#newest.length, new AbortController()];
+      const task = { token: delivery.token, position, message, controller, revoked: '', scope, received, canSnooze: 'snoozes' in delivery };
       this.#tasks.set(task.token, task);
+      this.#newest.push(task);
       this.#unstarted.push(task);
     }
     this.#schedule();
@@ -82,7 +99,9 @@ class Runner {
   /** @type {(token: string, code: string) => void} */
   revoke(token, code) {
     const task = this.#tasks.get(token);
-    task?.scope.runInAsyncScope(() => task.revoked.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`)));
+    if (!task || task.revoked) return;
+    task.revoked = code;
+    task.scope.runInAsyncScope(() => task.controller.abort(new FairleadError(code, `message ${task.message.seq} of ${task.message.queue} was revoked: ${code}`)));
   }
 
   /** Answers after the next turn, in which revoked jobs that never started are settled. */
@@ -111,6 +130,7 @@ class Runner {
   async #turn() {
     if (this.#unstarted.length === 0) {
       this.#port.postMessage(['ready', this.#started, this.#freed]);
+      this.#newest = [];
       this.#started = 0;
       this.#freed = 0;
       this.#scheduled = false;
@@ -128,36 +148,38 @@ class Runner {
 
   /** @param {Task} task */
   async #handle(task) {
-    const { message, revoked: { signal } } = task;
+    const { message } = task;
     const handler = this.#handler;
     const skipped = this.#skipped(task);
     if (skipped) return this.#end(task, skipped);
     try {
-      await handler(message, { signal });
+      await handler(message, contextOf(task.controller));
       return this.#end(task, Message.ack(message));
     } catch (problem) {
       const outcome = verdict(problem);
       this.#end(task, outcome);
       // A RetryAfter is a decision and no failure, unless it has used up the attempts.
       const failed = outcome.result === 'nack' && (!outcome.delay || message.attempt === message.maxAttempts);
-      return failed && !signal.aborted ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;
+      return failed && !task.revoked ? this.#tell(problem ?? new Error(`${problem}`), message) : undefined;
     }
   }
 
   /** @type {(task: Task) => Verdict | undefined} */
-  #skipped({ message, revoked: { signal }, received, canSnooze }) {
-    if (signal.aborted) return { result: 'nack', reason: `revoked: ${signal.reason.code}` };
+  #skipped({ message, revoked, received, canSnooze }) {
+    if (revoked) return { result: 'nack', reason: `revoked: ${revoked}` };
     const limit = this.#stopped ? 0 : (message.timeoutAt?.getTime() ?? Infinity) - received;
     const stale = canSnooze && Date.now() - received > Math.max(STALE_AFTER, STALE_SHARE * limit);
     return stale ? { result: 'snooze', delay: '1ms', cost: 0, reason: 'its worker was busy' } : undefined;
   }
 
   /** @type {(task: Task, outcome: Verdict) => void} */
-  #end({ token, message }, outcome) {
+  #end(task, outcome) {
+    const { token, position, message } = task;
     this.#tasks.delete(token);
     const cost = Message.correctedCost(message);
     const plainAck = outcome.result === 'ack' && !outcome.output && !outcome.output_dropped && cost === undefined;
-    this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }]); // a string is much cheaper to post
+    const shared = plainAck && this.#newest[position] === task && this.#acks.add(position);
+    if (!shared) this.#port.postMessage(plainAck ? token : ['end', { token, cost, ...outcome }]); // a string is much cheaper to post
     this.#freed++;
     this.#schedule();
   }
@@ -175,6 +197,15 @@ class Runner {
     }
   }
 }
+
+/**
+ * Returns a handler's second argument, which can be spread and assigned to. Node makes a signal at its first use, and that is slow.
+ * @type {(controller: AbortController) => import('../index.js').Context}
+ */
+const contextOf = (controller) => ({
+  get signal() { return controller.signal; },
+  set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true, enumerable: true, configurable: true }); },
+});
 
 /** @type {(problem: Problem) => FairleadError} */
 const revive = (problem) => new FairleadError(problem.code, problem.message, problem);

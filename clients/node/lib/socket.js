@@ -67,7 +67,7 @@ async function exchange(configured, options) {
   const { pool } = options;
   if (!(pool instanceof BareCalls)) {
     const answer = await open(socketPath, options);
-    return { headers: answer.headers, body: await read(socketPath, answer) };
+    return { header: (name) => answer.headers[name], body: await read(socketPath, answer) };
   }
   if (intercepted()) return exchange(socketPath, { ...options, pool: pool === pools.publish ? pools.traced : pools.work });
   const answer = await pool.send(socketPath, options).catch((problem) => { throw lost(socketPath, problem); });

@@ -4,6 +4,7 @@ const { setMaxListeners } = builtin('node:events');
 const { randomUUID } = builtin('node:crypto');
 const { constants } = builtin('node:os');
 const { MessageChannel } = builtin('node:worker_threads');
+const { Acks } = require('./acks.js');
 const { connect } = require('./helper.js');
 const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
@@ -23,14 +24,15 @@ async function work(capsule, handler, { signal, onError, middleware = [], ...opt
   const wrapped = around(middleware, handler);
   if (signal?.aborted) return;
   const { port1, port2 } = new MessageChannel();
-  const worker = new Runner(port1, wrapped, onError);
+  const ackMemory = Acks.memoryFor(settings.concurrency);
+  const worker = new Runner(port1, new Acks(ackMemory), wrapped, onError);
   const stop = () => worker.stop();
   if (signal) {
     setMaxListeners(0, signal); // any number of workers may stop with it
     signal.addEventListener('abort', stop);
   } else heed(worker);
   try {
-    await Promise.all([worker.run(), connect(port2, settings)]);
+    await Promise.all([worker.run(), connect(port2, { ...settings, ackMemory })]);
   } finally {
     signal?.removeEventListener('abort', stop);
     unheed(worker);

@@ -3,6 +3,7 @@ const { builtin } = require('./builtin.js');
 const { setMaxListeners } = builtin('node:events');
 const { writeSync } = builtin('node:fs');
 const { setTimeout: sleep } = builtin('node:timers/promises');
+const { Acks } = require('./acks.js');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
@@ -21,6 +22,7 @@ class Worker {
   held = new Map(); // token -> Job
   running = 0; // handlers
   unstarted = 0; // of those
+  newest = []; // the tokens of the last answer
   early = new Map(); // token -> reason, of revocations that may have overtaken the answer to the pull
   warned = new Set(); // codes
   ended = new Set(); // jobs to be settled
@@ -30,9 +32,10 @@ class Worker {
   stopping = new AbortController();
   over = new AbortController();
 
-  constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper, processName }) {
+  constructor(port, { capsule, concurrency, lease, socket, abandonAfter, helper, processName, ackMemory }) {
     Object.assign(this, { port, capsule, concurrency, lease, socket, helper, processName });
     this.credit = concurrency; // slots that the runner has reported free
+    this.acks = new Acks(ackMemory);
     this.watchdog = new Watchdog(concurrency, abandonAfter);
     this.path = `/v1/capsules/${encodeURIComponent(capsule)}/pull?wait=30s${lease ? `&lease=${lease}` : ''}`;
   }
@@ -41,7 +44,11 @@ class Worker {
   async run() {
     setMaxListeners(0, this.over.signal); // any number of requests end with it
     const finished = new Promise((resolve) => { this.finish = resolve; });
-    this.port.on('message', (said) => (typeof said === 'string' ? this.end({ token: said, result: 'ack' }) : this[said[0]](said[1], said[2])));
+    this.port.on('message', (said) => {
+      this.collect();
+      if (typeof said === 'string') this.end({ token: said, result: 'ack' });
+      else this[said[0]](said[1], said[2]);
+    });
     const ticks = setInterval(() => this.watch(performance.now()), TICK);
     const session = this.keepSession();
     await finished;
@@ -67,7 +74,7 @@ class Worker {
     this.running--;
     this.watchdog.abandoned.delete(job);
     this.ended.add(job);
-    this.linger ??= setTimeout(() => this.soon(), LINGER); // ready comes first, unless another handler blocks
+    this.later();
   }
 
   ready(started, freed) {
@@ -98,12 +105,30 @@ class Worker {
     this.soon();
   }
 
+  // collect ends the jobs whose acks are in shared memory. It comes before anything that depends on which handlers still run.
+  collect() {
+    for (let at = this.acks.take(); at !== undefined; at = this.acks.take()) this.end({ token: this.newest[at], result: 'ack' });
+  }
+
+  // later has a turn after a while. The runner's ready comes first, unless a handler blocks.
+  later() {
+    this.linger ??= setTimeout(() => {
+      this.linger = undefined;
+      this.collect();
+      this.soon();
+    }, LINGER);
+  }
+
   // soon has a turn after all that happens now: what ends together is settled together.
   soon() {
     this.turn ??= setImmediate(() => {
       this.turn = undefined;
-      clearTimeout(this.linger);
-      this.linger = undefined;
+      if (this.unstarted > 0 && !this.over.signal.aborted) {
+        this.later(); // acks in shared memory wake nobody
+      } else {
+        clearTimeout(this.linger);
+        this.linger = undefined;
+      }
       if (this.session && !this.stopped && !this.pull && this.credit > 0 && this.unstarted === 0) this.take();
       // Apart: an extension must not wait for what NATS has to confirm.
       const extension = (job) => ({ token: job.token, result: 'extend', lease: this.lease, progress: job.noProgress ? undefined : job.progress });
@@ -119,6 +144,7 @@ class Worker {
 
   // watch enforces time limits, and has new progress sent.
   watch(now) {
+    this.collect();
     const running = [...this.held.values()].filter((job) => !job.settlement);
     if (this.watchdog.pings(running, now)) this.port.postMessage(['ping']);
     if (running.length > 0 && this.watchdog.stalls(now) && !this.reporting) this.report('blocked');
@@ -183,6 +209,7 @@ class Worker {
   }
 
   hear({ session, event, token, reason }) {
+    this.collect();
     if (event === 'revoked') this.revoke(token, reason);
     if (!session) return;
     this.session = session;
@@ -207,9 +234,9 @@ class Worker {
     };
     this.pull = true;
     try {
-      const { headers, body } = await exchange(this.socket, request);
-      this.noteLimit(headers);
-      const failed = this.receive(body);
+      const answer = await exchange(this.socket, request);
+      this.noteLimit(answer);
+      const failed = this.receive(answer.body);
       this.suffered = false;
       this.answered(list, ([job]) => failed.get(job.token) ?? 'ok');
     } catch (problem) {
@@ -239,6 +266,7 @@ class Worker {
 
   // answered notes what became of settlements, and reports whether some have to be sent again.
   answered(list, statusOf) {
+    this.collect();
     let again = false;
     list.forEach((entry, i) => {
       const [job, { result }] = entry;
@@ -258,26 +286,34 @@ class Worker {
   // receive hands the answer of a pull to the runner, and returns the statuses of the settlements that failed.
   receive(answer) {
     const failed = new Map();
-    const before = this.held.size;
+    this.newest = [];
+    this.acks.restart();
     for (const [delivery, data] of frames(answer)) {
-      if (delivery.settle_failed) for (const { token, status } of delivery.settle_failed) failed.set(token, status);
-      else this.held.set(delivery.token, new Job(delivery, data, this.extend));
+      if (delivery.settle_failed) {
+        for (const { token, status } of delivery.settle_failed) failed.set(token, status);
+      } else {
+        if (this.newest.length === 0) this.begin(answer); // both threads read the answer at the same time
+        this.held.set(delivery.token, new Job(delivery, data, this.extend));
+        this.newest.push(delivery.token);
+      }
     }
-    const count = this.held.size - before;
+    const count = this.newest.length;
     this.running += count;
     this.unstarted += count;
     this.credit -= count;
-    if (count > 0) {
-      const copy = new Uint8Array(answer);
-      this.port.postMessage(['begin', copy, Date.now()], [copy.buffer]);
-    }
     for (const [token, reason] of this.early) this.revoke(token, reason);
     this.early.clear();
     return failed;
   }
 
-  noteLimit({ 'fairlead-concurrency': limit, 'fairlead-limited': limited }) {
-    if (!(limited || Number(limit) < this.concurrency)) return;
+  begin(answer) {
+    const copy = new Uint8Array(answer);
+    this.port.postMessage(['begin', copy, Date.now()], [copy.buffer]);
+  }
+
+  noteLimit(answer) {
+    const limit = answer.header('fairlead-concurrency');
+    if (!(answer.header('fairlead-limited') || Number(limit) < this.concurrency)) return;
     const facts = `capsule ${this.capsule} lets all its workers run ${limit} jobs at once, and this one has ${this.concurrency} handlers`;
     this.warn('limited', `${facts}: raise capsules[].concurrency in the agent's file`);
   }

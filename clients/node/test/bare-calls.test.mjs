@@ -103,6 +103,20 @@ test('an aborted call frees its connection, or is never sent', async (t) => {
   for (const { signal } of Object.values(stops)) assert.deepEqual(getEventListeners(signal, 'abort'), []);
 });
 
+test('after a hang-up, what the agent has written still arrives, and the connection is not used again', async (t) => {
+  const { server, socket, connections } = await serve(t, (request, answer) => request.url === '/next' && answer.end('next'));
+  server.httpAllowHalfOpen = true;
+  const calls = new BareCalls({ timeout: 60_000, maxSockets: 1 });
+  const stop = new AbortController();
+  const pulled = calls.send(socket, { path: '/pull', signal: stop.signal, hangUp: true });
+  const [request] = await once(server, 'request');
+  request.socket.on('end', () => request.socket.write(`${OK}Fairlead-Limited:  yes\r\nContent-Length: 3\r\n\r\njob`));
+  stop.abort();
+  const answer = await pulled;
+  assert.deepEqual([`${answer.body}`, answer.header('fairlead-limited'), answer.header('limited')], ['job', 'yes', undefined]);
+  assert.deepEqual([`${(await calls.send(socket, { path: '/next' })).body}`, connections()], ['next', 2]);
+});
+
 test('a process waits for its publishes, and not for their idle connection', async (t) => {
   const { socket } = await serve(t, (request, answer) => answer.end('"stored"'));
   const script = `const send = () => require('fairlead').publish('q', '', { socket: process.argv[1] }); send().then(send).then(console.log);`;

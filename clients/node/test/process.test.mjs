@@ -47,6 +47,16 @@ test('SIGTERM finishes what runs, and then the process ends by itself', async (t
   assert.equal(agent.settled.length, 1);
 });
 
+test('jobs are settled while a later one of the same pull blocks the thread', async (t) => {
+  const own = await new testing.FakeAgent().start();
+  for (const data of ['1', '2', 'blocks']) own.publish('jobs', data, {});
+  const blocker = `require('fairlead').work('jobs', ({ data }) => { if (data.length > 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0); });`;
+  const worker = spawn(process.execPath, ['-e', blocker], { cwd: import.meta.dirname, stdio: 'inherit' });
+  t.after(() => { worker.kill('SIGKILL'); return own.stop(); });
+  await own.until(() => own.settled.length === 2);
+  assert.deepEqual(own.settled.map(({ message, result }) => `${message.data} ${result}`), ['1 ack', '2 ack']);
+});
+
 test('a later SIGTERM ends the process at once', async (t) => {
   const worker = await started(t);
   const again = setInterval(() => worker.kill('SIGTERM'), 100); // the first few are echoes

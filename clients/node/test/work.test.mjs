@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import http from 'node:http';
 import { afterEach, beforeEach, test } from 'node:test';
 import { FairleadError, publish, Reject, RetryAfter, work } from 'fairlead';
 import { FakeAgent } from 'fairlead/testing';
@@ -168,6 +169,50 @@ test('a revoked message aborts its signal, with the reason', async () => {
   await agent.until(() => worker.aborted && agent.running.size === 0);
   await worker.stop();
   assert.deepEqual([worker.problems, agent.settled], [[], []]);
+});
+
+test('a signal that is first read after the revocation is aborted too, and a context can be copied and changed', async () => {
+  await publish('jobs', 'late reader');
+  await publish('jobs', 'witness');
+  const [witnessed, seen, other] = [gate(), gate(), AbortSignal.abort()];
+  const worker = begin(async (message, context) => {
+    agent.revoke(message);
+    if (`${message.data}` === 'witness') return once(context.signal, 'abort').then(witnessed.open); // revocations keep their order
+    await witnessed.opened;
+    const copy = { ...context };
+    context.signal = other;
+    return seen.open([copy.signal.reason?.code, context.signal === other, Object.keys(context)]);
+  });
+  assert.deepEqual(await seen.opened, ['cancelled', true, ['signal']]);
+  await worker.stop();
+});
+
+test('a job that ends beside those of a later pull is settled as itself', async () => {
+  const gates = { first: gate(), second: gate() };
+  await publish('jobs', 'first');
+  const worker = begin(({ data }) => {
+    if (`${data}` === 'second') gates.first.open();
+    return gates[data].opened;
+  });
+  await agent.until(() => agent.running.size === 1);
+  await publish('jobs', 'second');
+  await agent.until(() => agent.settled.length === 1);
+  assert.deepEqual(results(), ['first ack']);
+  gates.second.open();
+  await worker.stop();
+  assert.deepEqual(results(), ['first ack', 'second ack']);
+});
+
+test('a tracer that wraps node:http sees the pulls of its thread, and they still end at a stop', async (t) => {
+  const traced = t.mock.method(http, 'request');
+  await publish('jobs', '1');
+  const worker = begin(() => {}, { helper: false });
+  await agent.until(() => agent.settled.length === 1 && agent.pulls.size === 1);
+  const stopped = worker.stop();
+  await agent.until(() => agent.pulls.size === 0);
+  await stopped;
+  assert.ok(traced.mock.calls.some(({ arguments: [{ path }] }) => path.includes('/pull')));
+  assert.deepEqual(worker.problems, []);
 });
 
 test('a worker that is stopped finishes and settles what runs, and takes nothing more', async () => {
