@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz faults torture check lint bench scale sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz faults torture check lint bench peers scale sizing deploy cluster release site ci clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -51,6 +51,9 @@ lint: ## golangci-lint, built from source the first time
 
 bench: ## throughput and latency, side by side
 	go run ./cmd/agent bench
+
+peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python
+	@./integration/peers/run $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
 
 SIZE ?= both
 scale: ## costs under load, as a table: ROW=name SIZE=usual|tenth|both

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import re
 import subprocess
@@ -14,42 +15,71 @@ from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
 
+HERE = Path(__file__).resolve().parent
+SCHEMES = {"Redis": "redis+socket", "Fairlead": "fairlead"}
+
 
 @contextmanager
-def server(command: list[str], log: Path, ready: str) -> Iterator[re.Match[str]]:
+def server(command: list[str], log: Path, ready: str) -> Iterator[None]:
     """Run a server, from the moment when its log matches a pattern."""
-    with log.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out, env={**os.environ, "TMPDIR": str(log.parent)}) as process:
+    with log.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out, cwd=log.parent) as process:
         try:
-            while not (found := re.search(ready, log.read_text())):
+            while not re.search(ready, log.read_text()):
                 if process.poll() is not None:
                     sys.exit(log.read_text())
                 time.sleep(0.05)
-            yield found
+            yield
         finally:
             process.terminate()
 
 
 @contextmanager
-def redis(folder: Path) -> Iterator[str]:
-    with server(["redis-server", "--port", "0", "--unixsocket", f"{folder}/redis.sock", "--save", ""], folder / "log", "(?i)ready to accept"):
-        yield f"redis+socket://{folder}/redis.sock"
+def redis(folder: Path, sync: bool) -> Iterator[Path]:
+    """Run Redis, and yield its socket. With sync, it confirms a write only when that is on the disk."""
+    socket = folder / "redis.sock"
+    durability = ["--appendonly", "yes", "--appendfsync", "always"] if sync else []
+    with server(["redis-server", "--port", "0", "--unixsocket", str(socket), *durability], folder / "log", "(?i)ready to accept"):
+        yield socket
 
 
 @contextmanager
-def fairlead(folder: Path) -> Iterator[str]:
-    with server(["fairlead", "run", "--dev", "--config", "fairlead.yaml"], folder / "log", "FAIRLEAD_SOCKET=unix://(.*)\n") as found:
-        yield f"fairlead://{found[1]}"
+def fairlead(folder: Path, sync: bool, binary: str = "fairlead", queues: Path = HERE / "fairlead.yaml") -> Iterator[Path]:
+    """Run an agent with an embedded server, and yield its socket. Sync means the same as for Redis."""
+    socket, config = folder / "agent.sock", folder / "fairlead.yaml"
+    embedded = {"store_dir": str(folder / "jetstream"), **({"sync_interval": "always"} if sync else {})}
+    listen = {"socket": str(socket), "probes_http": "", "dashboard_http": ""}
+    config.write_text(f"nats: {json.dumps({'embedded': embedded})}\nlisten: {json.dumps(listen)}\n{queues.read_text()}")
+    with server([binary, "run", "--config", str(config)], folder / "log", '"ready"'):
+        yield socket
 
 
-def measure(arguments: list[str], rounds: int) -> dict[str, list[float]]:
+def figures_of(command: list[str], env: dict[str, str]) -> list[float]:
+    """Run a trial, and return the numbers that it prints."""
+    with subprocess.Popen(command, cwd=HERE, env={**os.environ, **env}, stdout=subprocess.PIPE) as process:
+        try:
+            said, _ = process.communicate()
+        finally:
+            process.terminate()
+    if process.returncode:
+        sys.exit(f"This trial failed: {' '.join(command)}")
+    return [float(word) for word in said.split()]
+
+
+def trial(name: str, socket: Path, arguments: list[str]) -> list[float]:
+    """Return the figures of trial.py on a running broker."""
+    broker = f"{SCHEMES[name]}://{socket}"
+    env = {"BROKER": broker, "CELERY_BROKER_URL": broker, "STARTS": str(socket.parent / "starts")}
+    return figures_of([sys.executable, "trial.py", *arguments], env)
+
+
+def measure(arguments: list[str], rounds: int, sync: bool) -> dict[str, list[float]]:
     """Return the medians of each broker's figures. The brokers alternate, so that a busy machine affects both."""
     figures: dict[str, list[list[float]]] = {"Redis": [], "Fairlead": []}
     for _ in range(rounds):
-        for name, start in (("Redis", redis), ("Fairlead", fairlead)):
-            with tempfile.TemporaryDirectory(dir="/tmp") as folder, start(Path(folder)) as broker:
-                env = {**os.environ, "BROKER": broker, "CELERY_BROKER_URL": broker, "STARTS": f"{folder}/starts"}
-                said = subprocess.run([sys.executable, "trial.py", *arguments], env=env, stdout=subprocess.PIPE, check=True)
-            figures[name].append([float(word) for word in said.stdout.split()])
+        for name, rows in figures.items():
+            with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+                with redis(Path(folder), sync) if name == "Redis" else fairlead(Path(folder), sync) as socket:
+                    rows.append(trial(name, socket, arguments))
     return {name: [median(column) for column in zip(*rows)] for name, rows in figures.items()}
 
 
@@ -59,6 +89,7 @@ def main() -> None:
     parser.add_argument("--tasks", type=int, help="default: 1,000 for flood, 2,000 for speed")
     parser.add_argument("--processes", type=int, default=4, help="of the worker; default: 4")
     parser.add_argument("--rounds", type=int, help="default: 1 for flood, 5 for speed")
+    parser.add_argument("--sync", action="store_true", help="both brokers wait for the disk")
     given = parser.parse_args()
     flood = given.experiment == "flood"
     tasks, rounds = given.tasks or (1000 if flood else 2000), given.rounds or (1 if flood else 5)
@@ -67,7 +98,7 @@ def main() -> None:
 
     what = f"One tenant sends {tasks:,} tasks of 100 ms, then a quiet one sends 20" if flood else f"{tasks:,} empty tasks"
     print(f"{what}. The worker has {given.processes} processes.\n", flush=True)
-    figures = measure([given.experiment, str(tasks), str(given.processes)], rounds)
+    figures = measure([given.experiment, str(tasks), str(given.processes)], rounds, given.sync)
     first, second = (ours / theirs if theirs else 0 for theirs, ours in zip(figures["Redis"], figures["Fairlead"]))
     if flood:
         print(f"{'':8}  quiet tenant's median wait  flood tasks started meanwhile")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -66,10 +67,16 @@ def speed(tasks: int, processes: int) -> tuple[float, float]:
         send("noisy", 0)
     published = tasks / (time.monotonic() - began)
     with worker(processes):
-        times = [at for _, at in started("noisy", tasks)]
+        started("noisy", tasks)
+    starts = started("noisy")
+    distinct = len({sent for sent, _ in starts})
+    if not tasks == len(starts) == distinct:
+        sys.exit(f"Of {tasks} tasks, {distinct} have run, {len(starts)} times in all.")
+    times = [at for _, at in starts]
     return published, (tasks - 1) / (max(times) - min(times))
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # which stops the worker
     STARTS.write_text("")
     print(*{"flood": flood, "speed": speed}[sys.argv[1]](int(sys.argv[2]), int(sys.argv[3])))

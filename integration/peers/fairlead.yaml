@@ -1,0 +1,8 @@
+queues:
+  - name: jobs
+    fair_share: true
+
+capsules:
+  - name: jobs
+    queues: [jobs]
+    concurrency: 10

@@ -1,0 +1,63 @@
+package peers
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
+	if os.Getenv("LONG_TESTS") == "" || testing.Short() {
+		t.Skip("it installs BullMQ and starts real programs: set LONG_TESTS=1")
+	}
+	if _, err := exec.LookPath("npm"); err != nil || os.Getenv("FRAMEWORKS_PYTHON") == "" {
+		const why = "it needs npm, and a Python with Celery: export FRAMEWORKS_PYTHON=$(.ci/frameworks)"
+		if os.Getenv("CI") != "" {
+			t.Fatal(why)
+		}
+		t.Skip(why)
+	}
+	folder, err := os.MkdirTemp("/tmp", "fl") // t.TempDir is too long for the path of a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	cmd := exec.CommandContext(t.Context(), "./run", "--jobs", "200", "--rounds", "1", "--folder", folder)
+	cmd.Stderr = &log
+	out, err := cmd.Output()
+	if err := os.Remove(folder); err != nil {
+		t.Errorf("something is left behind: %v", err)
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s%s", err, out, &log)
+	}
+
+	withFigures := regexp.MustCompile(`(?m)^\| (.*) \| [1-9][\d,]* \| [1-9][\d,]* \| \d+\.\d\d \(.*\) \|$`)
+	var got []string
+	for _, row := range withFigures.FindAllStringSubmatch(string(out), -1) {
+		got = append(got, row[1])
+	}
+	want := []string{
+		"Node | BullMQ | publish one after another | defaults | 50",
+		"Node | BullMQ | publish in batches of 1,000 | defaults | 150",
+		"Node | BullMQ | work, 10 handlers | defaults | 200",
+		"Node | BullMQ | publish one after another | disk | 50",
+		"Node | BullMQ | publish in batches of 1,000 | disk | 150",
+		"Node | BullMQ | work, 10 handlers | disk | 200",
+		"Python | Celery | `delay()` one after another | defaults | 20",
+		"Python | Celery | work, 4 processes | defaults | 20",
+		"Python | Celery | `delay()` one after another | disk | 20",
+		"Python | Celery | work, 4 processes | disk | 20",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the rows with figures are\n%s\nwant\n%s\nin\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"), out)
+	}
+	for _, setting := range []string{"sync_interval: always", "appendfsync always"} {
+		if !strings.Contains(string(out), setting) {
+			t.Errorf("the output does not name %s:\n%s", setting, out)
+		}
+	}
+}
