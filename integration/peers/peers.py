@@ -146,7 +146,8 @@ def options() -> argparse.Namespace:
 
 def main() -> None:
     given = options()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # which stops the brokers and removes their folders
+    for number in signal.SIGINT, signal.SIGTERM:
+        signal.signal(number, lambda *_: sys.exit(1))  # which stops the brokers and removes their folders
     with tempfile.TemporaryDirectory(prefix="peers-", dir=given.folder.resolve()) as folder:
         agent = given.agent or f"{folder}/fairlead"
         if not given.agent:
