@@ -12,11 +12,21 @@ class Answer {
   #next = 'head';
   #missing = 0; // bytes of the body, or of its current chunk
   #unread = NOTHING;
+  #head = '';
   /** @type {Buffer[]} */
   #parts = [];
 
   /** @returns {Buffer} */
   get body() { return this.#parts.length === 1 ? this.#parts[0] : Buffer.concat(this.#parts); }
+
+  /**
+   * Returns the value of a header, whose name is given in lower case.
+   * @type {(name: string) => string | undefined}
+   */
+  header(name) {
+    const at = this.#head.toLowerCase().indexOf(`\n${name}:`);
+    return at < 0 ? undefined : this.#head.slice(at + name.length + 2).split('\r', 1)[0].trim();
+  }
 
   /**
    * Takes the next piece, and reports whether the answer is whole. Throws if it is not HTTP.
@@ -49,6 +59,7 @@ class Answer {
 
   /** @type {(head: string) => void} */
   #readHead(head) {
+    this.#head = head;
     this.status = Number(/^HTTP\/1\.1 (\d{3})/.exec(head)?.[1]);
     this.reusable = !/\nconnection: *close/i.test(head);
     const chunked = /\ntransfer-encoding: *chunked/i.test(head);

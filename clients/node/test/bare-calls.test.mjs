@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { publish } from 'fairlead';
 import { Answer } from '../lib/answer.js';
-import { ShortCalls } from '../lib/short-calls.js';
+import { BareCalls } from '../lib/bare-calls.js';
 
 async function serve(t, handler) {
   const folder = mkdtempSync(`${tmpdir()}/fl`);
@@ -91,7 +91,7 @@ test('an aborted call frees its connection, or is never sent', async (t) => {
     paths.push(request.url);
     if (request.url === '/next') answer.end('next');
   });
-  const calls = new ShortCalls({ timeout: 60_000, maxSockets: 1 });
+  const calls = new BareCalls({ timeout: 60_000, maxSockets: 1 });
   const stops = { '/sent': new AbortController(), '/waiting': new AbortController(), '/next': new AbortController() };
   const [sent, waiting, next] = Object.entries(stops).map(([path, { signal }]) => calls.send(socket, { path, signal }));
   await once(server, 'request');
@@ -101,6 +101,20 @@ test('an aborted call frees its connection, or is never sent', async (t) => {
   await assert.rejects(sent, /aborted/);
   assert.deepEqual([`${(await next).body}`, paths], ['next', ['/sent', '/next']]);
   for (const { signal } of Object.values(stops)) assert.deepEqual(getEventListeners(signal, 'abort'), []);
+});
+
+test('after a hang-up, what the agent has written still arrives, and the connection is not used again', async (t) => {
+  const { server, socket, connections } = await serve(t, (request, answer) => request.url === '/next' && answer.end('next'));
+  server.httpAllowHalfOpen = true;
+  const calls = new BareCalls({ timeout: 60_000, maxSockets: 1 });
+  const stop = new AbortController();
+  const pulled = calls.send(socket, { path: '/pull', signal: stop.signal, hangUp: true });
+  const [request] = await once(server, 'request');
+  request.socket.on('end', () => request.socket.write(`${OK}Fairlead-Limited:  yes\r\nContent-Length: 3\r\n\r\njob`));
+  stop.abort();
+  const answer = await pulled;
+  assert.deepEqual([`${answer.body}`, answer.header('fairlead-limited'), answer.header('limited')], ['job', 'yes', undefined]);
+  assert.deepEqual([`${(await calls.send(socket, { path: '/next' })).body}`, connections()], ['next', 2]);
 });
 
 test('a process waits for its publishes, and not for their idle connection', async (t) => {
