@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -270,4 +271,25 @@ func TestAKillInTheMiddleOfAGroup(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestABrokenGroupIsAbandonedOnceThereIsRoom(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	q := startTrackedOn(t, startSlowDisk(t, "max_file_store: 2MB"), "")
+	staged := func() int {
+		found, _ := filepath.Glob(filepath.Join(q.server.dir, "jetstream", "*", "streams", "FL_Q_q", "batches", "*"))
+		return len(found)
+	}
+	q.leader.untilGrouping(q.server)
+	results := q.leader.batchText("q", namedLines(numbered(3000, "job"), oneKey, 1000))
+	// On a busy machine the store can be full between two groups, and then none is broken.
+	equal(t, "whether the server keeps a group", staged() > 0, codesOf(results)[api.CodeOutcomeUnknown] > 0)
+	app := q.leader.app("q")
+	eventually(t, "work makes room, and the server keeps no group", 2*patience, func() bool {
+		if got, _ := app.tryPull(256, 100*time.Millisecond); len(got) > 0 {
+			app.ack(got...)
+		}
+		return staged() == 0
+	})
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/agent/leader"
 )
 
-// errSampleGone ends a measurement of messages that were finished and removed before it could look at them.
-var errSampleGone = errors.New("broker: a message of the sample is gone")
+// errNoTime ends a measurement of messages whose times cannot be had, mostly because they were finished and removed.
+var errNoTime = errors.New("broker: it is not known when a message of the sample was stored")
 
 // queueStream is a queue's stream as a [groupcommit.Writer] needs it.
 type queueStream struct {
@@ -67,8 +67,8 @@ func (s queueStream) timesOf(ctx context.Context, seqs []uint64) ([]time.Time, e
 			if err != nil {
 				return err
 			}
-			if a.Newest == nil || a.Newest.Seq != seq {
-				return errSampleGone
+			if a.Newest == nil || a.Newest.Seq != seq || a.Newest.Turn > 0 { // of a version, the leader tells another time
+				return errNoTime
 			}
 			stored[i] = a.Newest.Since
 			return nil

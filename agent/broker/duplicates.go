@@ -66,7 +66,7 @@ func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, erro
 		}
 	}
 	if standIn { // it is worth no room
-		c.entranceOf(q.Name).writer.Store(m, q.DedupWindow, stored)
+		c.entranceOf(q.Name).writer.Store(m, rulesOf(q).terms, stored)
 		return
 	}
 	c.enter(*q, m, stored)

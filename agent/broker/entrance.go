@@ -36,14 +36,15 @@ const (
 
 // entryRules is the part of a definition that the entrance needs. Each message under way has a copy.
 type entryRules struct {
-	name        string
-	dedupWindow time.Duration
-	maxBytes    int64
-	ring        bool
+	name     string
+	terms    groupcommit.Terms
+	maxBytes int64
+	ring     bool
 }
 
 func rulesOf(q *config.Queue) entryRules {
-	return entryRules{name: q.Name, dedupWindow: q.DedupWindow, maxBytes: q.Limits.MaxBytes, ring: q.Limits.Overflow == config.OverflowRing}
+	terms := groupcommit.Terms{Window: q.DedupWindow, PerKey: q.Limits.MaxMessagesPerKey > 0}
+	return entryRules{name: q.Name, terms: terms, maxBytes: q.Limits.MaxBytes, ring: q.Limits.Overflow == config.OverflowRing}
 }
 
 // newcomer is a message that is to get into a queue.
@@ -259,7 +260,7 @@ func (e *entrance) storeAll(batch []*newcomer) (left []*newcomer) {
 
 // store stores a message. refused is true if it would get in if there was room; otherwise its publisher has been answered.
 func (e *entrance) store(n *newcomer, then func(refused bool)) {
-	e.writer.Store(n.msg, n.queue.dedupWindow, func(ack wire.PubAck, err error) {
+	e.writer.Store(n.msg, n.queue.terms, func(ack wire.PubAck, err error) {
 		limit := n.queue.maxBytes // the stream can have one although the definition has none
 		refused := errors.As(err, &n.full) && e.c.Room != nil && (n.full.Reason != wire.FullBytes || limit <= 0 || n.size() <= limit)
 		if !refused {

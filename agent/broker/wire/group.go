@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/nats-io/nats.go"
@@ -20,7 +21,13 @@ const (
 	// groupHeaders bounds the bytes that they add to a message.
 	groupHeaders = len(groupID+groupPlace+groupCommit) + 3*len(": \r\n") + groupIDLength + len("1000") + len("1")
 
+	// beyondGroup is a place that no group has.
+	beyondGroup = "1002"
+
 	codeDuplicateInGroup = 10201
+	codeGroupsOff        = 10174
+	codeGroupIncomplete  = 10176
+	codeGroupTooLarge    = 10199
 )
 
 // ErrDuplicateInGroup says that a message of a group has the id of a stored message, or of another one in the group. Nothing was stored.
@@ -29,11 +36,26 @@ var ErrDuplicateInGroup = errors.New("broker: a message of the group is a duplic
 // FitsGroup reports whether the server takes a message with the headers of a group.
 func (w *Wire) FitsGroup(m *nats.Msg) bool { return int64(Size(m)+groupHeaders) <= w.MaxPayload() }
 
+// NewGroupID returns an id for [Wire.WriteGroup].
+func NewGroupID() string { return rand.Text()[:groupIDLength] }
+
+// AbandonGroup has the server drop what it keeps of a group that it has broken off, and would add to the stream at its next start. It
+// sends a message out of turn on one of the group's subjects, which is never stored. done gets nil once the server keeps nothing; a full
+// store refuses even this.
+func (w *Wire) AbandonGroup(id, subject string, done func(error)) {
+	w.Write(&nats.Msg{Subject: subject, Header: nats.Header{groupID: {id}, groupPlace: {beyondGroup}}}, func(ack PubAck, err error) {
+		if ack.Error != nil && slices.Contains([]int{codeGroupsOff, codeGroupIncomplete, codeGroupTooLarge}, ack.Error.ErrCode) {
+			err = nil
+		}
+		done(err)
+	})
+}
+
 // WriteGroup writes up to 1,000 messages with headers once, as an atomic batch of a stream that allows those. done gets the sequence of the
-// last one; the others have those before it. It is called once, and must not block. After any error but [ErrOutcomeUnknown] nothing
-// was stored.
-func (w *Wire) WriteGroup(list []*nats.Msg, done func(last uint64, err error)) {
-	id := []string{rand.Text()[:groupIDLength]}
+// last one; the others have those before it. It is called once, and must not block. A server that syncs every write has stored nothing
+// after any error but [ErrOutcomeUnknown].
+func (w *Wire) WriteGroup(group string, list []*nats.Msg, done func(last uint64, err error)) {
+	id := []string{group}
 	member := &nats.Msg{Header: nats.Header{}} // sending copies it, so one serves for all
 	for i, m := range list {
 		clear(member.Header)

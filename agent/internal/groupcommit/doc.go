@@ -23,7 +23,7 @@
 //
 // # Non-guarantees
 //
-//   - A server that runs out of room in the middle of a group keeps the first part unsynced, says nothing, and may add the rest when
-//     it restarts. The outcome of all these writes is unknown.
+//   - A server that runs out of room in the middle of a group keeps the first part unsynced, and says nothing. The outcome of all these
+//     writes is unknown. It adds the rest if it restarts before there was room to abandon the group.
 //   - A write of the sample waits up to 5 ms for the others.
 package groupcommit

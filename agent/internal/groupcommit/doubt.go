@@ -1,6 +1,8 @@
 package groupcommit
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -8,17 +10,26 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
+// A group is abandoned again after abandonPause, for as long as a store may plausibly stay full.
+const (
+	abandonPause = time.Second
+	abandonTries = 3600
+)
+
 // doubt collects the answers to the writes of a group that went unanswered, and were sent again one by one.
 //
-// The server may have stored all of the group, none, or a first part. It syncs such a part only with the next message that it stores,
-// and may add the rest when it restarts. So neither a duplicate nor a refusal says anything until every write has its answer.
+// The server may have stored all of the group, none, or a first part. It syncs such a part only with the next message that it stores.
+// Unless it is told to abandon the group, it may add the rest when it restarts, whatever their ids. So no answer says anything until
+// all are there.
 type doubt struct {
 	sent time.Time // the group
 
 	mu      sync.Mutex
-	open    int
+	open    int // writes without an answer, and the first try to abandon the group
 	answers []answer
-	failure error // the first
+	failure error // of the first write that failed
+	kept    error // why the server may still keep the group
+	partial bool  // a write was no duplicate, so the group was not stored whole
 }
 
 type answer struct {
@@ -27,52 +38,66 @@ type answer struct {
 	err   error
 }
 
-func doubtAll(list []*write, sent time.Time) {
-	d := &doubt{sent: sent, open: len(list)}
+// doubtAll must be called before the writes go again.
+func doubtAll(s Stream, id string, list []*write, sent time.Time) {
+	d, subject := &doubt{sent: sent, open: len(list) + 1}, list[0].msg.Subject
 	for _, x := range list {
 		x.doubt = d
 	}
+	var abandon func(try int)
+	abandon = func(try int) {
+		s.AbandonGroup(id, subject, func(err error) {
+			if try == 1 {
+				d.note(func() { d.kept = err })
+			}
+			if err != nil && !errors.Is(err, wire.ErrClosed) && try < abandonTries {
+				s.After(abandonPause, func() { abandon(try + 1) })
+			}
+		})
+	}
+	abandon(1)
 }
 
 // windowLeft returns for how long the stream still remembers the write's id. It is false if a repetition could come too late.
 func (x *write) windowLeft(s Stream) (time.Duration, bool) {
-	if x.doubt == nil || x.window <= 0 {
-		return x.window, true
+	if x.doubt == nil || x.Window <= 0 {
+		return x.Window, true
 	}
-	left := x.window - s.Now().Sub(x.doubt.sent)
+	left := x.Window - s.Now().Sub(x.doubt.sent)
 	return left, left > wire.Wait(int64(len(x.msg.Data)))
 }
 
 // answer gives a write that went by itself, or not at all, its outcome.
 func (x *write) answer(ack wire.PubAck, err error) {
-	if x.doubt == nil {
+	d := x.doubt
+	if d == nil {
 		x.done(ack, err)
 		return
 	}
-	for _, a := range x.doubt.add(answer{x, ack, err}) {
-		a.write.done(a.ack, a.err)
-	}
+	d.note(func() {
+		d.answers = append(d.answers, answer{x, ack, err})
+		d.failure, d.partial = cmp.Or(d.failure, err), d.partial || !ack.Duplicate
+	})
 }
 
-// add notes an answer. With the last one it returns them all, as far as they can be believed.
-func (d *doubt) add(a answer) []answer {
+// note records one of the open results. After the last one it answers all writes, as far as their answers can be believed.
+func (d *doubt) note(record func()) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.answers = append(d.answers, a)
-	if d.failure == nil {
-		d.failure = a.err
-	}
+	record()
 	d.open--
-	if d.open > 0 {
-		return nil
+	last := d.open == 0
+	d.mu.Unlock()
+	if !last {
+		return
 	}
-	for i := range d.answers {
-		a := &d.answers[i]
-		a.ack.Repeated = a.ack.Duplicate
-		if a.err != nil || a.ack.Duplicate && d.failure != nil {
+	for _, a := range d.answers {
+		if a.err != nil || a.ack.Duplicate && d.failure != nil || d.partial && d.kept != nil {
 			// Only the cause's text: its type would say that nothing was stored.
-			a.ack, a.err = wire.PubAck{}, fmt.Errorf("%w: it was sent with others, and then: %s", wire.ErrOutcomeUnknown, d.failure.Error())
+			cause := cmp.Or(d.failure, d.kept).Error()
+			a.write.done(wire.PubAck{}, fmt.Errorf("%w: it was sent with others, and then: %s", wire.ErrOutcomeUnknown, cause))
+			continue
 		}
+		a.ack.Repeated = a.ack.Duplicate
+		a.write.done(a.ack, nil)
 	}
-	return d.answers
 }

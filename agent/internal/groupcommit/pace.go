@@ -1,6 +1,10 @@
 package groupcommit
 
-import "time"
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
 
 const (
 	// leastSync is the shortest wait for the disk that counts as one. Without any, a server stores a small message in about 10 µs.
@@ -15,6 +19,8 @@ const (
 	groupBytes  = 512 << 10
 	// leastSingles is how many writes may be under way one by one while groups are avoided.
 	leastSingles = 16
+	// burstTime bounds the syncs that they could take together.
+	burstTime = wire.AnswerWait / 4
 )
 
 // Disk is what a measurement has found out about a stream. The zero value gets no groups.
@@ -44,8 +50,9 @@ func SyncOf(stored []time.Time, size int) time.Duration {
 // pace decides how many writes go together. Its zero value sends each one at once.
 type pace struct {
 	Disk
-	clean   int  // about how many writes in a row were stored; a group has at most half as many
-	resting bool // the store was full, and the next group could break off: there is none until the next measurement
+	clean    int  // about how many writes in a row were stored; a group has at most half as many
+	unstored int  // how many in a row stored nothing
+	resting  bool // the store was full, and the next group could break off: there is none until the next measurement
 }
 
 // measured takes the result of a measurement.
@@ -68,19 +75,22 @@ func (p *pace) largest() int {
 }
 
 // singles returns how many writes may be under way one by one. Those that come meanwhile gather for a group. The bound also keeps a
-// refused group from coming back as a burst that a slow disk cannot answer in time.
+// refused group from coming back as a burst that a slow disk cannot answer in time. It grows during a run of duplicates, which need no sync.
 func (p *pace) singles() int {
 	if p.largest() < p.smallest() {
-		return max(p.smallest(), leastSingles)
+		return max(p.smallest(), leastSingles, min(p.unstored, int(burstTime/p.Sync)))
 	}
 	return p.smallest()
 }
 
 // stored notes that writes were stored as new messages.
-func (p *pace) stored(writes int) { p.clean = min(p.clean+writes, 2*groupWrites) }
+func (p *pace) stored(writes int) { p.clean, p.unstored = min(p.clean+writes, 2*groupWrites), 0 }
 
 // halve notes that there is a duplicate among so many writes.
 func (p *pace) halve(writes int) { p.clean = writes }
 
-// avoid notes a write that stored nothing, and would have spoiled a group.
+// avoid notes that a group has failed, and a smaller one would too.
 func (p *pace) avoid() { p.clean = 0 }
+
+// spared notes a write that stored nothing, and would have spoiled a group.
+func (p *pace) spared() { p.clean, p.unstored = 0, p.unstored+1 }

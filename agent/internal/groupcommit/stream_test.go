@@ -26,8 +26,9 @@ type server struct {
 
 	stored   []storedMessage
 	seqOf    map[string]uint64
-	synced   int         // how many are on the disk
-	staged   []*nats.Msg // the rest of a broken group, which a restart would add
+	synced   int                    // how many are on the disk
+	staged   map[string][]*nats.Msg // the rests of broken groups, which a restart would add
+	broken   int
 	syncs    int
 	groups   [][]*nats.Msg
 	slowest  time.Duration // that an answer took
@@ -52,7 +53,7 @@ const (
 var errNoRoom = &wire.RefusedError{Code: 10023}
 
 func newServer(seed uint64, sync time.Duration) *server {
-	return &server{now: time.Unix(1e9, 0), random: rand.New(rand.NewPCG(seed, 0)), sync: sync, seqOf: map[string]uint64{}}
+	return &server{now: time.Unix(1e9, 0), random: rand.New(rand.NewPCG(seed, 0)), sync: sync, seqOf: map[string]uint64{}, staged: map[string][]*nats.Msg{}}
 }
 
 func idOf(m *nats.Msg) string { return m.Header.Get("Nats-Msg-Id") }
@@ -99,7 +100,7 @@ func (s *server) flush() {
 }
 
 func (s *server) add(m *nats.Msg) uint64 {
-	s.stored, s.staged = append(s.stored, storedMessage{idOf(m), s.free}), nil
+	s.stored = append(s.stored, storedMessage{idOf(m), s.free})
 	s.seqOf[idOf(m)] = uint64(len(s.stored))
 	return uint64(len(s.stored))
 }
@@ -128,7 +129,7 @@ func (s *server) Store(m *nats.Msg, _ time.Duration, done func(wire.PubAck, erro
 	s.answer(func() { done(ack, err) })
 }
 
-func (s *server) WriteGroup(list []*nats.Msg, done func(uint64, error)) {
+func (s *server) WriteGroup(id string, list []*nats.Msg, done func(uint64, error)) {
 	s.groups = append(s.groups, list)
 	silent := func() { s.After(wire.AnswerWait, func() { done(0, wire.ErrOutcomeUnknown) }) }
 	if s.frozen || s.random.Float64() < s.silence {
@@ -143,7 +144,12 @@ func (s *server) WriteGroup(list []*nats.Msg, done func(uint64, error)) {
 	}
 	for i, m := range list {
 		if s.full() {
-			s.staged = list[i:]
+			s.staged[id], s.broken = list[i:], s.broken+1
+			if s.random.IntN(2) == 0 { // work makes room
+				s.After(time.Duration(s.random.Int64N(int64(wire.AnswerWait+10*trip))), func() { s.room += 5000 })
+			} else if s.random.IntN(2) == 0 { // just after the first try to abandon it
+				s.After(wire.AnswerWait+trip, func() { s.room += 5000 })
+			}
 			silent()
 			return
 		}
@@ -181,4 +187,26 @@ func (s *server) Measure(seqs []uint64, size int, done func(Disk, error)) {
 		times = append(times, s.stored[seq-1].at)
 	}
 	s.After(2*trip, func() { done(Disk{Sync: SyncOf(times, size), OneSubject: s.oneSubject}, nil) })
+}
+
+func (s *server) AbandonGroup(id, _ string, done func(error)) {
+	switch {
+	case s.frozen:
+		s.After(wire.AnswerWait, func() { done(wire.ErrOutcomeUnknown) })
+	case s.full():
+		s.After(trip, func() { done(errNoRoom) })
+	default:
+		delete(s.staged, id)
+		s.After(trip, func() { done(nil) })
+	}
+}
+
+// stages reports whether a restart would add a message with an id.
+func (s *server) stages(id string) bool {
+	for _, rest := range s.staged {
+		if slices.ContainsFunc(rest, func(m *nats.Msg) bool { return idOf(m) == id }) {
+			return true
+		}
+	}
+	return false
 }

@@ -17,7 +17,9 @@ type Stream interface {
 	// Store is [wire.Wire.Store].
 	Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error))
 	// WriteGroup is [wire.Wire.WriteGroup].
-	WriteGroup(list []*nats.Msg, done func(last uint64, err error))
+	WriteGroup(id string, list []*nats.Msg, done func(last uint64, err error))
+	// AbandonGroup is [wire.Wire.AbandonGroup].
+	AbandonGroup(id, subject string, done func(error))
 	// FitsGroup is [wire.Wire.FitsGroup].
 	FitsGroup(m *nats.Msg) bool
 	// Measure looks at messages of at most size bytes that were sent back to back.
@@ -29,12 +31,18 @@ type Stream interface {
 // errNotSent answers the writes that waited behind one to which the server stayed silent.
 var errNotSent = fmt.Errorf("%w: it has not answered the writes before this one", wire.ErrUnavailable)
 
+// Terms are what a write's queue demands of it.
+type Terms struct {
+	Window time.Duration // for how long the stream remembers its id; see [wire.Wire.Store]
+	PerKey bool          // the stream limits its subjects, or is about to: see [Disk.OneSubject]
+}
+
 // write is a message that is to be stored.
 type write struct {
-	msg    *nats.Msg
-	window time.Duration
-	done   func(wire.PubAck, error)
-	doubt  *doubt // nil unless it was in a group that went unanswered
+	Terms
+	msg   *nats.Msg
+	done  func(wire.PubAck, error)
+	doubt *doubt // nil unless it was in a group that went unanswered
 }
 
 // Writer stores the messages of one stream. It is safe for several goroutines.
@@ -54,8 +62,24 @@ type Writer struct {
 func New(s Stream) *Writer { return &Writer{stream: s} }
 
 // Store is [wire.Wire.Store], except that the message may wait for others, and go with them.
-func (w *Writer) Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error)) {
-	w.change(func() { w.waiting = append(w.waiting, &write{msg: m, window: window, done: done}) })
+func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
+	x := &write{Terms: t, msg: m, done: done}
+	if w.passes() {
+		w.sendSingle(x, nil)
+		return
+	}
+	w.change(func() { w.waiting = append(w.waiting, x) })
+}
+
+// passes reports whether a write can go at once, as nearly all do to a server that does not sync, and then counts it as under way.
+func (w *Writer) passes() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.pace.Sync > 0 || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busy && w.gauge.wanted(w.stream.Now()) {
+		return false
+	}
+	w.singles++
+	return true
 }
 
 // change calls f under the lock, and then sends what can be sent, unless another goroutine is doing that.
@@ -107,7 +131,7 @@ func (w *Writer) groupableLocked() int {
 	}
 	for n, x := range w.waiting[:most] {
 		bytes += wire.Size(x.msg)
-		mixed := w.pace.OneSubject && x.msg.Subject != w.waiting[0].msg.Subject
+		mixed := (w.pace.OneSubject || x.PerKey || w.waiting[0].PerKey) && x.msg.Subject != w.waiting[0].msg.Subject
 		if x.doubt != nil || bytes > groupBytes || mixed || !w.stream.FitsGroup(x.msg) {
 			return n
 		}
@@ -133,7 +157,7 @@ func (w *Writer) sendSingle(x *write, also func(seq uint64)) {
 			if fresh {
 				w.pace.stored(1)
 			} else {
-				w.pace.avoid()
+				w.pace.spared()
 			}
 			if errors.Is(err, wire.ErrStoreFull) {
 				w.pace.resting = true
@@ -164,10 +188,13 @@ func (w *Writer) sendGroup(list []*write) {
 	for i, x := range list {
 		messages[i] = x.msg
 	}
-	sent := w.stream.Now()
-	w.stream.WriteGroup(messages, func(last uint64, err error) {
+	id, sent := wire.NewGroupID(), w.stream.Now()
+	w.stream.WriteGroup(id, messages, func(last uint64, err error) {
+		if errors.Is(err, wire.ErrOutcomeUnknown) {
+			doubtAll(w.stream, id, list, sent)
+		}
 		if err != nil {
-			w.change(func() { w.againLocked(list, sent, err) })
+			w.change(func() { w.againLocked(list, err) })
 			return
 		}
 		for i, x := range list {
@@ -181,14 +208,11 @@ func (w *Writer) sendGroup(list []*write) {
 }
 
 // againLocked puts the writes of a group that has failed back in front.
-func (w *Writer) againLocked(list []*write, sent time.Time, err error) {
+func (w *Writer) againLocked(list []*write, err error) {
 	w.group, w.waiting = false, slices.Concat(list, w.waiting)
 	if errors.Is(err, wire.ErrDuplicateInGroup) {
 		w.pace.halve(len(list))
-		return
-	}
-	w.pace.avoid()
-	if errors.Is(err, wire.ErrOutcomeUnknown) {
-		doubtAll(list, sent)
+	} else {
+		w.pace.avoid()
 	}
 }

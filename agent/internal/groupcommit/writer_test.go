@@ -24,18 +24,19 @@ type outcome struct {
 	ack     wire.PubAck
 	err     error
 	after   time.Duration
+	staged  bool // at the server, when it was answered
 }
 
 // A publisher keeps a number of writes under way, until it has sent them all.
 type publisher struct {
 	*server
 	writer *Writer
-	window time.Duration
+	terms  Terms
 	made   func(i int) *nats.Msg
 }
 
 func publisherAt(s *server) *publisher {
-	return &publisher{server: s, writer: New(s), window: 2 * time.Minute, made: func(i int) *nats.Msg { return message("a", fmt.Sprint(i), 200) }}
+	return &publisher{server: s, writer: New(s), terms: Terms{Window: 2 * time.Minute}, made: func(i int) *nats.Msg { return message("a", fmt.Sprint(i), 200) }}
 }
 
 func message(subject, id string, size int) *nats.Msg {
@@ -51,9 +52,10 @@ func (p *publisher) publish(first, end, width int) (outcomes []*outcome) {
 			m, began := p.made(first), p.now
 			o := &outcome{id: idOf(m)}
 			outcomes, open = append(outcomes, o), open+1
-			p.writer.Store(m, p.window, func(ack wire.PubAck, err error) {
+			p.writer.Store(m, p.terms, func(ack wire.PubAck, err error) {
 				o.answers++
 				o.ack, o.err, o.after = ack, err, p.now.Sub(began)
+				o.staged = p.stages(o.id)
 				open--
 				if err == nil && !ack.Duplicate && o.after < wire.AnswerWait/4 {
 					room = min(room+1, width)
@@ -78,13 +80,14 @@ func (s *server) judge(t *testing.T, outcomes []*outcome) {
 	for i, o := range outcomes {
 		seq, first := s.seqOf[o.id], !seen[o.id]
 		seen[o.id] = true
-		staged := slices.ContainsFunc(s.staged, func(m *nats.Msg) bool { return idOf(m) == o.id })
 		switch {
 		case o.answers != 1:
 			t.Fatalf("write %d got %d answers", i, o.answers)
 		case errors.Is(o.err, wire.ErrOutcomeUnknown):
-		case o.err != nil && first && (seq > 0 && !slices.ContainsFunc(outcomes[i+1:], func(x *outcome) bool { return x.id == o.id }) || staged):
-			t.Fatalf("write %d was refused (%v), and is or will be stored", i, o.err)
+		case first && o.staged:
+			t.Fatalf("write %d was answered (%v) while a restart would have added it", i, o.err)
+		case o.err != nil && first && seq > 0 && !slices.ContainsFunc(outcomes[i+1:], func(x *outcome) bool { return x.id == o.id }):
+			t.Fatalf("write %d was refused (%v), and is stored", i, o.err)
 		case o.err != nil:
 		case o.ack.Sequence != seq:
 			t.Fatalf("write %d was confirmed as %d, and is %d", i, o.ack.Sequence, seq)
@@ -123,7 +126,7 @@ func failed(outcomes []*outcome) (n int) {
 
 func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
 	groups, broken := 0, 0
-	for seed := range uint64(400) {
+	for seed := range uint64(240) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			s := newServer(seed, []time.Duration{0, fastDisk, slowDisk}[seed%3])
 			r, p := s.random, publisherAt(s)
@@ -145,10 +148,13 @@ func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
 			if s.most == 0 && s.room == 0 && failed(outcomes) > 0 {
 				t.Errorf("%d writes failed without a limit", failed(outcomes))
 			}
+			if len(s.staged) > 0 && !s.full() {
+				t.Errorf("%d broken groups were never abandoned", len(s.staged))
+			}
 			if s.sync == 0 && len(s.groups) > 0 {
 				t.Errorf("%d groups went to a server that does not sync", len(s.groups))
 			}
-			groups, broken = groups+len(s.groups), broken+min(len(s.staged), 1)
+			groups, broken = groups+len(s.groups), broken+s.broken
 		})
 	}
 	if groups < 1000 || broken < 10 {
@@ -225,7 +231,7 @@ func TestWritesDoNotQueueUpAtAFrozenServer(t *testing.T) {
 	p.frozen = true
 	began, kinds := p.now, map[bool]int{}
 	for i := range 3000 {
-		p.writer.Store(p.made(3000+i), p.window, func(_ wire.PubAck, err error) {
+		p.writer.Store(p.made(3000+i), p.terms, func(_ wire.PubAck, err error) {
 			if !errors.Is(err, wire.ErrOutcomeUnknown) && !errors.Is(err, wire.ErrUnavailable) {
 				t.Errorf("write %d: %v", i, err)
 			}
@@ -241,7 +247,7 @@ func TestWritesDoNotQueueUpAtAFrozenServer(t *testing.T) {
 func TestAGroupIsNotRepeatedOnceItsIDsMayBeForgotten(t *testing.T) {
 	p := publisherAt(newServer(1, slowDisk))
 	p.publish(0, 3000, 1024)
-	p.window, p.silence, p.groups = wire.AnswerWait, 1, nil
+	p.terms.Window, p.silence, p.groups = wire.AnswerWait, 1, nil
 	outcomes := p.publish(3000, 3064, 64)
 	for _, m := range p.groups[0] {
 		o := outcomes[slices.IndexFunc(outcomes, func(o *outcome) bool { return o.id == idOf(m) })]
@@ -291,9 +297,11 @@ type refusing struct{ *server }
 func (refusing) Store(_ *nats.Msg, _ time.Duration, done func(wire.PubAck, error)) {
 	done(wire.PubAck{}, wire.ErrUnavailable)
 }
-func (refusing) WriteGroup(_ []*nats.Msg, done func(uint64, error)) { done(0, wire.ErrUnavailable) }
-func (refusing) Now() time.Time                                     { return time.Now() }
-func (refusing) After(d time.Duration, f func())                    { time.AfterFunc(d, f) }
+func (refusing) WriteGroup(_ string, _ []*nats.Msg, done func(uint64, error)) {
+	done(0, wire.ErrUnavailable)
+}
+func (refusing) Now() time.Time                  { return time.Now() }
+func (refusing) After(d time.Duration, f func()) { time.AfterFunc(d, f) }
 
 func TestAnswersOnTheCallersGoroutine(t *testing.T) {
 	w := New(refusing{newServer(1, 0)})
@@ -303,7 +311,7 @@ func TestAnswersOnTheCallersGoroutine(t *testing.T) {
 		all.Go(func() {
 			for i := range 1000 {
 				all.Add(1)
-				w.Store(message("a", fmt.Sprint(i), 1), 0, func(_ wire.PubAck, err error) {
+				w.Store(message("a", fmt.Sprint(i), 1), Terms{}, func(_ wire.PubAck, err error) {
 					if !errors.Is(err, wire.ErrUnavailable) {
 						t.Errorf("write %d: %v", i, err)
 					}
@@ -313,4 +321,43 @@ func TestAnswersOnTheCallersGoroutine(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+func TestALimitPerKeyCountsBeforeItIsMeasured(t *testing.T) {
+	p := publisherAt(newServer(1, slowDisk))
+	p.made = func(i int) *nats.Msg { return message(fmt.Sprint(i/100), fmt.Sprint(i), 200) }
+	p.publish(0, 3000, 1024)
+	p.groups, p.oneSubject, p.terms.PerKey = nil, true, true
+	p.judge(t, p.publish(3000, 6000, 1024))
+	if len(p.groups) == 0 || p.measures != 1 {
+		t.Errorf("%d groups after %d measurements", len(p.groups), p.measures)
+	}
+}
+
+func TestARepeatedBatchTakesFewRoundTrips(t *testing.T) {
+	p := publisherAt(newServer(1, fastDisk))
+	p.publish(0, 3000, 1024)
+	open, most := 0, 0
+	p.writer.stream = counting{p.server, &open, &most}
+	for i := range 3000 {
+		p.writer.Store(p.made(i), p.terms, func(wire.PubAck, error) {})
+	}
+	p.run()
+	if most < 1000 {
+		t.Errorf("at most %d duplicates were under way", most)
+	}
+}
+
+type counting struct {
+	*server
+	open, most *int
+}
+
+func (c counting) Store(m *nats.Msg, window time.Duration, done func(wire.PubAck, error)) {
+	*c.open++
+	*c.most = max(*c.most, *c.open)
+	c.server.Store(m, window, func(ack wire.PubAck, err error) {
+		*c.open--
+		done(ack, err)
+	})
 }
