@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -52,7 +53,8 @@ type duplicates struct {
 
 // enterOnce is enter for a published message: it is a duplicate only of a job that was not withdrawn.
 func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, error)) {
-	level, standIn := c.levelOf(q, m.Subject), isStandIn(m.Header)
+	e := c.entranceOf(q.Name)
+	level, standIn := queue.AddressOf(q, strings.TrimPrefix(m.Subject, e.prefix)).Level, isStandIn(m.Header)
 	stored := func(ack wire.PubAck, err error) {
 		duplicated := ack.Duplicate && (standIn || headers.HasWindow(m.Header)) // else of its own first try
 		switch {
@@ -66,10 +68,10 @@ func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, erro
 		}
 	}
 	if standIn { // it is worth no room
-		c.entranceOf(q.Name).writer.Store(m, rulesOf(q).terms, stored)
+		e.writer.Store(m, rulesOf(q).terms, stored)
 		return
 	}
-	c.enter(*q, m, stored)
+	e.enter(rulesOf(q), m, stored)
 }
 
 func (ds *duplicates) add(d duplicate) {

@@ -65,6 +65,7 @@ type newcomer struct {
 type entrance struct {
 	c        *Client
 	writer   *groupcommit.Writer // of all that this agent stores in the queue's stream, so that nothing overtakes a write that waits
+	prefix   string              // of the queue's subjects
 	arrivals atomic.Uint64
 
 	mu    sync.Mutex
@@ -75,14 +76,18 @@ func (c *Client) entranceOf(queue string) *entrance {
 	have, ok := c.entrances.Load(queue)
 	if !ok {
 		writer := groupcommit.New(queueStream{c.wire, c, queue})
-		have, _ = c.entrances.LoadOrStore(queue, &entrance{c: c, writer: writer, lanes: map[string][]*newcomer{}})
+		have, _ = c.entrances.LoadOrStore(queue, &entrance{c: c, writer: writer, prefix: c.names.SubjectPrefix(queue), lanes: map[string][]*newcomer{}})
 	}
 	return have.(*entrance)
 }
 
 // enter stores a message in a queue, where room may have to be made for it, and calls done once.
 func (c *Client) enter(q config.Queue, m *nats.Msg, done func(wire.PubAck, error)) {
-	e, n := c.entranceOf(q.Name), &newcomer{queue: rulesOf(&q), line: strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name)), msg: m, done: done}
+	c.entranceOf(q.Name).enter(rulesOf(&q), m, done)
+}
+
+func (e *entrance) enter(rules entryRules, m *nats.Msg, done func(wire.PubAck, error)) {
+	n := &newcomer{queue: rules, line: strings.TrimPrefix(m.Subject, e.prefix), msg: m, done: done}
 	n.arrival = e.arrivals.Add(1)
 	if !e.lineUp(n, false) {
 		e.store(n, func(refused bool) {

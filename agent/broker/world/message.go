@@ -27,7 +27,7 @@ func (w *World) announced(subject string, h nats.Header) *queue.Message {
 	at := markOf(h)
 	s := &wire.Stored{Subject: subject, Seq: at.Seq, Time: at.At, Header: h}
 	size := payloadSize(s)
-	if data, ok := w.Recent.take(h.Get(headers.MsgID), subject, size); ok {
+	if data, ok := w.Recent.take(h, subject, size); ok {
 		s.Data = data
 		return w.message(s)
 	}

@@ -4,6 +4,11 @@ import (
 	"bytes"
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/broker/headers"
 )
 
 const (
@@ -16,6 +21,8 @@ const (
 // Recent holds the payloads that this agent has just published, so that a leader in the same process need not read them back. The zero
 // value is empty. It is safe for several goroutines.
 type Recent struct {
+	kept atomic.Int32 // slots in use; it spares the notices of a batch the lock
+
 	mu    sync.Mutex
 	slots [recentJobs]recentJob
 }
@@ -40,21 +47,27 @@ func (r *Recent) Keep(id, subject string, data []byte) {
 	job := recentJob{id, subject, bytes.Clone(data)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	*r.slot(id) = job
+	slot := r.slot(id)
+	if slot.id == "" {
+		r.kept.Add(1)
+	}
+	*slot = job
 }
 
 // take returns the payload of a message that a notice describes, if it is here, and forgets it. r may be nil.
-func (r *Recent) take(id, subject string, size int) ([]byte, bool) {
-	if r == nil || id == "" {
+func (r *Recent) take(h nats.Header, subject string, size int) ([]byte, bool) {
+	if r == nil || r.kept.Load() == 0 {
 		return nil, false
 	}
+	id := h.Get(headers.MsgID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	slot := r.slot(id)
 	job := *slot
-	if job.id != id || job.subject != subject || len(job.data) != size {
+	if id == "" || job.id != id || job.subject != subject || len(job.data) != size {
 		return nil, false
 	}
 	*slot = recentJob{}
+	r.kept.Add(-1)
 	return job.data, true
 }

@@ -15,6 +15,9 @@ const (
 	heapHeadroom   = 40 << 20
 	leastGCPercent = 40
 	mostGCPercent  = 100
+	// A small heap may grow by leastHeadroom all the same, up to smallGCPercent: a batch would have it collected a hundred times a second.
+	leastHeadroom  = 16 << 20
+	smallGCPercent = 200
 	heapInterval   = 500 * time.Millisecond
 )
 
@@ -26,7 +29,8 @@ func paceCollector() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var pacing sync.WaitGroup
 	pacing.Go(func() {
-		live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}, mostGCPercent
+		live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}, smallGCPercent
+		debug.SetGCPercent(percent)
 		for {
 			select {
 			case <-ctx.Done():
@@ -34,8 +38,7 @@ func paceCollector() (stop func()) {
 			case <-time.After(heapInterval):
 			}
 			metrics.Read(live)
-			base := live[0].Value.Uint64() + live[1].Value.Uint64() // the percentage applies to stacks too
-			want := int(min(max(100*heapHeadroom/max(base, 1), leastGCPercent), mostGCPercent))
+			want := gcPercent(live[0].Value.Uint64() + live[1].Value.Uint64()) // the percentage applies to stacks too
 			if want != percent {
 				percent = want
 				debug.SetGCPercent(percent)
@@ -46,4 +49,10 @@ func paceCollector() (stop func()) {
 		cancel()
 		pacing.Wait()
 	}
+}
+
+// gcPercent returns by how much a heap with so many live bytes may grow.
+func gcPercent(live uint64) int {
+	live = max(live, 1)
+	return int(max(min(100*heapHeadroom/live, mostGCPercent), min(100*leastHeadroom/live, smallGCPercent), leastGCPercent))
 }
