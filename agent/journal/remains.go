@@ -114,6 +114,10 @@ type Remain struct {
 	Plain bool // it has no id of its publisher's
 }
 
+func (r *Remains) has(seq uint64) bool {
+	return slices.ContainsFunc(r.chunks[seq/remainBits], func(m remain) bool { return uint64(m.off) == seq%remainBits })
+}
+
 // drop forgets one.
 func (r *Remains) drop(seq uint64) {
 	k := seq / remainBits

@@ -19,9 +19,14 @@ type Stream struct {
 	// Vanished covers the messages that left the stream unfinished, for example in an operator's purge. They count as finished
 	// only while they stay away.
 	Vanished Span `json:"vanished,omitzero"`
+	// Spared are the latest runs of finished messages that lie among them, as pairs of a distance from Vanished.From and a length.
+	// Without it, all of Vanished is suspected.
+	Spared [][2]uint64 `json:"spared,omitempty"`
 	// Fork is where the stream last lost its end. A message from Fork.Seq on that was stored by Fork.At belongs to the lost
 	// history, and the journal describes another message under its sequence.
 	Fork Mark `json:"fork,omitzero"`
+	// Skew is how far the server's clock was ahead of the leader's when the term began, in milliseconds.
+	Skew int64 `json:"skew,omitempty"`
 }
 
 // Span is the sequences from From up to, but not including, To.
@@ -39,9 +44,30 @@ type Evidence struct {
 	AtSeen      Mark // the first message from State.Seen.Seq on; see [State.Probes]
 	AtFork      Mark // the first message from Stream.Fork.Seq on
 	AtKept      Mark // the first message from [State.Kept] on
-	// Now is the time by the server's clock, and Late says that this is well behind the leader's.
-	Now  time.Time
-	Late bool
+	// Gone is a sequence below which no vanished message is stored; see [State.Suspect].
+	Gone uint64
+	// Now is the time by the server's clock, at some moment between Asked and Answered by the leader's.
+	Now, Asked, Answered time.Time
+}
+
+// clockStep is by how many milliseconds a server's clock may go back unnoticed. No server restarts in less, so its new messages are still
+// the later ones.
+const clockStep = 50
+
+// skew returns the value for Stream.Skew that agrees with the evidence and is nearest to a known one.
+func (e *Evidence) skew(known int64) int64 {
+	if e.Now.IsZero() {
+		return known
+	}
+	return min(max(known, e.Now.Sub(e.Answered).Milliseconds()), e.Now.Sub(e.Asked).Milliseconds())
+}
+
+// skew returns the Skew of a stream that may be unknown.
+func (s *Stream) skew() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.Skew
 }
 
 // Mismatch says how a stream differs from its journal.
@@ -81,19 +107,16 @@ func (s *State) Kept(e *Evidence) uint64 {
 func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	from, why := s.mismatch(e)
 	clockWentBack := s.clockWentBack(e)
-	bound := Stream{Origin: e.Origin, Created: e.Created}
+	bound := Stream{Origin: e.Origin, Created: e.Created, Skew: e.skew(s.Stream.skew())}
 	if s.Stream != nil && why != OtherStream {
-		bound.Vanished, bound.Fork = s.Stream.Vanished, s.Stream.Fork
+		bound.Vanished, bound.Spared, bound.Fork = s.Stream.Vanished, s.Stream.Spared, s.Stream.Fork
 	}
 	s.Stream = &bound
 	if why == "" {
 		s.redate(e.AtSeen)
 		return nil, ""
 	}
-	bound.Vanished.To = min(bound.Vanished.To, from)
-	if bound.Vanished.To <= bound.Vanished.From {
-		bound.Vanished = Span{}
-	}
+	bound.cutVanished(from)
 	if from <= bound.Fork.Seq {
 		bound.Fork = Mark{}
 	}
@@ -129,7 +152,13 @@ func (s *State) reused(e *Evidence) bool {
 
 // clockWentBack reports whether new messages may bear earlier times than those that the journal knows.
 func (s *State) clockWentBack(e *Evidence) bool {
-	return e.Late || !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.reused(e) && e.AtSeen.At.Before(s.Seen.At)
+	known := s.Stream.skew()
+	return e.skew(known) < known-clockStep || !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.reused(e) && e.AtSeen.At.Before(s.Seen.At)
+}
+
+// removedNewest reports whether the journal accounts for the absence of its newest message.
+func (s *State) removedNewest() bool {
+	return s.Seen.Seq == 0 || s.Finished.Has(s.Seen.Seq) && !s.Remains.has(s.Seen.Seq)
 }
 
 // lostFrom returns from which sequence on the stream may have other messages than the journal knows; 0 if it has lost none. Equal
@@ -143,7 +172,7 @@ func (s *State) lostFrom(e *Evidence) uint64 {
 		from = min(from, e.Later.Seq)
 	}
 	switch {
-	case from > s.Seen.Seq && from >= s.Finished.Floor() && !s.reused(e):
+	case from > s.Seen.Seq && from >= s.Finished.Floor() && !s.reused(e) && (s.removedNewest() || !s.clockWentBack(e)):
 		return 0
 	case s.clockWentBack(e) || from > s.Seen.Seq && s.reused(e):
 		return min(from, max(e.First, 1))
@@ -170,7 +199,7 @@ func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 	case e.Origin == 0 && known.Created != e.Created && !e.AtSeen.Is(s.Seen):
 		return 1, OtherStream
 	}
-	if back := max(e.First, known.Vanished.From); back < known.Vanished.To && back < from {
+	if back := s.Suspect(e); back > 0 && back < from {
 		from, why = back, Revived
 	}
 	vouched := s.intact(e) && s.Seen.Seq >= known.Fork.Seq
@@ -178,32 +207,6 @@ func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 		from, why = min(from, known.Fork.Seq), Revived
 	}
 	return from, why
-}
-
-// NoteFirst notes that the stream now begins at a sequence. Call it before anything below that is taken for finished.
-func (s *State) NoteFirst(first uint64) {
-	if s.Stream == nil {
-		return
-	}
-	from := s.Finished.nextMissing(max(s.Stream.Origin, s.Stream.Vanished.To, 1), first)
-	if from >= first {
-		return
-	}
-	changed := *s.Stream // records under way share the old value
-	if changed.Vanished.To == 0 {
-		changed.Vanished.From = from
-	}
-	changed.Vanished.To = first
-	s.Stream = &changed
-}
-
-// nextMissing returns the first sequence from seq on that is not in the set. It stops looking at limit.
-func (s *Set) nextMissing(seq, limit uint64) uint64 {
-	seq = max(seq, s.floor)
-	for seq < limit && s.Has(seq) {
-		seq++
-	}
-	return seq
 }
 
 func appendStream(b []byte, s *Stream) []byte {

@@ -7,6 +7,13 @@ import (
 
 func TestBind(t *testing.T) {
 	at := func(seq uint64, second int64) Mark { return Mark{seq, time.Unix(second, 0)} }
+	reused := func(skew time.Duration) Evidence {
+		asked := time.Unix(70, 0)
+		return Evidence{
+			Origin: 100, First: 140, Last: 210, AtSeen: at(200, 60), Later: at(190, 51), AtKept: at(189, 49),
+			Now: asked.Add(skew), Asked: asked, Answered: asked.Add(time.Second),
+		}
+	}
 	for name, x := range map[string]struct {
 		known *Stream
 		found Evidence
@@ -22,8 +29,12 @@ func TestBind(t *testing.T) {
 		"no origin, other message":  {&Stream{}, Evidence{Created: 7, First: 1, Last: 300, AtSeen: at(200, 5)}, 1},
 		"purge undone":              {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 100, Last: 200}, 110},
 		"purge stands":              {&Stream{Origin: 100, Vanished: Span{110, 140}}, Evidence{Origin: 100, First: 140, Last: 200}, 0},
+		"finished ones are back":    {&Stream{Origin: 100, Vanished: Span{110, 140}, Spared: [][2]uint64{{5, 20}}}, Evidence{Origin: 100, First: 120, Last: 200, Gone: 140}, 0},
+		"a vanished one as well":    {&Stream{Origin: 100, Vanished: Span{110, 140}, Spared: [][2]uint64{{5, 20}}}, Evidence{Origin: 100, First: 120, Last: 200, Gone: 137}, 137},
+		"lost end":                  {&Stream{Origin: 100, Skew: 3000}, reused(3 * time.Second), 190},
+		"lost end, clock corrected": {&Stream{Origin: 100, Skew: 3000}, reused(0), 140},
 		"lost history is back":      {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 10)}, 120},
-		"clock went back, no loss":  {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 210, AtSeen: at(200, 50), Later: at(190, 60), Late: true}, 0},
+		"clock went back, no loss":  {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 210, AtSeen: at(200, 50), Later: at(190, 60), Now: time.Unix(70, 0), Asked: time.Unix(130, 0), Answered: time.Unix(131, 0)}, 0},
 		"clock went back, lost end": {&Stream{Origin: 100}, Evidence{Origin: 100, First: 140, Last: 210, AtSeen: at(200, 40), AtKept: at(140, 5)}, 140},
 		"new history goes on":       {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 30)}, 0},
 	} {
@@ -65,5 +76,25 @@ func TestOlderWritersClearTheIdentity(t *testing.T) {
 	}
 	if s, _ := Replay(append(entries, Entry{3, &Record{}})); s.Stream != nil {
 		t.Errorf("after an older leader's record: %+v", s.Stream)
+	}
+}
+
+// The records that removed the newest message may have been lost together with a cut. Only a clock that has gone back can hide that.
+func TestBindDoubtsAnUnexplainedRemovalAfterAClockStep(t *testing.T) {
+	for _, x := range []struct {
+		cleaned bool
+		now     int64
+		cut     bool
+	}{{true, 40, false}, {false, 60, false}, {false, 40, true}} {
+		s := NewState()
+		s.Stream, s.Seen = &Stream{Origin: 100}, Mark{200, time.Unix(50, 0)}
+		s.Apply(&Op{Kind: Done, Seq: 200, Why: Acked})
+		if x.cleaned {
+			s.Apply(&Op{Kind: Clean, Seqs: []uint64{200}})
+		}
+		now := time.Unix(x.now, 0)
+		if cut, why := s.Bind(&Evidence{Origin: 100, First: 150, Last: 200, Now: now, Asked: now, Answered: now}); (cut != nil) != x.cut {
+			t.Errorf("%+v: %+v, %q", x, cut, why)
+		}
 	}
 }

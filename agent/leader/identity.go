@@ -2,7 +2,7 @@ package leader
 
 import (
 	"errors"
-	"time"
+	"math"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -15,19 +15,17 @@ type inspection struct {
 	found journal.Evidence
 }
 
-// lateClock is by how much a server's clock has to be behind the leader's to be suspected of having gone back. It exceeds the time that
-// an answer may take.
-const lateClock = 10 * time.Second
-
 // begin asks for the ends first: a message stored from now on is later than all that the journal has seen.
 func (i *inspection) begin() {
+	i.l.noted = nil // they may be of a lost end, and the listing has the others
+	asked := i.l.w.Now()
 	i.l.w.Look(func(ends Ends, err error) {
 		if i.failed(err) {
 			return
 		}
 		i.l.ends = ends
-		i.found = journal.Evidence{Origin: ends.Origin, Created: ends.Created, First: ends.First, Last: ends.Last, Now: ends.Now}
-		i.found.Late = !ends.Now.IsZero() && i.l.w.Now().Sub(ends.Now) > lateClock
+		i.found = journal.Evidence{Origin: ends.Origin, Created: ends.Created, First: ends.First, Last: ends.Last}
+		i.found.Now, i.found.Asked, i.found.Answered = ends.Now, asked, i.l.w.Now()
 		i.l.w.Since(i.state.Seen.At, i.gotLater)
 	})
 }
@@ -38,8 +36,21 @@ func (i *inspection) gotLater(later journal.Mark, err error) {
 	}
 	i.found.Later = later
 	seen, fork := i.state.Probes(&i.found)
-	probeKept := func() { i.probe(i.state.Kept(&i.found), &i.found.AtKept, i.conclude) }
-	i.probe(seen, &i.found.AtSeen, func() { i.probe(fork, &i.found.AtFork, probeKept) })
+	i.probe(seen, &i.found.AtSeen, func() { i.probe(fork, &i.found.AtFork, i.probeVanished) })
+}
+
+// probeVanished looks for a message that had vanished, one run of them at a time.
+func (i *inspection) probeVanished() {
+	suspect := i.state.Suspect(&i.found)
+	if suspect == 0 || suspect == i.found.Gone { // that one is stored
+		i.probe(i.state.Kept(&i.found), &i.found.AtKept, i.conclude)
+		return
+	}
+	next := journal.Mark{Seq: math.MaxUint64}
+	i.probe(suspect, &next, func() {
+		i.found.Gone = next.Seq
+		i.probeVanished()
+	})
 }
 
 var errUnread = errors.New("the stream did not say whether it has a message")

@@ -197,7 +197,8 @@ func (l *leader) tick() {
 	}
 	l.w.After(l.m.o.Beat, l.tick)
 	now := l.w.Now()
-	if now.Sub(l.ticked) > 2*l.m.o.Beat { // this agent stood still
+	if l.stoodStill(now) {
+		l.log.Doubt()
 		l.q.Listen(now)
 		l.fleet.listen(now)
 	}
@@ -215,6 +216,9 @@ func (l *leader) tick() {
 	}
 	l.pump()
 }
+
+// stoodStill reports whether this agent was frozen since its last tick.
+func (l *leader) stoodStill(now time.Time) bool { return now.Sub(l.ticked) > 2*l.m.o.Beat }
 
 const (
 	// dormantBeats is after how long without a decision an empty queue is dormant.

@@ -118,6 +118,7 @@ func (p *pinned) conclude(now Ends, err error, done func(error)) {
 	case errors.Is(err, errReplaced):
 		p.l.stop(err.Error())
 	case err != nil:
+		p.l.log.Doubt()
 		p.l.tracked().Interrupted()
 	default:
 		p.seen = &now

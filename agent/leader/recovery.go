@@ -102,6 +102,7 @@ func (l *leader) gotRecords(list []Raw, err error) {
 	case err == nil || errors.Is(err, ErrNoStream):
 		l.stop("the journal was purged or deleted while it was being read")
 	default:
+		l.log.Doubt()
 		l.w.After(l.m.pause(), l.unless(l.readRecords))
 	}
 }

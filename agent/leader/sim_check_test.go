@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,19 +37,19 @@ type fate struct {
 	seq       uint64
 	at        time.Duration
 	line      string
-	acked     bool // an app said so
-	finished  bool // the journal says so
-	doneIn    uint64
-	ok        bool // an ack of it was answered
-	dead      bool // its dead letter is stored
-	deadOld   bool // it was, before the power failed
-	off       bool // cut off with the end of the stream
-	poison    bool // it kills its agent
-	cancelled bool // somebody has asked for that
-	doubted   bool // see check.cut
-	revived   bool // it had been removed, and a second power failure brought it back
-	given     int  // to apps
-	outs      int  // decided
+	acked     bool   // an app said so
+	finished  bool   // the journal says so
+	doneIn    uint64 // the latest record that does
+	firstIn   uint64 // and the first: a doubted message is done again
+	ok        bool   // an ack of it was answered
+	dead      bool   // its dead letter is stored
+	deadOld   bool   // it was, before the power failed
+	off       bool   // cut off with the end of the stream
+	poison    bool   // it kills its agent
+	cancelled bool   // somebody has asked for that
+	doubted   bool   // see check.cut
+	given     int    // to apps
+	outs      int    // decided
 
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time
@@ -117,7 +118,7 @@ func (c *check) done(o *journal.Op, in uint64) {
 			}
 		}
 	}
-	f.finished, f.doneIn = true, in
+	f.finished, f.doneIn, f.firstIn = true, in, cmp.Or(f.firstIn, in)
 }
 
 func (c *check) buried(f *fate) {
@@ -248,10 +249,10 @@ func (c *check) left() (list []int) {
 }
 
 // powerFailed forgets what nobody can know any more.
-func (c *check) powerFailed(v *simServer, before map[*fate]bool) {
-	there := v.there()
-	for _, f := range c.all {
-		f.revived = c.power > 0 && there[f] && !before[f]
+func (c *check) powerFailed(v *simServer) {
+	there := map[*fate]bool{}
+	for _, m := range v.msgs {
+		there[m.of] = m.gone == 0
 	}
 	c.power = c.s.now
 	for _, h := range c.holds {
@@ -259,7 +260,10 @@ func (c *check) powerFailed(v *simServer, before map[*fate]bool) {
 	}
 	for _, f := range c.all {
 		if f.doneIn > v.lastJ {
-			f.ok, f.finished = false, f.finished && !there[f]
+			f.ok, f.finished = false, f.finished && !there[f] || f.firstIn <= v.lastJ && f.firstIn > 0
+		}
+		if f.firstIn > v.lastJ {
+			f.firstIn = 0
 		}
 		f.deadOld, f.dead, f.given = f.deadOld || f.dead, false, 0
 	}
@@ -267,10 +271,9 @@ func (c *check) powerFailed(v *simServer, before map[*fate]bool) {
 }
 
 // cut is called when a leader doubts the messages from a sequence on. Once the server's clock has stepped, nothing says which of them
-// were lost: they may run again, but none may be lost. Nor can the journal tell a revived job from those that the first failure took away
-// unfinished, if it lies among them: it doubts all from there on.
+// were lost: they may run again, but none may be lost.
 func (c *check) cut(from uint64) {
-	if c.s.srv.skew == 0 && !slices.ContainsFunc(c.all, func(f *fate) bool { return f.revived && f.seq == from }) {
+	if c.s.srv.skew == 0 {
 		return
 	}
 	for _, f := range c.all {

@@ -113,10 +113,9 @@ func (s *sim) restartServer() {
 	}
 	if s.w.power && s.p(0.5) {
 		s.log("   and loses what was not synced")
-		before := v.there()
 		v.syncedQ()
 		v.syncedJ()
-		s.check.powerFailed(v, before)
+		s.check.powerFailed(v)
 		if s.w.clock {
 			v.skew += s.between(0, 10*sec) - 7*sec
 		}

@@ -62,7 +62,7 @@ func (s *sim) restoreBackups() {
 			s.log("a backup of the stream is restored")
 			s.restartServer()
 			s.srv.syncedQ()
-			s.check.powerFailed(s.srv, s.srv.there())
+			s.check.powerFailed(s.srv)
 		})
 	})
 }

@@ -277,12 +277,3 @@ func (v *simServer) syncJ() {
 		}
 	}
 }
-
-// there says which jobs the stream has.
-func (v *simServer) there() map[*fate]bool {
-	there := map[*fate]bool{}
-	for _, m := range v.msgs {
-		there[m.of] = m.gone == 0
-	}
-	return there
-}

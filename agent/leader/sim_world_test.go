@@ -91,12 +91,12 @@ func call[T any](a *simAgent, op func(v *simServer) (T, error), done func(T, err
 	if !a.up(js, out) || s.p(s.w.loss) {
 		return
 	}
-	up := s.srv.starts
+	up, sent := s.srv.starts, s.now
 	if a.conn != up { // the connection is broken, whether this process knows it already or not; nothing is kept for the next one
 		return
 	}
 	s.at(s.now+s.lat(), func() {
-		if s.now < s.srv.down || up != s.srv.starts {
+		if sent < s.srv.down || up != s.srv.starts { // a leaf node keeps no request for a hub that is away
 			return
 		}
 		res, err := op(s.srv)

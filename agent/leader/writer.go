@@ -113,6 +113,9 @@ func (l *leader) flush() {
 		return
 	}
 	now := l.w.Now()
+	if l.phase == serving && l.stoodStill(now) {
+		l.log.Doubt()
+	}
 	l.collect()
 	l.requireFeatures(now)
 	l.log.Flush(now)
@@ -136,7 +139,7 @@ func (l *leader) perform(e wal.Effect) {
 	case wal.ReadNext:
 		l.w.Next(e.Seq, o.read)
 	case wal.ReadLast:
-		l.w.Last(o.read)
+		l.readLast(e.Err != nil, o)
 	case wal.Trim:
 		l.w.Trim(e.Seq, o.done)
 	case wal.Create:
@@ -154,6 +157,16 @@ func (l *leader) perform(e wal.Effect) {
 	case wal.Close:
 		l.logClosed(e.Err)
 	}
+}
+
+// readLast reads the journal's last record. A write that has gone missing may be the only sign of a power cut, so then it looks at the
+// stream first: that ends the term if the record is about lost messages.
+func (l *leader) readLast(missing bool, o outcome) {
+	if !missing || l.q == nil {
+		l.w.Last(o.read)
+		return
+	}
+	l.w.Look(func(Ends, error) { l.w.Last(o.read) })
 }
 
 // outcome reports the result of one effect to the log.

@@ -11,7 +11,7 @@ const (
 	Append
 	// ReadNext reads the first record behind Seq from the stream's leader. The result has no Data when there is none.
 	ReadNext
-	// ReadLast reads the last record in the same way.
+	// ReadLast reads the last record in the same way. Err is set if the record under way has gone missing.
 	ReadLast
 	// Trim removes the records before Seq.
 	Trim

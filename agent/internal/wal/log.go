@@ -29,6 +29,7 @@ type phase uint8
 const (
 	idle       phase = iota
 	gated            // the owner's consent to send the record
+	verifying        // the journal's last record, before a write; see [Log.Doubt]
 	appending        // JetStream's answer to it
 	resolving        // the record behind the last confirmed one
 	checking         // the journal's last record
@@ -59,10 +60,18 @@ type Log struct {
 	released Ticket
 
 	last   uint64    // the last record that is known to be this leader's, or that it follows
+	author author    // of that record
 	proven time.Time // when that was sent
+	doubt  bool      // see [Log.Doubt]
 	flight flight
 	base   base
 	room   room
+}
+
+// author tells records with the same sequence apart. A journal that has lost its end gives sequences again.
+type author struct {
+	term int64
+	journal.Writing
 }
 
 // flight is the record under way.
@@ -75,7 +84,7 @@ type flight struct {
 
 // New returns the log of a candidate that follows a head.
 func New(c Config, h Head) *Log {
-	l := &Log{config: c, last: h.Last, features: h.Features}
+	l := &Log{config: c, last: h.Last, author: author{h.Term, h.Writing}, features: h.Features}
 	l.base = base{from: h.From, every: c.Snapshot, since: c.Snapshot / 2} // a snapshot before long keeps the next recovery short
 	l.room.budget = budgetFor(c.MaxPayload)
 	return l
@@ -172,6 +181,10 @@ func (l *Log) send() {
 	l.await(appending, Effect{Kind: Append, Seq: l.last, Data: f.text})
 }
 
+// Doubt says that the server may have restarted unnoticed. JetStream compares only sequences, so the log reads the journal's last record
+// before it writes again.
+func (l *Log) Doubt() { l.doubt = true }
+
 // Tick stops waiting for an answer that is older than patience, and looks for the record instead.
 func (l *Log) Tick(now time.Time, patience time.Duration) {
 	l.now = now
@@ -188,7 +201,9 @@ func (l *Log) Step(now time.Time, r Result) {
 	l.now = now
 	switch l.phase {
 	case gated, resending:
-		l.send()
+		l.verify()
+	case verifying:
+		l.verified(r)
 	case appending:
 		l.appended(r)
 	case unresolved:
@@ -233,7 +248,7 @@ const keptOps = 4096
 // confirm notes that the record under way is stored.
 func (l *Log) confirm(seq uint64) {
 	f := &l.flight
-	l.last, l.proven, l.failure = seq, f.sent, nil
+	l.last, l.author, l.proven, l.failure = seq, author{f.Term, f.Writing}, f.sent, nil
 	done := int(f.upTo - l.stored)
 	switch rest := l.pending[done:]; {
 	case len(rest) > keptOps: // copying a flood after each record would be quadratic

@@ -297,3 +297,31 @@ func TestRecoveryFromTheLastRecordAlone(t *testing.T) {
 		t.Errorf("damaged: %t; begins %v; to remove: %v", rec.Damaged(), s.Begins, s.Cleaning.Seqs)
 	}
 }
+
+// JetStream compares only sequences, and a journal that has lost its end gives them again.
+func TestALogDoesNotWriteBehindAnotherRecordWithItsSequence(t *testing.T) {
+	for name, notice := range map[string]func(*rig){
+		"the owner is in doubt": func(r *rig) { r.Doubt() },
+		"a write goes unanswered": func(r *rig) {
+			r.Flush(r.clock)
+			gate, _ := r.Next()
+			r.Step(r.clock, Result{ID: gate.ID})
+			write, _ := r.Next()
+			r.Step(r.clock, Result{ID: write.ID, Err: errSilent})
+		},
+	} {
+		for _, replaced := range []bool{false, true} {
+			r := newRig(t, 1, 1<<20)
+			if replaced {
+				r.records[len(r.records)-1].Data = (&journal.Record{Writing: journal.Writing{By: "c", N: 1}, Term: 9, Lead: true}).Encode(nil)
+			}
+			last := r.seq
+			r.Force()
+			notice(r)
+			r.run()
+			if errors.Is(r.closed, ErrLostEnd) != replaced || (r.seq == last) != replaced {
+				t.Errorf("%s, replaced %t: closed with %v after %d records", name, replaced, r.closed, r.seq-last)
+			}
+		}
+	}
+}

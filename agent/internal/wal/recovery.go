@@ -13,6 +13,7 @@ type Head struct {
 	From     uint64 // where recovery begins; 0 is the oldest record
 	Term     int64  // 0: nobody has led
 	Features journal.Features
+	Writing  journal.Writing
 }
 
 // ReadHead decodes the last record; data is nil when there is none.
@@ -24,7 +25,7 @@ func ReadHead(seq uint64, data []byte) (Head, error) {
 	if err != nil {
 		return Head{}, fmt.Errorf("record %d: %w", seq, err)
 	}
-	h := Head{Last: seq, From: r.From, Term: r.Term, Features: r.Features}
+	h := Head{Last: seq, From: r.From, Term: r.Term, Features: r.Features, Writing: r.Writing}
 	switch p := r.Part; {
 	case p != nil && p.Of == 1:
 		h.From = seq

@@ -7,6 +7,36 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
+// verify sends the record under way, unless its predecessor has to be read first.
+func (l *Log) verify() {
+	if !l.doubt {
+		l.send()
+		return
+	}
+	l.doubt = false
+	l.await(verifying, Effect{Kind: ReadLast})
+}
+
+func (l *Log) verified(r Result) {
+	if r.Err == nil && l.follows(r) {
+		l.send()
+	} else {
+		l.resolve()
+	}
+}
+
+// follows reports whether a record is the one that the log is to write behind.
+func (l *Log) follows(r Result) bool { return r.Seq == l.last && authorOf(r) == l.author }
+
+// authorOf returns the zero author if there is no record.
+func authorOf(r Result) author {
+	found, err := journal.Decode(r.Data)
+	if err != nil {
+		return author{}
+	}
+	return author{found.Term, found.Writing}
+}
+
 // resolve finds out whether the record under way was stored. A refusal proves nothing: JetStream also refuses a record that it has
 // stored before.
 func (l *Log) resolve() { l.await(resolving, Effect{Kind: ReadNext, Seq: l.last}) }
@@ -18,7 +48,7 @@ func (l *Log) resolved(r Result) {
 	found, err := journal.Decode(r.Data)
 	switch {
 	case r.Data == nil, err == nil && found.Term == 0 && l.state != nil:
-		l.await(checking, Effect{Kind: ReadLast})
+		l.await(checking, Effect{Kind: ReadLast, Err: l.failure})
 	case err == nil && found.Writing == l.flight.Writing && found.Term == l.config.Term:
 		l.confirm(r.Seq)
 	default:
@@ -34,12 +64,13 @@ func (l *Log) checked(r Result) {
 	found, err := journal.Decode(r.Data)
 	unled := r.Data == nil || err == nil && found.Term == 0 // an agent that starts writes such records into an empty journal
 	switch {
-	case r.Seq == l.last:
+	case l.follows(r):
+		l.doubt = false
 		l.pause(resending)
 	case unled && l.state != nil:
 		l.emit(Effect{Kind: Warn, Err: errPurged})
-		l.rewrite(r.Seq)
-	case r.Seq < l.last:
+		l.rewrite(r)
+	case r.Seq <= l.last:
 		l.close(ErrLostEnd)
 	case err == nil && found.Term != l.config.Term:
 		l.close(ErrDeposed)
@@ -78,12 +109,12 @@ func (l *Log) created(r Result) {
 		l.close(fmt.Errorf("the journal was deleted, and cannot be made again: %w", r.Err))
 		return
 	}
-	l.rewrite(0)
+	l.rewrite(Result{})
 }
 
 // rewrite begins again behind a record, with the whole state. The operations of the abandoned record are still pending.
-func (l *Log) rewrite(last uint64) {
-	l.last, l.room.trimmed = last, 0
+func (l *Log) rewrite(last Result) {
+	l.last, l.author, l.room.trimmed = last.Seq, authorOf(last), 0
 	l.loseBase()
 	l.Force()
 	l.advance()
