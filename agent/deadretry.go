@@ -158,15 +158,19 @@ func (t *deadRetry) one(ctx context.Context, d *deadletters.Letter) error {
 		return &api.Error{Code: api.CodeReplaced, Message: fmt.Sprintf(
 			"a newer version of id %.64q has replaced this one, so it must not run again; fairlead dead purge %s %d deletes it", d.ID, t.def.Name, d.Seq)}
 	}
-	ack, err := t.e.client.Dead.Retry(ctx, t.def, d, t.level)
+	r, err := t.e.client.RetryDead(ctx, &t.def, d, t.level)
+	if errors.Is(err, broker.ErrIDHeld) {
+		return &api.Error{Code: api.CodeReplaced, Message: fmt.Sprintf(
+			"a newer job of id %.64q has not ended; retry this one afterwards, or delete it with fairlead dead purge %s %d", d.ID, t.def.Name, d.Seq)}
+	}
 	if err != nil {
 		return publishError(t.def.Name, err)
 	}
 	t.done.Retried++
 	if t.named {
-		t.done.Jobs = append(t.done.Jobs, api.RetriedJob{Dead: d.Seq, Seq: ack.Sequence})
+		t.done.Jobs = append(t.done.Jobs, api.RetriedJob{Dead: d.Seq, Seq: r.Seq})
 	}
-	t.e.stored(t.def.Name, broker.Receipt{Seq: ack.Sequence, Duplicate: ack.Duplicate}, nil)
+	t.e.stored(t.def.Name, r, nil)
 	return nil
 }
 

@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -81,6 +82,34 @@ func TestAnIDHasOneUnfinishedJob(t *testing.T) {
 		t.Fatal(stderr)
 	}
 	blocked("retried", api.Published{Seq: d.Seq + 1})
+}
+
+func TestADeadLetterIsNotRetriedBesideAnUnfinishedJobOfItsID(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t, settings{nats: startNATS(t).url, yaml: idQueue})
+	sync := func(data, delay string) api.Published {
+		return a.publish("jobs", data, "Fairlead-Id", "sync", "Fairlead-Key", "acme", "Fairlead-Dedup", "unfinished", "Fairlead-Delay", delay)
+	}
+	for _, data := range []string{"first", "second"} {
+		sync(data, "0s")
+		a.say(a.app("jobs").hold(1)[0], api.Settlement{Result: api.Reject})
+	}
+	retry := func(refused int) {
+		t.Helper()
+		stdout, stderr, code := command(t, a, "dead", "retry", "jobs", "--all")
+		if n := strings.Count(stdout+stderr, "has not ended"); n != refused || (code == 0) != (refused == 0) {
+			t.Fatalf("%d were refused, want %d; exit code %d: %s%s", n, refused, code, stdout, stderr)
+		}
+	}
+	for _, delay := range []string{"0s", "1h"} {
+		sync("newer", delay)
+		retry(2)
+		a.cancelID("sync")
+	}
+	for i, want := range []string{"first", "second"} {
+		retry(1 - i)
+		equal(t, "what runs", data(a.app("jobs").take(1, 10))[0], want)
+	}
 }
 
 func TestConcurrentPublishersMakeOneUnfinishedJob(t *testing.T) {

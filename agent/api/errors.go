@@ -26,7 +26,7 @@ const (
 	CodeQueueFull        Code = "queue_full"
 	CodeBroker           Code = "broker_unavailable"
 	CodeOutcomeUnknown   Code = "outcome_unknown"
-	CodeReplaced         Code = "replaced" // a newer version has taken the place of a dead letter
+	CodeReplaced         Code = "replaced" // a newer job of its id has taken the place of a dead letter
 	CodeNotFound         Code = "not_found"
 	CodeMethodNotAllowed Code = "method_not_allowed"
 	CodeOverloaded       Code = "overloaded" // a bound of the agent itself was reached

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -163,6 +164,16 @@ const retryMark = "=dead:"
 // IsRetry reports whether headers are those of a dead letter's retried copy.
 func IsRetry(h nats.Header) bool { return strings.HasPrefix(h.Get(headers.MsgID), retryMark) }
 
+func (d *Letter) retryID() string { return retryMark + identity(d.Seq, d.EnqueuedAt) }
+
+// RetriedAs reports whether headers are those of this dead letter's retried copy.
+func (d *Letter) RetriedAs(h nats.Header) bool { return h.Get(headers.MsgID) == d.retryID() }
+
+// Unique reports whether the dead letter's id may have only one unfinished job.
+func (d *Letter) Unique() bool {
+	return d.ID != "" && headers.DedupOf(d.header) == api.DedupUnfinished && len(d.header[headers.Replace]) == 0
+}
+
 // Retry puts a dead letter back into its queue as a new message, at a level, or, without one, at the queue's dead_letters.retry_priority,
 // or else where it was: also among the messages without a priority. Key, payload and headers are the original's; its attempts begin anew,
 // and so does its time: an expiry does not go along.
@@ -182,7 +193,7 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	}
 	// It is none of the delayed any more, and its tenant may have another plan by now, which the queue knows.
 	h := headers.Copy(d.header, headerRecord, headers.Expires, headers.Delayed, headers.Published, headers.Plan, headers.Replace)
-	h[headers.MsgID] = []string{retryMark + identity(d.Seq, d.EnqueuedAt)}
+	h[headers.MsgID] = []string{d.retryID()}
 	if r := d.replacement(); r != nil {
 		h[headers.Replace] = r
 	}
@@ -194,12 +205,17 @@ func (l *Letters) Retry(ctx context.Context, q config.Queue, d *Letter, level *i
 	if err != nil {
 		return ack, err
 	}
-	removed, err := l.Wire.Delete(ctx, l.Names.DeadStream(q.Name), d.Position)
+	return ack, l.Retried(ctx, q.Name, d)
+}
+
+// Retried takes out a dead letter whose copy is stored. Errors wrap [wire.ErrOutcomeUnknown].
+func (l *Letters) Retried(ctx context.Context, queue string, d *Letter) error {
+	removed, err := l.Wire.Delete(ctx, l.Names.DeadStream(queue), d.Position)
 	if err != nil {
-		return ack, fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, err)
+		return fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, err)
 	}
 	if removed {
 		l.Counters.DeadRetried.Add(1)
 	}
-	return ack, nil
+	return nil
 }

@@ -49,11 +49,11 @@ func (o *oracle) checkNewest() {
 
 // checkIDOnce wants an accepted id to have been free.
 func (o *oracle) checkIDOnce(j *job) {
-	if !j.certain || j.replace || j.parent != nil || j.dedup == api.DedupNone {
+	if j.certain && j.unique() {
+		o.checkUnique(j)
 		return
 	}
-	if j.dedup == api.DedupUnfinished {
-		o.checkUnique(j)
+	if !j.certain || j.replace || j.parent != nil || j.dedup == api.DedupNone {
 		return
 	}
 	namesakes := o.namesakes(j)
@@ -80,12 +80,16 @@ func (o *oracle) checkIDOnce(j *job) {
 	}
 }
 
-// checkUnique wants no other job of the id to have been unfinished all through an accepted publish.
+// unique reports whether a job, or the dead letter that it was, wants to be the only unfinished one of its id.
+func (j *job) unique() bool { return j.dedup == api.DedupUnfinished && !j.publish.replace }
+
+// checkUnique wants no other job of the id to have been unfinished all through an accepted publish or retry.
 func (o *oracle) checkUnique(j *job) {
 	for _, other := range o.namesakes(j) {
 		t := max(j.origin.to, other.origin.to)
-		rival := !other.replace && other.parent == nil && !j.before(other) && o.unfinished(j, t)
-		if other.certain && (other.before(j) || rival) && o.unfinished(other, t) {
+		rival := other.unique() && !j.before(other) && o.unfinished(j, t)
+		same := j.parent != nil && j.parent == other.parent // two calls can name one copy
+		if other.certain && !same && (other.before(j) || rival) && o.unfinished(other, t) {
 			o.report(promiseIDOnce, t, j, "was accepted although %v had not ended", other)
 		}
 	}
@@ -131,6 +135,7 @@ func (o *oracle) checkRetries() {
 		seenDead := slices.ContainsFunc(dead.sightings, func(s sighting) bool { return s.to < r.from && s.shown.State == api.JobDead })
 		// Of two concurrent retries, one can take the other's job for a newer version. It is refused, as it must be, under the wrong code.
 		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
+		held := dead.unique() && slices.ContainsFunc(o.namesakes(dead), func(j *job) bool { return j.origin.from <= r.to && j.overBy() >= r.from })
 		switch next := o.successor(dead); {
 		case r.outcome == confirmed && o.erasedBy(dead) < r.from:
 			o.report(promiseErased, r.to, dead, "was retried after its erasure")
@@ -138,7 +143,7 @@ func (o *oracle) checkRetries() {
 			o.report(promiseRetry, r.to, dead, "was retried after %v had replaced it", next)
 		case r.outcome == confirmed && slices.ContainsFunc(copies, func(j *job) bool { return j.seq != 0 && j.seq != r.seq }):
 			o.report(promiseRetry, r.to, dead, "was retried twice")
-		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced:
+		case r.code == api.CodeReplaced && len(o.replacers(first, r.to)) == 0 && !raced && !held:
 			o.report(promiseRetry, r.to, dead, "was refused as replaced, but has no newer version")
 		case r.code == api.CodeNotFound && seenDead && len(copies) == 0 && o.calm(r.call) && !o.mayErase(dead, r.to):
 			o.report(promiseRetry, r.to, dead, "was dead, but a retry did not find it")
