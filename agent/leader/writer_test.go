@@ -18,6 +18,16 @@ func (w *still) Append(last uint64, record []byte, done func(uint64, error)) {
 	w.soon = append(w.soon, func() { done(last+1, nil) })
 }
 
+// Last implements World.
+func (w *still) Last(done func([]byte, uint64, error)) {
+	var data []byte
+	if n := len(w.records); n > 0 {
+		data = w.records[n-1].Encode(nil)
+	}
+	seq := uint64(len(w.records))
+	w.soon = append(w.soon, func() { done(data, seq, nil) })
+}
+
 // Soon implements World.
 func (w *still) Soon(f func()) { w.soon = append(w.soon, f) }
 
@@ -38,7 +48,6 @@ func leaderOf(w World, state *journal.State) *leader {
 	m := &Member{w: w, log: hclog.NewNullLogger(), o: Options{Beat: time.Second, Patience: 2 * time.Second, Snapshot: 4 << 20}}
 	l := m.newLeader(wal.Head{})
 	l.phase, l.q = serving, queue.New(config.Queue{Levels: 1}, state, w.Now())
-	l.ticked = w.Now()
 	l.log.Open(state)
 	return l
 }

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestTheTableHasEveryCaseOnBothSides(t *testing.T) {
-	if os.Getenv("LONG_TESTS") == "" || testing.Short() {
-		t.Skip("it installs BullMQ and starts real programs: set LONG_TESTS=1")
-	}
+	longtest.Only(t) // it installs BullMQ and starts real programs
 	if _, err := exec.LookPath("npm"); err != nil || os.Getenv("FRAMEWORKS_PYTHON") == "" {
 		const why = "it needs npm, and a Python with Celery: export FRAMEWORKS_PYTHON=$(.ci/frameworks)"
 		if os.Getenv("CI") != "" {
