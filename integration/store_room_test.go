@@ -47,6 +47,43 @@ func TestAStoreFilledByAnotherStreamLeavesSomeHistory(t *testing.T) {
 	}
 }
 
+// An operator makes room by removing jobs, so that has to work while there is none.
+func TestJobsCanBeRemovedFromAFullStore(t *testing.T) {
+	t.Parallel()
+	for name, settings := range map[string]string{"plain": "fair_share: true", "history": "fair_share: true, history: 1h"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := startTrackedOn(t, startNATSWith(t, "jetstream {max_file_store: 4MB}\n"), settings)
+			a := q.member
+			a.submit("cancelled")
+			for range 600 { // more than one part of a purge
+				a.publish("q", "x", "Fairlead-Key", "small")
+			}
+			a.publish("q", "x", "Fairlead-Key", "kept")
+			q.server.events("OTHER", "other")
+			js := q.jetStream()
+			for _, step := range []struct {
+				args []string
+				want string
+			}{
+				{[]string{"purge", "q", "--key", "nobody", "--yes"}, "0"},
+				{[]string{"cancel", "q", "--id", "cancelled"}, "1"},
+				{[]string{"purge", "q", "--key", "small", "--yes"}, "600"},
+			} {
+				for _, bytes := range []int{64 << 10, 1 << 10, 1} {
+					for err := error(nil); err == nil; {
+						_, err = js.Publish(t.Context(), "other", make([]byte, bytes))
+					}
+				}
+				if stdout, stderr, code := command(t, a, step.args...); code != 0 || !slices.Contains(strings.Fields(stdout), step.want) {
+					t.Errorf("%v, want %s: exit code %d: %s%s", step.args, step.want, code, stdout, stderr)
+				}
+			}
+			equal(t, "the tenant of what is left", a.app("q").hold(1)[0].Key, "kept")
+		})
+	}
+}
+
 // warns reports whether the agent's status has a warning with all the words.
 func (a *agent) warns(words ...string) bool {
 	a.t.Helper()
