@@ -26,6 +26,7 @@ type arrivals struct {
 	info  *wire.StreamInfo // from the last look
 	seen  uint64           // the backlog covers the due messages up to this sequence
 	stale bool             // it must be listed again all the same
+	used  time.Time        // when the stream last had a message, or was first looked at
 
 	// The earliest times for the next long list: of everything during a burst, of everything after one, and of one class.
 	during, after time.Time
@@ -43,6 +44,9 @@ func (m *mover) look(ctx context.Context) error {
 	}
 	before := m.info
 	m.info = info
+	if before == nil || info.State.Messages > 0 || info.State.LastSeq != before.State.LastSeq {
+		m.used = time.Now()
+	}
 	switch last := info.State.LastSeq; {
 	case before == nil, last < m.seen, !info.Created.Equal(before.Created):
 		return m.listDue(ctx)

@@ -14,6 +14,10 @@ import (
 const (
 	// pause is the time between two looks for what is due.
 	pause = 500 * time.Millisecond
+	// pauseUnused is that time once the stream has been empty for unusedAfter. These looks are most of an idle queue's traffic. Only a
+	// first job whose delay is shorter than the difference can enter later for it.
+	pauseUnused = 800 * time.Millisecond
+	unusedAfter = 10 * time.Second
 	// pauseFull is that time while the queue is full: publishers try to get in all the time, and what is due must have its chance.
 	pauseFull = 20 * time.Millisecond
 	// pauseHeld is that time while a flood is held back for an urgent message.
@@ -144,6 +148,9 @@ func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, erro
 	if m.backlog.next() == nil {
 		if len(m.room.aside) > 0 {
 			return pauseFull + extra, nil
+		}
+		if time.Since(m.used) > unusedAfter {
+			return pauseUnused, nil
 		}
 		return pause + extra, nil
 	}
