@@ -26,6 +26,9 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 	var tried bool
 	retry := func() (Receipt, error) {
 		tried = true
+		if err := ctx.Err(); err != nil { // its caller has left while it waited for its turn
+			return Receipt{}, err
+		}
 		ack, err := c.Dead.Retry(ctx, *q, d, level)
 		return Receipt{Seq: ack.Sequence, Duplicate: ack.Duplicate}, err
 	}
@@ -69,7 +72,7 @@ func (c *Client) unlessHeld(q *config.Queue, p *Publication, store func() (Recei
 		var r Receipt
 		if err == nil {
 			r, err = store()
-			if errors.Is(err, wire.ErrOutcomeUnknown) { // it may yet be stored, so the next publisher has to wait
+			if errors.Is(err, wire.ErrOutcomeUnknown) && r.Seq == 0 { // it may yet be stored, so the next publisher has to wait
 				done(r, err)
 				return
 			}

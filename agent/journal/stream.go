@@ -48,11 +48,9 @@ type Evidence struct {
 	Gone uint64
 	// Now is the time by the server's clock, at some moment between Asked and Answered by the leader's.
 	Now, Asked, Answered time.Time
+	// Restart is the least time that a server's restart takes. If its clock goes back by less, new messages are still the later ones.
+	Restart time.Duration
 }
-
-// clockStep is by how many milliseconds a server's clock may go back unnoticed. No server restarts in less, so its new messages are still
-// the later ones.
-const clockStep = 50
 
 // skew returns the value for Stream.Skew that agrees with the evidence and is nearest to a known one.
 func (e *Evidence) skew(known int64) int64 {
@@ -106,7 +104,10 @@ func (s *State) Kept(e *Evidence) uint64 {
 // work and never loses any. It returns the Cut that it applied, which the next record must carry, or nil when everything matches.
 func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	from, why := s.mismatch(e)
-	clockWentBack := s.clockWentBack(e)
+	clockWentBack, fork := s.clockWentBack(e), from
+	if s.clockFellBehind(e) { // the cut is wider than the loss may be
+		fork = s.lostByTime(e)
+	}
 	bound := Stream{Origin: e.Origin, Created: e.Created, Skew: e.skew(s.Stream.skew())}
 	if s.Stream != nil && why != OtherStream {
 		bound.Vanished, bound.Spared, bound.Fork = s.Stream.Vanished, s.Stream.Spared, s.Stream.Fork
@@ -121,7 +122,7 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 		bound.Fork = Mark{}
 	}
 	if why == LostEnd && !clockWentBack {
-		bound.Fork = Mark{Seq: from, At: s.Seen.At}
+		bound.Fork = Mark{Seq: fork, At: s.Seen.At}
 		if restored := time.UnixMicro(e.Created).UTC(); e.Later.Seq == 0 && restored.After(s.Seen.At) {
 			bound.Fork.At = restored
 		}
@@ -150,15 +151,29 @@ func (s *State) reused(e *Evidence) bool {
 	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.intact(e) && !justCut
 }
 
-// clockWentBack reports whether new messages may bear earlier times than those that the journal knows.
+// clockWentBack reports whether the server's own times show that new messages may bear earlier ones than those that the journal knows.
 func (s *State) clockWentBack(e *Evidence) bool {
+	return !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.reused(e) && e.AtSeen.At.Before(s.Seen.At)
+}
+
+// clockFellBehind reports whether the server's clock is further behind this leader's than it was behind the last one's. The leaders'
+// clocks may be the cause, so that proves no loss. It only widens the cut for one.
+func (s *State) clockFellBehind(e *Evidence) bool {
 	known := s.Stream.skew()
-	return e.skew(known) < known-clockStep || !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.reused(e) && e.AtSeen.At.Before(s.Seen.At)
+	return e.skew(known) < known-e.Restart.Milliseconds()
 }
 
 // removedNewest reports whether the journal accounts for the absence of its newest message.
 func (s *State) removedNewest() bool {
 	return s.Seen.Seq == 0 || s.Finished.Has(s.Seen.Seq) && !s.Remains.has(s.Seen.Seq)
+}
+
+// lostByTime returns where the stream's history leaves the journal's, if the server's clock has not gone back.
+func (s *State) lostByTime(e *Evidence) uint64 {
+	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
+		return min(e.Last+1, e.Later.Seq)
+	}
+	return e.Last + 1
 }
 
 // lostFrom returns from which sequence on the stream may have other messages than the journal knows; 0 if it has lost none. Equal
@@ -167,14 +182,11 @@ func (s *State) lostFrom(e *Evidence) uint64 {
 	if s.intact(e) && e.Last+1 >= s.Finished.Floor() {
 		return 0
 	}
-	from := e.Last + 1
-	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
-		from = min(from, e.Later.Seq)
-	}
+	from := s.lostByTime(e)
 	switch {
 	case from > s.Seen.Seq && from >= s.Finished.Floor() && !s.reused(e) && (s.removedNewest() || !s.clockWentBack(e)):
 		return 0
-	case s.clockWentBack(e) || from > s.Seen.Seq && s.reused(e):
+	case s.clockWentBack(e) || s.clockFellBehind(e) || from > s.Seen.Seq && s.reused(e):
 		return min(from, max(e.First, 1))
 	}
 	return from

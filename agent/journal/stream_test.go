@@ -11,7 +11,7 @@ func TestBind(t *testing.T) {
 		asked := time.Unix(70, 0)
 		return Evidence{
 			Origin: 100, First: 140, Last: 210, AtSeen: at(200, 60), Later: at(190, 51), AtKept: at(189, 49),
-			Now: asked.Add(skew), Asked: asked, Answered: asked.Add(time.Second),
+			Now: asked.Add(skew), Asked: asked, Answered: asked.Add(time.Second), Restart: time.Second / 2,
 		}
 	}
 	for name, x := range map[string]struct {
@@ -33,6 +33,7 @@ func TestBind(t *testing.T) {
 		"a vanished one as well":    {&Stream{Origin: 100, Vanished: Span{110, 140}, Spared: [][2]uint64{{5, 20}}}, Evidence{Origin: 100, First: 120, Last: 200, Gone: 137}, 137},
 		"lost end":                  {&Stream{Origin: 100, Skew: 3000}, reused(3 * time.Second), 190},
 		"lost end, clock corrected": {&Stream{Origin: 100, Skew: 3000}, reused(0), 140},
+		"lost end, clocks differ":   {&Stream{Origin: 100, Skew: 300}, reused(0), 190},
 		"lost history is back":      {&Stream{Origin: 100, Fork: at(120, 20)}, Evidence{Origin: 100, First: 100, Last: 200, AtFork: at(120, 10)}, 120},
 		"clock went back, no loss":  {&Stream{Origin: 100}, Evidence{Origin: 100, First: 150, Last: 210, AtSeen: at(200, 50), Later: at(190, 60), Now: time.Unix(70, 0), Asked: time.Unix(130, 0), Answered: time.Unix(131, 0)}, 0},
 		"clock went back, lost end": {&Stream{Origin: 100}, Evidence{Origin: 100, First: 140, Last: 210, AtSeen: at(200, 40), AtKept: at(140, 5)}, 140},
@@ -84,8 +85,9 @@ func TestBindDoubtsAnUnexplainedRemovalAfterAClockStep(t *testing.T) {
 	for _, x := range []struct {
 		cleaned bool
 		now     int64
+		ahead   time.Duration // the leader's clock, of the server's
 		cut     bool
-	}{{true, 40, false}, {false, 60, false}, {false, 40, true}} {
+	}{{true, 40, 0, false}, {false, 60, 0, false}, {false, 60, time.Hour, false}, {false, 40, 0, true}} {
 		s := NewState()
 		s.Stream, s.Seen = &Stream{Origin: 100}, Mark{200, time.Unix(50, 0)}
 		s.Apply(&Op{Kind: Done, Seq: 200, Why: Acked})
@@ -93,8 +95,19 @@ func TestBindDoubtsAnUnexplainedRemovalAfterAClockStep(t *testing.T) {
 			s.Apply(&Op{Kind: Clean, Seqs: []uint64{200}})
 		}
 		now := time.Unix(x.now, 0)
-		if cut, why := s.Bind(&Evidence{Origin: 100, First: 150, Last: 200, Now: now, Asked: now, Answered: now}); (cut != nil) != x.cut {
+		if cut, why := s.Bind(&Evidence{Origin: 100, First: 150, Last: 200, Now: now, Asked: now.Add(x.ahead), Answered: now.Add(x.ahead)}); (cut != nil) != x.cut {
 			t.Errorf("%+v: %+v, %q", x, cut, why)
 		}
+	}
+}
+
+// A cut is wide if the server's clock may have gone back. The lost history must be known again all the same, should a backup bring it.
+func TestAWideCutKeepsItsFork(t *testing.T) {
+	s := NewState()
+	s.Stream, s.Seen = &Stream{Origin: 100}, Mark{200, time.Unix(50, 0)}
+	now := time.Unix(60, 0)
+	cut, _ := s.Bind(&Evidence{Origin: 100, First: 150, Last: 180, Now: now, Asked: now.Add(time.Minute), Answered: now.Add(time.Minute)})
+	if cut == nil || cut.Seq != 150 || !s.Stream.Fork.Is(Mark{181, time.Unix(50, 0)}) {
+		t.Errorf("%+v, %+v", cut, s.Stream)
 	}
 }

@@ -1,6 +1,10 @@
 package journal
 
-import "slices"
+import (
+	"maps"
+	"math/bits"
+	"slices"
+)
 
 // sparedRuns bounds Stream.Spared, which every record carries. The oldest runs are the least likely to come back.
 const sparedRuns = 16
@@ -16,8 +20,8 @@ func (s *State) NoteFirst(first uint64) {
 	}
 	changed := *s.Stream // records under way share the old value
 	changed.Spared = slices.Clone(changed.Spared)
-	for from < first {
-		to := s.Finished.nextPresent(from, first)
+	for chunks := slices.Sorted(maps.Keys(s.Finished.chunks)); from < first; {
+		to := s.Finished.nextPresent(chunks, from, first)
 		changed.vanish(Span{from, to})
 		from = s.Finished.nextMissing(to, first)
 	}
@@ -68,28 +72,40 @@ func (s *State) Suspect(e *Evidence) uint64 {
 
 // nextMissing returns the first sequence from seq on that is not in the set. It stops looking at limit.
 func (s *Set) nextMissing(seq, limit uint64) uint64 {
-	seq = max(seq, s.floor)
-	for seq < limit && s.Has(seq) {
-		seq++
+	for seq = max(seq, s.floor); seq < limit; {
+		c := s.chunks[seq/chunkBits]
+		if c == nil {
+			break
+		}
+		var found bool
+		if seq, found = c.next(seq, ^uint64(0)); found {
+			break
+		}
 	}
 	return seq
 }
 
-// nextPresent returns the first sequence from seq on that is in the set, or limit if that comes first. It skips what lies between chunks: a
-// stream can begin at any sequence.
-func (s *Set) nextPresent(seq, limit uint64) uint64 {
-	for seq < limit && !s.Has(seq) {
-		if s.chunks[seq/chunkBits] != nil {
-			seq++
-			continue
+// nextPresent returns the first sequence behind a missing one that is in the set, or limit if that comes first. chunks are the set's, in order.
+func (s *Set) nextPresent(chunks []uint64, seq, limit uint64) uint64 {
+	at, _ := slices.BinarySearch(chunks, seq/chunkBits)
+	for _, k := range chunks[at:] {
+		if next, found := s.chunks[k].next(max(seq, k*chunkBits), 0); found {
+			return min(next, limit)
 		}
-		next := limit
-		for k := range s.chunks { // the lowest of them
-			if k > seq/chunkBits {
-				next = min(next, k*chunkBits)
-			}
-		}
-		seq = next
 	}
-	return seq
+	return limit
+}
+
+// next returns the first sequence from seq on whose bit differs from that in skip. If the chunk has none, it returns the next chunk's first.
+func (c *chunk) next(seq, skip uint64) (next uint64, found bool) {
+	end := (seq/chunkBits + 1) * chunkBits
+	if c == full && skip != 0 {
+		return end, false
+	}
+	for ; seq < end; seq += 64 - seq%64 {
+		if word := (c[seq%chunkBits/64] ^ skip) >> (seq % 64); word != 0 {
+			return seq + uint64(bits.TrailingZeros64(word)), true
+		}
+	}
+	return end, false
 }

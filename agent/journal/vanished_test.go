@@ -2,6 +2,7 @@ package journal
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -40,5 +41,20 @@ func TestSuspectsAreTheVanishedMessages(t *testing.T) {
 		if len(s.Stream.Spared) > sparedRuns {
 			t.Fatalf("seed %d: %d runs", seed, len(s.Stream.Spared))
 		}
+	}
+}
+
+func TestVanishedRunsSpanChunks(t *testing.T) {
+	s := NewState()
+	s.Stream = &Stream{Origin: 1}
+	for _, finished := range []Span{{2, 3*chunkBits + 70}, {9 * chunkBits, 11 * chunkBits}} {
+		for seq := finished.From; seq < finished.To; seq++ {
+			s.Finished.Add(seq)
+		}
+	}
+	s.NoteFirst(11*chunkBits + 5)
+	spared := [][2]uint64{{1, 3*chunkBits + 68}, {9*chunkBits - 1, 2 * chunkBits}}
+	if s.Stream.Vanished != (Span{1, 11*chunkBits + 5}) || !slices.Equal(s.Stream.Spared, spared) {
+		t.Errorf("%+v", s.Stream)
 	}
 }

@@ -24,7 +24,7 @@ func (i *inspection) begin() {
 			return
 		}
 		i.l.ends = ends
-		i.found = journal.Evidence{Origin: ends.Origin, Created: ends.Created, First: ends.First, Last: ends.Last}
+		i.found = journal.Evidence{Origin: ends.Origin, Created: ends.Created, First: ends.First, Last: ends.Last, Restart: i.l.m.o.Beat / 2}
 		i.found.Now, i.found.Asked, i.found.Answered = ends.Now, asked, i.l.w.Now()
 		i.l.w.Since(i.state.Seen.At, i.gotLater)
 	})

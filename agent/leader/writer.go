@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/wal"
@@ -160,13 +161,16 @@ func (l *leader) perform(e wal.Effect) {
 }
 
 // readLast reads the journal's last record. A write that has gone missing may be the only sign of a power cut, so then it looks at the
-// stream first: that ends the term if the record is about lost messages.
+// stream first: that ends the term if the record is about lost messages. It waits only briefly, because acks do too, and the stream's servers
+// may be choosing a leader.
 func (l *leader) readLast(missing bool, o outcome) {
 	if !missing || l.q == nil {
 		l.w.Last(o.read)
 		return
 	}
-	l.w.Look(func(Ends, error) { l.w.Last(o.read) })
+	read := sync.OnceFunc(func() { l.w.Last(o.read) })
+	l.w.After(l.m.o.Beat/4, read)
+	l.w.Look(func(Ends, error) { read() })
 }
 
 // outcome reports the result of one effect to the log.

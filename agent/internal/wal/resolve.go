@@ -65,7 +65,6 @@ func (l *Log) checked(r Result) {
 	unled := r.Data == nil || err == nil && found.Term == 0 // an agent that starts writes such records into an empty journal
 	switch {
 	case l.follows(r):
-		l.doubt = false
 		l.pause(resending)
 	case unled && l.state != nil:
 		l.emit(Effect{Kind: Warn, Err: errPurged})

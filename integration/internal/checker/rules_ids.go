@@ -135,7 +135,10 @@ func (o *oracle) checkRetries() {
 		seenDead := slices.ContainsFunc(dead.sightings, func(s sighting) bool { return s.to < r.from && s.shown.State == api.JobDead })
 		// Of two concurrent retries, one can take the other's job for a newer version. It is refused, as it must be, under the wrong code.
 		raced := dead.publish.replace && slices.ContainsFunc(copies, func(j *job) bool { return j.origin.effect().overlaps(r.span) })
-		held := dead.unique() && slices.ContainsFunc(o.namesakes(dead), func(j *job) bool { return j.origin.from <= r.to && j.overBy() >= r.from })
+		held := dead.unique() && slices.ContainsFunc(o.namesakes(dead), func(j *job) bool {
+			own := j.parent == dead && o.unfinished(j, r.to) // the retry has to recognize that one
+			return j.origin.from <= r.to && j.overBy() >= r.from && !own
+		})
 		switch next := o.successor(dead); {
 		case r.outcome == confirmed && o.erasedBy(dead) < r.from:
 			o.report(promiseErased, r.to, dead, "was retried after its erasure")
