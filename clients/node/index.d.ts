@@ -274,7 +274,7 @@ export interface Broadcast {
   dropped: number;
 }
 
-/** Iterate it once. The loop ends after `close`, and throws a {@link FairleadError} with the code `no_agent` when the agent goes away. */
+/** Iterate it once. The loop ends after `close`. It subscribes again after a restart of the agent, and misses what was sent meanwhile. */
 export interface Subscription extends AsyncIterable<Broadcast> {
   close(): void;
 }

@@ -8,6 +8,8 @@ const MAX_SUMMARY = 1000; // bytes of it for the error's text, if there is more 
 const MAX_PART = 300; // bytes for a cause's text, or for a frame
 const MAX_CAUSES = 6;
 const MAX_VISITED = 100; // a getter can make up causes for ever
+const V8_FRAMES = 10; // what V8 records unless it is told otherwise
+const MAX_FRAMES = 100;
 
 // What is kept first when not everything fits.
 const [TITLE, INNERMOST, APP, LIBRARY] = [0, 1, 2, 3];
@@ -71,4 +73,12 @@ function cut(text, size = MAX_REASON) {
   return bytes.toString('utf8', 0, bytes.write(`${text}`)); // write leaves out a character that does not fit whole
 }
 
-module.exports = { cut, describe, members };
+/**
+ * Has V8 record enough frames to reach the app's own from deep in a library. A limit that the app has chosen stays.
+ * @returns {void}
+ */
+function deepenStacks() {
+  if (Error.stackTraceLimit === V8_FRAMES) Reflect.set(Error, 'stackTraceLimit', MAX_FRAMES); // an assignment throws if Error is frozen
+}
+
+module.exports = { cut, deepenStacks, describe, members };

@@ -1,9 +1,12 @@
 'use strict';
 // Broadcasts, which nothing stores.
-const { FairleadError } = require('./errors.js');
+const { builtin } = require('./builtin.js');
+const { setTimeout: sleep } = builtin('node:timers/promises');
 const { payload } = require('./publish.js');
 const { call, lines, open, pathOf, pools } = require('./socket.js');
 const { bytesOf, refuseOptions, text } = require('./values.js');
+
+const RECONNECT_PAUSE = 250; // ms
 
 /** @type {(topic: string) => string} */
 function topicPath(topic) {
@@ -23,32 +26,41 @@ async function broadcast(topic, data, { contentType, socket, ...unknown } = {}) 
 /** @type {typeof import('../index.js').subscribe} */
 async function subscribe(topic, { socket, ...unknown } = {}) {
   refuseOptions('subscribe', unknown);
-  const answer = await open(pathOf(socket), { path: topicPath(topic), body: undefined, sent: undefined }); // its head comes with the confirmation
-  let closed = false;
+  const [address, path] = [pathOf(socket), topicPath(topic)];
+  const closing = new AbortController();
+  const { signal } = closing;
+  const connect = () => open(address, { path, signal, body: undefined, sent: undefined }); // its head comes with the confirmation
+  let answer = await connect();
   /** @returns {AsyncGenerator<import('../index.js').Broadcast>} */
   async function* broadcasts() {
     let dropped = 0;
-    let cause;
-    try {
-      for await (const line of lines(answer)) {
-        if (closed) return;
-        if (line.event === 'dropped') dropped += line.count;
-        const data = bytesOf(line);
-        if (!data) continue;
-        yield { data, contentType: line.content_type ?? '', dropped };
-        dropped = 0;
+    while (!signal.aborted) {
+      let problem = 'the agent has ended the subscription';
+      try {
+        answer ??= await connect();
+        for await (const line of lines(answer)) {
+          if (signal.aborted) return;
+          if (line.event === 'dropped') dropped += line.count;
+          const data = bytesOf(line);
+          if (!data) continue;
+          yield { data, contentType: line.content_type ?? '', dropped };
+          dropped = 0;
+        }
+      } catch (/** @type {any} */ error) {
+        if (error.code === 'forbidden' || error.status < 500) throw error;
+        problem = error.message;
       }
-    } catch (problem) {
-      cause = problem;
+      if (answer && !signal.aborted) console.error(`fairlead: topic ${topic}: ${problem}; trying again`);
+      answer = undefined;
+      await sleep(RECONNECT_PAUSE, undefined, { signal }).catch(() => {}); // close ends the pause
     }
-    if (!closed) throw new FairleadError('no_agent', `the agent has gone, and the subscription to ${topic} with it: subscribe again`, { cause });
   }
   const iterator = broadcasts();
   return {
     [Symbol.asyncIterator]: () => iterator,
     close() {
-      closed = true;
-      answer.destroy();
+      answer?.destroy();
+      closing.abort();
     },
   };
 }

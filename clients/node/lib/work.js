@@ -5,6 +5,7 @@ const { randomUUID } = builtin('node:crypto');
 const { constants } = builtin('node:os');
 const { MessageChannel } = builtin('node:worker_threads');
 const { Acks } = require('./acks.js');
+const { deepenStacks } = require('./failure.js');
 const { connect } = require('./helper.js');
 const { around } = require('./middleware.js');
 const { Runner } = require('./runner.js');
@@ -23,6 +24,7 @@ async function work(capsule, handler, { signal, onError, middleware = [], ...opt
   const settings = checked(capsule, options);
   const wrapped = around(middleware, handler);
   if (signal?.aborted) return;
+  deepenStacks();
   const { port1, port2 } = new MessageChannel();
   const ackMemory = Acks.memoryFor(settings.concurrency);
   const worker = new Runner(port1, new Acks(ackMemory), wrapped, onError);

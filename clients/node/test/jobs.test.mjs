@@ -49,6 +49,21 @@ test('a bad line of a batch fails alone', async () => {
   assert.deepEqual(agent.waiting.map(({ priority }) => priority), [0]);
 });
 
+test('a stored error reaches the handler from deep in a library, unless the app has set its own limit', async (t) => {
+  const library = (depth) => (depth ? library(depth - 1) : assert.fail('deep'));
+  const invoice = () => library(20);
+  const names = async () => {
+    await publish('q', '');
+    await agent.work('q', invoice, { onError: () => {} });
+    return /at invoice /.test(agent.settled.at(-1).stack);
+  };
+  assert.equal(await names(), true);
+  const before = Error.stackTraceLimit;
+  t.after(() => { Error.stackTraceLimit = before; });
+  Error.stackTraceLimit = 5;
+  assert.equal(await names(), false);
+});
+
 test('a middleware that does not await next() cannot ack a failed job', async () => {
   const published = await publish('q', '');
   const middleware = [(_, next) => { next(); }];

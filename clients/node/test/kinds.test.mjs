@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { broadcast, job, jobs, publish, publishBatch, purge, subscribe } from 'fairlead';
 import { FakeAgent } from 'fairlead/testing';
 
@@ -45,9 +46,32 @@ test('a subscriber gets the broadcasts of its topic until it closes', async () =
   await assert.rejects(subscribe(''), TypeError);
 });
 
-test('a subscriber learns that the agent has gone', async () => {
+test('a subscription outlives a restart of the agent, and can be closed while it is away', async (t) => {
+  const warnings = t.mock.method(console, 'error', () => {}).mock;
   const news = await subscribe('news');
+  const iterator = news[Symbol.asyncIterator]();
+  const next = iterator.next();
   await agent.stop();
-  await assert.rejects(news[Symbol.asyncIterator]().next(), { code: 'no_agent' });
   await agent.start();
+  let heard;
+  const hearing = next.then(({ value }) => `${value.data}`, (error) => error).then((what) => { heard = what; });
+  while (!heard) await Promise.all([broadcast('news', 'again'), sleep(20)]);
+  await hearing;
+  assert.equal(heard, 'again');
+  assert.equal(warnings.callCount(), 1);
+
+  const rest = (async () => { for await (const { data } of news) assert.equal(`${data}`, 'again'); })();
+  await agent.stop();
+  while (warnings.callCount() < 2) await sleep(5);
+  news.close();
+  await rest;
+  await agent.start();
+});
+
+test('a subscription ends when the agent refuses to renew it', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  const news = await subscribe('news');
+  agent.server.removeAllListeners('request').on('request', (_, answer) => answer.writeHead(403).end('{"error":{"code":"forbidden"}}'));
+  agent.server.closeAllConnections();
+  await assert.rejects(news[Symbol.asyncIterator]().next(), { code: 'forbidden' });
 });
