@@ -10,6 +10,7 @@ ActiveJob::Base.logger = Logger.new(nil)
 GlobalID.app = "test"
 RUNS = Queue.new
 RELEASE = Queue.new
+LATER = Time.now + 3600
 
 Account = Struct.new(:id) do
   include GlobalID::Identification
@@ -32,6 +33,18 @@ class FlakyJob < NoteJob
   def perform(error, *)
     super
     raise error.constantize, "as asked"
+  end
+end
+
+class CatchAllJob < NoteJob
+  retry_on StandardError, wait: 0, attempts: 2
+
+  def perform(verdict)
+    super
+    raise Fairlead::Reject, "no use" if verdict == "reject"
+    raise Fairlead::Snooze, 0 if Fairlead.current_message.snoozes.zero?
+  rescue Fairlead::Snooze
+    verdict == "wrapped" ? raise(IOError) : raise
   end
 end
 
@@ -65,6 +78,10 @@ class BlockingJob < NoteJob
     wait_for == "release" ? RELEASE.pop : eventually("stopping?") { queue_adapter.stopping? }
     raise IOError if wait_for == "revocation" && Fairlead.current_message.wait_for_revocation(PATIENCE)
   end
+end
+
+class ElsewhereJob < NoteJob
+  self.queue_adapter = :test
 end
 
 class UrgentJob < NoteJob
@@ -132,8 +149,25 @@ class ActiveJobTest < Minitest::Test
   def test_an_unhandled_error_gets_the_queues_retries
     job = FlakyJob.perform_later("RuntimeError")
 
-    assert_equal([1, 2, 3, 4, 5], runs(5).map { |run| run[:message].attempt })
+    assert_equal((1..5).zip(1..5), runs(5).map { |run| [run[:message].attempt, run[:job].executions] })
     assert_equal(["max_attempts"], dead(job).map { |letter| letter["reason"] })
+  end
+
+  def test_verdicts_pass_retry_on
+    job = CatchAllJob.perform_later("reject")
+    %w[snooze wrapped].each { |verdict| CatchAllJob.perform_later(verdict) }
+    seen = runs(5).map { |run| "#{run[:arguments].first} #{run[:message].snoozes}" }
+
+    assert_equal ["reject 0", "snooze 0", "snooze 1", "wrapped 0", "wrapped 1"], seen.sort
+    assert_equal(["no use"], dead(job).map { |letter| letter["last_error"] })
+  end
+
+  def test_outside_a_worker_a_verdict_is_an_error_like_any_other
+    Fairlead::Testing.fake do |agent|
+      CatchAllJob.perform_now("reject")
+
+      assert_equal ["CatchAllJob"], agent.waiting.map(&:kind)
+    end
   end
 
   def test_an_inner_job_that_gives_up_does_not_speak_for_the_outer_one
@@ -211,15 +245,11 @@ class ActiveJobTest < Minitest::Test
     assert_operator runs(1).first[:at], :>=, due - 0.001
   end
 
-  def enqueue_all(jobs)
-    ActiveJob.respond_to?(:perform_all_later) ? ActiveJob.perform_all_later(jobs) : ActiveJob::Base.queue_adapter.enqueue_all(jobs)
-  end
-
   def job_in(queue, *arguments) = NoteJob.new(*arguments).tap { |job| job.queue_name = queue }
 
   def test_many_jobs_at_once_in_mapped_queues_that_take_turns
     Fairlead.configuration.queue_names = { reports: "default" }
-    enqueue_all(Array.new(30) { |n| job_in("reports", n) } + [job_in("edx.mail", "mail"), UrgentJob.new("urgent")])
+    ActiveJob.perform_all_later(Array.new(30) { |n| job_in("reports", n) } + [job_in("edx.mail", "mail"), UrgentJob.new("urgent")])
     eventually("all wait") { AGENT.queue("default")["waiting"] == 31 }
     order = runs(32, worker(%w[default reports edx.mail])).map { |run| run[:arguments].first }
 
@@ -229,11 +259,18 @@ class ActiveJobTest < Minitest::Test
 
   def test_a_bulk_enqueue_stores_what_it_can_and_raises
     jobs = [job_in("small"), job_in("small"), job_in("small"), job_in("nowhere"), job_in("default")]
-    error = assert_raises(Fairlead::Error) { enqueue_all(jobs) }
+    error = assert_raises(Fairlead::Error) { ActiveJob.perform_all_later(jobs) }
 
     assert_match(/\Aqueue_full: 2 of 5 jobs were not enqueued/, error.message)
     assert_equal [true, true, false, false, true], jobs.map(&:successfully_enqueued?) if jobs.first.respond_to?(:enqueue_error)
     runs(1)
+  end
+
+  def test_a_bulk_enqueue_gives_each_job_to_its_own_adapter
+    ActiveJob.perform_all_later(NoteJob.new("here"), ElsewhereJob.new("now"), ElsewhereJob.new("later").tap { |job| job.scheduled_at = LATER })
+
+    assert_equal([[["now"], false], [["later"], true]], ElsewhereJob.queue_adapter.enqueued_jobs.map { |job| [job[:args], job.key?(:at)] })
+    assert_equal ["here"], runs(1).first[:arguments]
   end
 
   def test_errors_name_the_cure

@@ -3,6 +3,8 @@
 require "active_job"
 require_relative "../fairlead"
 require_relative "active_job/adapter"
+require_relative "active_job/bulk"
+require_relative "active_job/verdicts"
 
 module Fairlead
   # The Active Job adapter, and what its workers do with a job.
@@ -16,7 +18,11 @@ module Fairlead
   end
 end
 
+ActiveJob.extend(Fairlead::ActiveJob::Bulk) unless ActiveJob.respond_to?(:perform_all_later)
+
 ActiveSupport.on_load(:active_job) do
+  prepend Fairlead::ActiveJob::Verdicts
+
   # Active Job has this setting since 7.2. Before that, the adapter honours it.
   class_attribute :enqueue_after_transaction_commit, instance_accessor: false, default: true if Fairlead::ActiveJob::AfterCommit::NEEDED
 end

@@ -23,11 +23,12 @@ module Fairlead
       # In a Rails app, ActiveJob::Base.execute enters the reloader and the executor.
       #
       # An error that Active Job does not handle fails the attempt, and Fairlead retries it. One that has used up its retry_on makes a
-      # dead letter, or else the two counts of attempts would add up.
+      # dead letter, or else the two counts of attempts would add up. The payload does not know of Fairlead's attempts, so they are added
+      # to its executions; retry_on has counts of its own.
       def run
         outer = Execution.current
         Thread.current.thread_variable_set(CURRENT, self)
-        ::ActiveJob::Base.execute(@job_data)
+        ::ActiveJob::Base.execute(@job_data.merge("executions" => @job_data["executions"].to_i + @message.attempt - 1))
       rescue Exception => e # rubocop:disable Lint/RescueException -- retry_on takes any class
         raise unless @given_up || resumed_too_often?(e)
 
