@@ -40,6 +40,13 @@ class TestResults(Case):
         self.assertEqual(asyncio.run(tasks.gated.aget_result(result.id)), done)
         self.assertIsNone(self.finished(tasks.echo.enqueue(None)).return_value)
 
+    def test_nan_and_infinities_come_back(self):
+        self.agent()
+        self.worker()
+        value = {"mean": float("nan"), "range": [float("-inf"), float("inf")]}
+        done = tasks.echo.get_result(self.finished(tasks.echo.enqueue(value)).id)
+        self.assertEqual((repr(done.return_value), repr(done.args)), (repr(value), repr([value])))
+
     def test_a_failure_is_a_dead_letter_with_its_exception_even_without_a_history(self):
         self.agent(default="fair_share: true")
         self.worker()

@@ -40,6 +40,8 @@ _STATUS = {
 
 _RAISED = re.compile(r"(\w+(?:\.[\w<>]+)+):")  # the start of a reason that names an exception
 
+_PYTHON_JSON = "python_json"
+
 
 class _Missing(enum.Enum):
     VALUE = enum.auto()
@@ -87,13 +89,13 @@ def of_job(job: Job, backend: Backend) -> Result:
         started_at=local(min(starts, default=None)), last_attempted_at=local(max(starts, default=None)), finished_at=local(job.ended_at),
     )  # fmt: skip
     if status == TaskResultStatus.SUCCESSFUL:
-        update(result, _return_value=job.output.get("return_value", _Missing.VALUE) if job.output else _Missing.VALUE)
+        update(result, _return_value=(_unpacked(job.output) or {}).get("return_value", _Missing.VALUE))
     return result
 
 
 def _unstarted(job: Job, backend: Backend) -> Result:
     try:
-        fields = job.output if job.data is None else json.loads(job.data)
+        fields = _unpacked(job.output) if job.data is None else json.loads(job.data)
         if fields is not None:
             return of_envelope(Envelope.read(fields), job.id, backend.alias)
     except ValueError as problem:
@@ -130,11 +132,27 @@ def output(envelope: Envelope, return_value: Any, limit: int) -> dict[str, Any] 
     bare: dict[str, Any] = {**call, "args": [], "kwargs": {}}
     for candidate in ({"return_value": return_value, **call}, {"return_value": return_value, **bare}, call, bare):
         try:
-            encode("output", candidate, min(limit, MAX_OUTPUT))
-        except ValueError:
+            packed = _packed(candidate)
+            encode("output", packed, min(limit, MAX_OUTPUT))
+        except (ValueError, TypeError, RecursionError):
             continue
-        return candidate
+        return packed
     return None
+
+
+def _packed(fields: dict[str, Any]) -> dict[str, Any]:
+    """Return an output that keeps NaN and infinities. Strict JSON lacks them, so one that has any becomes text in Python's dialect."""
+    try:
+        json.dumps(fields, allow_nan=False)
+    except ValueError:
+        return {_PYTHON_JSON: json.dumps(fields, ensure_ascii=False, separators=(",", ":"))}
+    except TypeError:  # a dict has keys that only the client's encoder takes
+        pass
+    return fields
+
+
+def _unpacked(stored: Any) -> Any:
+    return json.loads(stored[_PYTHON_JSON]) if isinstance(stored, dict) and isinstance(stored.get(_PYTHON_JSON), str) else stored
 
 
 def class_path(kind: type[BaseException]) -> str:
