@@ -164,13 +164,19 @@ func TestADjangoWorkerOutlivesARestartOfItsDatabase(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	python := pythonWith(t, "django, psycopg2")
-	a := newAgent(t, "", map[string][2]string{"orm": {", history: 1h" + oneAttempt}})
+	queue := [2]string{", history: 1h" + oneAttempt}
+	queues := map[string][2]string{"middleware": queue, "thread": queue, "process": queue, "task": queue}
+	a := newAgent(t, "", queues)
 	dir, start := postgres(t, a)
 	a.host(t, exec.Command(python, "testdata/orm.py", dir), syscall.SIGTERM)
 	for round := range 2 {
 		stop := start()
-		if job := a.result(t, "orm", quick); string(job.Output) != "17" {
-			t.Errorf("after %d restarts: %+v", round, job)
+		for name := range queues {
+			// The output names the connection, which lasts unless the middleware closes it.
+			first, second := a.result(t, name, quick), a.result(t, name, quick)
+			if kept := string(first.Output) == string(second.Output); first.State != "done" || second.State != "done" || kept == (name == "middleware") {
+				t.Errorf("%s, after %d restarts: %+v and %+v", name, round, first, second)
+			}
 		}
 		stop()
 	}

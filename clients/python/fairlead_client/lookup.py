@@ -93,7 +93,7 @@ def jobs(
     payload: bool = False,
     socket: str | None = None,
 ) -> Iterator[Job]:
-    """Yield a queue's jobs, fetching pages as needed. ``payload=True`` needs an ``id``."""
+    """Yield a queue's jobs, fetching pages as needed. ``payload`` is as for :func:`job`."""
     query = _given(state=state, key=key, id=id, kind=kind, payload="true" if payload else None)
     while True:
         page = parse(shared(socket).call("GET", _path(queue, query)))

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from functools import partial, update_wrapper
 from typing import Any, Awaitable, Callable, Iterator, List, Optional, Sequence, Union
 
-from . import engine, offload
+from . import engine, offload, orm
 from .connection import configured
 from .crew import Crew, Tasks, Threads, checked
 from .driver import Driver
@@ -93,8 +93,8 @@ class Worker:
     def _crew(self) -> Crew:
         cancel_grace = max(self.abandon_after, MIN_CANCEL_GRACE)
         if self.is_async:
-            return Tasks(around_async(self.middleware, self.handler), cancel_grace)
-        handler = around(self.middleware, partial(checked, self.handler))
+            return Tasks(orm.guarded_async(around_async(self.middleware, self.handler)), cancel_grace)
+        handler = orm.guarded(around(self.middleware, partial(checked, self.handler)))
         if self.processes:
             return Processes(handler, self.concurrency, {"timeout": KILL_SHARE * self.abandon_after, "cancelled": cancel_grace})
         return Threads(handler, self.concurrency)

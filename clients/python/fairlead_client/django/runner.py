@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 
 from asgiref.sync import async_to_sync
 from django.core.cache import close_caches
-from django.db import close_old_connections, connections, reset_queries
+from django.db import close_old_connections, reset_queries
 from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus
 from django.tasks.base import TaskError
 from django.tasks.signals import task_finished, task_started
@@ -59,7 +59,8 @@ class Runner:
         result = results.of_envelope(envelope, message.id, self._backend.alias)
         history = self._backend.config.queue_names.get(envelope.queue).definition.get("history")
         _message.set(message)
-        _check_connections()
+        reset_queries()
+        close_old_connections()  # the worker has dropped those that broke while this thread was idle
         try:
             with tenants.running(envelope.tenant):
                 self._run(result, message)
@@ -122,15 +123,6 @@ def _call(task: Task, args: list[Any], kwargs: dict[str, Any], message: Message)
             watch.cancel()
 
     return async_to_sync(call)()  # its queries come back to this thread, whose connections are looked after
-
-
-def _check_connections() -> None:
-    """Drop the connections that have broken while this thread was idle, even without CONN_HEALTH_CHECKS: nobody retries a failed task."""
-    reset_queries()
-    close_old_connections()
-    for connection in connections.all(initialized_only=True):
-        if connection.connection is not None and not connection.health_check_enabled and not connection.is_usable():
-            connection.close()
 
 
 def _release_connections() -> None:
