@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/wal"
@@ -113,6 +114,9 @@ func (l *leader) flush() {
 		return
 	}
 	now := l.w.Now()
+	if l.phase == serving && l.stoodStill(now) {
+		l.log.Doubt()
+	}
 	l.collect()
 	l.requireFeatures(now)
 	l.log.Flush(now)
@@ -136,7 +140,7 @@ func (l *leader) perform(e wal.Effect) {
 	case wal.ReadNext:
 		l.w.Next(e.Seq, o.read)
 	case wal.ReadLast:
-		l.w.Last(o.read)
+		l.readLast(e.Err != nil, o)
 	case wal.Trim:
 		l.w.Trim(e.Seq, o.done)
 	case wal.Create:
@@ -154,6 +158,19 @@ func (l *leader) perform(e wal.Effect) {
 	case wal.Close:
 		l.logClosed(e.Err)
 	}
+}
+
+// readLast reads the journal's last record. A write that has gone missing may be the only sign of a power cut, so then it looks at the
+// stream first: that ends the term if the record is about lost messages. It waits only briefly, because acks do too, and the stream's servers
+// may be choosing a leader.
+func (l *leader) readLast(missing bool, o outcome) {
+	if !missing || l.q == nil {
+		l.w.Last(o.read)
+		return
+	}
+	read := sync.OnceFunc(func() { l.w.Last(o.read) })
+	l.w.After(l.m.o.Beat/4, read)
+	l.w.Look(func(Ends, error) { read() })
 }
 
 // outcome reports the result of one effect to the log.

@@ -18,6 +18,16 @@ func (w *still) Append(last uint64, record []byte, done func(uint64, error)) {
 	w.soon = append(w.soon, func() { done(last+1, nil) })
 }
 
+// Last implements World.
+func (w *still) Last(done func([]byte, uint64, error)) {
+	var data []byte
+	if n := len(w.records); n > 0 {
+		data = w.records[n-1].Encode(nil)
+	}
+	seq := uint64(len(w.records))
+	w.soon = append(w.soon, func() { done(data, seq, nil) })
+}
+
 // Soon implements World.
 func (w *still) Soon(f func()) { w.soon = append(w.soon, f) }
 
