@@ -20,7 +20,7 @@ func (d *decoder) document(text string) *yaml.Node {
 		d.problemAt(markOf(text, at), "", "%s", problem)
 		return nil
 	}
-	text = versionDirective.ReplaceAllString(text, "${1}1.1")
+	text, masked := maskVariables(versionDirective.ReplaceAllString(text, "${1}1.1"))
 	dec := yaml.NewDecoder(strings.NewReader(text))
 	doc, err := nextDocument(dec)
 	second, more := doc, err
@@ -39,6 +39,9 @@ func (d *decoder) document(text string) *yaml.Node {
 	}
 	if err != nil {
 		return nil
+	}
+	if masked {
+		unmaskVariables(doc)
 	}
 	return doc.Content[0]
 }

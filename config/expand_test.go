@@ -53,7 +53,7 @@ func TestVariablesTakeTheirTypeAfterTheExpansion(t *testing.T) {
 		{"concurrency: ${NO:-7}", ""},
 		{"lease: ${TTL}", ""},
 		{`lease: "${TTL}"`, ""},
-		{`concurrency: "${N}"`, ""}, // inside {…} there is no other way to write it
+		{`concurrency: "${N}"`, ""},
 		{`single_active_consumer: "${T}"`, ""},
 		{"concurrency: ${T}", "6:16: capsules[0].concurrency: wants a whole number, not true"},
 		{"concurrency: ${NO}", "6:16: capsules[0].concurrency: the variable NO is not set: set it, or write ${NO:-default}"},

@@ -39,7 +39,7 @@ func TestHostileFiles(t *testing.T) {
 		"unclosed list":            {"nats:\n  url: [a\nqueues: []\n", "2:3: is not YAML: did not find expected ',' or ']'"},
 		"two colons":               {"a: 1\nnats: url: b\n", "2:1: is not YAML: mapping values are not allowed in this context: put a value that contains a colon in quotes"},
 		"indentation":              {"nats: x\n  url: b\n", "2:3: is not YAML: mapping values are not allowed in this context: check the indentation of this line, and that the one before has a colon and a space after its key"},
-		"variable in a flow":       {"agent: {id: ${POD}}\n", "1:1: is not YAML: did not find expected ',' or '}' (inside {…} and […], put \"${VAR}\" in quotes)"},
+		"variable in a flow":       {"agent: {id: ${POD:-'a'}}\n", "1:1: is not YAML: did not find expected ',' or '}' (inside {…} and […], put \"${VAR}\" in quotes)"},
 		"unknown anchor":           {"nats:\n  url: *nowhere\n", "2:8: there is no anchor &nowhere before this alias"},
 		"deep flow":                {strings.Repeat("[", 100_000), "1:1: is not YAML: exceeded max depth of 10000"},
 		"deep block":               {strings.Repeat("- ", 100_000), "1:1: is not YAML: exceeded max depth of 10000"},
