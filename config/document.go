@@ -10,12 +10,18 @@ import (
 	"unicode/utf8"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // document turns the text of a file into the root of its tree of nodes, or
 // reports why that cannot be done and returns nil.
 func (d *decoder) document(text string) *yaml.Node {
-	text = strings.TrimPrefix(text, "\ufeff") // byte order mark
+	if len(text) > maxFile { // before decoding: what readFile has cut off must not shrink below the limit
+		d.problemAt(place(1, 1), "", "is bigger than 1MiB, the most that a file may have")
+		return nil
+	}
+	text = textfile.Decode(text)
 	if at, problem := unreadable(text); problem != "" {
 		d.problemAt(markOf(text, at), "", "%s", problem)
 		return nil
@@ -69,12 +75,6 @@ func nextDocument(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 
 // unreadable finds the first byte that cannot be part of a YAML file.
 func unreadable(text string) (at int, problem string) {
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		return 0, "is UTF-16: save it as UTF-8"
-	}
-	if len(text) > maxFile {
-		return 0, "is bigger than 1MiB, the most that a file may have"
-	}
 	for i, r := range text {
 		switch {
 		case r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f:

@@ -32,7 +32,7 @@ func TestHostileFiles(t *testing.T) {
 		"NUL":                      {"nats:\n  url: \"é\x00\"\n", "2:10: the control character 0x00 is not allowed in YAML: remove it"},
 		"escape":                   {"a: \x1b[31m\n", "1:4: the control character 0x1B is not allowed in YAML: remove it"},
 		"invalid UTF-8":            {"nats: {}\nx: \xff\n", "2:4: the byte 0xFF is not UTF-8: save the file as UTF-8"},
-		"UTF-16":                   {"\xff\xfen\x00", "1:1: is UTF-16: save it as UTF-8"},
+		"UTF-16":                   {"\xff\xfen\x00", `1:1: wants a mapping, not the text "n"`},
 		"two documents":            {minimal + "---\n" + minimal, "4:1: a second document begins here: one file is one document"},
 		"an empty second document": {minimal + "---\n", ""},
 		"a broken second document": {minimal + "---\na: [\n", "5:1: is not YAML: did not find expected node content"},

@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/internal/parse"
+	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 const (
@@ -58,8 +59,10 @@ func (x *exchange) batch() (any, error) {
 	}
 	// The first byte before the head: a client that waits for "100 Continue" gets it when its body is read.
 	in := bufio.NewReaderSize(pacedBody{x}, bodyPiece)
-	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+	if first, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
 		return nil, x.broken(err)
+	} else if err == nil && textfile.MayBeUTF16(first[0]) { // UTF-8 is spared the decoder's copy
+		in = bufio.NewReaderSize(textfile.Reader(in), bodyPiece)
 	}
 	x.head(http.StatusOK, api.TypeNDJSON, -1)
 	ahead := int64(batchAnswers)

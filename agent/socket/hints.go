@@ -16,7 +16,7 @@ func wideHint(line []byte) string {
 	if bytes.IndexByte(line[:min(len(line), start)], 0) < 0 {
 		return ""
 	}
-	return "it looks like UTF-16: save the file as UTF-8"
+	return "it looks like UTF-16 without a byte order mark: save the file as UTF-8"
 }
 
 // lineHint adds the usual cause to an error of the JSON decoder.
