@@ -37,7 +37,7 @@ resources:
 # An agent without workers: it exports the queues' numbers also while there are no workers.
 exporter: false
 
-# Where the exporter and the setup Job may run. The workers have their own, under pod.
+# Where the chart's pods may run. The same names under pod replace them for the workers.
 nodeSelector: {}
 tolerations: []
 

@@ -41,10 +41,23 @@ func TestEveryPodGetsThePullSecrets(t *testing.T) {
 	}
 }
 
-func TestTheExporterAndTheSetupArePlaced(t *testing.T) {
-	const workers = "pod: {nodeSelector: {pool: gpu}, tolerations: [{key: gpu, operator: Exists}]}"
+func TestEveryPodIsPlaced(t *testing.T) {
+	for workers, place := range map[string]string{
+		"{}": "worker on system despite system",
+		"pod: {nodeSelector: {pool: gpu}, tolerations: [{key: gpu, operator: Exists}]}": "worker on gpu despite gpu",
+		"pod: {nodeSelector: {}, tolerations: []}":                                      "worker on ",
+	} {
+		want := []string{"fairlead on system despite system", "setup on system despite system", place}
+		if got := places(t, workers); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", workers, got, want)
+		}
+	}
+}
+
+// places says where each pod runs, if the chart's values name the pool "system".
+func places(t *testing.T, workers string) (got []string) {
+	t.Helper()
 	objects := rendered(t, allPods, workers, "nodeSelector: {pool: system}\ntolerations: [{key: system, operator: Exists}]")
-	var got []string
 	for _, o := range objects {
 		if pod := podOf(o); pod != nil {
 			place := pod.Spec.Containers[0].Name + " on " + pod.Spec.NodeSelector["pool"]
@@ -55,10 +68,7 @@ func TestTheExporterAndTheSetupArePlaced(t *testing.T) {
 		}
 	}
 	slices.Sort(got)
-	want := []string{"fairlead on system despite system", "setup on system despite system", "worker on gpu despite gpu"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
+	return got
 }
 
 func TestAnyReleaseNameWorks(t *testing.T) {
