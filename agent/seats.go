@@ -161,8 +161,8 @@ func (a *Agent) replan(name, key string) {
 func (a *Agent) upgradeNotice(queue string) []string {
 	if s := a.seat(queue); s != nil {
 		if notice := s.Position().Notice; notice != "" {
-			return []string{"queue " + queue + ": " + notice}
+			return append(a.ignoredPlans(queue), "queue "+queue+": "+notice)
 		}
 	}
-	return nil
+	return a.ignoredPlans(queue)
 }

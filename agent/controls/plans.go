@@ -31,3 +31,6 @@ func (s *Store) FollowPlans(follow func(queue, key string)) {
 func (s *Store) Assign(ctx context.Context, queue, key, plan string) (api.Said, error) {
 	return s.put(ctx, Plan(queue, key), value{Plan: plan})
 }
+
+// HasPlans reports whether any tenant of a queue has an assigned plan. It costs in proportion to all that is in the bucket.
+func (s *Store) HasPlans(queue string) bool { return len(s.bucket.List(planPrefix+queue+".")) > 0 }
