@@ -107,11 +107,12 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 		return nil, errOlderAgentsForget
 	}
 	def, _ := e.followed(name)
-	delayed, err := e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &key})
+	counting, lost := noteLostAnswers(ctx)
+	delayed, err := e.client.CancelAllDelayed(counting, def, api.CancelRequest{Key: &key})
 	if err != nil {
 		return nil, unfinishedErase(err)
 	}
-	cancelled, err := e.purge(ctx, name, leader.Purge{Key: &key, Cancel: true})
+	cancelled, err := e.purge(counting, name, leader.Purge{Key: &key, Cancel: true})
 	if err != nil {
 		return nil, unfinishedErase(err)
 	}
@@ -137,6 +138,9 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	}
 	done.GoneBy = time.Now().Add(stays).UTC().Truncate(time.Second)
 	e.log.Info("a tenant was erased", "queue", name, "key", key, "waiting", done.Waiting, "running", done.Running, "dead", done.Dead)
+	if lost.Load() && done.Waiting+done.Running == 0 {
+		return nil, errCountUnknown
+	}
 	return done, nil
 }
 
