@@ -83,7 +83,6 @@ type Agent struct {
 	loops      sync.WaitGroup
 	serving    chan struct{} // closed when the sockets answer
 	applied    sync.Map      // queue name -> *config.Queue that the capsules follow; never changed
-	planless   sync.Map      // queue name -> bool, whether its leader is too old to read assigned plans
 	sources    sync.Map      // queue name -> []string, what is wrong with its sources
 	storage    sync.Map      // queue name -> broker.Storage, as its stream was last seen
 	drainBegan chan struct{} // closed when nothing more is taken
@@ -187,7 +186,6 @@ func (a *Agent) start(ctx context.Context) error {
 	a.loops.Go(a.defs.run)
 	a.moveDue(cfg.Queues)
 	a.loops.Go(a.watchProblems)
-	a.loops.Go(a.watchLeaderVersions)
 	a.loops.Go(a.sweepAdHoc)
 	select {
 	case <-a.defs.ready:

@@ -158,11 +158,17 @@ func (a *Agent) replan(name, key string) {
 }
 
 // upgradeNotice returns a warning if a feature of a queue waits for older agents, its history cannot be written, or due jobs cannot enter it.
-func (a *Agent) upgradeNotice(queue string) []string {
-	if s := a.seat(queue); s != nil {
-		if notice := s.Position().Notice; notice != "" {
-			return append(a.ignoredPlans(queue), "queue "+queue+": "+notice)
-		}
+func (a *Agent) upgradeNotice(queue string) (notices []string) {
+	s := a.seat(queue)
+	if s == nil {
+		return nil
 	}
-	return a.ignoredPlans(queue)
+	p := s.Position()
+	if p.Planless && a.controls.HasPlans(queue) {
+		notices = append(notices, "queue "+queue+": its leader is an older agent, and ignores assigned plans until it is upgraded")
+	}
+	if p.Notice != "" {
+		notices = append(notices, "queue "+queue+": "+p.Notice)
+	}
+	return notices
 }

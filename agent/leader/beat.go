@@ -59,6 +59,7 @@ func (m *Member) beatAnswered(a *Answer) {
 	if a.State == Wait {
 		return
 	}
+	m.reports.planless = !a.Plans
 	if !a.Modern {
 		m.reports.notice = "its leader " + a.Leader + " is an older agent: new features wait until that is upgraded"
 	}

@@ -108,7 +108,7 @@ func (l *leader) beat(r *Request, reply func(*Answer), nudge func()) {
 		f.pulse, f.pulsed = l.q.Pulse(now), now
 	}
 	a := Answer{Revoked: revoked, Work: l.q.HasWork(now), Pulse: f.pulse, Advice: l.q.Advise(now, r.Boot)}
-	a.Modern, a.Problems, a.Notice = true, l.problems(), l.warning()
+	a.Modern, a.Plans, a.Problems, a.Notice = true, true, l.problems(), l.warning()
 	a.Dormant = l.dormant(now)
 	if len(revoked) > 0 {
 		l.refuse()

@@ -126,9 +126,10 @@ func (l *leader) problems() []Problem {
 
 // reports are the problems that a member passes on to its agent.
 type reports struct {
-	relayed []Problem // by the leader, in its latest answer to a beat
-	notice  string    // likewise
-	told    []Problem
+	relayed  []Problem // by the leader, in its latest answer to a beat
+	notice   string    // likewise
+	planless bool      // the leader ignores assigned plans
+	told     []Problem
 }
 
 // reportProblems tells the agent the current problems, and which ones are over.

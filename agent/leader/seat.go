@@ -79,12 +79,16 @@ type Position struct {
 	queue.Pulse           // as the leader said last: once a second
 	Problems    []Problem // why the queue cannot be led or served
 	Notice      string    // what is wrong although the queue serves, such as a feature that waits for older agents; "": none
+	Planless    bool      // the leader is an older agent, which ignores assigned plans
 }
 
 // Position returns what is known here now.
 func (s *Seat) Position() Position {
 	c := make(chan Position, 1)
-	if !s.Post(func(m *Member) { c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.told, m.reports.notice} }) {
+	tell := func(m *Member) {
+		c <- Position{m.Leader(), m.Leads(), m.pulse, m.reports.told, m.reports.notice, m.reports.planless}
+	}
+	if !s.Post(tell) {
 		return Position{}
 	}
 	return <-c

@@ -220,6 +220,7 @@ type Answer struct {
 
 	// Modern is true, to a beat and a dry take, if the leader negotiates features and parks takes.
 	Modern   bool          `json:"modern,omitempty"`
+	Plans    bool          `json:"plans,omitempty"`    // to a beat: the leader reads assigned plans
 	Problems []Problem     `json:"problems,omitempty"` // to a beat, and with Wait
 	Notice   string        `json:"notice,omitempty"`   // to a beat: see Position
 	Succeed  bool          `json:"succeed,omitempty"`  // to a beat: the leader has resigned, and this member is to campaign
