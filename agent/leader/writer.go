@@ -2,7 +2,6 @@ package leader
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/wal"
@@ -168,7 +167,13 @@ func (l *leader) readLast(missing bool, o outcome) {
 		l.w.Last(o.read)
 		return
 	}
-	read := sync.OnceFunc(func() { l.w.Last(o.read) })
+	began := false
+	read := func() {
+		if !began {
+			began = true
+			l.w.Last(o.read)
+		}
+	}
 	l.w.After(l.m.o.Beat/4, read)
 	l.w.Look(func(Ends, error) { read() })
 }
