@@ -132,6 +132,20 @@ func TestAnErasedTenantLeavesTheStreams(t *testing.T) {
 	equal(t, "an id of a job that was done", a.publish("jobs", "new", "Fairlead-Key", "acme", "Fairlead-Id", "0").Duplicate, false)
 }
 
+func TestErasingFreesAnIDWhoseDelayedVersionWasReplaced(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t, settings{nats: startNATS(t).url, yaml: "queues: [{name: jobs, fair_share: true, dedup_window: 1h}]\n"})
+	publish := func(more ...string) api.Published {
+		return a.publish("jobs", "x", append([]string{"Fairlead-Key", "acme", "Fairlead-Id", "sync"}, more...)...)
+	}
+	publish("Fairlead-Delay", "1h", "Fairlead-Replace", "true")
+	publish("Fairlead-Replace", "true")
+	a.app("jobs").take(1, 1)
+	equal(t, "a duplicate of the version that is done", publish().Duplicate, true)
+	operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+	equal(t, "a duplicate after the erasure", publish().Duplicate, false)
+}
+
 func TestASnoozedQueueWaitsUntilItIsResumed(t *testing.T) {
 	t.Parallel()
 	s := settings{nats: startNATS(t).url, yaml: plannedQueue}

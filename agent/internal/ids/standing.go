@@ -87,9 +87,14 @@ func (r *Registry) ClaimOn(key, first string) Claim {
 func (r *Registry) free(key, handle string, d *journal.Delayed) bool {
 	n := r.state.Newest[key]
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
-		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0
+		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0 || r.erased(key, n.Seq)
 	}
-	return r.delayed.Withdrawn(d) || d.Seq != 0 && d.Seq <= r.erasedTo(key) && r.state.Finished.Has(d.Seq)
+	return r.delayed.Withdrawn(d) || r.erased(key, d.Seq)
+}
+
+// erased reports whether a message of an id has ended, and its tenant was erased since it was stored. 0 is no message.
+func (r *Registry) erased(key string, seq uint64) bool {
+	return seq != 0 && seq <= r.erasedTo(key) && r.state.Finished.Has(seq)
 }
 
 // Claim has a delayed job that JetStream has stored hold its id. If another one does, which JetStream has forgotten, the job ends.
