@@ -1,6 +1,8 @@
 package integration
 
 import (
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -32,6 +34,32 @@ func TestARepeatedAckWaitsForItsOutput(t *testing.T) {
 			equal(t, "the output after that", string(q.member.jobBySeq(held.Seq).Output), "17")
 		})
 	}
+}
+
+func TestAReplacedLeaderStillWritesItsHistory(t *testing.T) {
+	t.Parallel()
+	q := startTracked(t, "history: 1h")
+	startAgent(t, settings{id: "next", nats: q.server.url, yaml: q.yaml})
+	config := q.historyStream().Config
+	if err := q.jetStream().DeleteStream(t.Context(), config.Name); err != nil {
+		t.Fatal(err)
+	}
+	q.member.submit("report")
+	held := q.member.runNext(api.Settlement{Result: api.Ack})
+	q.leader.signal(syscall.SIGSTOP)
+	eventually(t, "another agent leads", patience, func() bool {
+		var status api.QueueStatus
+		return q.member.operate("GET", "/v1/queues/q", "", &status) == nil && status.Leader == "next"
+	})
+	q.leader.signal(syscall.SIGCONT)
+	eventually(t, "the first leader knows", patience, func() bool { return strings.Contains(q.leader.errs.String(), "does not lead the queue any more") })
+	if _, err := q.jetStream().CreateOrUpdateStream(t.Context(), config); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the history has the job", patience, func() bool {
+		done := q.member.listJobs("state=done")
+		return len(done) == 1 && done[0].Seq == held.Seq && done[0].ID == "report"
+	})
 }
 
 func TestTheHistoryOutlivesAnOutageAndItsLeader(t *testing.T) {

@@ -20,7 +20,7 @@ const reportWait = time.Second
 
 // Tracking returns what starts the tracker of a queue whose member runs on a loop.
 func (c *Client) Tracking(loop *loop.Loop, parse func(*wire.Stored) *queue.Message) func(leader.Term) leader.Tracker {
-	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Parse: parse, Warn: c.throttled.Warn}
+	parts := tracker.Parts{Wire: c.wire, Names: c.names, Dead: c.Dead, Delays: c.Delays, Loop: loop, Life: c.life, Parse: parse, Warn: c.throttled.Warn}
 	return func(term leader.Term) leader.Tracker { return tracker.New(parts, term) }
 }
 

@@ -18,5 +18,6 @@
 // # Non-guarantees
 //
 //   - A list is not a snapshot: a job that changes its state between two pages can be missing from it, or be in it twice.
-//   - Jobs that end while the history cannot be written are kept in memory, within a bound, and are lost with the leader.
+//   - Jobs that end while the history cannot be written are kept in memory, within a bound, and are lost with the leader's
+//     process, or a minute after its term.
 package tracker

@@ -93,5 +93,5 @@ func (t *Tracker) messageAt(r ref) (*queue.Message, error) {
 	if r.recalled != nil {
 		return r.recalled, nil
 	}
-	return t.message(r.seq)
+	return t.message(t.ctx, r.seq)
 }

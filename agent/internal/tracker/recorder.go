@@ -22,6 +22,8 @@ const (
 	writePatience = 500 * time.Millisecond
 	// retryPause is the pause after a write that failed.
 	retryPause = time.Second
+	// lateFor is how long entries are tried after their term has ended.
+	lateFor = time.Minute
 	// identifyTries is how often a message is asked for: a server that stands still for seconds must not cost a job its id.
 	identifyTries = 3
 	// unwrittenBytes bounds the entries in memory while the history cannot be written, or not fast enough.
@@ -30,8 +32,9 @@ const (
 
 // recorder writes entries to the history in order, with one write under way. Entries are numbered from 1.
 type recorder struct {
-	pending  []history.Entry // not under way
-	size     int             // of all unwritten entries
+	pending  []history.Entry      // not under way
+	flight   chan []history.Entry // gets what the write under way has not stored; nil if there is none
+	size     int                  // of all unwritten entries
 	recorded uint64
 	written  uint64
 	dropped  uint64 // found no room in memory, and have no number
@@ -130,10 +133,13 @@ func (t *Tracker) flush() {
 	const usualMost = 1024
 	entries, size, def := r.pending, r.size, *t.q.Definition()
 	r.pending = make([]history.Entry, 0, min(len(entries), usualMost))
-	r.writing = true
+	flight := make(chan []history.Entry, 1)
+	r.writing, r.flight = true, flight
 	go func() {
-		n, err := t.write(&def, entries)
+		n, err := t.write(t.ctx, &def, entries)
+		flight <- entries[n:]
 		t.post(func() {
+			r.flight = nil
 			r.written += uint64(n)
 			r.size -= size
 			t.wrote(entries[n:], err)
@@ -179,6 +185,25 @@ func (t *Tracker) Drain(then func()) {
 	t.whenRecorded(func(bool) { then() })
 }
 
+// writeLate writes the entries of a term that has ended. The journal may have gone on without them, and the next leader cannot make them
+// again. It runs off the loop.
+func (t *Tracker) writeLate(def config.Queue, flight <-chan []history.Entry, entries []history.Entry) {
+	ctx, cancel := context.WithTimeout(t.Life, lateFor)
+	defer cancel()
+	if flight != nil {
+		entries = slices.Concat(<-flight, entries)
+	}
+	for len(entries) > 0 && ctx.Err() == nil {
+		n, err := t.write(ctx, &def, entries)
+		if entries = entries[n:]; err != nil {
+			select {
+			case <-time.After(retryPause):
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
 const unwritable = "the history cannot be written: jobs still run, but acks with an output are answered unavailable"
 
 // Warning says why the history cannot be written, and why due jobs cannot enter the queue; "" if both can.
@@ -197,16 +222,16 @@ func (t *Tracker) Warning() string {
 func (t *Tracker) room() int { return int(min(t.Wire.MaxPayload()/2, unwrittenBytes)) }
 
 // write stores entries, and returns how many are done with. It runs off the loop.
-func (t *Tracker) write(def *config.Queue, entries []history.Entry) (n int, err error) {
+func (t *Tracker) write(ctx context.Context, def *config.Queue, entries []history.Entry) (n int, err error) {
 	if def.History == nil { // switched off since
 		return len(entries), nil
 	}
-	t.identify(def, entries)
+	t.identify(ctx, def, entries)
 	for n < len(entries) {
 		batch := history.Pack(t.term.Number, entries[n:], t.room())
-		seq, err := t.store(batch)
+		seq, err := t.store(ctx, batch)
 		if errors.Is(err, wire.ErrStoreFull) && t.halveHistory() == nil {
-			seq, err = t.store(batch)
+			seq, err = t.store(ctx, batch)
 		}
 		if err != nil {
 			return n, err
@@ -219,15 +244,15 @@ func (t *Tracker) write(def *config.Queue, entries []history.Entry) (n int, err 
 
 // identify reads the ids of ended jobs whose messages this leader never had. They are still stored, because the journal waits.
 // An entry whose message cannot be read is found by its sequence only.
-func (t *Tracker) identify(def *config.Queue, entries []history.Entry) {
+func (t *Tracker) identify(ctx context.Context, def *config.Queue, entries []history.Entry) {
 	var reads errgroup.Group
 	reads.SetLimit(readsAtATime)
 	for i := range entries {
 		if job := &entries[i].Job; job.State.Ended() && job.EnqueuedAt.IsZero() {
 			reads.Go(func() error {
-				m, err := t.message(job.Seq)
-				for try := 1; err != nil && try < identifyTries && t.ctx.Err() == nil; try++ {
-					m, err = t.message(job.Seq)
+				m, err := t.message(ctx, job.Seq)
+				for try := 1; err != nil && try < identifyTries && ctx.Err() == nil; try++ {
+					m, err = t.message(ctx, job.Seq)
 				}
 				if m != nil {
 					describe(def, job, m)
@@ -236,14 +261,14 @@ func (t *Tracker) identify(def *config.Queue, entries []history.Entry) {
 			})
 		}
 	}
-	if err := reads.Wait(); err != nil && t.ctx.Err() == nil {
+	if err := reads.Wait(); err != nil && ctx.Err() == nil {
 		t.Warn("a job enters the history without its id", "queue", t.name, "error", err)
 	}
 }
 
 // store writes one batch. It does not queue behind this agent's publishes, because the journal waits for it.
-func (t *Tracker) store(b history.Batch) (seq uint64, err error) {
-	ctx, cancel := context.WithTimeout(t.ctx, wire.Wait(int64(len(b.Body))))
+func (t *Tracker) store(ctx context.Context, b history.Batch) (seq uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, wire.Wait(int64(len(b.Body))))
 	defer cancel()
 	m := &nats.Msg{Subject: t.Names.HistorySubject(t.name), Header: nats.Header{history.Header: {b.String()}}, Data: b.Body}
 	answer, err := wire.Permitted(ctx, t.Wire, m.Subject, func(ctx context.Context) (*nats.Msg, error) {

@@ -36,7 +36,8 @@ type Parts struct {
 	Names  names.Names
 	Dead   *deadletters.Letters
 	Delays *delays.Delays
-	Loop   *loop.Loop // the leader's
+	Loop   *loop.Loop      // the leader's
+	Life   context.Context // the agent's; see [Tracker.Stop]
 	// Parse reads a message's headers as the leader does, so that both agree on its delay and its expiry. It runs off the loop.
 	Parse func(*wire.Stored) *queue.Message
 	// Warn logs what can happen often.
@@ -47,7 +48,7 @@ type Parts struct {
 type Tracker struct {
 	Parts
 	name    string
-	ctx     context.Context // ends with the term, and with it every goroutine of the tracker
+	ctx     context.Context // ends with the term, and with it every goroutine of the tracker but that of writeLate
 	stop    context.CancelFunc
 	turns   chan struct{} // holds one for each query under way
 	batches batchCache
@@ -85,8 +86,14 @@ func New(p Parts, term leader.Term) *Tracker {
 	return t
 }
 
-// Stop ends the tracker with its term. Open queries are not answered: their agents ask the next leader.
-func (t *Tracker) Stop() { t.stop() }
+// Stop ends the tracker with its term. Open queries are not answered: their agents ask the next leader. Entries that the history lacks
+// are still written, while the agent lives.
+func (t *Tracker) Stop() {
+	t.stop()
+	if r := &t.recorder; r.written < r.recorded {
+		go t.writeLate(*t.q.Definition(), r.flight, r.pending)
+	}
+}
 
 // post calls f on the loop, unless the term is over by then.
 func (t *Tracker) post(f func()) { t.after(0, f) }

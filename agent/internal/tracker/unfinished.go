@@ -2,6 +2,7 @@ package tracker
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"time"
 
@@ -81,8 +82,8 @@ func (s *search) readDelayed(pos uint64) (*Found, error) {
 }
 
 // message reads a message of the queue, without its content; nil if there is none.
-func (t *Tracker) message(seq uint64) (*queue.Message, error) {
-	s, err := t.Wire.Read(t.ctx, t.queued.stream, wire.Look{Seq: seq})
+func (t *Tracker) message(ctx context.Context, seq uint64) (*queue.Message, error) {
+	s, err := t.Wire.Read(ctx, t.queued.stream, wire.Look{Seq: seq})
 	if s == nil {
 		return nil, err
 	}
