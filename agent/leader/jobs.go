@@ -33,7 +33,7 @@ type Tracker interface {
 	Ask(query []byte, reply func(result []byte))
 	// Warning returns a sentence for status while the history cannot be written or due jobs cannot enter, or "".
 	Warning() string
-	// Drain is the last chance of the term to write the history. It calls then within half a second.
+	// Drain tries to write the history now, even if that has just failed. It calls then within half a second.
 	Drain(then func())
 	// Stop ends the tracker with the term.
 	Stop()

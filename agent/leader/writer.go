@@ -16,6 +16,7 @@ type writer struct {
 	onStore   barriers
 	flushing  bool      // a flush is scheduled
 	decided   time.Time // when the latest operation was
+	gated     time.Time // when the record under way was announced; zero if there is none
 	anchored  time.Time // when the log's anchor was looked for
 }
 
@@ -133,6 +134,7 @@ func (l *leader) perform(e wal.Effect) {
 	o := outcome{l, e.ID}
 	switch e.Kind {
 	case wal.Gate:
+		l.gated = l.w.Now()
 		l.tracked().Before(o.proceed)
 	case wal.Append:
 		l.w.Append(e.Seq, e.Data, o.written)
@@ -217,10 +219,23 @@ func (l *leader) advanced() {
 		l.won()
 		return
 	}
+	l.forgiveHistory()
 	l.pass(&l.onStore, l.log.Stored())
 	l.pass(&l.onRelease, l.log.Released())
 	l.moveDeadLetters()
 	l.flushSoon()
+}
+
+// forgiveHistory has the history tried again at once after a record that was held up as well. Then NATS stood still, and the next record
+// must not go ahead without its entries.
+func (l *leader) forgiveHistory() {
+	if l.gated.IsZero() || l.log.Failure() != nil {
+		return
+	}
+	if l.w.Now().Sub(l.gated) > l.m.o.Beat {
+		l.tracked().Drain(func() {})
+	}
+	l.gated = time.Time{}
 }
 
 func (l *leader) pass(b *barriers, reached wal.Ticket) {

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,4 +51,39 @@ func leaderOf(w World, state *journal.State) *leader {
 	l.phase, l.q = serving, queue.New(config.Queue{Levels: 1}, state, w.Now())
 	l.log.Open(state)
 	return l
+}
+
+// drained counts how often the history is tried again.
+type drained struct {
+	untracked
+	times int
+}
+
+func (d *drained) Drain(func()) { d.times++ }
+
+// slowed is a still world whose records take a while.
+type slowed struct {
+	still
+	takes, passed time.Duration
+}
+
+func (w *slowed) Now() time.Time { return w.still.Now().Add(w.passed) }
+
+func (w *slowed) Append(last uint64, record []byte, done func(uint64, error)) {
+	w.passed += w.takes
+	w.still.Append(last, record, done)
+}
+
+func TestTheHistoryIsTriedAgainAfterNATSStoodStill(t *testing.T) {
+	for takes, want := range map[time.Duration]int{ms: 0, 3 * sec: 1} {
+		w, history := &slowed{takes: takes}, &drained{}
+		l := leaderOf(w, journal.NewState())
+		l.tracker = history
+		l.log.Force()
+		l.commit(nil)
+		w.settle()
+		if history.times != want || len(w.records) != 1 {
+			t.Errorf("after %d records of %v: %d times, want %d", len(w.records), takes, history.times, want)
+		}
+	}
 }
