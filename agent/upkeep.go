@@ -20,6 +20,8 @@ const (
 
 	// blindInterval is the time between two looks at the bucket's watch.
 	blindInterval = 250 * time.Millisecond
+	// sightInterval is that time while it cannot: the queue may have no other agent to lead it.
+	sightInterval = 25 * time.Millisecond
 )
 
 // Reasons for which an agent must not lead a queue.
@@ -90,24 +92,30 @@ func (a *Agent) barWhileBlind() {
 	for {
 		select {
 		case <-tick.C:
-			a.defs.reviewBlindness()
+			if a.defs.reviewBlindness() {
+				tick.Reset(sightInterval)
+			} else {
+				tick.Reset(blindInterval)
+			}
 		case <-a.background.Done():
 			return
 		}
 	}
 }
 
-func (d *definer) reviewBlindness() {
+// reviewBlindness bars the queues while the bucket cannot be watched, and reports whether that is so.
+func (d *definer) reviewBlindness() (blind bool) {
 	d.blindness.Lock()
 	defer d.blindness.Unlock()
 	err := d.a.client.Bucket().Blind()
 	if err == nil && !d.blind {
-		return
+		return false
 	}
 	d.blind = err != nil
 	for name := range d.a.roster.Load().seats { // each by itself
 		d.a.bar(name, bucketUnwatched, err)
 	}
+	return d.blind
 }
 
 // bucketSettings returns the coordination settings with the replicas of the definitions in force.
