@@ -41,7 +41,9 @@ func TestFloodOfExpiredJobs(t *testing.T) {
 	s := newJournalScene(t, "", yaml)
 	s.agent.publish("q", "urgent", "Fairlead-Priority", "0", "Fairlead-TTL", "1h")
 	s.agent.stop()
-	s.server.flood(often(scaletest.Size(200_000), 20_000), func(int) string { return "fl.q.q.p1._" }, strconv.Itoa)
+	const small = 20_000
+	jobs := often(scaletest.Size(200_000), small)
+	s.server.flood(jobs, func(int) string { return "fl.q.q.p1._" }, strconv.Itoa)
 	time.Sleep(time.Second) // the ttl
 	lead := startAgent(t, s.settings)
 	eventually(t, "the first agent leads", patience, func() bool { return termsOf(lead) == 1 })
@@ -52,7 +54,7 @@ func TestFloodOfExpiredJobs(t *testing.T) {
 	member.publish("q", "last", "Fairlead-Priority", "1", "Fairlead-TTL", "1h")
 	equal(t, "jobs behind the flood", len(app.pull(64, patience)), 1)
 	scaletest.Report(t, "the urgent job took %d ms, the flood %d ms", urgent.Milliseconds(), time.Since(began).Milliseconds())
-	if atFullSize() { // a small flood is over too soon to compare
+	if jobs > small { // a small flood is over too soon to compare
 		equal(t, "it came early", urgent < time.Since(began)/2, true)
 	}
 	equal(t, "it met the target", urgent <= shared(250*time.Millisecond), true)
