@@ -149,7 +149,10 @@ func TestLargeBodiesAndListsHaveABudget(t *testing.T) {
 	a.staysUnder(t, 100)
 
 	a.flood(t, "q", jobs, "")
-	a.serve(t, "q", jobs, func(*client.Message) any { return strings.Repeat("x", 60_000) })
+	const atATime = 10 // a worker that ends waits only seconds for its last acks, and these are large
+	for range jobs / atATime {
+		a.serve(t, "q", atATime, func(*client.Message) any { return strings.Repeat("x", 60_000) })
+	}
 	eightTimes(func() {
 		list := func() (*api.JobList, error) {
 			return a.app.Jobs(t.Context(), "q", api.JobQuery{State: api.JobDone, Max: 1000})
