@@ -63,6 +63,7 @@ class Program:
 class World(unittest.TestCase):
     queues = {"celery": {}}  # what each has besides QUEUE
     settings = {}
+    running = None  # a worker that serves all tests of the class
     maxDiff = None
 
     @classmethod
@@ -122,6 +123,16 @@ class World(unittest.TestCase):
 
     def setUp(self):
         (self.folder / "notes").write_text("")
+        self.addCleanup(self.tidy, self.started)
+
+    def tidy(self, started_before):
+        """Leave nothing of this test's workers to the next one: a killed worker's helper pulls for a moment more, and its jobs come back."""
+        if self.started == started_before or type(self).running:
+            return
+        until("no worker pulls", lambda: not any(capsule["pulls"] for capsule in self.admin("GET", "/v1/status")["capsules"]))
+        for queue in self.queues:
+            until(f"no worker has a job of {queue}", lambda queue=queue: not self.status(queue)["in_flight"])
+            self.admin("POST", f"/v1/queues/{queue}/purge")
 
     def run(self, result=None):
         before = len(result.failures) + len(result.errors)
