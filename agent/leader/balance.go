@@ -41,7 +41,6 @@ func (l *leader) handOver(r *Request, reply func(*Answer)) bool {
 // succeed campaigns at once, because the leader has resigned in this member's favour.
 func (m *Member) succeed() {
 	if !m.election.running && m.lead == nil {
-		m.election.running = true
 		m.campaign(m.w.Now())
 	}
 }

@@ -11,7 +11,9 @@ import (
 
 // election is a member's standing as a candidate.
 type election struct {
-	running   bool              // a campaign is scheduled or under way
+	planned   bool              // a campaign is scheduled, and the reasons for its pause still hold
+	running   bool              // one is under way
+	begun     int               // campaigns so far: each makes those void that are still scheduled
 	tries     int               // own terms since another leader last answered
 	notBefore time.Time         // a chosen successor comes first
 	yielded   time.Time         // when this member last handed the queue over
@@ -29,6 +31,9 @@ const (
 	restoreBeats = 3
 )
 
+// afresh forgets the reasons to pause. A campaign that was scheduled with them does not keep a sooner one from being scheduled.
+func (e *election) afresh() { e.tries, e.planned = 0, false }
+
 func (m *Member) mayLead() bool { return !m.closed && !m.o.Watch && len(m.election.holds) == 0 }
 
 // Hold keeps the member from leading, and has it resign if it leads. why is a sentence for operators; "" lifts the hold of that cause.
@@ -40,7 +45,7 @@ func (m *Member) Hold(cause, why string) {
 		m.resign(func() {})
 	case holds[cause] != "":
 		delete(holds, cause)
-		m.election.tries = 0
+		m.election.afresh()
 		m.failures.clear(leading)
 		m.sendBeat() // finds out whether anybody leads
 	}
@@ -64,7 +69,7 @@ func (m *Member) resign(done func()) {
 func (m *Member) unanswered(sent time.Time) {
 	e, now := &m.election, m.w.Now()
 	m.lull.end(now)
-	if e.running || m.lead != nil || m.outdated(sent) {
+	if e.planned || e.running || m.lead != nil || m.outdated(sent) {
 		return
 	}
 	m.name, m.reports.relayed = "", nil
@@ -74,12 +79,17 @@ func (m *Member) unanswered(sent time.Time) {
 	if !m.mayLead() {
 		return
 	}
-	e.running = true
+	e.planned = true
 	wait := m.w.Chance(m.o.Beat/10) + m.failures.backoff(now, m.o.Beat)
 	if e.tries > 0 && !m.breaks(ruleBackoff) {
 		wait += m.w.Chance(min(m.o.Patience<<e.tries, time.Minute))
 	}
-	m.w.After(max(wait, e.notBefore.Sub(now)), func() { m.campaign(sent) })
+	begun := e.begun
+	m.w.After(max(wait, e.notBefore.Sub(now)), func() {
+		if e.begun == begun && !m.outdated(sent) {
+			m.campaign(sent)
+		}
+	})
 }
 
 // outdated reports whether the member has learnt of another leader since it sent a request.
@@ -104,9 +114,12 @@ func (m *Member) campaign(asked time.Time) {
 	if m.closed {
 		return
 	}
+	e := &m.election
+	e.planned, e.running = false, true
+	e.begun++
 	m.w.Last(func(data []byte, last uint64, err error) {
 		head, unreadable := wal.ReadHead(last, data)
-		m.election.running = false
+		e.running = false
 		switch {
 		case !m.mayLead() || m.lead != nil || m.outdated(asked):
 		case errors.Is(err, ErrNoStream):
@@ -184,7 +197,7 @@ func (m *Member) elected() {
 // Reconnected tells the member that its connection was broken, and stands again. What a leader knows of the streams may be wrong
 // then: it recovers in a new term, or another one leads. The last term was not in vain: nobody else began one.
 func (m *Member) Reconnected() {
-	m.election.tries = 0
+	m.election.afresh()
 	if m.lead != nil && !m.breaks(ruleCut) {
 		m.lead.stop("the connection to NATS was broken")
 	}

@@ -185,7 +185,7 @@ func (m *Member) heard(a *Answer, sent time.Time) {
 	if m.lead != nil {
 		return
 	}
-	m.election.tries = 0
+	m.election.afresh()
 	if a.State != Wait {
 		m.failures.clear(leading)
 		m.greet()

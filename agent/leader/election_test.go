@@ -1,0 +1,79 @@
+package leader
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// electing is a world whose clock the test advances, in which every pause is the longest, and which counts the campaigns.
+type electing struct {
+	answering
+	due       []timer
+	campaigns int
+}
+
+type timer struct {
+	at time.Time
+	f  func()
+}
+
+func (w *electing) After(d time.Duration, f func())      { w.due = append(w.due, timer{w.now.Add(d), f}) }
+func (w *electing) Chance(d time.Duration) time.Duration { return d }
+func (w *electing) Last(func([]byte, uint64, error))     { w.campaigns++ }
+
+func (w *electing) advance(d time.Duration) {
+	end := w.now.Add(d)
+	for {
+		slices.SortStableFunc(w.due, func(a, b timer) int { return a.at.Compare(b.at) })
+		if len(w.due) == 0 || w.due[0].at.After(end) {
+			w.now = end
+			return
+		}
+		next := w.due[0]
+		w.due, w.now = w.due[1:], next.at
+		next.f()
+	}
+}
+
+// reply has the member ask the leader, and gives it an answer.
+func (w *electing) reply(m *Member, a *Answer, err error) {
+	m.ask(Request{Beat: &queue.Beat{}}, func(*Answer) {}, nil)
+	w.answers[len(w.answers)-1](a, err)
+}
+
+func TestACampaignFromAnOutageDoesNotDelayTheNextOne(t *testing.T) {
+	for name, news := range map[string]func(*electing, *Member){
+		"another agent leads":    func(w *electing, m *Member) { w.reply(m, &Answer{Term: 2, Leader: "new"}, nil) },
+		"the leader is back":     func(w *electing, m *Member) { w.reply(m, &Answer{Term: 1, Leader: "old"}, nil) },
+		"the connection is back": func(_ *electing, m *Member) { m.Reconnected() },
+		"a hold is lifted":       func(_ *electing, m *Member) { m.Hold("cause", "why"); m.Hold("cause", "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := &electing{answering: answering{now: time.Unix(1e9, 0)}}
+			m := NewMember(Options{World: w, Boot: "b"})
+			w.due = nil // no beats
+			m.learn(1)
+			m.election.tries = mostTries
+			w.reply(m, nil, ErrNobody)
+			w.reply(m, nil, ErrNobody)
+			w.advance(m.o.Beat)
+			if w.campaigns != 0 {
+				t.Fatal("a member whose terms have failed campaigns without a pause")
+			}
+
+			news(w, m)
+			w.reply(m, nil, ErrNobody)
+			w.advance(m.o.Beat / 10)
+			if w.campaigns != 1 {
+				t.Fatalf("%d campaigns when the leader is gone again, want 1", w.campaigns)
+			}
+			w.advance(2 * time.Minute)
+			if w.campaigns != 1 {
+				t.Errorf("%d campaigns: the one from the outage is not void", w.campaigns)
+			}
+		})
+	}
+}
