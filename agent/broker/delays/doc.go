@@ -4,7 +4,7 @@
 //
 // Both are subjects of the stream FL_DELAY_<queue>. JetStream's schedules bring messages from the first to the second. They cannot bring
 // them into the queue itself: a schedule stays within its stream, and a stream with schedules cannot refuse what is beyond its limits.
-// So the agent that leads the queue does the last step: twice a second it looks what is due, see [Delays.Move].
+// So the agent that leads the queue does the last step: about twice a second it looks what is due, see [Delays.Move].
 //
 // # Floods
 //

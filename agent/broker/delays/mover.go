@@ -14,11 +14,13 @@ import (
 const (
 	// pause is the time between two looks for what is due.
 	pause = 500 * time.Millisecond
-	// pauseUnused is that time once the stream has been empty for unusedAfter. These looks are most of an idle queue's traffic. Only a
-	// first job whose delay is shorter than the difference can enter later for it.
-	pauseUnused = 800 * time.Millisecond
+	// pauseUnused is that time once the stream has been empty for unusedAfter. These looks are most of an idle queue's traffic. No job
+	// has to wait longer than pause for the next one, because of leastDelay.
+	pauseUnused = leastDelay + pause
 	unusedAfter = 10 * time.Second
-	// pauseFull is that time while the queue is full: publishers try to get in all the time, and what is due must have its chance.
+	// leastDelay is how long JetStream keeps a stream's only scheduled message at least, whatever its time.
+	leastDelay = 250 * time.Millisecond
+	// pauseFull replaces pause while the queue is full: publishers try to get in all the time, and what is due must have its chance.
 	pauseFull = 20 * time.Millisecond
 	// pauseHeld is that time while a flood is held back for an urgent message.
 	pauseHeld = 20 * time.Millisecond
