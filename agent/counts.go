@@ -111,7 +111,7 @@ func noteLostAnswers(ctx context.Context) (context.Context, *atomic.Bool) {
 	return context.WithValue(ctx, lostAnswerKey{}, lost), lost
 }
 
-// errCountUnknown answers a cancellation, a purge or an erasure that has found nothing, perhaps because its first try had worked.
+// errCountUnknown answers a cancellation or a purge that has found nothing, perhaps because its first try had worked.
 var errCountUnknown = &api.Error{
 	Code:    api.CodeOutcomeUnknown,
 	Message: "the leader's first answer was lost, and nothing is left to remove: jobs may have been removed, or may have ended before",

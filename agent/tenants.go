@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -139,7 +140,8 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	done.GoneBy = time.Now().Add(stays).UTC().Truncate(time.Second)
 	e.log.Info("a tenant was erased", "queue", name, "key", key, "waiting", done.Waiting, "running", done.Running, "dead", done.Dead)
 	if lost.Load() && done.Waiting+done.Running == 0 {
-		return nil, errCountUnknown
+		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: fmt.Sprintf(
+			"the tenant is erased (dead: %d, gone_by: %s), but the leader's answer with the number of its jobs was lost", done.Dead, done.GoneBy.Format(time.RFC3339))}
 	}
 	return done, nil
 }

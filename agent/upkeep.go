@@ -89,12 +89,16 @@ func (a *Agent) bar(queue, reason string, err error) {
 func (a *Agent) barWhileBlind() {
 	tick := time.NewTicker(blindInterval)
 	defer tick.Stop()
+	var barred time.Time
 	for {
 		select {
-		case <-tick.C:
-			if a.defs.reviewBlindness() {
+		case now := <-tick.C:
+			switch {
+			case now.Sub(barred) < blindInterval && a.client.Bucket().Blind() != nil: // no news that is worth waking every queue
+			case a.defs.reviewBlindness():
+				barred = now
 				tick.Reset(sightInterval)
-			} else {
+			default:
 				tick.Reset(blindInterval)
 			}
 		case <-a.background.Done():

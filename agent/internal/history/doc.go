@@ -9,7 +9,8 @@
 // # Guarantees
 //
 //   - A batch is never larger than the room that [Pack] is given. An output that does not fit is dropped, and its job says so.
-//   - Storing a batch twice changes no answer.
+//   - Storing a batch twice changes no answer about a job that has entered its queue. One that ended while it was delayed has no sequence,
+//     so the catalog lists both entries; the finder merges those of one page.
 //   - A batch of a deposed leader never overrides an end that a later leader wrote.
 //
 // # Non-guarantees

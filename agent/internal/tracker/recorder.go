@@ -180,7 +180,7 @@ func (t *Tracker) endPause() {
 // Drain tries once more to write the entries that the journal has not waited for, because they would end with the process. It calls then
 // when they are stored, or within half a second.
 func (t *Tracker) Drain(then func()) {
-	t.recorder.failure = nil
+	t.recorder.failure, t.recorder.slow = nil, false
 	t.endPause()
 	t.whenRecorded(func(bool) { then() })
 }

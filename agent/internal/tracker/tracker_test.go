@@ -47,6 +47,22 @@ func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
 	}
 }
 
+func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
+	tracker := offline(t)
+	r := &tracker.recorder
+	r.recorded, r.writing, r.slow = 1, true, true
+	tracker.Drain(func() {})
+	proceeded := false
+	tracker.Before(func() { proceeded = true })
+	if proceeded {
+		t.Error("the journal goes on without the entry")
+	}
+	r.written = 1
+	if tracker.wrote(nil, nil); !proceeded {
+		t.Error("the journal waits although the entry is stored")
+	}
+}
+
 func BenchmarkJobWithoutHistory(b *testing.B) {
 	job := attempts(offline(b), journal.Op{Kind: journal.Done, Why: journal.Acked})
 	for b.Loop() {
