@@ -70,7 +70,7 @@ var cases = []testCase{
 	{name: "SIGTERM while jobs run", run: terminated},
 	{name: "payloads and metadata", queue: ", priority_levels: [high, low], fair_share: {enabled: true}", run: payloads},
 	{name: "a revoked message", capsule: ", lease: 1s", run: revoked},
-	{name: "retry, reject, retry after", queue: ", retry: {backoff: [1h]}", run: verdicts},
+	{name: "retry, reject, retry after", queue: ", retry: {max_attempts: 1000, backoff: [1h]}", run: verdicts},
 }
 
 func TestClients(t *testing.T) {

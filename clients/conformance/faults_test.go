@@ -85,7 +85,7 @@ func TestNATSAway(t *testing.T) {
 	duringFault(t, "NATS away for seconds", b.url(), `{"ms":1500}`, func(*agent) { b.away(4 * time.Second) }, func(s *scene, w *worker) {
 		w.await(1, "end")
 		await(s.T, "publishing works again", func() bool {
-			_, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(quick)})
+			_, err := s.app.Publish(s.Context(), s.queue, client.Message{Data: []byte(quick), ID: "after"})
 			return err == nil
 		})
 		w.await(2, "end")

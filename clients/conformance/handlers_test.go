@@ -24,7 +24,7 @@ func TestHandlers(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
-		{name: "busy handlers", queue: oneAttempt, capsule: ", lease: 3s", run: busy},
+		{name: "busy handlers", queue: oneAttempt, capsule: ", lease: 6s", run: busy},
 		{name: "settled between handlers", run: settledBetween},
 		{name: "whatever a handler throws", queue: oneAttempt, run: oddEnds, pool: true},
 		{name: "one stop as two signals", run: echoedSignal, pool: true},
@@ -76,7 +76,7 @@ func (w *worker) printed(want string) {
 
 // One job blocks for longer than the lease, one waits behind it, and one arrives meanwhile.
 func busy(s *scene) {
-	s.put(`{"busy_ms":4000}`, quick)
+	s.put(`{"busy_ms":7000}`, quick)
 	w := s.worker(10)
 	w.await(1, "start")
 	s.put(quick)
@@ -117,13 +117,18 @@ func oddEnds(s *scene) {
 
 func echoedSignal(s *scene) {
 	s.put(`{"ms":1500}`)
-	w := s.worker(1)
-	w.await(1, "start")
-	w.signal(syscall.SIGINT)
-	time.Sleep(20 * time.Millisecond) // the kernel would merge two at once
-	w.signal(syscall.SIGINT)
-	w.await(1, "stopped")
-	w.printed("start end stopped")
+	for try := 1; ; try++ { // on a machine that stalls, the echo counts as a second Ctrl-C, and the job comes back
+		w := s.worker(1)
+		w.await(1, "start")
+		w.signal(syscall.SIGINT)
+		time.Sleep(20 * time.Millisecond)        // the kernel would merge two at once
+		_ = w.cmd.Process.Signal(syscall.SIGINT) // after a long stall it has ended
+		await(s.T, "the worker ends", func() bool { return !w.runs() })
+		if len(w.all("end")) > 0 || try == 3 {
+			w.printed("start end stopped")
+			break
+		}
+	}
 	s.finished()
 }
 

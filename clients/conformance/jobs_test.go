@@ -94,8 +94,8 @@ func TestDrainTimeout(t *testing.T) {
 func TestOlderAgent(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
-	runCases(t, []testCase{{name: "an older agent", capsule: ", lease: 3s", run: func(s *scene) {
-		s.put(`{"report":true,"ms":4000}`, `{"report":true}`, `{"fail":"snooze","after_ms":100}`, quick)
+	runCases(t, []testCase{{name: "an older agent", capsule: ", lease: 6s", run: func(s *scene) {
+		s.put(`{"report":true,"ms":7000}`, `{"report":true}`, `{"fail":"snooze","after_ms":100}`, quick)
 		w := s.worker(4)
 		w.await(4, "end")
 		s.finished()

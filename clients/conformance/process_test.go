@@ -158,8 +158,9 @@ func (w *worker) all(kind string) (found []event) {
 func (w *worker) await(n int, kind string) (found []event) {
 	w.t.Helper()
 	await(w.t, strconv.Itoa(n)+" times "+kind, func() bool {
+		ended := !w.runs() // asked first, or its last events could be missed
 		found = w.all(kind)
-		return len(found) >= n || !w.runs()
+		return len(found) >= n || ended
 	})
 	if len(found) < n {
 		w.t.Fatalf("the program ended after %d times %s, want %d", len(found), kind, n)

@@ -231,6 +231,7 @@ test('a worker that is stopped finishes and settles what runs, and takes nothing
 });
 
 test('a worker that gave up on its agent leaves no request behind', async (t) => {
+  agent.lease = 3600_000; // an extension must not be taken for the settlement
   const [job, asked, left] = [gate(), gate(), gate()];
   const [serve] = agent.server.listeners('request');
   agent.server.removeAllListeners('request').on('request', (request, answer) => {

@@ -41,7 +41,7 @@ class CommandTest < Minitest::Test
   def test_a_killed_worker_loses_no_job
     repeated = survive do |worker|
       worker.kill
-      start("-r", APP, "-c", "5")
+      start("-r", APP, "-c", "5").tap { |fresh| fresh.await_output("serving") }
     end
 
     assert_operator repeated, :<=, 3 * 5
@@ -58,7 +58,7 @@ class CommandTest < Minitest::Test
   def test_a_deploy_repeats_no_job
     repeated = survive do |worker|
       worker.stop
-      start("-r", APP, "-c", "5")
+      start("-r", APP, "-c", "5").tap { |fresh| fresh.await_output("serving") }
     end
 
     assert_equal 0, repeated

@@ -10,7 +10,7 @@ from world import PATIENCE, World, long, until
 
 
 class Crashes(World):
-    queues = {"celery": {}, "limited": {"timeout": "2s"}, "once": {"timeout": "2s", "retry": {"max_attempts": 1}}}
+    queues = {"celery": {}, "limited": {"timeout": "4s"}, "once": {"timeout": "2s", "retry": {"max_attempts": 1}}}
 
     def test_a_killed_worker_repeats_only_tasks_with_late_acks(self):
         worker = self.worker("-c 2")

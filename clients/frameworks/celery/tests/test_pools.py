@@ -127,6 +127,7 @@ class Killable(EveryPool):
 
     def test_terminate_frees_the_slot(self):
         result = self.send("late", "t", gate="never")
+        self.starts()
         inspect = self.app.control.inspect(limit=1, timeout=PATIENCE)
         until("it is active", lambda: [task["id"] for task in inspect.active()["w@test"]] == [result.id])
         result.revoke(terminate=True)

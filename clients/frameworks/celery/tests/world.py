@@ -165,8 +165,8 @@ class World(unittest.TestCase):
         return list(fairlead_client.jobs(queue, id=getattr(task_id, "id", task_id), socket=self.socket))
 
     def ended(self, result, queue="celery"):
-        """Wait for the end of a task's only job, and return it."""
-        [job] = until("the job ends", lambda: [job for job in self.jobs(result, queue) if job.ended])
+        """Wait for the end of a task's only job, and return it. A dead one gets its time once its letter is stored."""
+        [job] = until("the job ends", lambda: [job for job in self.jobs(result, queue) if job.ended and job.ended_at])
         return job
 
     def drained(self, queue="celery"):

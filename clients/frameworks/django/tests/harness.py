@@ -96,5 +96,5 @@ class Case(unittest.TestCase):
         self.fail(f"waited in vain until {what} ({last})\n{self.text('worker.log')[-3000:]}\n{self.text('agent.log')[-3000:]}")
 
     def finished(self, result):
-        self.until(lambda: result.refresh() or result.is_finished, f"{result.task.name} ends")
+        self.until(lambda: result.refresh() or (result.is_finished and result.finished_at), f"{result.task.name} ends")
         return result
