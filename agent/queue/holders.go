@@ -73,7 +73,8 @@ func (q *Queue) reclaim(b *Beat) {
 		}
 		switch r, _ := q.delivery(seq); {
 		case r.Take >= b.Open || takes[seq] == r.Take:
-		case q.jobs.Get(seq).Told: // an older agent lets go of it as soon as it is told
+		case q.jobs.Get(seq).Told, // an older agent lets go of it as soon as it is told
+			r.Token() != r.Delivery: // an app has it, and the repetition of its adoption came too late
 			q.end(&r, Settlement{Seq: seq, Result: TimedOut})
 		default:
 			q.end(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})
