@@ -303,7 +303,8 @@ func TestBodiesTogetherAreBounded(t *testing.T) {
 	c := r.dial()
 	defer c.Close()
 	fmt.Fprintf(c, "POST /v1/queues/plain/messages HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n%s", strings.Repeat("x", 900_000))
-	eventually(t, "the first body is held", func() bool { return !r.free(300_000) })
+	// While a piece of it is still to be counted, the second body could take that room, and the first would be refused.
+	eventually(t, "every whole piece of the first body is held", func() bool { return !r.free(1<<20 - 900_000/bodyPiece*bodyPiece + 1) })
 	a := r.call("POST", "/v1/queues/plain/messages", strings.Repeat("x", 600_000))
 	wantError(t, a, 503, api.CodeOverloaded)
 	if a := r.call("POST", "/v1/queues/plain/messages", "small"); a.StatusCode != 201 {

@@ -1,7 +1,5 @@
 """What holds in every pool."""
 
-import time
-
 from celery import chain, chord, group
 from celery.exceptions import TimeLimitExceeded
 from world import PATIENCE, World, until
@@ -98,12 +96,13 @@ class EveryPool:
         self.assertEqual((self.ended(result).state, result.state, self.notes("start")), ("done", "REVOKED", []))
 
     def test_the_end_of_a_task_starts_the_next_without_a_poll(self):
-        count = 40 * self.slots  # a loop that waits for its poll of one or two seconds needs 40 s
-        began = time.monotonic()
-        for n in range(count):
+        rounds = 40  # a loop that waits for its poll of one or two seconds stands still in each, a busy machine only in a few
+        for n in range(rounds * self.slots):
             self.send("late", n, {"ignore_result": True})
-        self.starts(count)
-        self.assertLess(time.monotonic() - began, 30)
+        self.starts(rounds * self.slots)
+        times = sorted(note["at"] for note in self.notes("start") + self.notes("end"))
+        pauses = [later - earlier for earlier, later in zip(times, times[1:]) if later - earlier > 0.75]
+        self.assertLess(len(pauses), rounds / 2, pauses)
         self.drained()
 
     def test_zz_a_warm_shutdown_finishes_what_runs_and_uses_no_attempt_of_the_rest(self):
