@@ -73,7 +73,7 @@ func (o *oracle) checkIDOnce(j *job) {
 			newest := !other.before(holder) || other.replace && other.handle != "" && holder.handle == "" && other.enteredBy() > holder.origin.from
 			return newest && other.origin.from <= t && (slices.ContainsFunc(o.fates(other, t), isWithdrawal) || o.mayErase(other, t))
 		}
-		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetID(namesakes, span{holder.origin.from, t}) {
+		if slices.ContainsFunc(namesakes, freed) || !holder.before(j) && freed(j) || o.mayForgetIDs(span{holder.origin.from, t}) {
 			continue
 		}
 		o.report(promiseIDOnce, t, j, "was accepted although %v had its id", holder)
@@ -95,11 +95,9 @@ func (o *oracle) checkUnique(j *job) {
 	}
 }
 
-// mayForgetID reports whether NATS restarted after the finished job that remembers an id may have been removed early: because a limit needed
-// its room, or by an erasure.
-func (o *oracle) mayForgetID(namesakes []*job, s span) bool {
-	removed := o.queue.bounded() || slices.ContainsFunc(namesakes, func(j *job) bool { return o.mayErase(j, s.to) })
-	return removed && slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind == brokerRestarted && f.overlaps(s) })
+// mayForgetIDs reports whether NATS restarted while a limit may have needed the room of finished jobs, which remember their ids.
+func (o *oracle) mayForgetIDs(s span) bool {
+	return o.queue.bounded() && slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind == brokerRestarted && f.overlaps(s) })
 }
 
 // checkDuplicates wants a job that can have held the id of each duplicate.
