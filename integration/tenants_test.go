@@ -116,20 +116,52 @@ func TestACustomerFromSignUpToErasure(t *testing.T) {
 // The history's age and the journal's scrub decide gone_by. This looks at what leaves earlier.
 func TestAnErasedTenantLeavesTheStreams(t *testing.T) {
 	t.Parallel()
+	for window, ids := range map[string]bool{"1h": false, "2s": true} { // only jobs with ids wait for the window
+		t.Run(window, func(t *testing.T) {
+			t.Parallel()
+			server := startNATS(t)
+			a := startAgent(t, settings{nats: server.url, yaml: "queues: [{name: jobs, fair_share: true, history: 2s, dedup_window: " + window + "}]\n"})
+			a.publish("jobs", "holds up the floor", "Fairlead-Key", "other")
+			a.app("jobs").hold(1)
+			for i := range 100 {
+				headers := []string{"Fairlead-Key", "acme", "Fairlead-Delay", []string{"0s", "1h"}[i/90]}
+				if ids || i >= 90 {
+					headers = append(headers, "Fairlead-Id", fmt.Sprint(i))
+				}
+				a.publish("jobs", "secret", headers...)
+			}
+			for i, d := range a.app("jobs").hold(4) {
+				a.say(d, []api.Settlement{{Result: api.Ack, Output: `"secret"`}, {Result: api.Reject}}[i%2])
+			}
+			operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+			eventually(t, "no stream has its payloads or outputs", patience, func() bool { return len(server.streamsWith("secret")) == 0 })
+			equal(t, "the streams with the other tenant's job", strings.Join(server.streamsWith("holds up"), " "), "FL_Q_jobs")
+		})
+	}
+}
+
+// NATS rebuilds the ids that it knows from the messages that it has.
+func TestAnIDThatAnErasureHasFreedHoldsOverARestartOfNATS(t *testing.T) {
+	t.Parallel()
 	server := startNATS(t)
-	a := startAgent(t, settings{nats: server.url, yaml: "queues: [{name: jobs, fair_share: true, history: 2s, dedup_window: 1h}]\n"})
-	a.publish("jobs", "holds up the floor", "Fairlead-Key", "other")
-	a.app("jobs").hold(1)
-	for i := range 100 {
-		a.publish("jobs", "secret", "Fairlead-Key", "acme", "Fairlead-Id", fmt.Sprint(i), "Fairlead-Delay", []string{"0s", "1h"}[i/90])
-	}
-	for i, d := range a.app("jobs").hold(4) {
-		a.say(d, []api.Settlement{{Result: api.Ack, Output: `"secret"`}, {Result: api.Reject}}[i%2])
-	}
-	operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
-	eventually(t, "no stream has its payloads or outputs", patience, func() bool { return len(server.streamsWith("secret")) == 0 })
-	equal(t, "the streams with the other tenant's job", strings.Join(server.streamsWith("holds up"), " "), "FL_Q_jobs")
-	equal(t, "an id of a job that was done", a.publish("jobs", "new", "Fairlead-Key", "acme", "Fairlead-Id", "0").Duplicate, false)
+	a := startAgent(t, settings{nats: server.url, yaml: "queues: [{name: jobs, fair_share: true, dedup_window: 3h}]\n"})
+	publish := func() bool { return a.publish("jobs", "x", "Fairlead-Key", "acme", "Fairlead-Id", "sync").Duplicate }
+	a.publish("jobs", "has no id", "Fairlead-Key", "acme")
+	publish()
+	a.app("jobs").take(2, 2)
+	erased := operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+	eventually(t, "the erasure has removed what it may", patience, func() bool { return len(server.streamsWith("has no id")) == 0 })
+	equal(t, "a duplicate of the job that was done", publish(), false)
+	server.kill()
+	server.start()
+	eventually(t, "a publish is answered", patience, func() bool {
+		again, refusal := a.tryPublish("jobs", "x", "Fairlead-Key", "acme", "Fairlead-Id", "sync")
+		if refusal == nil {
+			equal(t, "a duplicate after the restart", again.Duplicate, true)
+		}
+		return refusal == nil
+	})
+	equal(t, "gone_by", time.Until(erased.GoneBy).Truncate(time.Hour), 3*time.Hour)
 }
 
 func TestErasingFreesAnIDWhoseDelayedVersionWasReplaced(t *testing.T) {

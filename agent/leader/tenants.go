@@ -50,7 +50,7 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 	case t.Erase != nil:
 		erase := func() {
 			l.q.Erase(l.w.Now(), *t.Key, *t.Erase)
-			answer(TenantAnswer{GoneIn: 2*l.m.o.Sync + eraseMargin})
+			answer(TenantAnswer{GoneIn: max(2*l.m.o.Sync, l.q.Definition().DedupWindow) + eraseMargin})
 		}
 		l.whenGone(&gone{seqs: l.q.GivenUpOf(*t.Key), then: l.unless(erase), failed: func() { answer(TenantAnswer{}) }})
 	default:

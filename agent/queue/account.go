@@ -42,7 +42,7 @@ func (q *Queue) openAccounts() {
 			q.accounts.noteSnooze(key)
 		}
 		if a.Erased != 0 {
-			q.erasures.resume(key, q.at.Sub(a.Erased))
+			q.resumeErasure(key, a.Erased)
 		}
 	}
 }

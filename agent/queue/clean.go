@@ -46,12 +46,12 @@ func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op jou
 		q.peak, q.purges = q.Size(), nil
 		return op, false
 	}
-	if op = q.cleanErased(batch); op.Kind == journal.Clean {
+	free := q.forgotten(now)
+	kept := func(seq uint64, m journal.Remain) bool { return !all && !m.Plain && seq > free }
+	if op = q.cleanErased(now, kept, batch); op.Kind == journal.Clean {
 		q.decide(op)
 		return op, true
 	}
-	free := q.forgotten(now)
-	kept := func(seq uint64, m journal.Remain) bool { return !all && !m.Plain && seq > free }
 	floor, below := q.state.Finished.Floor(), 0
 	for seq, m := range q.state.Remains.All() {
 		if seq >= floor {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// erasedFor is how long an erasure is remembered beyond the history's max_age. A new leader repeats its removals for that long.
+	// erasedFor is how long an erasure is remembered beyond the dedup_window and the history's max_age. A new leader repeats its removals for that long.
 	erasedFor = 24 * time.Hour
 	// searchedErasures is for how many erased tenants the finished messages are searched without a look at their subjects.
 	searchedErasures = 4
@@ -22,11 +22,26 @@ type erasures struct {
 	stored []string // tenants whose finished messages may still be in the stream
 	sifted bool     // stored has only tenants that had some
 	scrub  bool     // the journal may have records of one
+	// held has the tenants whose remaining messages begin with one that stays for its id.
+	held []heldErasure
 }
 
-func (e *erasures) resume(key string, age time.Duration) {
-	if age < erasedFor && !slices.Contains(e.stored, key) {
-		e.stored, e.sifted, e.scrub = append(e.stored, key), false, true
+type heldErasure struct {
+	key string
+	at  journal.Instant
+}
+
+func (e *erasures) search(key string) {
+	if !slices.Contains(e.stored, key) {
+		e.stored, e.sifted = append(e.stored, key), false
+	}
+}
+
+// resumeErasure has what is left of a tenant removed, unless its erasure is long past.
+func (q *Queue) resumeErasure(key string, at journal.Instant) {
+	if q.wall().Sub(at) < q.def.DedupWindow+erasedFor {
+		q.erasures.search(key)
+		q.erasures.scrub = true
 	}
 }
 
@@ -49,8 +64,7 @@ func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 		q.setPlan(key, journal.Named{Plan: noPlan, Seq: upTo, At: q.wall()})
 	}
 	q.usage.forget(key)
-	q.erasures.resume(key, 0)
-	q.erasures.scrub = true
+	q.resumeErasure(key, q.wall())
 }
 
 // Erased reports whether a tenant was erased after a job of it had ended.
@@ -71,7 +85,7 @@ func (q *Queue) erasedUntil(a *journal.Account) journal.Instant {
 	if a.Erased == 0 {
 		return 0
 	}
-	until := a.Erased.Add(erasedFor)
+	until := a.Erased.Add(q.def.DedupWindow + erasedFor)
 	if q.def.History != nil {
 		until = until.Add(q.def.History.MaxAge)
 	}
@@ -79,10 +93,25 @@ func (q *Queue) erasedUntil(a *journal.Account) journal.Instant {
 }
 
 // cleanErased chooses messages of an erased tenant to remove: a subject as far as it can go with one purge, and then single ones.
-func (q *Queue) cleanErased(batch int) journal.Op {
-	q.siftErased()
-	for e := &q.erasures; len(e.stored) > 0; e.stored = e.stored[1:] {
-		key, upTo := e.stored[0], q.accountOf(e.stored[0]).ErasedTo
+//
+// It stops at a message that is kept for its id, until a dedup_window after the erasure. JetStream suppresses that id meanwhile, so a
+// new job is stored under another; and after a restart, JetStream knows only the ids of the messages that it has.
+func (q *Queue) cleanErased(now time.Time, kept func(uint64, journal.Remain) bool, batch int) journal.Op {
+	e := &q.erasures
+	over := func(erased journal.Instant) bool { return journal.InstantOf(now).Sub(erased) >= q.def.DedupWindow }
+	e.held = slices.DeleteFunc(e.held, func(h heldErasure) bool {
+		if over(h.at) {
+			e.search(h.key)
+		}
+		return over(h.at)
+	})
+	for q.siftErased(); len(e.stored) > 0; e.stored = e.stored[1:] {
+		key := e.stored[0]
+		a := q.accountOf(key)
+		upTo := a.ErasedTo
+		if !over(a.Erased) {
+			upTo = q.beforeKept(key, upTo, kept)
+		}
 		var singles []uint64
 		theirs := map[string]bool{}
 		for seq, m := range q.state.Remains.All() {
@@ -106,8 +135,28 @@ func (q *Queue) cleanErased(batch int) journal.Op {
 		if len(singles) > 0 {
 			return journal.Op{Kind: journal.Clean, Seqs: singles}
 		}
+		if upTo < a.ErasedTo {
+			e.held = append(e.held, heldErasure{key, a.Erased})
+		}
 	}
 	return journal.Op{}
+}
+
+// beforeKept returns the sequence before a tenant's first finished message that is kept, or upTo if that is lower.
+func (q *Queue) beforeKept(key string, upTo uint64, kept func(uint64, journal.Remain) bool) uint64 {
+	others := map[string]bool{}
+	for seq, m := range q.state.Remains.All() {
+		switch {
+		case seq > upTo:
+			return upTo
+		case !kept(seq, m) || others[m.Line]:
+		case AddressOf(&q.def, m.Line).Key == key:
+			return seq - 1
+		default:
+			others[m.Line] = true
+		}
+	}
+	return upTo
 }
 
 // siftErased drops the erased tenants that have no messages, if there are several. A new leader begins with all of a day, and to search

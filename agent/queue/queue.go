@@ -91,7 +91,7 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 // NewAssigned is [New] with a function that returns the plan that an operator has assigned to a tenant, or "". The queue needs that from
 // the start: under another plan, a tenant's debt would be cut. Call [Queue.Replan] when the function's answer changes.
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
-	q := &Queue{state: state, assigned: assigned, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
+	q := &Queue{def: def, state: state, assigned: assigned, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
 	q.at = q.origin
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, registrar{q})

@@ -142,7 +142,7 @@ func TestAnErasedTenantsMessagesGoFirst(t *testing.T) {
 			f.ack(f.next(2 * jobs))
 			f.q.Erase(f.now, "gone", f.last)
 			ended := f.now
-			f.now = f.now.Add(time.Second)
+			f.now = f.now.Add(def.DedupWindow) // a new leader does not know which messages have ids
 			f.failover()
 			for more := true; more; {
 				_, more = f.q.Clean(f.now, false, Litter{Some: 10_000, Most: 1_000_000}, 64)
@@ -211,6 +211,37 @@ func TestAnOlderLeadersSnoozeCanBeLifted(t *testing.T) {
 	f.q.Unsnooze(f.now, new("a"))
 	if got = f.next(2); len(got) != 1 || got[0].Seq != 1 {
 		t.Errorf("%d started, want the job that snoozed its tenant", len(got))
+	}
+}
+
+func TestAnErasedMessageWithAnIDStaysForTheWindow(t *testing.T) {
+	for failover, kept := range map[bool]int{false: 100, true: 200} { // a new leader does not know which messages have ids
+		def := fair(1)
+		def.DedupWindow = 2 * erasedFor
+		f := newFleet(t, def, 0, 0)
+		f.publish("p0.stays")
+		f.next(1)
+		for i := range 200 {
+			m := f.store("p0.gone")
+			m.ID = map[int]string{100: "x"}[i]
+			f.q.Stored(m.Line, m.Mark(), "")
+			f.q.Admit(f.now, m)
+		}
+		f.ack(f.next(200))
+		f.q.Erase(f.now, "gone", f.last)
+		leftAfter := func(d time.Duration) int {
+			if f.now = f.now.Add(d); failover {
+				f.failover()
+			}
+			f.q.GiveUp(f.now)
+			for more := true; more; {
+				_, more = f.q.Clean(f.now, false, Litter{Some: 10_000, Most: 1_000_000}, 64)
+			}
+			return f.q.state.Remains.On("p0.gone")
+		}
+		if left := []int{leftAfter(0), leftAfter(def.DedupWindow - time.Second), leftAfter(time.Second)}; !slices.Equal(left, []int{kept, kept, 0}) {
+			t.Errorf("with failover %t, so many messages are left: %v", failover, left)
+		}
 	}
 }
 
