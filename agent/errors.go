@@ -22,17 +22,17 @@ var (
 
 // publishError translates the broker's errors for publishers.
 func publishError(queue string, err error) error {
-	var full *wire.FullError
+	full, isFull := errors.AsType[*wire.FullError](err)
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &full) && full.Reason == delays.LimitPerKey:
+	case isFull && full.Reason == delays.LimitPerKey:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
 			"this key has as many delayed jobs in queue %s as it may (%s): publish again when some are due, or raise the limit", queue, full.Reason)}
-	case errors.As(err, &full) && errors.As(err, new(*delays.FullError)):
+	case isFull && errors.As(err, new(*delays.FullError)):
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
 			"the stream of delayed messages of queue %s cannot keep this one (%s): publish it again later, or raise that stream's limit", queue, full.Reason)}
-	case errors.As(err, &full):
+	case isFull:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fullMessage(queue, full.Reason)}
 	case errors.Is(err, wire.ErrTooLarge):
 		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send less, or raise max_payload of the NATS server (of an embedded one: limits.max_payload of the queue)"}

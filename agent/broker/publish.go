@@ -91,19 +91,19 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		c.publishUnique(q, p, done)
 	case p.ID != "" && (p.At.After(now) || p.Dedup != api.DedupNone && c.replacing.taken(turnOf(q, &p))):
 		// A delayed one takes several steps, in which a later publish of its id must not overtake it.
-		c.replacing.take(func() { done(c.storeAndWait(now, q, p)) }, turnOf(q, &p))
+		c.replacing.take(func() { done(c.storeAndWait(now, q, &p)) }, turnOf(q, &p))
 	default:
-		c.storeAt(now, q, p, done)
+		c.storeAt(now, q, &p, done)
 	}
 }
 
-func (c *Client) storeAndWait(now time.Time, q *config.Queue, p Publication) (Receipt, error) {
+func (c *Client) storeAndWait(now time.Time, q *config.Queue, p *Publication) (Receipt, error) {
 	return wire.Await(context.Background(), func(done func(Receipt, error)) { c.storeAt(now, q, p, done) })
 }
 
 // storeAt stores a publication, and waits for a stream that is being made.
-func (c *Client) storeAt(now time.Time, q *config.Queue, p Publication, done func(Receipt, error)) {
-	m, err := c.message(q, p, now)
+func (c *Client) storeAt(now time.Time, q *config.Queue, p *Publication, done func(Receipt, error)) {
+	m, err := c.message(q, *p, now)
 	if err != nil {
 		done(Receipt{}, err)
 		return
@@ -161,7 +161,8 @@ func (c *Client) refused(queue string, err error) {
 
 // ownID is an id for JetStream that no other message has. "~" starts no encoded key, so that it cannot meet a publisher's id.
 func (c *Client) ownID() []string {
-	return []string{ownMark + c.boot + strconv.FormatUint(c.serial.Add(1), 36)}
+	var digits [13]byte // enough for any serial, and on the stack
+	return []string{ownMark + c.boot + string(strconv.AppendUint(digits[:0], c.serial.Add(1), 36))}
 }
 
 // identify writes a publication's id, and the one that JetStream tells duplicates by. A message that nothing may suppress gets an id of

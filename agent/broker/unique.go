@@ -14,7 +14,7 @@ import (
 
 // publishUnique stores a job unless its id has an unfinished one.
 func (c *Client) publishUnique(q *config.Queue, p Publication, done func(Receipt, error)) {
-	store := func() (Receipt, error) { return c.storeAndWait(time.Now(), q, p) }
+	store := func() (Receipt, error) { return c.storeAndWait(time.Now(), q, &p) }
 	c.unlessHeld(q, &p, store, done)
 }
 

@@ -73,12 +73,13 @@ func (l *leader) gapBefore(m *queue.Message) bool {
 // count tells the queue of a message that leaves no gap behind the known ones.
 func (l *leader) count(m *queue.Message) {
 	l.warnOf(m.Line)
+	now := l.w.Now()
 	if m.Seq > l.q.Known() {
-		l.notices.led = l.w.Now()
+		l.notices.led = now
 	}
 	l.notices.admit(m.Seq)
 	l.q.Stored(m.Line, m.Mark(), m.Plan)
-	l.q.Admit(l.w.Now(), m)
+	l.q.Admit(now, m)
 	l.newest = m
 }
 

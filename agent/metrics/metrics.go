@@ -85,9 +85,8 @@ func (m *Metrics) AddQueue(q config.Queue) {
 // Published counts a publish to a queue of the file: whoever publishes must not be able to make labels.
 func (m *Metrics) Published(queue string, r broker.Receipt, err error) {
 	result := "stored"
-	var refusal *api.Error
-	switch {
-	case errors.As(err, &refusal):
+	switch refusal, refused := errors.AsType[*api.Error](err); {
+	case refused:
 		result = string(refusal.Code)
 	case err != nil:
 		result = "failed"

@@ -55,10 +55,16 @@ func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 		done(nil, ErrClosed)
 		return
 	}
-	r.queue = append(r.queue, &call{msg: m, done: done})
-	failed := r.refillLocked()
+	c, failed := &call{msg: m, done: done}, false
+	if len(r.flight) < r.limit { // then nothing is queued
+		failed = !r.sendLocked(c)
+	} else {
+		r.queue = append(r.queue, c)
+	}
 	r.mu.Unlock()
-	fail(failed)
+	if failed {
+		done(nil, ErrUnavailable)
+	}
 }
 
 // sendLocked puts c in flight. It is false when c could not be sent. (Publishing into nats.go's buffer does not wait for the network; it
@@ -66,7 +72,8 @@ func (r *Requester) Do(m *nats.Msg, done func(*nats.Msg, error)) {
 func (r *Requester) sendLocked(c *call) (sent bool) {
 	r.serial++
 	c.deadline = time.Now().Add(r.wait + Wait(int64(len(c.msg.Data))) - AnswerWait)
-	c.msg.Reply = r.prefix + strconv.FormatUint(r.serial, 36)
+	var digits [13]byte // enough for any serial, and on the stack
+	c.msg.Reply = r.prefix + string(strconv.AppendUint(digits[:0], r.serial, 36))
 	if err := r.nc.PublishMsg(c.msg); err != nil {
 		return false
 	}

@@ -53,30 +53,36 @@ func (w *Wire) Write(m *nats.Msg, done func(PubAck, error)) {
 // Store writes m, which must carry an id, and repeats that while its outcome is unknown: as long as the stream remembers the id, which is
 // for a window, or, when that is 0, for longer than any repetition takes. done is called once, and must not block.
 func (w *Wire) Store(m *nats.Msg, window time.Duration, done func(PubAck, error)) {
-	// The last try has to arrive within the window.
-	until := time.Now().Add(window - Wait(int64(len(m.Data))))
-	unknown := false
-	var write func(try int)
-	write = func(try int) {
-		// A copy: the requester sets its reply, and an earlier try may still be on its way.
-		once := &nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}
-		w.Write(once, func(ack PubAck, err error) {
-			if errors.Is(err, ErrOutcomeUnknown) {
-				unknown = true
-				if try < tries && (window <= 0 || time.Now().Before(until)) && w.Connected() {
-					write(try + 1)
-					return
-				}
-			}
-			// Not being able to repeat a write does not say that the first one failed.
-			if unknown && errors.Is(err, ErrUnavailable) {
-				err = ErrOutcomeUnknown
-			}
-			ack.Repeated = unknown && ack.Duplicate
-			done(ack, err)
-		})
+	s := &storing{wire: w, first: nats.Msg{Subject: m.Subject, Header: m.Header, Data: m.Data}, done: done}
+	if window > 0 { // the last try has to arrive within it
+		s.until = time.Now().Add(window - Wait(int64(len(m.Data))))
 	}
-	write(1)
+	w.Write(&s.first, s.answered)
+}
+
+// storing is a message that [Wire.Store] writes. Each try has a copy: the requester sets its reply, and an earlier try may still be on its way.
+type storing struct {
+	wire    *Wire
+	first   nats.Msg
+	until   time.Time // for further tries; the zero time is no limit
+	unknown int       // tries whose outcome is unknown
+	done    func(PubAck, error)
+}
+
+// answered takes the outcome of a try.
+func (s *storing) answered(ack PubAck, err error) {
+	if errors.Is(err, ErrOutcomeUnknown) {
+		if s.unknown++; s.unknown < tries && (s.until.IsZero() || time.Now().Before(s.until)) && s.wire.Connected() {
+			s.wire.Write(&nats.Msg{Subject: s.first.Subject, Header: s.first.Header, Data: s.first.Data}, s.answered)
+			return
+		}
+	}
+	// Not being able to repeat a write does not say that the first one failed.
+	if s.unknown > 0 && errors.Is(err, ErrUnavailable) {
+		err = ErrOutcomeUnknown
+	}
+	ack.Repeated = s.unknown > 0 && ack.Duplicate
+	s.done(ack, err)
 }
 
 // Await starts something that calls done once with its outcome, and waits for that. When ctx ends before, it is unknown.

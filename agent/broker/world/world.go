@@ -254,9 +254,9 @@ func (w *World) hear(l leader.Server) error {
 		return err
 	}
 	w.heard = append(w.heard, requests)
-	prefix := w.Names.NewPrefix(w.name)
+	prefix, storedPrefix := w.Names.NewPrefix(w.name), w.Names.SubjectPrefix(w.name)
 	news, err := w.Wire.NC.Listen(prefix+">", func(m *nats.Msg) {
-		stored := w.announced(w.Names.SubjectPrefix(w.name)+strings.TrimPrefix(m.Subject, prefix), m.Header)
+		stored := w.announced(storedPrefix+strings.TrimPrefix(m.Subject, prefix), m.Header)
 		w.loop.Post(func() { l.Stored(stored) })
 	})
 	if err != nil {
