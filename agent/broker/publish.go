@@ -214,7 +214,7 @@ func (c *Client) message(q *config.Queue, p Publication, now time.Time) (*nats.M
 		h[headers.Plan] = []string{p.Plan}
 	}
 	if ttl := cmp.Or(p.TTL, q.TTL); ttl > 0 {
-		headers.SetExpiry(h, now.Add(ttl), now)
+		headers.SetExpiry(h, now.Add(ttl), now, q.DedupWindow)
 	}
 	if p.Kind != "" {
 		h[headers.Kind] = []string{p.Kind}

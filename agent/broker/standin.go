@@ -36,7 +36,7 @@ func (c *Client) holdID(q *config.Queue, m *nats.Msg, answer func(Receipt, error
 	}
 	id := m.Header[headers.ID] // an older leader remembers the end only of a message that has one
 	standIn := &nats.Msg{Subject: m.Subject, Header: nats.Header{headers.MsgID: m.Header[headers.MsgID], headers.ID: id, headers.StandIn: id}}
-	headers.SetExpiry(standIn.Header, time.Unix(1, 0), time.Now())
+	headers.SetExpiry(standIn.Header, time.Unix(1, 0), time.Now(), q.DedupWindow)
 	go func() {
 		var r Receipt
 		var err error

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/ids"
 	"github.com/fairlead/fairlead/config"
@@ -70,6 +71,23 @@ func TestADelayedAndAnOrdinaryPublishAtTwoAgentsStoreOneJob(t *testing.T) {
 		stored := wait(t, first, "the delayed publish")
 		if stalled := time.Since(began) >= ids.ExpectedFor; err != nil || stored.Duplicate == second.Duplicate && !stalled {
 			t.Fatalf("%+v, and %+v, %v", stored, second, err)
+		}
+	}
+}
+
+func TestJetStreamKeepsAnExpiredMessageForItsID(t *testing.T) {
+	r := newRig(t, func(q *config.Queue) { q.DedupWindow = 72 * time.Hour })
+	first := r.publish(-1, "a", "so that there is a leader")
+	r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "first"})
+	r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "delayed"})
+	last, err := r.Publish(within(t), r.q, Publication{Level: -1, Key: "a", ID: "short", TTL: time.Hour})
+	if err != nil || last.Seq < first.Seq+2 {
+		t.Fatalf("%+v after %+v: %v", last, first, err)
+	}
+	for _, seq := range []uint64{last.Seq - 1, last.Seq} { // the stand-in, and the job
+		s, err := r.wire.Read(within(t), r.names.Stream(r.q.Name), wire.Look{Seq: seq})
+		if err != nil || s == nil || s.Header.Get(headers.TTL) != "259200" {
+			t.Errorf("%+v, %v", s, err)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func (d *Delays) copyOf(name string, one names.Delayed, stored nats.Header, data
 	h := headers.Copy(stored, headers.Plan)
 	h[headers.MsgID], h[headers.Delayed] = []string{mark + one.Handle}, []string{one.Handle}
 	if expires := headers.ParseExpiry(stored.Get(headers.Expires)); !expires.IsZero() {
-		headers.SetExpiry(h, expires, now)
+		headers.SetExpiry(h, expires, now, 0) // its stand-in holds its id
 	}
 	return &nats.Msg{Subject: d.Names.SubjectPrefix(name) + one.Class + "." + one.Token, Header: h, Data: data}
 }

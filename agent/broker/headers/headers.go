@@ -156,10 +156,11 @@ func readOrigin(value string, set func(name, value string)) {
 // works on it when its time is over can still settle it: this has to be longer than any work.
 const margin = 24 * time.Hour
 
-// SetExpiry writes until when a message may be delivered. It also lets JetStream remove the message by itself, should nobody ask for it.
-func SetExpiry(h nats.Header, at, now time.Time) {
+// SetExpiry writes until when a message may be delivered. It also lets JetStream remove the message by itself, should nobody ask for it,
+// but not within window: a restarted server knows only the ids of the messages that it has.
+func SetExpiry(h nats.Header, at, now time.Time, window time.Duration) {
 	h[Expires] = []string{at.UTC().Format(time.RFC3339Nano)}
-	left := max(at.Sub(now), 0) + margin
+	left := max(max(at.Sub(now), 0)+margin, window)
 	h[TTL] = []string{strconv.FormatInt(int64((left+time.Second-1)/time.Second), 10)} // in whole seconds
 }
 
