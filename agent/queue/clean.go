@@ -48,7 +48,8 @@ func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op jou
 	}
 	free := q.forgotten(now)
 	kept := func(seq uint64, m journal.Remain) bool { return !all && !m.Plain && seq > free }
-	if op = q.cleanErased(now, kept, batch); op.Kind == journal.Clean {
+	q.siftErased(now, kept)
+	if op = q.cleanErased(batch); op.Kind == journal.Clean {
 		q.decide(op)
 		return op, true
 	}

@@ -11,19 +11,22 @@ import (
 const (
 	// erasedFor is how long an erasure is remembered beyond the dedup_window and the history's max_age. A new leader repeats its removals for that long.
 	erasedFor = 24 * time.Hour
-	// searchedErasures is for how many erased tenants the finished messages are searched without a look at their subjects.
-	searchedErasures = 4
 	// noPlan overwrites the plan that a tenant's publisher has named. No plan can have this name.
 	noPlan = "(none)"
 )
 
 // erasures is the work that erased tenants leave behind.
 type erasures struct {
-	stored []string // tenants whose finished messages may still be in the stream
-	sifted bool     // stored has only tenants that had some
-	scrub  bool     // the journal may have records of one
-	// held has the tenants whose remaining messages begin with one that stays for its id.
-	held []heldErasure
+	unsifted []string      // tenants whose finished messages may still be in the stream
+	stored   []erasedRun   // those that have some which can go
+	held     []heldErasure // those that have one which stays for its id
+	scrub    bool          // the journal may have records of one
+}
+
+// erasedRun is a tenant's finished messages up to a sequence.
+type erasedRun struct {
+	key  string
+	upTo uint64
 }
 
 type heldErasure struct {
@@ -31,17 +34,10 @@ type heldErasure struct {
 	at  journal.Instant
 }
 
-func (e *erasures) search(key string) {
-	if !slices.Contains(e.stored, key) {
-		e.stored, e.sifted = append(e.stored, key), false
-	}
-}
-
 // resumeErasure has what is left of a tenant removed, unless its erasure is long past.
 func (q *Queue) resumeErasure(key string, at journal.Instant) {
 	if q.wall().Sub(at) < q.def.DedupWindow+erasedFor {
-		q.erasures.search(key)
-		q.erasures.scrub = true
+		q.erasures.unsifted, q.erasures.scrub = append(q.erasures.unsifted, key), true
 	}
 }
 
@@ -56,7 +52,7 @@ func (q *Queue) GivenUpOf(key string) (seqs []uint64) {
 }
 
 // Erase forgets a tenant whose jobs up to a sequence have been cancelled: its account, the plan that it has named and its figures. From
-// now on, its jobs that have ended so far are [Queue.Erased], their ids are free, and [Queue.Clean] removes their messages first.
+// now on, its jobs that have ended so far are [Queue.Erased], their ids are free, and [Queue.Clean] removes their messages as soon as it may.
 func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.advance(now)
 	q.rewrite(key, journal.Account{Erased: q.wall(), ErasedTo: upTo})
@@ -93,25 +89,10 @@ func (q *Queue) erasedUntil(a *journal.Account) journal.Instant {
 }
 
 // cleanErased chooses messages of an erased tenant to remove: a subject as far as it can go with one purge, and then single ones.
-//
-// It stops at a message that is kept for its id, until a dedup_window after the erasure. JetStream suppresses that id meanwhile, so a
-// new job is stored under another; and after a restart, JetStream knows only the ids of the messages that it has.
-func (q *Queue) cleanErased(now time.Time, kept func(uint64, journal.Remain) bool, batch int) journal.Op {
-	e := &q.erasures
-	over := func(erased journal.Instant) bool { return journal.InstantOf(now).Sub(erased) >= q.def.DedupWindow }
-	e.held = slices.DeleteFunc(e.held, func(h heldErasure) bool {
-		if over(h.at) {
-			e.search(h.key)
-		}
-		return over(h.at)
-	})
-	for q.siftErased(); len(e.stored) > 0; e.stored = e.stored[1:] {
-		key := e.stored[0]
-		a := q.accountOf(key)
-		upTo := a.ErasedTo
-		if !over(a.Erased) {
-			upTo = q.beforeKept(key, upTo, kept)
-		}
+func (q *Queue) cleanErased(batch int) journal.Op {
+	for e := &q.erasures; len(e.stored) > 0; e.stored = e.stored[1:] {
+		key := e.stored[0].key
+		upTo := min(e.stored[0].upTo, q.accountOf(key).ErasedTo)
 		var singles []uint64
 		theirs := map[string]bool{}
 		for seq, m := range q.state.Remains.All() {
@@ -135,47 +116,67 @@ func (q *Queue) cleanErased(now time.Time, kept func(uint64, journal.Remain) boo
 		if len(singles) > 0 {
 			return journal.Op{Kind: journal.Clean, Seqs: singles}
 		}
-		if upTo < a.ErasedTo {
-			e.held = append(e.held, heldErasure{key, a.Erased})
-		}
 	}
 	return journal.Op{}
 }
 
-// beforeKept returns the sequence before a tenant's first finished message that is kept, or upTo if that is lower.
-func (q *Queue) beforeKept(key string, upTo uint64, kept func(uint64, journal.Remain) bool) uint64 {
-	others := map[string]bool{}
-	for seq, m := range q.state.Remains.All() {
-		switch {
-		case seq > upTo:
-			return upTo
-		case !kept(seq, m) || others[m.Line]:
-		case AddressOf(&q.def, m.Line).Key == key:
-			return seq - 1
-		default:
-			others[m.Line] = true
-		}
-	}
-	return upTo
-}
-
-// siftErased drops the erased tenants that have no messages, if there are several. A new leader begins with all of a day, and to search
-// the finished messages for each would hold it up for seconds.
-func (q *Queue) siftErased() {
+// siftErased finds out which messages of erased tenants can go. It looks for all tenants at once: a new leader begins with those of a day,
+// and to search the finished messages for each would hold it up for seconds.
+//
+// A tenant's messages stay from the first one that is kept for its id, until a dedup_window after the erasure. JetStream suppresses that
+// id meanwhile, so a new job is stored under another; and after a restart, JetStream knows only the ids of the messages that it has.
+func (q *Queue) siftErased(now time.Time, kept func(uint64, journal.Remain) bool) {
 	e := &q.erasures
-	if e.sifted || len(e.stored) <= searchedErasures {
+	over := func(erased journal.Instant) bool { return journal.InstantOf(now).Sub(erased) >= q.def.DedupWindow }
+	e.held = slices.DeleteFunc(e.held, func(h heldErasure) bool {
+		if over(h.at) {
+			e.unsifted = append(e.unsifted, h.key)
+		}
+		return over(h.at)
+	})
+	if len(e.unsifted) == 0 {
 		return
 	}
-	left := map[string]bool{}
-	for _, key := range e.stored {
-		left[key] = false
-	}
-	subjects := q.state.Remains.Subjects()
-	for line, ok := subjects.Next(); ok; line, ok = subjects.Next() {
-		key := AddressOf(&q.def, line).Key
-		if _, erased := left[key]; erased {
-			left[key] = true
+	lines, last := q.erasedLines(e.unsifted)
+	for seq, m := range q.state.Remains.All() {
+		if seq > last {
+			break
+		}
+		switch t := lines[m.Line]; {
+		case t == nil || t.held || seq > t.ErasedTo:
+		case kept(seq, m) && !over(t.Erased):
+			t.held = true
+			e.held = append(e.held, heldErasure{t.key, t.Erased})
+		case t.place == 0:
+			e.stored = append(e.stored, erasedRun{t.key, seq})
+			t.place = len(e.stored)
+		default:
+			e.stored[t.place-1].upTo = seq
 		}
 	}
-	e.stored, e.sifted = slices.DeleteFunc(e.stored, func(key string) bool { return !left[key] }), true
+	e.unsifted = nil
+}
+
+// sifting is an erased tenant during [Queue.siftErased].
+type sifting struct {
+	journal.Account
+	key   string
+	place int // in erasures.stored, from 1; 0: none
+	held  bool
+}
+
+// erasedLines returns the subjects on which erased tenants have finished messages, and the last sequence that can be one of them.
+func (q *Queue) erasedLines(keys []string) (lines map[string]*sifting, last uint64) {
+	tenants := make(map[string]*sifting, len(keys))
+	for _, key := range keys {
+		tenants[key] = &sifting{Account: q.accountOf(key), key: key}
+	}
+	lines = map[string]*sifting{}
+	subjects := q.state.Remains.Subjects()
+	for line, ok := subjects.Next(); ok; line, ok = subjects.Next() {
+		if t := tenants[AddressOf(&q.def, line).Key]; t != nil {
+			lines[line], last = t, max(last, t.ErasedTo)
+		}
+	}
+	return lines, last
 }

@@ -281,13 +281,15 @@ func TestAnErasureDoesNotCoverReusedSequences(t *testing.T) {
 
 func TestOnlyErasedTenantsWithMessagesAreSearchedFor(t *testing.T) {
 	f := newFleet(t, fair(1), 0, 0)
-	f.publish("p0.stays", "p0.gone7")
-	f.ack(f.next(2))
+	f.q.def.DedupWindow = time.Hour
+	f.publish("p0.stays", "p0.gone7", "p0.gone8")
+	f.ack(f.next(3))
 	for i := range 100 {
 		f.q.Erase(f.now, fmt.Sprint("gone", i), f.last)
 	}
-	if f.q.siftErased(); !slices.Equal(f.q.erasures.stored, []string{"gone7"}) {
-		t.Errorf("%d tenants are left", len(f.q.erasures.stored))
+	f.q.siftErased(f.now, func(_ uint64, m journal.Remain) bool { return m.Line == "p0.gone8" })
+	if e := f.q.erasures; !slices.Equal(e.stored, []erasedRun{{"gone7", 2}}) || len(e.held) != 1 || e.held[0].key != "gone8" {
+		t.Errorf("%+v", e)
 	}
 }
 
