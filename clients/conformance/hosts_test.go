@@ -216,7 +216,7 @@ func TestAsTheFirstProcess(t *testing.T) {
 	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("this machine allows no process namespace: %v: %s", err, out)
 	}
-	runCases(t, []testCase{{name: "process 1 blocks for ever", queue: oneAttempt + ", timeout: 1s", run: func(s *scene) {
+	runCases(t, []testCase{{name: "process 1 blocks for ever", queue: oneAttempt + ", timeout: 4s", run: func(s *scene) {
 		s.command = slices.Concat(unshare, s.command)
 		abandoned(`{"busy_ms":600000}`)(s)
 	}}})

@@ -2,7 +2,8 @@
 //
 // # Guarantees
 //
-//   - Every test of a release runs unchanged, but for those in corrections, each of which names the wrong result that it expected.
+//   - Every test of a release runs, but for those in corrections, each of which names the wrong result that it expected.
+//   - What a test expects is never changed. The changes in repairs keep a slow machine from failing one.
 //
 // # Non-guarantees
 //

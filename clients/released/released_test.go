@@ -59,6 +59,7 @@ func TestReleasedSuites(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			tree := checkOut(t, today, release)
+			mend(t, tree, release)
 			for name, run := range map[string]func(*suite){"python": python, "node": node, "types": types, "go": goClient, "conformance": conformance} {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()

@@ -18,9 +18,11 @@ import (
 
 const (
 	script = "bash/worker.sh"
-	// work is the script's one line of work. obedient does instead what the payload says: "fail …" fails, "slow …" takes three seconds.
+	// work is the script's one line of work. obedient does instead what the payload says: "fail …" fails, "slow …" takes three seconds,
+	// and "held …" lasts until there is a file beside the socket, or the test is over.
 	work     = `echo "$queue p$priority ${key:--}: $(cat)"`
-	obedient = `read -r payload; case $payload in fail*) return 3;; slow*) sleep 3;; esac
+	obedient = `read -r payload; case $payload in fail*) return 3;; slow*) sleep 3;;
+    held*) until [ -e "${FAIRLEAD_SOCKET#unix://}.open" ] || [ ! -e "$0" ]; do sleep 0.05; done;; esac
   echo "did $payload"`
 )
 
@@ -84,6 +86,11 @@ func start(t *testing.T, f *fakeAgent) *worker {
 func (w *worker) terminate(within time.Duration) {
 	w.t.Helper()
 	_ = w.cmd.Process.Signal(syscall.SIGTERM)
+	w.exits(within)
+}
+
+func (w *worker) exits(within time.Duration) {
+	w.t.Helper()
 	select {
 	case <-w.exited:
 	case <-time.After(within):
@@ -130,11 +137,15 @@ func TestTheWorkerSaysAgainWhatIsNotKnownToBeDone(t *testing.T) {
 func TestTheWorkerExtendsALongJobAndFinishesItOnSIGTERM(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t)
-	f.publish("slow job")
+	f.publish("held job")
 	w := start(t, f)
 	f.await("extension of the running job", func() bool { return f.extended > 0 })
-	w.terminate(10 * time.Second)
-	if !slices.Equal(f.acked, []string{"slow job"}) || len(f.held) > 0 {
+	_ = w.cmd.Process.Signal(syscall.SIGTERM)
+	if err := os.WriteFile(f.socket+".open", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.exits(10 * time.Second)
+	if !slices.Equal(f.acked, []string{"held job"}) || len(f.held) > 0 {
 		t.Errorf("after SIGTERM: acked %q, held %v; want the running job finished and settled", f.acked, f.held)
 	}
 }

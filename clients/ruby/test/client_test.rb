@@ -56,7 +56,7 @@ module Promises
   end
 
   def test_a_time_limit_revokes_and_fails
-    seq = client.publish("limit", timeout: 1).seq
+    seq = client.publish("limit", timeout: 3).seq
     reasons = []
     work("limit", seq) { |message| reasons << (message.wait_for_revocation(PATIENCE) && message.revoked_reason) }
 

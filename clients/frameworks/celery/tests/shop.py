@@ -78,9 +78,12 @@ def lose_connection(state):
 
 
 @control_command()
-def block(state, gate):
+def block(state):
+    """Keep the loop busy until a job that waits for it is revoked."""
+    jobs = state.consumer.task_consumer.channel._feed.jobs
     note("block", "start")
-    wait_for(gate)
+    while not any(job.message.revoked_reason for job in list(jobs.values())):
+        time.sleep(0.02)
 
 
 class OwnRequest(Request):

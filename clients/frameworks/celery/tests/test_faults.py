@@ -50,23 +50,23 @@ class Crashes(World):
         for pool in ("prefork", "gevent"):
             worker = self.worker(f"-P {pool} -c 2 -Q limited,celery")
             errback = self.app.signature("early", [f"errback {pool}"], immutable=True)
-            late = self.send("late", f"late {pool}", {"queue": "limited"}, gate="never")
-            early = self.send("early", f"early {pool}", {"queue": "limited", "link_error": errback}, gate="never")
-            for result in (late, early):
+            # One at a time: a job that times out beside another gets its attempt back if the worker stalls just then.
+            for task, options, attempts in [("late", {}, 3), ("early", {"link_error": errback}, 2)]:
+                result = self.send(task, f"{task} {pool}", {"queue": "limited", **options}, gate="never")
                 self.assertIsInstance(result.get(PATIENCE, propagate=False), TimeLimitExceeded)
-                self.assertEqual(self.ended(result, "limited").state, "dead")
+                job = self.ended(result, "limited")
+                self.assertEqual((job.state, job.attempt), ("dead", attempts))
+            self.starts(1, f"errback {pool}")
             self.drained()
-            self.assertEqual(self.ended(late, "limited").attempt, 3)
             self.assertEqual([len(self.notes("start", f"{label} {pool}")) for label in ("early", "errback")], [1, 1])
-            worker.kill()
+            self.assertEqual(worker.stop(), 0)  # a killed worker could still take the next pool's job
 
     def test_a_last_attempt_that_times_out_before_it_starts_is_a_failure(self):
         worker = self.worker("-P threads -c 1 -Q once")
-        self.app.control.broadcast("block", {"gate": "unblocked"})
+        self.app.control.broadcast("block")
         self.starts(1, "block")
         result = self.send("late", "too late", {"queue": "once"})
         worker.says("was revoked: timeout")
-        self.open("unblocked")
         self.assertIsInstance(result.get(PATIENCE, propagate=False), TimeLimitExceeded)
         self.assertEqual((self.ended(result, "once").state, self.starts()), ("dead", ["block"]))
 
