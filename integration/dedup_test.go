@@ -78,6 +78,7 @@ func TestAnIDHasOneUnfinishedJob(t *testing.T) {
 		d = a.app("jobs").hold(1)[0]
 		equal(t, "the settlement", a.say(d, api.Settlement{Result: result}), api.StatusOK)
 	}
+	a.awaitDead("jobs", 1)
 	if _, stderr, code := command(t, a, "dead", "retry", "jobs", "--all"); code != 0 {
 		t.Fatal(stderr)
 	}
@@ -94,6 +95,7 @@ func TestADeadLetterIsNotRetriedBesideAnUnfinishedJobOfItsID(t *testing.T) {
 		sync(data, "0s")
 		a.say(a.app("jobs").hold(1)[0], api.Settlement{Result: api.Reject})
 	}
+	a.awaitDead("jobs", 2)
 	retry := func(refused int) {
 		t.Helper()
 		stdout, stderr, code := command(t, a, "dead", "retry", "jobs", "--all")

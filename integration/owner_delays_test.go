@@ -18,7 +18,7 @@ func TestADueJobThatDoesNotFitHoldsUpNobodyElse(t *testing.T) {
 			a := q.member
 			q.leader.must("pause", "q", "--key", "filler")
 			a.publish("q", padded("filler", 40_000), api.HeaderKey, "filler")
-			_, refused := a.tryPublish("q", padded("large", bytes), api.HeaderKey, "globex", api.HeaderDelay, "100ms")
+			_, refused := a.tryPublish("q", padded("large", bytes), api.HeaderKey, "globex", api.HeaderDelay, "2s")
 			if refused == nil {
 				q.awaitDue(1)
 			} else if name != "never" || refused.Code != api.CodeQueueFull && refused.Code != api.CodePayloadTooLarge {

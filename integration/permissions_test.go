@@ -348,7 +348,7 @@ func everything(t *testing.T, server *natsServer, a *agent, probes string) {
 	before := len(server.errs.String())
 	a.publish("strict", "1")
 	a.publish("strict", "2")
-	a.publish("strict", "3", api.HeaderDelay, "100ms")
+	a.publish("strict", "3", api.HeaderDelay, "2s")
 	eventually(t, "its copy is refused, and sent again", patience, func() bool {
 		return strings.Count(server.errs.String()[before:], "[HPUB fl.q.strict.") > 3
 	})

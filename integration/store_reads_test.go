@@ -125,8 +125,12 @@ func TestReadErrorsOnlyDelayRetries(t *testing.T) {
 	q := startColdQueue(t, 20)
 	held := q.member.app("q").hold(len(q.jobs))
 	q.bury()
-	for _, d := range held {
-		equal(t, "the nack", q.member.say(d, api.Settlement{Result: api.Nack, Delay: fmt.Sprint(coolDown + 2*time.Second)}), api.StatusOK)
+	var nacks []api.Settlement
+	for _, d := range held { // they fall due late in the time without reads
+		nacks = append(nacks, api.Settlement{Token: d.Token, Result: api.Nack, Delay: fmt.Sprint(coolDown + unreadable - time.Second)})
+	}
+	for _, r := range q.member.settle(nacks...) {
+		equal(t, "the nack", r.Status, api.StatusOK)
 	}
 	time.Sleep(coolDown)
 	q.wantAllRun(q.failReads(func() {}))

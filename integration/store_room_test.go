@@ -99,7 +99,7 @@ func TestStatusSaysWhenDueJobsCannotEnter(t *testing.T) {
 	q := startTracked(t, "limits: {max_messages: 1}")
 	a := q.leader
 	a.submit("fills the queue")
-	a.submit("later", api.HeaderDelay, "100ms")
+	a.submit("later", api.HeaderDelay, "2s")
 	eventually(t, "status warns of due jobs", patience, func() bool { return a.warns("due", "enter") })
 	a.app("q").take(2, 1)
 	eventually(t, "the warning ends", patience, func() bool { return !a.warns("due", "enter") })

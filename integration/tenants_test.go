@@ -116,7 +116,7 @@ func TestACustomerFromSignUpToErasure(t *testing.T) {
 // The history's age and the journal's scrub decide gone_by. This looks at what leaves earlier.
 func TestAnErasedTenantLeavesTheStreams(t *testing.T) {
 	t.Parallel()
-	for window, ids := range map[string]bool{"1h": false, "2s": true} { // only jobs with ids wait for the window
+	for window, ids := range map[string]bool{"1h": false, "8s": true} { // only jobs with ids wait for the window
 		t.Run(window, func(t *testing.T) {
 			t.Parallel()
 			server := startNATS(t)
@@ -146,10 +146,13 @@ func TestAnIDThatAnErasureHasFreedHoldsOverARestartOfNATS(t *testing.T) {
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: "queues: [{name: jobs, fair_share: true, dedup_window: 3h}]\n"})
 	publish := func() bool { return a.publish("jobs", "x", "Fairlead-Key", "acme", "Fairlead-Id", "sync").Duplicate }
+	a.publish("jobs", "holds up the floor", "Fairlead-Key", "other")
+	a.app("jobs").hold(1)
 	a.publish("jobs", "has no id", "Fairlead-Key", "acme")
 	publish()
 	a.app("jobs").take(2, 2)
 	erased := operate[api.Erased](a, 200, http.MethodPost, "/keys/acme/erase", "")
+	equal(t, "gone_by", time.Until(erased.GoneBy).Truncate(time.Hour), 3*time.Hour)
 	eventually(t, "the erasure has removed what it may", patience, func() bool { return len(server.streamsWith("has no id")) == 0 })
 	equal(t, "a duplicate of the job that was done", publish(), false)
 	server.kill()
@@ -161,7 +164,6 @@ func TestAnIDThatAnErasureHasFreedHoldsOverARestartOfNATS(t *testing.T) {
 		}
 		return refusal == nil
 	})
-	equal(t, "gone_by", time.Until(erased.GoneBy).Truncate(time.Hour), 3*time.Hour)
 }
 
 func TestErasingFreesAnIDWhoseDelayedVersionWasReplaced(t *testing.T) {

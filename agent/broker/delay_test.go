@@ -81,7 +81,7 @@ func TestADelayedMessageComesAsItWasPublished(t *testing.T) {
 	r := newRig(t, nil)
 	r.mover()
 	begin := time.Now()
-	const after = 1200 * time.Millisecond
+	const after = 4 * time.Second
 	r.delayed(after, Publication{
 		Level: 0, Key: "a.c", Weight: 2500, ID: "i1", ContentType: "text/plain", Headers: map[string]string{"traceparent": "00-1", "x": "y"},
 		Data: []byte("hello"), TTL: time.Minute,
@@ -375,7 +375,7 @@ func TestATooLargeMessageHoldsUpNobody(t *testing.T) {
 func TestAMessageThatJetStreamBringsTooLate(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, arrivalOrder)
-	r.delayed(700*time.Millisecond, Publication{Level: 0, Data: []byte("once")})
+	r.delayed(5*time.Second, Publication{Level: 0, Data: []byte("once")}) // halfMove must read it before it is due
 	r.halfMove("at.>")
 	r.due(1)
 	r.mover()

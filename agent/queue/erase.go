@@ -120,8 +120,8 @@ func (q *Queue) cleanErased(batch int) journal.Op {
 	return journal.Op{}
 }
 
-// siftErased finds out which messages of erased tenants can go. It looks for all tenants at once: a new leader begins with those of a day,
-// and to search the finished messages for each would hold it up for seconds.
+// siftErased finds out which messages of erased tenants can go. It looks for all tenants at once: a new leader begins with those of a day
+// or more, and to search the finished messages for each would hold it up for seconds.
 //
 // A tenant's messages stay from the first one that is kept for its id, until a dedup_window after the erasure. JetStream suppresses that
 // id meanwhile, so a new job is stored under another; and after a restart, JetStream knows only the ids of the messages that it has.

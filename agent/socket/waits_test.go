@@ -61,6 +61,7 @@ func TestManyWaitsShareAConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
+	eventually(t, "the first wait", func() bool { return jobs.waiting.Load() == 1 })
 	answers := bufio.NewScanner(res.Body)
 	ask := func(line string, ref uint64, says string) {
 		t.Helper()

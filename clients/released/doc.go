@@ -3,7 +3,7 @@
 // # Guarantees
 //
 //   - Every test of a release runs, but for those in corrections, each of which names the wrong result that it expected.
-//   - What a test expects is never changed. The changes in repairs keep a slow machine from failing one.
+//   - The others run unchanged, but for repairs, which tolerate what a slow machine causes, as today's versions of those tests do.
 //
 // # Non-guarantees
 //

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A repair takes luck out of a released test, as today's version of that test does. It changes nothing that the test expects.
+// A repair takes luck out of a released test, as today's version of that test does.
 type repair struct {
 	release  string // "": all
 	file     string // in clients/
