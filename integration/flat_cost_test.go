@@ -69,9 +69,6 @@ func TestUrgentJobsBesideADistantWhale(t *testing.T) {
 	app, longest := member.app("main"), time.Duration(0)
 	for range pulls {
 		member.publish("jobs", "urgent", api.HeaderPriority, "0")
-		if !atFullSize() { // a take waits only 100 ms for the notice of a job, which is too little beside other tests
-			eventually(t, "the leader knows of the urgent job", patience, func() bool { return lead.queue("jobs").LevelStats[0].Waiting == 1 })
-		}
 		began := time.Now()
 		got := app.pull(64, patience)
 		longest = max(longest, time.Since(began))

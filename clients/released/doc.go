@@ -3,7 +3,7 @@
 // # Guarantees
 //
 //   - Every test of a release runs, but for those in corrections, each of which names the wrong result that it expected.
-//   - The others run unchanged, but for repairs, which tolerate what a slow machine causes, as today's versions of those tests do.
+//   - The others run unchanged, but for repairs, which remove a race or lengthen a lease, as in today's versions of those tests.
 //
 // # Non-guarantees
 //

@@ -22,29 +22,11 @@ var repairs = []repair{
 		"ended := !w.runs(); found = w.all(kind)\n\t\treturn len(found) >= n || ended"},
 	// A publish is repeated after a lost answer.
 	{"", "conformance/faults_test.go", "s.queue, client.Message{Data: []byte(quick)})", `s.queue, client.Message{Data: []byte(quick), ID: "after"})`},
-	// An extension may come before the handler takes its token away.
-	{"", "python/tests/test_worker.py", `self.assertEqual(agent.asked, {("extend", "expired"): 1,`,
-		`del agent.asked["extend", "ok"]; self.assertEqual(agent.asked, {("extend", "expired"): 1,`},
 	// A stall must not outlast a lease.
 	{"7565c45", "conformance/handlers_test.go", `lease: 3s", run: busy`, `lease: 6s", run: busy`},
 	{"7565c45", "conformance/handlers_test.go", `"busy_ms":4000`, `"busy_ms":7000`},
 	{"7565c45", "conformance/jobs_test.go", "lease: 3s", "lease: 6s"},
 	{"7565c45", "conformance/jobs_test.go", `"ms":4000`, `"ms":7000`},
-	// After a stall, the echo of a signal counts as a second Ctrl-C, and the job comes back.
-	{"7565c45", "conformance/handlers_test.go", `w := s.worker(1)
-	w.await(1, "start")
-	w.signal(syscall.SIGINT)
-	time.Sleep(20 * time.Millisecond) // the kernel would merge two at once
-	w.signal(syscall.SIGINT)
-	w.await(1, "stopped")`, `var w *worker
-	for try := 0; w == nil || len(w.all("end")) == 0 && try < 3; try++ {
-		w = s.worker(1)
-		w.await(1, "start")
-		w.signal(syscall.SIGINT)
-		time.Sleep(20 * time.Millisecond)
-		_ = w.cmd.Process.Signal(syscall.SIGINT)
-		await(s.T, "the worker ends", func() bool { return !w.runs() })
-	}`},
 }
 
 // mend applies a release's repairs to its tree.

@@ -131,7 +131,6 @@ class TestThreads(Case):
         publish("q")
         with self.assertLogs("fairlead_client", "WARNING"):
             agent.work(Worker("q", handle))
-        del agent.asked["extend", "ok"]  # one may have come before the handler took its token away
         self.assertEqual(agent.asked, {("extend", "expired"): 1, ("ack", "expired"): 1})
 
     def test_a_restarted_agent_hears_at_once_what_runs(self):

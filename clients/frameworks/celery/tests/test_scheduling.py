@@ -33,7 +33,7 @@ class Order(World):
 
     def test_tenants_share_time(self):
         for _ in range(20):
-            self.send("early", "slow", {"queue": "timed"}, seconds=2, account="slow")
+            self.send("early", "slow", {"queue": "timed"}, seconds=1, account="slow")
         for _ in range(60):
             self.send("early", "quick", {"queue": "timed"}, account="quick")
         self.worker("-c 1 -Q timed")
