@@ -117,18 +117,13 @@ func oddEnds(s *scene) {
 
 func echoedSignal(s *scene) {
 	s.put(`{"ms":1500}`)
-	for try := 1; ; try++ { // on a machine that stalls, the echo counts as a second Ctrl-C, and the job comes back
-		w := s.worker(1)
-		w.await(1, "start")
-		w.signal(syscall.SIGINT)
-		time.Sleep(20 * time.Millisecond)        // the kernel would merge two at once
-		_ = w.cmd.Process.Signal(syscall.SIGINT) // after a long stall it has ended
-		await(s.T, "the worker ends", func() bool { return !w.runs() })
-		if len(w.all("end")) > 0 || try == 3 {
-			w.printed("start end stopped")
-			break
-		}
-	}
+	w := s.worker(1)
+	w.await(1, "start")
+	w.signal(syscall.SIGINT)
+	time.Sleep(20 * time.Millisecond) // the kernel would merge two at once
+	w.signal(syscall.SIGINT)
+	w.await(1, "stopped")
+	w.printed("start end stopped")
 	s.finished()
 }
 
