@@ -22,6 +22,20 @@ var repairs = []repair{
 		"ended := !w.runs(); found = w.all(kind)\n\t\treturn len(found) >= n || ended"},
 	// A publish is repeated after a lost answer.
 	{"", "conformance/faults_test.go", "s.queue, client.Message{Data: []byte(quick)})", `s.queue, client.Message{Data: []byte(quick), ID: "after"})`},
+	// An extension must not be heard before the handler has taken its token away.
+	{"", "python/tests/test_worker.py", `
+        def handle(message):
+            with agent.changed:
+                del agent.running[message.token]
+`, `
+        lost, settle = threading.Event(), agent.settle
+        agent.settle = lambda settlement: lost.wait(PATIENCE) and settle(settlement)
+
+        def handle(message):
+            with agent.changed:
+                del agent.running[message.token]
+            lost.set()
+`},
 	// A stall must not outlast a lease.
 	{"7565c45", "conformance/handlers_test.go", `lease: 3s", run: busy`, `lease: 6s", run: busy`},
 	{"7565c45", "conformance/handlers_test.go", `"busy_ms":4000`, `"busy_ms":7000`},

@@ -121,11 +121,19 @@ class TestThreads(Case):
         self.assertEqual(agent.asked, {("ack", "expired"): 1})
 
     def test_an_extension_that_comes_too_late_revokes(self):
-        agent = self.agent(lease=1)
+        lost = threading.Event()
+
+        class Slow(Agent):
+            def settle(self, settlement):
+                lost.wait(PATIENCE)  # however early the extension was sent
+                return super().settle(settlement)
+
+        agent = self.agent(Slow, lease=1)
 
         def handle(message):
             with agent.changed:
                 del agent.running[message.token]
+            lost.set()
             self.assertTrue(message.revoked.wait(PATIENCE))
 
         publish("q")
