@@ -33,7 +33,7 @@ const (
 	Close
 )
 
-// Effect is something that the owner of a log must do. If it has an ID, the log waits for a [Result].
+// Effect is something that the owner of a log must do. If it has an ID, the log needs its [Result].
 type Effect struct {
 	Kind Kind
 	ID   uint64
@@ -61,7 +61,7 @@ func (l *Log) Next() (e Effect, ok bool) {
 	return e, true
 }
 
-// emit asks for an effect whose outcome does not matter.
+// emit asks for an effect that no phase waits for.
 func (l *Log) emit(e Effect) { l.effects = append(l.effects, e) }
 
 // await asks for an effect, and waits for its result in a phase.

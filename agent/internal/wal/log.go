@@ -195,6 +195,9 @@ func (l *Log) Tick(now time.Time, patience time.Duration) {
 
 // Step takes the result of an effect.
 func (l *Log) Step(now time.Time, r Result) {
+	if r.ID == scrubID {
+		l.scrubbed(r)
+	}
 	if r.ID != l.awaited {
 		return
 	}

@@ -25,6 +25,7 @@ type rig struct {
 	limit   int     // max_bytes; 0: none
 	unsure  float64 // the share of writes without an answer
 	full    bool    // until a message is spilled
+	lapses  int     // so many trims fail
 	largest int
 	closed  error
 }
@@ -110,6 +111,10 @@ func (r *rig) run() {
 		case ReadLast:
 			result = r.newest()
 		case Trim:
+			if r.lapses > 0 {
+				r.lapses, result.Err = r.lapses-1, errSilent
+				break
+			}
 			r.records = slices.DeleteFunc(r.records, func(x Result) bool { return x.Seq < e.Seq })
 		case Spill:
 			r.full = r.full && len(e.Seqs) == 0
@@ -279,6 +284,28 @@ func TestAScrubWaitsUntilItsSnapshotIsOnDisk(t *testing.T) {
 		if trimmed := r.records[0].Seq == anchor; trimmed != (after > 2*time.Minute) {
 			t.Errorf("after %v, the journal begins at %d and the snapshot at %d", after, r.records[0].Seq, anchor)
 		}
+	}
+	r.verify()
+}
+
+func TestAScrubIsRepeatedUntilItsTrimSucceeds(t *testing.T) {
+	r := newRig(t, 1, 1<<20)
+	r.retry(5, 5, "a secret")
+	r.run()
+	r.Scrub()
+	r.run()
+	anchor := r.Anchor()
+	r.clock, r.lapses = r.clock.Add(3*time.Minute), 2
+	for try := 1; try <= 3; try++ {
+		r.Tidy(r.clock)
+		r.run()
+		if trimmed := r.records[0].Seq == anchor; trimmed != (try == 3) {
+			t.Errorf("after try %d, the journal begins at %d and the snapshot at %d", try, r.records[0].Seq, anchor)
+		}
+	}
+	r.Tidy(r.clock)
+	if e, more := r.Next(); more {
+		t.Errorf("after the trim, the log still asks for %+v", e)
 	}
 	r.verify()
 }

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -12,6 +13,8 @@ const (
 	longRead = 1000
 	// AnchorBytes bounds the first part of a snapshot, which is read again and again: see [Log.Anchor].
 	AnchorBytes = 2 << 10
+	// scrubID is the ID of a scrub's trim. No phase waits for it, so records are written meanwhile.
+	scrubID = math.MaxUint64
 )
 
 // base is the snapshot that recovery begins with, and the next one.
@@ -54,9 +57,16 @@ func (l *Log) Tidy(now time.Time) {
 		if s.scrubs && now.Sub(s.at) > 2*l.config.Sync {
 			b.kept = b.kept[i:]
 			b.kept[0].scrubs = false
-			l.emit(Effect{Kind: Trim, Seq: s.first})
+			l.emit(Effect{Kind: Trim, ID: scrubID, Seq: s.first})
 			return
 		}
+	}
+}
+
+// scrubbed has [Log.Tidy] repeat a trim that has failed. No kept snapshot is older than the one that it was for.
+func (l *Log) scrubbed(r Result) {
+	if b := &l.base; r.Err != nil && len(b.kept) > 0 {
+		b.kept[0].scrubs = true
 	}
 }
 
