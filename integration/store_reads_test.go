@@ -20,7 +20,32 @@ const (
 	coolDown = 23 * time.Second
 	// unreadable is how long the server cannot open files.
 	unreadable = 5 * time.Second
+	// rareSyncs keeps the server's periodic sync out of that time. It opens files, and would turn failed reads into a failed disk.
+	rareSyncs = "jetstream {sync_interval: 1h}\n"
 )
+
+func needPrlimit(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("prlimit"); err != nil {
+		unavailable(t, err.Error())
+	}
+}
+
+// denyFiles keeps the server from opening files until allow is called.
+func (s *natsServer) denyFiles(t *testing.T) (allow func()) {
+	t.Helper()
+	prlimit := func(args ...string) string {
+		out, err := exec.Command("prlimit", append(args, "--pid", strconv.Itoa(s.cmd.Process.Pid))...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("prlimit: %v: %s", err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	usual := prlimit("--nofile", "--output=SOFT", "--noheadings")
+	prlimit("--nofile=3:")
+	injected(t, "no file descriptors", "nats-server")
+	return func() { prlimit("--nofile=" + usual + ":") }
+}
 
 // A coldQueue has its jobs in a block that the server must open again to read them. Both of its agents may lead.
 type coldQueue struct {
@@ -31,11 +56,10 @@ type coldQueue struct {
 
 func startColdQueue(t *testing.T, jobs int) *coldQueue {
 	t.Helper()
-	if _, err := exec.LookPath("prlimit"); err != nil {
-		unavailable(t, err.Error())
-	}
+	needPrlimit(t)
 	q := &coldQueue{jobs: notes(jobs, "job", note{Key: "acme"}), trackedQueue: &trackedQueue{
-		t: t, server: startNATS(t), yaml: "queues: [{name: q, fair_share: true, history: 1h}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n",
+		t: t, server: startNATSWith(t, rareSyncs),
+		yaml: "queues: [{name: q, fair_share: true, history: 1h}]\ncapsules: [{name: q, queues: [q], concurrency: 10000}]\n",
 	}}
 	q.startLeader()
 	q.member = startAgent(t, settings{id: "second", nats: q.server.url, yaml: q.yaml})
@@ -53,22 +77,12 @@ func (q *coldQueue) bury() {
 	q.leader.must("pause", "q", "--key", "ballast")
 }
 
-// failReads keeps the server from opening files while meanwhile runs and an app pulls, and returns what the app got. JetStream
-// answers a failed read with "no message found".
+// failReads keeps the server from opening files while meanwhile runs and an app works, and returns what the app got. JetStream
+// answers a failed read with "no message found". The app acks at once, so that there is something to remove during that time.
 func (q *coldQueue) failReads(meanwhile func()) (got []api.Delivery) {
 	q.t.Helper()
-	prlimit := func(args ...string) string {
-		out, err := exec.Command("prlimit", append(args, "--pid", strconv.Itoa(q.server.cmd.Process.Pid))...).CombinedOutput()
-		if err != nil {
-			q.t.Fatalf("prlimit: %v: %s", err, out)
-		}
-		return strings.TrimSpace(string(out))
-	}
 	q.member.publish("q", "keeps the newest block open", api.HeaderKey, "ballast")
-	usual := prlimit("--nofile", "--output=SOFT", "--noheadings")
-	prlimit("--nofile=3:")
-	defer prlimit("--nofile=" + usual + ":")
-	injected(q.t, "no file descriptors", "nats-server")
+	defer q.server.denyFiles(q.t)()
 	ctx, cancel := context.WithTimeout(q.t.Context(), patience)
 	defer cancel()
 	if _, err := q.stream.GetMsg(ctx, q.stream.CachedInfo().Config.FirstSeq); !errors.Is(err, jetstream.ErrMsgNotFound) {
@@ -79,19 +93,22 @@ func (q *coldQueue) failReads(meanwhile func()) (got []api.Delivery) {
 	for end := time.Now().Add(unreadable); time.Now().Before(end); {
 		some, _ := app.tryPull(1000, time.Second) // it may fail meanwhile
 		got = append(got, some...)
+		app.ack(some...)
+		q.member.settle(app.settle...)
+		app.settle = nil
 	}
-	app.ack(got...)
-	q.member.settle(app.settle...)
 	return got
 }
 
-// wantAllRun wants every job that is not among the early ones, and none purged.
+// wantAllRun wants every job that is not among the early ones, none purged, and a stream that still takes jobs.
 func (q *coldQueue) wantAllRun(early []api.Delivery) {
 	q.t.Helper()
 	if purged := len(q.member.listJobs("state=purged&max=1000")); purged > 0 {
 		q.t.Fatalf("%d of %d jobs ended as purged", purged, len(q.jobs))
 	}
 	q.member.wantRun(q.jobs, early...)
+	q.member.publish("q", "afterwards", api.HeaderKey, "acme")
+	q.member.wantRun([]note{{Data: "afterwards"}})
 }
 
 // wantRun acks jobs until each of the wanted ones has run, and returns how often the others did.
@@ -145,7 +162,7 @@ func TestReadErrorsOnlyDelayANewLeader(t *testing.T) {
 	q.wantAllRun(q.failReads(q.leader.kill))
 }
 
-// The backlog is longer than what the leader has read ahead.
+// The backlog is longer than what the leader has read ahead. Removing those jobs from their block would end all writes to the stream.
 func TestReadErrorsOnlyDelayARunningLeader(t *testing.T) {
 	slow(t)
 	t.Parallel()

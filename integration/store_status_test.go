@@ -16,9 +16,7 @@ import (
 func TestStatusSaysWhenADiskHasFailed(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	if _, err := exec.LookPath("prlimit"); err != nil {
-		unavailable(t, err.Error())
-	}
+	needPrlimit(t)
 	for stream, write := range map[string]func(a *agent){
 		"FL_Q_q": func(a *agent) { _, _, _ = a.call(a.http, http.MethodPost, "/v1/queues/q/messages", nil) },
 		"FL_DELAY_q": func(a *agent) {
@@ -45,6 +43,27 @@ func TestStatusSaysWhenADiskHasFailed(t *testing.T) {
 			eventually(t, "the warning ends", patience, func() bool { return !a.warns("disk") })
 		})
 	}
+}
+
+// Emptying a stream takes a new file, and no read can foretell that the server will fail to open one.
+func TestStatusSaysWhenAServerHasRunOutOfFiles(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	needPrlimit(t)
+	q := startTracked(t, "fair_share: true")
+	a := q.leader
+	a.publish("q", "finished", api.HeaderKey, "acme")
+	held := a.app("q").hold(1)[0]
+	allow := q.server.denyFiles(t)
+	equal(t, "the ack", a.say(held, api.Settlement{Result: api.Ack}), api.StatusOK)
+	eventually(t, "status names the stream and the cure", patience, func() bool { return a.warns("FL_Q_q", "raise its limit of open files", "restart") })
+	allow()
+
+	q.server.kill()
+	q.server.start()
+	eventually(t, "the warning ends", patience, func() bool { return !a.warns("open files") })
+	q.server.publishPlain([]note{{Data: "later"}})
+	equal(t, "jobs that ran again", len(a.wantRun([]note{{Data: "later"}})), 0)
 }
 
 // With interest retention and no consumer, JetStream confirms each job and drops it.

@@ -22,6 +22,9 @@ const (
 	codePurgeFailed  = 10051
 )
 
+// outOfFiles is the system's error for a process without a free file descriptor.
+const outOfFiles = "too many open files"
+
 // neverStored is a sequence that no stream reaches.
 const neverStored = uint64(1) << 62
 
@@ -44,8 +47,11 @@ func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetst
 			failed = append(failed, fmt.Sprintf("stream %s (%s)", c.Name, cause))
 		}
 	}
-	if len(failed) > 0 {
-		sentence = "the NATS server's disk has failed, and it cannot write " + strings.Join(failed, " or ") + ": repair the disk, then restart the server"
+	switch which := strings.Join(failed, " or "); {
+	case strings.Contains(which, outOfFiles):
+		sentence = "the NATS server has run out of file descriptors, and it cannot write " + which + ": raise its limit of open files, then restart the server"
+	case which != "":
+		sentence = "the NATS server's disk has failed, and it cannot write " + which + ": repair the disk, then restart the server"
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -45,6 +45,7 @@ type Wire struct {
 	wanted   func(rights.Direction, string) rights.Permission
 
 	locations locations
+	holds     holds
 
 	mu      sync.Mutex
 	denials []denial            // what the server has refused this identity
@@ -64,6 +65,7 @@ func NewInDomain(nc *nats.Conn, domain names.Domain, wanted func(rights.Directio
 		return nil, err
 	}
 	w := &Wire{NC: conn, JS: JetStream{conn}, wanted: wanted, deleting: make(chan struct{}, deletesInFlight)}
+	w.holds.until = map[string]time.Time{}
 	if w.Writes, err = newRequester(conn, publishesInFlight, AnswerWait); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}

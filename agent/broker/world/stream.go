@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -129,11 +130,16 @@ func (w *World) Remove(op journal.Op, done func(error)) {
 
 func (w *World) remove(op journal.Op) error {
 	ctx, stream := context.Background(), w.Names.Stream(w.name) // each request has its time
-	if op.Seq > 1 {
-		filter := ""
-		if op.Line != "" {
-			filter = w.Names.SubjectPrefix(w.name) + op.Line
+	filter := ""
+	if op.Line != "" {
+		filter = w.Names.SubjectPrefix(w.name) + op.Line
+	}
+	if span := spanOf(op, filter); span.Last > 0 {
+		if err := w.Wire.Removable(ctx, stream, span); err != nil {
+			return err
 		}
+	}
+	if op.Seq > 1 {
 		if _, err := w.Wire.Purge(ctx, stream, op.Seq, filter); err != nil {
 			return err
 		}
@@ -149,6 +155,19 @@ func (w *World) remove(op journal.Op) error {
 	}
 	all.Wait()
 	return errors.Join(errs...)
+}
+
+// spanOf covers a removal's purge, which has a filter, and its single messages. It is zero if there is nothing to remove.
+func spanOf(op journal.Op, filter string) wire.Span {
+	switch purges, deletes := op.Seq > 1, len(op.Seqs) > 0; {
+	case purges && deletes:
+		return wire.Span{First: 1, Last: max(op.Seq-1, slices.Max(op.Seqs))}
+	case purges:
+		return wire.Span{First: 1, Last: op.Seq - 1, Filter: filter}
+	case deletes:
+		return wire.Span{First: slices.Min(op.Seqs), Last: slices.Max(op.Seqs)}
+	}
+	return wire.Span{}
 }
 
 // RemoveDelayed implements leader.World.

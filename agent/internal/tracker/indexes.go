@@ -228,6 +228,9 @@ func (t *Tracker) purgeHistory(below uint64) error {
 	if below <= 1 { // JetStream would remove everything
 		return nil
 	}
+	if err := t.Wire.Removable(t.ctx, t.history.stream, wire.Span{First: 1, Last: below - 1}); err != nil {
+		return err
+	}
 	_, err := t.Wire.Purge(t.ctx, t.history.stream, below, "")
 	return err
 }

@@ -1,0 +1,92 @@
+package wire
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// A removal loads the blocks that have its messages. If that fails, nats-server takes it for a write error, and writes no more to the
+// stream until it is restarted. A failed read does no such harm, so a removal that can wait lets reads go first.
+
+// longestHold bounds how long failed reads hold up a stream's removals. Otherwise a message that is damaged for good would stop them
+// for ever.
+const longestHold = time.Minute
+
+// Span says which messages of a stream a removal concerns.
+type Span struct {
+	First  uint64
+	Last   uint64 // 0: unknown
+	Filter string // "": any subject
+}
+
+// Removable returns an error if a removal should be tried later, because the server cannot read the ends of its span. After any other
+// error, such as silence, the next call allows it without asking: by then the caller has had the chance to look at the stream again.
+// A remote stream is not asked, because a large message can close the link to it.
+func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
+	if w.holds.expire(stream, time.Now()) {
+		return nil
+	}
+	err := w.readEnds(ctx, stream, s)
+	if errors.Is(err, ErrUnreadable) && w.begunAfter(ctx, stream, s) {
+		err = nil
+	}
+	w.holds.note(stream, err, time.Now())
+	return err
+}
+
+func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
+	if at, err := w.locate(ctx, stream); err != nil || at.remote {
+		return err
+	}
+	filter := cmp.Or(s.Filter, anySubject)
+	first, err := w.Read(ctx, stream, Look{Seq: max(s.First, 1), Filter: filter})
+	if first != nil && first.Seq < s.Last {
+		_, err = w.Read(ctx, stream, Look{Seq: s.Last, Filter: filter})
+	}
+	return err
+}
+
+// begunAfter reports whether a stream begins behind a span, as it does when a removal is repeated. Such a removal loads nothing.
+func (w *Wire) begunAfter(ctx context.Context, stream string, s Span) bool {
+	if s.Last == 0 {
+		return false
+	}
+	info, err := w.Info(ctx, stream, "", 0)
+	return err == nil && info.State.FirstSeq > s.Last
+}
+
+// holds has, for each stream whose removals are held up, the time at which one goes ahead regardless.
+type holds struct {
+	mu    sync.Mutex
+	until map[string]time.Time
+}
+
+// expire ends a stream's hold if its time is up, and reports that.
+func (h *holds) expire(stream string, now time.Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	until, held := h.until[stream]
+	if !held || now.Before(until) {
+		return false
+	}
+	delete(h.until, stream)
+	return true
+}
+
+// note takes the outcome of the reads before a removal.
+func (h *holds) note(stream string, err error, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch _, held := h.until[stream]; {
+	case err == nil:
+		delete(h.until, stream)
+	case held:
+	case errors.Is(err, ErrUnreadable):
+		h.until[stream] = now.Add(longestHold)
+	default:
+		h.until[stream] = now
+	}
+}
