@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
 // longestRest bounds the pause between two purges.
@@ -60,7 +58,7 @@ func (l *Letters) trimAll() {
 			return
 		}
 		began := time.Now()
-		n, err := l.trim(o, keep)
+		n, err := l.Wire.KeepNewest(context.Background(), l.Names.DeadStream(o.queue), l.subjectsOf(o.queue, o.token), keep)
 		if err != nil {
 			l.Warn("a tenant's oldest dead letters could not be dropped: its next one tries again", "queue", o.queue, "error", err)
 			continue
@@ -68,13 +66,4 @@ func (l *Letters) trimAll() {
 		l.Counters.DeadTrimmed.AddN(o.queue, "", n)
 		time.Sleep(min(time.Since(began), longestRest)) // a purge locks the stream, which other tenants' dead letters need too
 	}
-}
-
-// trim drops all of a tenant's dead letters but the newest ones, and returns how many it dropped.
-func (l *Letters) trim(o owner, keep int64) (uint64, error) {
-	ctx, stream, filter := context.Background(), l.Names.DeadStream(o.queue), l.subjectsOf(o.queue, o.token)
-	if err := l.Wire.Removable(ctx, stream, wire.Span{First: 1, Filter: filter}); err != nil {
-		return 0, err
-	}
-	return l.Wire.KeepNewest(ctx, stream, filter, keep)
 }

@@ -310,6 +310,20 @@ func TestAScrubIsRepeatedUntilItsTrimSucceeds(t *testing.T) {
 	r.verify()
 }
 
+func TestAScrubIsRepeatedOnlyAfterAnotherRecord(t *testing.T) {
+	r := newRig(t, 1, 1<<20)
+	r.Scrub()
+	r.run()
+	r.clock = r.clock.Add(3 * time.Minute)
+	r.Tidy(r.clock)
+	trim, _ := r.Next()
+	r.Step(r.clock, Result{ID: trim.ID, Err: errSilent})
+	r.Tidy(r.clock)
+	if e, more := r.Next(); trim.Kind != Trim || more {
+		t.Errorf("got %+v and then %+v, want one trim", trim, e)
+	}
+}
+
 // Without the records of the jobs that back off, the reader must not skip them.
 func TestRecoveryFromTheLastRecordAlone(t *testing.T) {
 	r := newRig(t, 1, 1<<20)

@@ -32,6 +32,8 @@ type base struct {
 	scrub   bool // see Log.Scrub: the next snapshot that begins
 	scrubs  bool // the one being written
 
+	unscrubbed bool // a scrub's trim has failed, and no record was stored since
+
 	encoder *journal.Encoder // of the snapshot being written; nil: none
 	parts   int              // stored so far
 	first   uint64           // the record of its first part
@@ -63,10 +65,12 @@ func (l *Log) Tidy(now time.Time) {
 	}
 }
 
-// scrubbed has [Log.Tidy] repeat a trim that has failed. No kept snapshot is older than the one that it was for.
+// scrubbed takes the result of a scrub's trim. After a failure, a record comes first: that proves that the journal is still the same
+// one, and the trim would empty an older one.
 func (l *Log) scrubbed(r Result) {
-	if b := &l.base; r.Err != nil && len(b.kept) > 0 {
-		b.kept[0].scrubs = true
+	if r.Err != nil {
+		l.base.unscrubbed = true
+		l.Force()
 	}
 }
 
@@ -106,6 +110,9 @@ func (l *Log) nextPart() *journal.Part {
 // recordStored accounts for the confirmed record.
 func (l *Log) recordStored() {
 	b, p := &l.base, l.flight.Part
+	if b.unscrubbed && len(b.kept) > 0 { // none of them is older than the scrub's snapshot
+		b.kept[0].scrubs, b.unscrubbed = true, false
+	}
 	if p == nil {
 		b.since += len(l.flight.text)
 		b.records++
