@@ -67,7 +67,7 @@ func endsOf(list *Listing) Ends {
 }
 
 // Remove implements World. It looks first, because a purge names only a sequence and would empty an older stream. JetStream has no
-// conditional purge, so a whole restore between the two requests would go unnoticed.
+// conditional purge, so a whole restore between the look and the purge would go unnoticed.
 func (p *pinned) Remove(op journal.Op, done func(error)) {
 	p.Look(func(_ Ends, err error) {
 		if err != nil {

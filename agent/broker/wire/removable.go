@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -12,37 +13,44 @@ import (
 // stream until it is restarted. A failed read does no such harm, so a removal that can wait lets reads go first.
 
 // longestHold bounds how long failed reads hold up a stream's removals. Otherwise a message that is damaged for good would stop them
-// for ever.
-const longestHold = time.Minute
+// for ever. It is shorter than a new leader's recovery may take, which includes a removal.
+const longestHold = 20 * time.Second
 
 // Span says which messages of a stream a removal concerns.
 type Span struct {
-	First  uint64
-	Last   uint64 // 0: unknown
-	Filter string // "": any subject
+	First, Last uint64
+	Filter      string // "": any subject
 }
 
-// Removable returns an error if a removal should be tried later, because the server cannot read the ends of its span. After any other
-// error, such as silence, the next call allows it without asking: by then the caller has had the chance to look at the stream again.
-// A remote stream is not asked, because a large message can close the link to it.
+// Removable returns an error if a removal should be tried later, because the server cannot read the ends of its span.
+//
+// It also fails if the reads take longer than [AnswerWait]: the stream may have been restored since the caller looked at it. After
+// that, or any other error, the next call allows the removal without asking. So does every call for a remote stream with users'
+// messages, because a large one can close the link to it.
 func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	if w.holds.expire(stream, time.Now()) {
 		return nil
 	}
+	began := time.Now()
 	err := w.readEnds(ctx, stream, s)
 	if errors.Is(err, ErrUnreadable) && w.begunAfter(ctx, stream, s) {
 		err = nil
 	}
+	if err == nil && time.Since(began) > AnswerWait {
+		err = errSlowReads
+	}
 	w.holds.note(stream, err, time.Now())
 	return err
 }
+
+var errSlowReads = fmt.Errorf("%w: the reads before a removal took too long", ErrUnavailable)
 
 func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	if at, err := w.locate(ctx, stream); err != nil || at.remote {
 		return err
 	}
 	filter := cmp.Or(s.Filter, anySubject)
-	first, err := w.Read(ctx, stream, Look{Seq: max(s.First, 1), Filter: filter})
+	first, err := w.Read(ctx, stream, Look{Seq: s.First, Filter: filter})
 	if first != nil && first.Seq < s.Last {
 		_, err = w.Read(ctx, stream, Look{Seq: s.Last, Filter: filter})
 	}
@@ -51,9 +59,6 @@ func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 
 // begunAfter reports whether a stream begins behind a span, as it does when a removal is repeated. Such a removal loads nothing.
 func (w *Wire) begunAfter(ctx context.Context, stream string, s Span) bool {
-	if s.Last == 0 {
-		return false
-	}
 	info, err := w.Info(ctx, stream, "", 0)
 	return err == nil && info.State.FirstSeq > s.Last
 }

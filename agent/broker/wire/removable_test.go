@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -15,6 +16,7 @@ import (
 type faultyStore struct {
 	unreadable atomic.Uint64 // this message
 	refuses    atomic.Bool   // every read
+	delay      atomic.Int64  // of each read, in nanoseconds
 }
 
 // startFaultyStore returns a line to a server that knows no JetStream, where the store answers in its place.
@@ -47,6 +49,7 @@ func (s *faultyStore) answer(m *nats.Msg) string {
 	if err := json.Unmarshal(m.Data, &look); err != nil || s.refuses.Load() {
 		return `{"error":{"err_code":10008,"description":"JetStream system temporarily unavailable"}}`
 	}
+	time.Sleep(time.Duration(s.delay.Load()))
 	seq := max(look.Seq, 7)
 	if look.Last != "" {
 		seq = 9
@@ -66,7 +69,7 @@ func TestARemovalWaitsWhileAnEndOfItIsUnreadable(t *testing.T) {
 		"all is well":         {Span{First: 1, Last: 9}, 0, nil},
 		"the first message":   {Span{First: 1, Last: 8}, 7, ErrUnreadable},
 		"the last message":    {Span{First: 1, Last: 8}, 8, ErrUnreadable},
-		"an unknown end":      {Span{First: 1, Filter: "s.a"}, 7, ErrUnreadable},
+		"under a filter":      {Span{First: 1, Last: 8, Filter: "s.a"}, 7, ErrUnreadable},
 		"an earlier message":  {Span{First: 8, Last: 9}, 7, nil},
 		"a later message":     {Span{First: 1, Last: 8}, 9, nil},
 		"it was done already": {Span{First: 1, Last: 6}, 7, nil},
@@ -107,4 +110,16 @@ func TestFailedReadsDoNotHoldRemovalsForEver(t *testing.T) {
 	store.refuses.Store(true)
 	want("when the read fails for another reason", ErrUnavailable)
 	want("at the next try", nil)
+}
+
+// Each of the two reads is answered in time, but together they take so long that the stream could be another one by then.
+func TestSlowReadsSendTheCallerBackToLook(t *testing.T) {
+	t.Parallel()
+	w, store := startFaultyStore(t)
+	store.delay.Store(int64(AnswerWait * 3 / 5))
+	for _, want := range []error{ErrUnavailable, nil} {
+		if err := w.Removable(t.Context(), "S", Span{First: 1, Last: 9}); !errors.Is(err, want) {
+			t.Fatalf("got %v, want %v", err, want)
+		}
+	}
 }
