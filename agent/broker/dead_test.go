@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -277,6 +278,43 @@ func TestMessagesDieThroughAnOutage(t *testing.T) {
 	if got := len(r.dead()); got != n {
 		t.Errorf("%d dead letters of %d", got, n)
 	}
+}
+
+// The journal has a reject before its dead letter is written, so a connection that breaks in between does not change the answer.
+func TestTheConnectionBreaksUnderADeadLetter(t *testing.T) {
+	s := newOutside(t)
+	r := s.rig(givesUp)
+	seq := r.publish(0, "a", "x").Seq
+	m := r.take(1)[0]
+	// A plain subscriber takes the stream's place, so that the write is neither confirmed nor refused.
+	written := make(chan struct{})
+	heard := sync.OnceFunc(func() { close(written) })
+	silent, err := r.wire.NC.Listen(r.names.DeadPrefix(r.q.Name)+">", func(*nats.Msg) { heard() })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.wire.JS.DeleteStream(within(t), "FL_DEAD_orders"); err != nil {
+		t.Fatal(err)
+	}
+	answer := make(chan queue.Status, 1)
+	x := queue.Settlement{Seq: m.Seq, Delivery: journal.Delivery{Boot: m.Boot, Take: m.Take}, Result: queue.Reject, Reason: "boom"}
+	r.seat().Post(func(m *leader.Member) { m.Settle([]queue.Settlement{x}, func(st []queue.Status) { answer <- st[0] }) })
+	wait(t, written, "the write of the dead letter")
+	s.stop()
+	if st := wait(t, answer, "the answer to the reject"); st != queue.OK {
+		t.Errorf("settled: %s", st)
+	}
+
+	s.start()
+	r.reconnected()
+	if err := silent.Unsubscribe(); err != nil {
+		t.Fatal(err)
+	}
+	r.define(r.q)
+	if d := r.deadLetterOf(seq); d.Reason != queue.Rejected || d.LastError != "boom" {
+		t.Errorf("%+v", d)
+	}
+	r.finished()
 }
 
 // Without a place for dead letters the message is not lost, and not handed out: it is moved once there is a place.

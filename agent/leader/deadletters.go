@@ -79,7 +79,7 @@ func (l *leader) deadLetterStored(seq uint64, err error) {
 	l.observe(storingDead, err)
 	if err != nil {
 		l.m.log.Warn("a message that was given up cannot be moved to the dead letters yet", "seq", seq, "error", err)
-		l.moved(seq)
+		l.moved(seq, err)
 		l.w.After(pause+l.m.shortPause(), func() {
 			l.dead.add(seq)
 			l.moveDeadLetters()
@@ -87,7 +87,7 @@ func (l *leader) deadLetterStored(seq uint64, err error) {
 		return
 	}
 	l.q.DeadLettered(seq)
-	l.moved(0)
+	l.moved(0, nil)
 	l.commit(nil)
 	l.pump()
 	l.moveDeadLetters()
@@ -97,7 +97,7 @@ func (l *leader) deadLetterStored(seq uint64, err error) {
 type gone struct {
 	seqs   []uint64
 	then   func()
-	failed func() // one of them cannot be moved to the dead letters for now; nil: it waits on
+	failed func(error) // one of them cannot be moved to the dead letters for now; nil: it waits on
 }
 
 // whenGone calls then when the journal says that all of these messages are finished.
@@ -112,13 +112,14 @@ func (l *leader) whenGone(g *gone) {
 	l.dead.moves = append(l.dead.moves, g)
 }
 
-// moved checks again the newcomers that wait until finished messages are gone. failed is a message that could not be moved; 0 is none.
-func (l *leader) moved(failed uint64) {
+// moved checks again the newcomers that wait until finished messages are gone. failed is a message that could not be moved, and why
+// is the reason; 0 is none.
+func (l *leader) moved(failed uint64, why error) {
 	moves := l.dead.moves
 	l.dead.moves = nil
 	for _, g := range moves {
 		if g.failed != nil && slices.Contains(g.seqs, failed) {
-			g.failed()
+			g.failed(why)
 			continue
 		}
 		l.whenGone(g)

@@ -19,11 +19,11 @@ func TestWhoWaitsForManyIsCheap(t *testing.T) {
 		}
 		l.whenGone(&gone{seqs: seqs, then: func() { over++ }})
 	}
-	if allocated := testing.AllocsPerRun(1, func() { l.moved(0) }); allocated > 50 {
+	if allocated := testing.AllocsPerRun(1, func() { l.moved(0, nil) }); allocated > 50 {
 		t.Errorf("it allocates %v times", allocated)
 	}
 	l.q.State().Finished.Raise(10*each + 1)
-	if l.moved(0); over != 10 || len(l.dead.moves) != 90 {
+	if l.moved(0, nil); over != 10 || len(l.dead.moves) != 90 {
 		t.Errorf("%d are over, and %d wait", over, len(l.dead.moves))
 	}
 }

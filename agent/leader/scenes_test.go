@@ -149,6 +149,40 @@ func TestAcksPassDeadLetters(t *testing.T) {
 	}
 }
 
+// failingLetters is a World in which a dead letter fails once.
+type failingLetters struct {
+	World
+	err error
+}
+
+func (w *failingLetters) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
+	if err := w.err; err != nil {
+		w.err = nil
+		w.After(ms, func() { done(err) })
+		return
+	}
+	w.World.DeadLetter(m, given, done)
+}
+
+func TestOnlyARefusedDeadLetterFailsItsReject(t *testing.T) {
+	for err, want := range map[error]queue.Status{errGraves: queue.Unavailable, ErrUnanswered: queue.OK} {
+		for who := range 2 {
+			s := newScene(t, 2)
+			l := s.leading().member.lead
+			l.w = observed{&failingLetters{s.leading(), err}, l}
+			s.store(1, "p0.k1")
+			a := s.agents[who]
+			var status queue.Status
+			a.member.Settle(s.hold(a, 1, queue.Reject), func(all []queue.Status) { status = all[0] })
+			s.until("the reject is answered", func() bool { return status != "" })
+			if status != want {
+				t.Errorf("%v: agent %d heard %s, want %s", err, who, status, want)
+			}
+			s.until("the dead letter is stored", func() bool { return len(s.srv.dead) == 1 })
+		}
+	}
+}
+
 func TestRevocationsArePushed(t *testing.T) {
 	s := newScene(t, 2)
 	for i := range 6 {

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -55,9 +56,11 @@ func (v *verdict) committed() {
 	v.l.w.After(v.l.m.o.Patience/2, v.l.unless(v.send))
 }
 
-// failed answers that dead letters cannot be stored for now.
-func (v *verdict) failed() {
-	if v.reply == nil {
+// failed ends the wait for the dead letters, and tells the app if they are refused. An outage changes no answer, whether the
+// connection breaks or falls silent: the journal has the settlements, and the dead letters follow.
+func (v *verdict) failed(why error) {
+	if v.reply == nil || errors.Is(why, ErrUnanswered) {
+		v.send()
 		return
 	}
 	for i := range v.list {

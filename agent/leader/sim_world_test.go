@@ -316,5 +316,10 @@ func (a *simAgent) DeadLetter(m *queue.Message, _ journal.Returned, done func(er
 			v.s.check.buried(f)
 		}
 		return true, nil
-	}, func(_ bool, err error) { done(err) })
+	}, func(_ bool, err error) {
+		if errors.Is(err, errSilence) {
+			err = ErrUnanswered
+		}
+		done(err)
+	})
 }

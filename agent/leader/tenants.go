@@ -52,7 +52,7 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 			l.q.Erase(l.w.Now(), *t.Key, *t.Erase)
 			answer(TenantAnswer{GoneIn: max(2*l.m.o.Sync, l.q.Definition().DedupWindow) + eraseMargin})
 		}
-		l.whenGone(&gone{seqs: l.q.GivenUpOf(*t.Key), then: l.unless(erase), failed: func() { answer(TenantAnswer{}) }})
+		l.whenGone(&gone{seqs: l.q.GivenUpOf(*t.Key), then: l.unless(erase), failed: func(error) { answer(TenantAnswer{}) }})
 	default:
 		l.whenCounted(reply, func(Ends) { reply(l.answer(Answer{Tenant: &TenantAnswer{Profile: l.q.Profile(l.w.Now(), *t.Key)}})) })
 	}

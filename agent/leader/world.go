@@ -28,6 +28,8 @@ var (
 	ErrForbidden = wal.ErrForbidden
 	// ErrNoStream says that the queue's stream or its journal does not exist.
 	ErrNoStream = wal.ErrNoStream
+	// ErrUnanswered says that NATS neither confirmed a dead letter nor refused it.
+	ErrUnanswered = errors.New("leader: NATS did not answer")
 )
 
 // World is everything outside of a member: the time, the network, JetStream. Its methods return at once. Each calls done once,
@@ -76,7 +78,8 @@ type World interface {
 	Remove(op journal.Op, done func(error))
 	// RemoveDelayed deletes a job from the stream of delayed ones, if it is there.
 	RemoveDelayed(r delayed.Removal, done func(error))
-	// DeadLetter stores the dead letter of a message, once however often it is asked to, if the queue keeps any.
+	// DeadLetter stores the dead letter of a message, once however often it is asked to, if the queue keeps any. Here an error
+	// counts as a refusal unless it is ErrUnanswered.
 	DeadLetter(m *queue.Message, given journal.Returned, done func(error))
 }
 

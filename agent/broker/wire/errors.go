@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+
+	"github.com/nats-io/nats.go"
 )
 
 var (
@@ -31,6 +33,20 @@ var (
 	// not make it again by itself: it does not know what the one who deleted it wanted.
 	ErrStreamMissing = errors.New("broker: the queue's stream does not exist; run setup or restart an agent to make it again")
 )
+
+// Unanswered reports whether an error says only that NATS was silent or out of reach. It is false where NATS has answered: with a
+// refusal, or that nobody is there.
+func Unanswered(err error) bool {
+	for _, answer := range []any{new(*RefusedError), new(*APIError), new(*NotPermittedError)} {
+		if errors.As(err, answer) {
+			return false
+		}
+	}
+	if errors.Is(err, ErrNobody) || errors.Is(err, ErrNoJetStream) || errors.Is(err, nats.ErrNoResponders) {
+		return false
+	}
+	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
+}
 
 // noJetStream is an ErrUnavailable in other words: NATS can be reached.
 type noJetStream struct{}

@@ -177,5 +177,10 @@ func (w *World) RemoveDelayed(r delayed.Removal, done func(error)) {
 
 // DeadLetter implements leader.World.
 func (w *World) DeadLetter(m *queue.Message, given journal.Returned, done func(error)) {
-	w.Dead.Store(w.def(), m, given, func(err error) { w.loop.Post(func() { done(err) }) })
+	w.Dead.Store(w.def(), m, given, func(err error) {
+		if wire.Unanswered(err) {
+			err = fmt.Errorf("%w (%w)", leader.ErrUnanswered, err)
+		}
+		w.loop.Post(func() { done(err) })
+	})
 }
