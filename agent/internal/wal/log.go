@@ -34,8 +34,9 @@ const (
 	resolving        // the record behind the last confirmed one
 	checking         // the journal's last record
 	unresolved       // a pause, before resolving again
-	resending        // a pause or a trim, before the same record is sent again
-	resting          // a pause or a trim, before a new record is made
+	resending        // a pause, before the same record is sent again
+	resting          // a pause, before a new record is made
+	trimming         // a trim for room, before either of those
 	spilling         // the removal of finished messages
 	salvaging        // a candidate's recovery
 	creating         // a new stream
@@ -215,6 +216,8 @@ func (l *Log) Step(now time.Time, r Result) {
 		l.resolved(r)
 	case checking:
 		l.checked(r)
+	case trimming:
+		l.trimmedFor(r)
 	case spilling:
 		l.spilled(r)
 	case salvaging:

@@ -219,6 +219,30 @@ func TestJournalSmallerThanTheState(t *testing.T) {
 	}
 }
 
+// A journal at its limit gives up its snapshot only if removing what precedes that has not helped.
+func TestAFailedTrimCostsNoSnapshot(t *testing.T) {
+	for name, write := range map[string]func(*rig){
+		"a leader":    func(r *rig) { r.Force(); r.run() },
+		"a candidate": func(r *rig) { r.elect(16 << 10) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 1, 16<<10)
+			r.retry(500, 20, "failed")
+			r.RequestSnapshot()
+			r.run()
+			r.Force() // its record names the snapshot
+			r.run()
+			anchor := r.Anchor()
+			r.limit, r.lapses = r.size(), 3
+			write(r)
+			if r.records[0].Seq != anchor || r.Anchor() != anchor {
+				t.Errorf("the snapshot was at %d; now the journal begins at %d and the snapshot at %d", anchor, r.records[0].Seq, r.Anchor())
+			}
+			r.verify()
+		})
+	}
+}
+
 func TestCandidateAtAFullJournal(t *testing.T) {
 	r := newRig(t, 1, 16<<10)
 	r.retry(500, 20, "failed")

@@ -30,6 +30,7 @@ type room struct {
 	refused  time.Time // when the latest of those was
 	spill    Ticket    // the operations that the Spill under way releases
 	trimmed  uint64    // the records before it were given up for room
+	then     phase     // what follows the trim under way: resending or resting
 	retry    time.Time // of a snapshot that did not fit; zero when the last one did
 }
 
@@ -88,11 +89,24 @@ func (l *Log) shorten() {
 }
 
 func (l *Log) trimFor(then phase, before uint64) {
-	l.room.trimmed = before
-	l.await(then, Effect{Kind: Trim, Seq: before})
+	l.room.trimmed, l.room.then = before, then
+	l.await(trimming, Effect{Kind: Trim, Seq: before})
 }
 
-// shrink makes smaller records from now on. The next refusal trims again, since the last trim may have failed.
+// trimmedFor goes on after a trim for room. One that failed is repeated at the next refusal: it does not show that more has to go.
+func (l *Log) trimmedFor(r Result) {
+	switch {
+	case r.Err != nil:
+		l.room.trimmed = 0
+		l.pause(l.room.then)
+	case l.room.then == resending:
+		l.verify()
+	default:
+		l.advance()
+	}
+}
+
+// shrink makes smaller records from now on. The next refusal trims again.
 func (l *Log) shrink() {
 	l.room.budget = max(l.room.budget/2, smallestBudget)
 	l.room.trimmed = 0
