@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/internal/natstest"
 )
 
 // The larger the messages of a server may be, the longer a slow link may take for one. (A server that knows no JetStream stands
@@ -23,18 +23,7 @@ func TestALargeMessageMayTakeLonger(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, err := server.NewServer(&server.Options{DontListen: true, NoLog: true, NoSigs: true, MaxPayload: c.maxPayload})
-			if err != nil {
-				t.Fatal(err)
-			}
-			s.Start()
-			defer s.WaitForShutdown()
-			defer s.Shutdown()
-			nc, err := nats.Connect("", nats.InProcessServer(s))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer nc.Close()
+			nc := natstest.Bare(t, c.maxPayload)
 			w, err := New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
 			if err != nil {
 				t.Fatal(err)

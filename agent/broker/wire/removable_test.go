@@ -1,63 +1,17 @@
 package wire
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
-	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
-	"github.com/nats-io/nats.go"
+	"github.com/fairlead/fairlead/agent/internal/natstest"
 )
 
-// A faultyStore answers for the stream S, which has the messages 7 to 9.
-type faultyStore struct {
-	unreadable atomic.Uint64 // this message
-	refuses    atomic.Bool   // every read
-	delay      atomic.Int64  // of each read, in nanoseconds
-}
-
-// startFaultyStore returns a line to a server that knows no JetStream, where the store answers in its place.
-func startFaultyStore(t *testing.T) (*Wire, *faultyStore) {
+// startFaultyStore returns a line to a faulty store for the stream S.
+func startFaultyStore(t *testing.T) (*Wire, *natstest.FaultyStore) {
 	t.Helper()
-	s, err := server.NewServer(&server.Options{DontListen: true, NoLog: true, NoSigs: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(s.WaitForShutdown)
-	t.Cleanup(s.Shutdown)
-	nc, err := nats.Connect("", nats.InProcessServer(s))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(nc.Close)
-	store := new(faultyStore)
-	if _, err := nc.Subscribe("$JS.API.STREAM.>", func(m *nats.Msg) { _ = m.Respond([]byte(store.answer(m))) }); err != nil {
-		t.Fatal(err)
-	}
+	nc, store := natstest.StartFaultyStore(t, "S")
 	return newWire(t, nc), store
-}
-
-func (s *faultyStore) answer(m *nats.Msg) string {
-	if m.Subject == "$JS.API.STREAM.INFO.S" {
-		return `{"total":1,"state":{"messages":3,"first_seq":7,"last_seq":9}}`
-	}
-	var look Look
-	if err := json.Unmarshal(m.Data, &look); err != nil || s.refuses.Load() {
-		return `{"error":{"err_code":10008,"description":"JetStream system temporarily unavailable"}}`
-	}
-	time.Sleep(time.Duration(s.delay.Load()))
-	seq := max(look.Seq, 7)
-	if look.Last != "" {
-		seq = 9
-	}
-	if seq > 9 || seq == s.unreadable.Load() {
-		return `{"error":{"err_code":10037,"description":"no message found"}}`
-	}
-	return fmt.Sprintf(`{"message":{"subject":"s.a","seq":%d}}`, seq)
 }
 
 func TestARemovalWaitsWhileAnEndOfItIsUnreadable(t *testing.T) {
@@ -76,7 +30,7 @@ func TestARemovalWaitsWhileAnEndOfItIsUnreadable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, store := startFaultyStore(t)
-			store.unreadable.Store(c.unreadable)
+			store.Unreadable.Store(c.unreadable)
 			if err := w.Removable(t.Context(), "S", c.span); !errors.Is(err, c.want) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}
@@ -94,20 +48,20 @@ func TestFailedReadsDoNotHoldRemovalsForEver(t *testing.T) {
 	}
 	age := func() { w.holds.until["S"] = w.holds.until["S"].Add(-longestHold / 2) }
 
-	store.unreadable.Store(7)
+	store.Unreadable.Store(7)
 	want("while reads fail", ErrUnreadable)
 	age()
-	store.unreadable.Store(0)
+	store.Unreadable.Store(0)
 	want("when they work again", nil)
 
-	store.unreadable.Store(7)
+	store.Unreadable.Store(7)
 	want("when they fail again", ErrUnreadable)
 	age()
 	want("after half of the longest hold", ErrUnreadable)
 	age()
 	want("when the message stays damaged", nil)
 
-	store.refuses.Store(true)
+	store.Refuses.Store(true)
 	want("when the read fails for another reason", ErrUnavailable)
 	want("at the next try", nil)
 }
@@ -116,7 +70,7 @@ func TestFailedReadsDoNotHoldRemovalsForEver(t *testing.T) {
 func TestSlowReadsSendTheCallerBackToLook(t *testing.T) {
 	t.Parallel()
 	w, store := startFaultyStore(t)
-	store.delay.Store(int64(AnswerWait * 3 / 5))
+	store.Delay.Store(int64(AnswerWait * 3 / 5))
 	for _, want := range []error{ErrUnavailable, nil} {
 		if err := w.Removable(t.Context(), "S", Span{First: 1, Last: 9}); !errors.Is(err, want) {
 			t.Fatalf("got %v, want %v", err, want)

@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/natstest"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
@@ -23,14 +23,8 @@ func TestASlowListingSucceedsOnARetry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ns, err := server.NewServer(&server.Options{DontListen: true, NoSigs: true}) // the test plays JetStream
-	check(err)
-	ns.Start()
-	defer ns.Shutdown()
-	nc, err := nats.Connect("", nats.InProcessServer(ns))
-	check(err)
-	defer nc.Close()
-	_, err = nc.Subscribe("$JS.API.STREAM.INFO.FL_Q_q", func(m *nats.Msg) {
+	nc := natstest.Bare(t, 0)
+	_, err := nc.Subscribe("$JS.API.STREAM.INFO.FL_Q_q", func(m *nats.Msg) {
 		time.AfterFunc(readWait+time.Second, func() { _ = m.Respond([]byte(`{"state":{"subjects":{"fl.q.q.p0.a":7}}}`)) })
 	})
 	check(err)

@@ -1,14 +1,16 @@
 package world
 
 import (
+	"errors"
 	"testing"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/rights"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/natstest"
+	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -17,17 +19,7 @@ import (
 
 // A replica that is behind does not decide that there is no message, also when the queue's definition knows of no replicas.
 func TestAReplicaIsNotBelieved(t *testing.T) {
-	ns, err := server.NewServer(&server.Options{DontListen: true, NoSigs: true}) // without JetStream, whose part the test plays
-	if err != nil {
-		t.Fatal(err)
-	}
-	ns.Start()
-	defer ns.Shutdown()
-	nc, err := nats.Connect("", nats.InProcessServer(ns))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
+	nc := natstest.Bare(t, 0)
 	says := func(subject, answer string, h nats.Header) {
 		_, err := nc.Subscribe("$JS.API."+subject+".FL_Q_q", func(m *nats.Msg) { _ = m.RespondMsg(&nats.Msg{Data: []byte(answer), Header: h}) })
 		if err != nil {
@@ -62,5 +54,36 @@ func TestAReplicaIsNotBelieved(t *testing.T) {
 	})
 	if n := <-got; n != 1 {
 		t.Errorf("%d messages were read", n)
+	}
+}
+
+func TestNothingIsRemovedWhileItCannotBeRead(t *testing.T) {
+	for name, c := range map[string]struct {
+		op       journal.Op
+		removals int64
+	}{
+		"a purge":         {journal.Op{Seq: 10}, 1},
+		"single messages": {journal.Op{Seqs: []uint64{9, 7}}, 2},
+		"both":            {journal.Op{Seq: 8, Seqs: []uint64{9}}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nc, store := natstest.StartFaultyStore(t, "FL_Q_q")
+			line, err := wire.New(nc, func(rights.Direction, string) rights.Permission { return rights.Permission{} })
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer line.Close()
+			w := &World{Parts: Parts{Wire: line, Names: names.New("fl", "b")}, name: "q"}
+			for _, seq := range []uint64{7, 9} {
+				store.Unreadable.Store(seq)
+				if err := w.remove(c.op); !errors.Is(err, wire.ErrUnreadable) || store.Removals.Load() != 0 {
+					t.Fatalf("while message %d cannot be read: %d removals, %v", seq, store.Removals.Load(), err)
+				}
+			}
+			store.Unreadable.Store(0)
+			if err := w.remove(c.op); err != nil || store.Removals.Load() != c.removals {
+				t.Errorf("afterwards: %d removals, want %d; %v", store.Removals.Load(), c.removals, err)
+			}
+		})
 	}
 }
