@@ -390,3 +390,35 @@ func TestARepeatedNackIsConfirmedAfterTheNextAttemptBegan(t *testing.T) {
 		}
 	}
 }
+
+func TestARepeatedDelayIsConfirmedAfterItHasEnded(t *testing.T) {
+	for name, own := range map[string]Settlement{
+		"a nack":    {Result: Nack, Delay: time.Second},
+		"a backoff": {Result: Nack, Delay: Backoff},
+		"a snooze":  {Result: Snooze, Delay: time.Second},
+	} {
+		for _, takenBack := range []bool{false, true} {
+			s := newStream(t, fair(1))
+			s.publish("p0.a")
+			m := s.next(1)[0]
+			own.Seq, own.Delivery, own.Timed = m.Seq, s.q.state.Out[m.Seq].Delivery, true
+			first, repeat := own, OK
+			if takenBack {
+				first, repeat = Settlement{Result: Lost, Reason: "its lease has expired", By: "b"}, Expired
+			}
+			s.say(m, first)
+			s.now = s.now.Add(2 * time.Second)
+			next := s.next(1)[0]
+			for again, want := range map[bool]Status{true: repeat, false: Expired} {
+				late := own
+				late.Again = again
+				if got := s.q.Settle(s.now, &late); got != want || s.q.jobs.InFlight() != 1 {
+					t.Errorf("%s, taken back: %t, repeated by its agent: %t; got %s, want %s", name, takenBack, again, got, want)
+				}
+			}
+			if s.say(next, Settlement{Result: Ack}); len(s.q.setbacks) > 0 {
+				t.Errorf("%s is remembered after its job has ended", name)
+			}
+		}
+	}
+}

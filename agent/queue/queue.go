@@ -67,6 +67,8 @@ type Queue struct {
 	fetched map[uint64]*Message       // messages that came back, and were read again, or are unread
 	size    int                       // theirs
 
+	setbacks map[uint64]journal.Returned // of jobs that this leader has started again: how the attempt before ended
+
 	heard   map[string]time.Time        // when each agent's run was heard last
 	silent  []silentAgent               // runs whose jobs are being taken back
 	paused  bool                        // the whole queue
@@ -92,7 +94,7 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 // the start: under another plan, a tenant's debt would be cut. Call [Queue.Replan] when the function's answer changes.
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
 	q := &Queue{def: def, state: state, assigned: assigned, now: now, began: now, origin: journal.InstantOf(now), heard: map[string]time.Time{}}
-	q.at = q.origin
+	q.at, q.setbacks = q.origin, map[uint64]journal.Returned{}
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, registrar{q})
 	q.ids = ids.New(state, q.delayed, registrar{q})

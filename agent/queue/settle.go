@@ -181,12 +181,15 @@ func (q *Queue) late(s *Settlement) Status {
 		return AlreadySettled
 	}
 	b, back := q.state.Back[s.Seq]
+	if !back && s.Again { // the delay can end before the repeat arrives
+		b, back = q.setbacks[s.Seq]
+	}
 	// An agent that gives a job back states its own reason. An app's delay or backoff has then had no effect.
 	overtaken := s.By == "" && (s.Result == Snooze || s.Result == Nack) && shorten(b.Why) != shorten(s.Reason)
 	if back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") && !overtaken {
 		return OK
 	}
-	if s.Again && s.Timed && s.Result == Nack && s.Delay == 0 { // the next attempt, for which it asked, has overtaken the repeat
+	if s.Again && s.Timed && s.Result == Nack && s.Delay == 0 { // it asked only for another attempt, whoever has begun that
 		return OK
 	}
 	return Expired

@@ -117,6 +117,9 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	if ticket != (fairshare.Ticket{}) {
 		q.jobs.Get(m.Seq).Ticket = ticket
 	}
+	if b.From.Boot != "" {
+		q.setbacks[m.Seq] = b
+	}
 	q.pay(s.tenant, m.Seq, cost)
 	if q.recap(s.tenant) || q.early(s.tenant) {
 		q.refreshTenant(s.tenant)

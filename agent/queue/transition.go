@@ -70,6 +70,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		q.letGo(op.Seq)
 	}
 	if was.State.HasSlot() && !is.HasSlot() {
+		delete(q.setbacks, op.Seq)
 		held := max(q.at.Sub(was.Since), 0)
 		q.sched.end(q.elapsed(), &was, held)
 		q.usage.end(q.at, was.Group.Level, q.keyOf(shareOfJob(&was), op.Line), held)
