@@ -121,5 +121,11 @@ func (w *Wire) page(ctx context.Context, limit time.Duration, stream, filter str
 		return nil, fmt.Errorf("broker: subjects of %s: %w", stream, err)
 	}
 	w.noteLocation(stream, &info)
+	if info.Cluster != nil && info.Cluster.Leader == "" {
+		return nil, fmt.Errorf("broker: subjects of %s: %w", stream, errLeaderless)
+	}
 	return &info, nil
 }
+
+// errLeaderless says that a replica has described a stream that has no leader. It may lack messages that were confirmed.
+var errLeaderless = fmt.Errorf("%w: the stream's servers have not elected a leader", ErrUnavailable)

@@ -1,8 +1,13 @@
 package wire
 
 import (
+	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/agent/internal/natstest"
 )
 
 // Subjects that go while others are being listed have nobody forgotten.
@@ -59,6 +64,29 @@ func TestAListingEndsWithTheMessagesThatItCounts(t *testing.T) {
 		err := listing.Align(func() (*StreamInfo, error) { return now, nil })
 		if err != nil || listing.State.LastSeq != c.want {
 			t.Errorf("%s: it ends at %d, want %d: %v", name, listing.State.LastSeq, c.want, err)
+		}
+	}
+}
+
+// Without a leader any replica describes its stream, as far as it has got.
+func TestOnlyAStreamWithALeaderIsBelieved(t *testing.T) {
+	for cluster, want := range map[string]error{
+		`null`:                       nil,
+		`{"name":"c","leader":"n1"}`: nil,
+		`{"name":"c"}`:               ErrUnavailable,
+	} {
+		nc := natstest.Bare(t, 0)
+		if _, err := nc.Subscribe("$JS.API.STREAM.INFO.S", func(m *nats.Msg) {
+			_ = m.Respond([]byte(`{"state":{"last_seq":7},"cluster":` + cluster + `}`))
+		}); err != nil {
+			t.Fatal(err)
+		}
+		w := newWire(t, nc)
+		if _, err := w.Info(t.Context(), "S", "", 0); !errors.Is(err, want) {
+			t.Errorf("the description with cluster %s: got %v, want %v", cluster, err, want)
+		}
+		if _, err := w.Subjects(t.Context(), "S", ">"); !errors.Is(err, want) {
+			t.Errorf("the subjects with cluster %s: got %v, want %v", cluster, err, want)
 		}
 	}
 }
