@@ -73,8 +73,8 @@ func (a *Agent) serve() {
 		a.loops.Go(func() { a.overviews.Remember(a.background) })
 		a.log.Info("the dashboard is there", "url", a.dashboard.URL())
 	}
+	close(a.serving) // first, so that the probes agree with any answer; the sockets are bound, and callers wait
 	a.app.Start()
 	a.admin.Start()
-	close(a.serving)
 	a.log.Info("ready", "agent", a.settings().Agent.ID, "version", a.o.Version, "socket", a.settings().Listen.Socket)
 }
