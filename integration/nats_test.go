@@ -4,18 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/internal/testport"
 )
 
 // A natsServer is a standalone server with JetStream on loopback.
@@ -54,25 +54,10 @@ func startNATSWith(t *testing.T, lines string, auth ...nats.Option) *natsServer 
 	return s
 }
 
-// nextPort is where freePort looks next. It begins at another place in each process.
-var nextPort atomic.Int64
-
-func init() { nextPort.Store(int64(os.Getpid()) * 61) }
-
-// freePort finds a port that stays the same when the server is started again. It gives none twice, and only such as the
-// system does not give to connections: the one who gets it may listen on it later.
+// freePort finds a port that stays the same when the server is started again.
 func freePort(t *testing.T) int {
 	t.Helper()
-	const first, count = 12_000, 20_000 // below Linux's range for connections, which begins at 32768
-	for range 1000 {
-		port := first + int(nextPort.Add(1)%count)
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-			l.Close()
-			return port
-		}
-	}
-	t.Fatal("there is no free port")
-	return 0
+	return testport.Reserve(t)
 }
 
 // start runs the server, again after a kill, on the same port and store.

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"context"
-	"net"
 	"strconv"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,12 +34,7 @@ type host struct {
 
 func newHost(t *testing.T) *host {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	port := testport.Reserve(t)
 	h := &host{t: t, cfg: config.Embedded{StoreDir: t.TempDir(), Listen: "127.0.0.1:" + strconv.Itoa(port)}}
 	h.start()
 	t.Cleanup(h.stop)
