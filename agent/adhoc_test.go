@@ -32,6 +32,7 @@ queues: [{name: q0, single_active_consumer: true}, {name: q1}, {name: q2}, {name
 	if err := a.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	waitUntil(t, "the streams are made", func() bool { return closed(a.defs.ready) }) // Start waits for them only briefly
 	return engine{a}
 }
 

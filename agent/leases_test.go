@@ -23,6 +23,7 @@ func startAgent(t *testing.T, change func(*config.Config)) *Agent {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = a.Stop(context.Background()) })
+	eventually(t, "the streams are made", func() bool { return closed(a.defs.ready) }) // Start waits for them only briefly
 	return a
 }
 

@@ -125,6 +125,10 @@ func TestTheBucketIsDeleted(t *testing.T) {
 	for round := range 2 {
 		holder, others := rolesOf(t, a, b)
 		holder.came(log.now())
+		eventually(t, "no status speaks of the round before", patience, func() bool {
+			return !strings.Contains(a.place().Why+b.place().Why, "bucket")
+		})
+		logged := strings.Count(holder.errs.String(), "vanished")
 		injected(t, "deleted", "bucket")
 		if err := js.DeleteKeyValue(t.Context(), "fairlead"); err != nil {
 			t.Fatal(err)
@@ -136,8 +140,9 @@ func TestTheBucketIsDeleted(t *testing.T) {
 			})
 		}
 		eventually(t, "the holder says so in its log", patience, func() bool {
-			return strings.Count(holder.errs.String(), "vanished") > 0
+			return strings.Count(holder.errs.String(), "vanished") > logged
 		})
+		eventually(t, "its worker has noted what it got", patience, func() bool { return holder.capsule("main").InFlight == 0 })
 		before := log.now()
 		hands := log.hands()
 		if last := hands[len(hands)-1]; last.Got > deleted+leaseTTL/5+time.Second { // its trust lasts longer

@@ -57,6 +57,7 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 	c, log := startCluster(t), newHistory()
 	a := join(t, log, ordered(c.natsServer, "a", ", storage: {replicas: 3}", ""), busyFor(2*time.Millisecond))
 	b := join(t, log, ordered(c.natsServer, "b", ", storage: {replicas: 3}", ""), busyFor(2*time.Millisecond))
+	c.nodes[0].awaitWritable("FL_Q_jobs") // an agent's socket can open before its streams have leaders
 	c.store(log, "jobs", "fl.q.jobs.d._", numbered(3000, "m")...)
 	holder, _ := rolesOf(t, a, b)
 	holder.came(log.now())

@@ -55,7 +55,8 @@ queues:
   - {name: other}
 capsules: [{name: main, queues: [jobs, other], concurrency: 400}]
 `)
-	one, two := p.at(0), p.at(1)
+	leads := p.leader() // a pause holds at once only there
+	one, two := p.at(leads), p.at(leads+1)
 	for _, key := range []string{"acme", "configured"} {
 		one.batch("jobs", notes(200, "m", note{Key: key})...)
 	}

@@ -84,6 +84,7 @@ func TestDelayedMessagesComeOnceThroughCrashes(t *testing.T) {
 		}
 	}
 	app.flush()
+	eventually(t, "the originals follow their copies", patience, func() bool { return delayedList(t, agents[0], "jobs").Total == 0 })
 	app.empty()
 	for name, times := range came {
 		mayDouble := due[name].Before(died) // it may have been on its way into the queue

@@ -31,7 +31,7 @@ func TestAQueueThatNeverHadALeaderSaysSo(t *testing.T) {
 	})
 	mentions(t, "status", a.must("status"), "queue orphan cannot serve", "coordination.lead")
 	mentions(t, "queues", a.must("queues"), "orphan cannot serve", "jobs")
-	mentions(t, "the log", a.errs.String(), "reason=no_leader")
+	a.awaitLog("reason=no_leader")
 	var list api.QueueList
 	a.get("/v1/queues", &list)
 	for _, q := range list.Queues {

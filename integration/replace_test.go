@@ -15,6 +15,7 @@ func TestReplace(t *testing.T) {
 	}
 	one.must("publish", "orders", "--id", "doc", "--key", "globex", "--replace=1m", "another tenant's")
 	one.batchText("orders", []byte(`{"id":"doc","key":"acme","replace":true,"data":"4"}`+"\n"+`{"id":"doc","key":"acme","replace":"5m","data":"newest"}`))
-	got := two.app("orders").pull(10, patience)
-	equal(t, "what is left", fmt.Sprintf("%q", data(got)), `["another tenant's" "newest"]`)
+	app := two.app("orders")
+	equal(t, "what is left", fmt.Sprintf("%q", data(app.hold(2))), `["another tenant's" "newest"]`)
+	app.empty()
 }

@@ -117,6 +117,15 @@ func (s *restoreScene) after(requests ...string) {
 	s.work(1)
 }
 
+// awaitCleaned waits until the finished jobs are removed. A purge that is under way during a restore can meet the restored ones.
+func (s *restoreScene) awaitCleaned() {
+	s.t.Helper()
+	eventually(s.t, "the finished jobs are removed", patience, func() bool {
+		var state struct{ Messages uint64 }
+		return json.Unmarshal(s.request("$JS.API.STREAM.INFO.FL_Q_q", nil)["state"], &state) == nil && state.Messages == 0
+	})
+}
+
 // Every unfinished job of a backup runs, whatever the journal has seen since.
 func TestRestoredJobsRun(t *testing.T) {
 	t.Parallel()
@@ -134,7 +143,9 @@ func TestRestoredJobsRun(t *testing.T) {
 			t.Parallel()
 			s := newRestoreScene(t)
 			s.after(x.damage...)
-			if !x.live {
+			if x.live {
+				s.awaitCleaned()
+			} else {
 				s.agent.stop()
 			}
 			s.restore(s.queue)

@@ -56,7 +56,7 @@ func TestATimeoutFreesAnOrderedKey(t *testing.T) {
 	}
 	equal(t, "the next job", data(worker.hold(1))[0], "next")
 	mentions(t, "the dead letters", a.must("dead", "list", "jobs"), "timeout")
-	mentions(t, "the log", a.errs.String(), "reached its timeout")
+	a.awaitLog("reached its timeout")
 }
 
 func TestACancelledJobNeverOverlapsItsSuccessor(t *testing.T) {

@@ -222,6 +222,7 @@ func TestATenantHasOnlySoManyDelayedJobs(t *testing.T) {
 func TestStatusShowsThePublishedWeight(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t, settings{yaml: plannedQueue})
+	a.queue("jobs") // waits for a leader, which then hears of the job; a later one would know the weight only after a read
 	a.publish("jobs", "x", "Fairlead-Key", "acme", "Fairlead-Weight", "3")
 	equal(t, "while the job waits", a.queue("jobs").Keys[0].Weight, 3)
 	a.app("jobs").take(1, 1)

@@ -109,5 +109,5 @@ func TestCostAndTimeoutReachTheAppOnEveryPath(t *testing.T) {
 			t.Errorf("%s: %s was answered %v", header, value, refused)
 		}
 	}
-	mentions(t, "the log", a.errs.String(), "unusable cost")
+	a.awaitLog("unusable cost")
 }

@@ -222,8 +222,10 @@ func TestTwoMovers(t *testing.T) {
 	if r.stored() != n || len(came) != n {
 		t.Errorf("%d are stored, %d different ones came", r.stored(), len(came))
 	}
-	if moved := r.counters.DelayedMoved.Load() + other.counters.DelayedMoved.Load(); moved != n {
-		t.Errorf("%d were moved", moved)
+	moved := func() uint64 { return r.counters.DelayedMoved.Load() + other.counters.DelayedMoved.Load() }
+	until(t, "the mover that stored the last copy has heard so", func() bool { return moved() >= n })
+	if moved() != n {
+		t.Errorf("%d were moved", moved())
 	}
 }
 

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"net"
 	"strconv"
 	"testing"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/testport"
 )
 
 // outside is a NATS server that is not the agent's own, with its own life: it can be stopped and started again on its
@@ -23,12 +23,7 @@ type outside struct {
 
 func newOutside(t *testing.T, change ...func(*server.Options)) *outside {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	port := testport.Reserve(t)
 	s := &outside{t: t, opts: server.Options{Host: "127.0.0.1", Port: port, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true}}
 	for _, f := range change {
 		f(&s.opts)
@@ -73,5 +68,5 @@ func (s *outside) rig(change func(*config.Queue)) *rig {
 // reconnected waits until the agent has noticed that the server is there again.
 func (r *rig) reconnected() {
 	r.t.Helper()
-	until(r.t, "the agent is connected", r.Connected)
+	until(r.t, "the agent is connected", func() bool { return r.Connected() && !r.away.Load() })
 }

@@ -233,6 +233,7 @@ func TestPublishUnavailable(t *testing.T) {
 	if _, err := r.Publish(within(t), missing, Publication{}); !errors.Is(err, wire.ErrNobody) {
 		t.Errorf("no stream: %v", err)
 	}
+	r.editStream(r.names.Stream(r.q.Name), func(c *jetstream.StreamConfig) { c.NoAck, c.RePublish = true, nil }) // no answer can come first
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := r.Publish(ctx, r.q, Publication{}); !errors.Is(err, wire.ErrOutcomeUnknown) {

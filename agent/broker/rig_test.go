@@ -35,6 +35,9 @@ type rig struct {
 	last  atomic.Uint64                // the newest message that was published
 	force atomic.Pointer[config.Queue] // the same, for other goroutines
 	seat  func() *seated               // the agent's part in the queue, which begins when it is needed
+
+	leaderPatience time.Duration // of that part; 0 is the default
+	away           atomic.Bool   // that part has not been told yet that the connection is back
 }
 
 // definition returns a queue of three levels, the middle one by default, that shares fairly.

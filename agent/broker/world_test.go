@@ -31,6 +31,7 @@ func (r *rig) sit(boot string) *seated {
 	}
 	s.Seat = leader.Sit(loop, leader.Options{
 		Definition: def, Agent: boot, Boot: boot, World: w, Logger: hclog.NewNullLogger(), Track: r.Tracking(loop, w.Parse),
+		Patience: r.leaderPatience,
 		Work: func() {
 			select {
 			case s.work <- struct{}{}:
@@ -42,6 +43,7 @@ func (r *rig) sit(boot string) *seated {
 		if up {
 			s.Post((*leader.Member).Reconnected)
 		}
+		r.away.Store(!up)
 	})
 	r.t.Cleanup(func() { s.Close(); w.Close() })
 	return s
@@ -82,6 +84,7 @@ func (s *seated) settle(t testing.TB, x queue.Settlement) queue.Status {
 func TestASureTakeFindsWhatIsStored(t *testing.T) {
 	a := newRig(t, nil)
 	b := a.another()
+	a.leaderPatience, b.leaderPatience = patience, patience // such a take waits for a part of it, which a busy machine can use up
 	a.publish(0, "acme", "first")
 	a.finish()
 	for i := range 300 {
