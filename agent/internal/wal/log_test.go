@@ -243,6 +243,18 @@ func TestAFailedTrimCostsNoSnapshot(t *testing.T) {
 	}
 }
 
+func TestAFailedTrimDoesNotMakeAJournalTooSmall(t *testing.T) {
+	r := newRig(t, 1, 16<<10)
+	r.retry(500, 20, "failed")
+	r.run()
+	r.limit, r.room.trimmed, r.lapses = r.size(), r.Anchor(), 1 // only emptying it is left
+	r.Force()
+	r.verify()
+	if r.TooSmall() || r.lapses > 0 {
+		t.Errorf("too small: %t; trims left to fail: %d", r.TooSmall(), r.lapses)
+	}
+}
+
 func TestCandidateAtAFullJournal(t *testing.T) {
 	r := newRig(t, 1, 16<<10)
 	r.retry(500, 20, "failed")

@@ -25,13 +25,14 @@ const (
 
 // room is what a log has learnt about the space that it has.
 type room struct {
-	budget   int
-	refusals int       // by a full store, in a row
-	refused  time.Time // when the latest of those was
-	spill    Ticket    // the operations that the Spill under way releases
-	trimmed  uint64    // the records before it were given up for room
-	then     phase     // what follows the trim under way: resending or resting
-	retry    time.Time // of a snapshot that did not fit; zero when the last one did
+	budget    int
+	refusals  int       // by a full store, in a row
+	refused   time.Time // when the latest of those was
+	spill     Ticket    // the operations that the Spill under way releases
+	trimmed   uint64    // the records before it were given up for room
+	then      phase     // what follows the trim under way: resending or resting
+	untrimmed bool      // the latest trim has failed
+	retry     time.Time // of a snapshot that did not fit; zero when the last one did
 }
 
 // budgetFor leaves room for base64, in which JetStream returns records: a leaf node drops its link over an answer beyond max_payload.
@@ -81,7 +82,7 @@ func (l *Log) shorten() {
 	if !b.lost {
 		l.emit(Effect{Kind: Warn, Err: errEmptied})
 		b.every = max(b.every/8, smallestBudget)
-	} else if b.encoder != nil {
+	} else if b.encoder != nil && !l.room.untrimmed {
 		l.room.retry = l.now.Add(snapshotRetry)
 	}
 	l.loseBase()
@@ -95,8 +96,8 @@ func (l *Log) trimFor(then phase, before uint64) {
 
 // trimmedFor goes on after a trim for room. One that failed is repeated at the next refusal: it does not show that more has to go.
 func (l *Log) trimmedFor(r Result) {
-	switch {
-	case r.Err != nil:
+	switch l.room.untrimmed = r.Err != nil; {
+	case l.room.untrimmed:
 		l.room.trimmed = 0
 		l.pause(l.room.then)
 	case l.room.then == resending:
