@@ -22,6 +22,7 @@ const (
 	agesTime    = 500 * time.Millisecond // for those of one queue: a slow leader costs some ages, not the whole look
 	deadShown   = 8                      // dead letters of a queue
 	deadRefresh = 2 * time.Second        // at most so often, however fast messages die
+	deadRecheck = 30 * time.Second       // at least so often
 	problems    = 3                      // that are told; there can be one for each queue
 )
 
@@ -37,7 +38,8 @@ type observed struct {
 	counters counters
 	shown    *api.QueueOverview // the last time that it could be looked at
 	sample   Sample             // the same
-	dead     uint64             // dead letters when latest was read
+	dead     uint64             // dead letters, the same
+	changed  bool               // their number has, since latest was read
 	read     time.Time          // when that was
 	latest   []api.DeadLetter
 }
@@ -160,14 +162,16 @@ func addAges(ctx context.Context, source Source, q *api.QueueOverview, most int)
 	return nil
 }
 
-// addDead adds the latest dead letters. They are read again when their number has changed.
+// addDead adds the latest dead letters. They are read again when their number has changed, and now and then, because one can
+// replace another between two looks.
 func (r *observed) addDead(ctx context.Context, source Source, q *api.QueueOverview, at time.Time) error {
-	if q.Dead != r.dead && at.Sub(r.read) >= deadRefresh {
+	r.dead, r.changed = q.Dead, r.changed || q.Dead != r.dead
+	if age := at.Sub(r.read); r.changed && age >= deadRefresh || q.Dead > 0 && age >= deadRecheck {
 		latest, err := source.Latest(ctx, q.Name, deadShown)
 		if err != nil {
 			return err
 		}
-		r.dead, r.read, r.latest = q.Dead, at, latest
+		r.changed, r.read, r.latest = false, at, latest
 	}
 	q.Latest = append([]api.DeadLetter{}, r.latest...)
 	return nil

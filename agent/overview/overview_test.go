@@ -217,6 +217,28 @@ func TestRatesAndWaits(t *testing.T) {
 	})
 }
 
+func TestADeadLetterThatReplacesAnotherIsShown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		orders := queueOf("orders")
+		f := &fakeAgent{queues: []*api.QueueStatus{orders}}
+		w := NewWatcher(f, &Ledger{})
+		defer w.Stop()
+		for _, dead := range []uint64{1, 0, 1} { // the second look is too early for a read
+			orders.Dead = dead
+			look(t, w)
+		}
+		if f.deads != 2 {
+			t.Errorf("%d reads after their number has come back, want 2", f.deads)
+		}
+		for range deadRecheck / time.Second {
+			look(t, w)
+		}
+		if f.deads != 3 {
+			t.Errorf("%d reads after their number has stood still for %v, want 3", f.deads, deadRecheck)
+		}
+	})
+}
+
 // One queue that cannot be looked at is shown as it was, and the others as they are.
 func TestOneQueueFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
