@@ -118,6 +118,6 @@ func limits(def config.Queue) map[string]any {
 
 func (e engine) Peek(ctx context.Context, queue string, most int, priority *int, key *string) (*api.PeekList, error) {
 	def, _ := e.group.Definition(queue)
-	found, err := e.peek(ctx, def, leader.Peek{Max: most, Level: priority, Key: key})
+	found, err := e.peek(ctx, def, leader.Peek{Max: most, Level: priority, Key: key, Sure: true})
 	return &api.PeekList{Messages: found}, brokerError(err)
 }

@@ -35,6 +35,8 @@ func (l *leader) do(d *Do, reply func(*Answer)) {
 		reply(l.answer(Answer{Plan: plan, PlanFrom: from}))
 	case d.Plan != nil: // after all that can be Optional
 		reply(l.answer(Answer{Plan: l.q.PlanOf(*d.Plan)}))
+	case d.Peek != nil && d.Peek.Sure:
+		l.whenCounted(reply, func(Ends) { l.peek(d.Peek, 0, nil, reply) })
 	case d.Peek != nil:
 		l.peek(d.Peek, 0, nil, reply)
 	case d.Newest != nil:

@@ -12,6 +12,7 @@ type Peek struct {
 	Max   int     `json:"max"`
 	Level *int    `json:"level,omitempty"` // only this one; nil: all
 	Key   *string `json:"key,omitempty"`   // only this tenant; nil: all
+	Sure  bool    `json:"sure,omitempty"`  // waits until the leader has heard of every publish that was answered
 }
 
 // peekPage is how many messages one read of a peek brings at most, and peekPages how many reads there are at most for a class.
