@@ -256,7 +256,7 @@ func (a *Agent) duplicateLocked(m *Message) bool {
 func (a *Agent) take(limit int, lease time.Duration, session string) (out []api.Delivery, draining bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for len(out) < limit && !a.draining {
+	for len(out) < limit && !a.draining && a.ctx.Err() == nil {
 		best := a.nextLocked()
 		if best == nil {
 			break

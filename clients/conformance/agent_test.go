@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/testport"
 )
 
 // noCapsule, as the lines of a capsule, leaves a queue with its implicit one.
@@ -167,7 +168,7 @@ type broker struct {
 
 func newBroker(t *testing.T) *broker {
 	b := &broker{t: t, options: server.Options{
-		Host: "127.0.0.1", Port: server.RANDOM_PORT, JetStream: true, StoreDir: t.TempDir(), NoLog: true, NoSigs: true,
+		Host: "127.0.0.1", Port: testport.Reserve(t), JetStream: true, StoreDir: t.TempDir(), NoLog: true, NoSigs: true,
 	}}
 	b.start()
 	t.Cleanup(func() { b.stop() })
@@ -186,7 +187,6 @@ func (b *broker) start() {
 		b.t.Fatal("the NATS server does not start")
 	}
 	b.server = s
-	b.options.Port = options.Port
 }
 
 func (b *broker) stop() {

@@ -61,6 +61,7 @@ func TestRunDrainsOnASignal(t *testing.T) {
 func TestASecondSignalStopsAtOnce(t *testing.T) {
 	s := newShell(t, nil)
 	s.agents.slowDrain = true
+	pass := s.stopClock()
 	code := s.background("run", "--config", writeConfig(t, goodConfig))
 	s.startedUp()
 	s.signals <- syscall.SIGTERM
@@ -72,6 +73,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 		t.Fatalf("exit code %d: it did not drain", got)
 	case <-time.After(2 * echo):
 	}
+	pass(echo)
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != exitFailure || s.agents.log() != "new start drain stop" {
 		t.Errorf("exit code %d, %s", got, s.agents.log())

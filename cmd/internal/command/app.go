@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -23,6 +24,8 @@ type app struct {
 
 	// subscribe returns the signals that ask a command to end (and SIGHUP), and what ends the subscription.
 	subscribe func() (<-chan os.Signal, func())
+	// now dates signals, to tell a second request from an echo.
+	now func() time.Time
 
 	agents agents
 
@@ -51,7 +54,7 @@ type instance interface {
 }
 
 func newApp() *app {
-	return &app{in: os.Stdin, out: os.Stdout, errs: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, agents: realAgents}
+	return &app{in: os.Stdin, out: os.Stdout, errs: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, now: time.Now, agents: realAgents}
 }
 
 // Main runs the command line of this process and exits with its code.

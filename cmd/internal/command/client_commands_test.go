@@ -264,7 +264,7 @@ func TestWorkAndSignals(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Put(0, "k", "x")
 	s := newShell(t, agent)
-	code := make(chan int, 1)
+	code, pass := make(chan int, 1), s.stopClock()
 	go func() { code <- s.run("work", "default", "--", "sh", "-c", "echo started; sleep 60") }()
 	waitFor(t, "the command", func() bool { return strings.Contains(s.out.String(), "started") })
 	s.signals <- syscall.SIGHUP // of no meaning here
@@ -273,8 +273,9 @@ func TestWorkAndSignals(t *testing.T) {
 	select {
 	case got := <-code:
 		t.Fatalf("it ended with exit code %d, and did not wait for the command", got)
-	case <-time.After(2 * workEcho): // a request comes later than an echo
+	case <-time.After(2 * workEcho):
 	}
+	pass(workEcho) // a request comes later than an echo
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != exitFailure {
 		t.Errorf("exit code %d", got)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -60,9 +62,22 @@ func newShell(t *testing.T, agent *clienttest.Agent) *shell {
 		in: strings.NewReader(""), out: &s.out, errs: &s.errs,
 		lookup:    func(name string) (string, bool) { v, ok := s.env[name]; return v, ok },
 		subscribe: func() (<-chan os.Signal, func()) { return s.signals, func() {} },
+		now:       time.Now,
 		agents:    agents{new: s.agents.create, setup: s.agents.setup, check: s.agents.check},
 	}
 	return s
+}
+
+// stopClock makes all signals come at the same moment. The function that it returns lets time pass, behind those sent so far.
+func (s *shell) stopClock() (pass func(time.Duration)) {
+	var passed atomic.Int64
+	began := time.Now()
+	s.app.now = func() time.Time { return began.Add(time.Duration(passed.Load())) }
+	return func(d time.Duration) {
+		s.signals <- syscall.SIGHUP // it is taken when the others have been dealt with
+		waitFor(s.t, "the signals", func() bool { return len(s.signals) == 0 })
+		passed.Add(int64(d))
+	}
 }
 
 // run runs one command line and returns its exit code.

@@ -251,7 +251,7 @@ func (r *runner) drain(running instance, signals <-chan os.Signal) error {
 	// The agent itself gives up after drain_timeout; this is for one that hangs.
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.Agent.DrainTimeout+stopTimeout)
 	defer cancel()
-	drained, began := make(chan error, 1), time.Now()
+	drained, began := make(chan error, 1), r.app.now()
 	go func() { drained <- running.Drain(ctx) }()
 	for {
 		select {
@@ -262,7 +262,7 @@ func (r *runner) drain(running instance, signals <-chan os.Signal) error {
 			r.stop(running)
 			return nil
 		case s := <-signals:
-			if s == syscall.SIGHUP || time.Since(began) < echo {
+			if s == syscall.SIGHUP || r.app.now().Sub(began) < echo {
 				continue
 			}
 			cancel()

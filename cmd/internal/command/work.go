@@ -106,7 +106,7 @@ func (a *app) work(ctx context.Context, runner *worker.Runner, kill func(), run 
 	for {
 		select {
 		case s := <-signals:
-			if s == syscall.SIGHUP || again.is(time.Now()) {
+			if s == syscall.SIGHUP || again.is(a.now()) {
 				continue
 			}
 			if ctx.Err() != nil {
