@@ -1,9 +1,12 @@
 package integration
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 // killNode kills a server under load, and starts it again when work goes on without it.
@@ -74,4 +77,33 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 	slices.Sort(gaps)
 	verdict(t, "L1", gaps[1] <= shared(250*time.Millisecond), "with a server dead, clean takeovers take %v", gaps)
 	finish(t, c.natsServer, log, a, b)
+}
+
+// The last server of a cluster describes its streams as far as it has got. That does for the numbers, and for no list of jobs.
+func TestWithoutAQuorumThereAreNumbersAndNoLists(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	c := startCluster(t)
+	last := c.nodes[0]
+	q := startTrackedOn(t, last.natsServer, "history: 1h, storage: {replicas: 3}")
+	q.leader.submit("waits")
+	q.leader.submit("later", api.HeaderDelay, "1h")
+	nc := last.connect()
+	c.moveLeaders(last, "FL_Q_q", "FL_DELAY_q") // so it has both jobs
+	for _, n := range c.nodes[1:] {
+		n.kill()
+	}
+	for _, stream := range []string{"FL_Q_q", "FL_DELAY_q", "FL_DEAD_q"} {
+		eventually(t, "the last server answers for "+stream, 2*patience, func() bool {
+			var info struct{ Cluster *struct{ Leader string } }
+			m, err := nc.Request("$JS.API.STREAM.INFO."+stream, nil, time.Second)
+			return err == nil && json.Unmarshal(m.Data, &info) == nil && info.Cluster != nil && info.Cluster.Leader == ""
+		})
+	}
+	status := q.leader.queue("q")
+	equal(t, "waiting", status.Waiting, 1)
+	equal(t, "delayed", status.Delayed, 1)
+	if q.leader.operate("GET", jobsPath+"?state=dead", "", new(api.JobList)) == nil {
+		t.Error("a replica's word has made a list")
+	}
 }

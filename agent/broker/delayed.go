@@ -175,7 +175,7 @@ func (c *Client) CancelDelayed(ctx context.Context, q config.Queue, handle strin
 	if _, ok := names.ParseHandle(handle); !ok {
 		return false, nil
 	}
-	if _, err := c.wire.Info(ctx, c.names.DelayStream(q.Name), "", 0); err != nil {
+	if _, err := wire.Roughly(c.wire.Info(ctx, c.names.DelayStream(q.Name), "", 0)); err != nil {
 		return false, err
 	}
 	n, err := c.cancelAtLeader(ctx, q.Name, tracker.Selection{Handle: handle})

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/queue"
@@ -24,7 +25,8 @@ func (l *leader) numbers(keys int, reply func(*Answer)) {
 // whenCounted looks at the end of the stream, and calls then when the queue's counts include every publish that has been answered.
 func (l *leader) whenCounted(reply func(*Answer), then func(Ends)) {
 	l.w.Look(func(ends Ends, err error) {
-		if err == nil { // otherwise the asker times out and asks again
+		// A replica's ends do for numbers, which decide nothing. After any other error the asker times out and asks again.
+		if err == nil || errors.Is(err, ErrReplica) {
 			l.countUpTo(ends, noticeTries, reply, then)
 		}
 	})

@@ -56,8 +56,8 @@ func (v *verdict) committed() {
 	v.l.w.After(v.l.m.o.Patience/2, v.l.unless(v.send))
 }
 
-// failed ends the wait for the dead letters, and tells the app if they are refused. An outage changes no answer, whether the
-// connection breaks or falls silent: the journal has the settlements, and the dead letters follow.
+// failed ends the wait for the dead letters, and tells the app if NATS refuses them or has no stream that takes them. A connection
+// that breaks or falls silent changes no answer: the journal has the settlements, and the dead letters follow.
 func (v *verdict) failed(why error) {
 	if v.reply == nil || errors.Is(why, ErrUnanswered) {
 		v.send()

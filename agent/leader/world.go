@@ -28,6 +28,8 @@ var (
 	ErrForbidden = wal.ErrForbidden
 	// ErrNoStream says that the queue's stream or its journal does not exist.
 	ErrNoStream = wal.ErrNoStream
+	// ErrReplica says that a replica has answered for a stream without a leader. It may lack messages that were confirmed.
+	ErrReplica = errors.New("leader: the stream's servers have not elected a leader")
 	// ErrUnanswered says that NATS neither confirmed a dead letter nor refused it.
 	ErrUnanswered = errors.New("leader: NATS did not answer")
 )
@@ -68,7 +70,7 @@ type World interface {
 
 	// List returns how many messages there are of each subject of the queue's stream.
 	List(done func(*Listing, error))
-	// Look returns the ends of the stream.
+	// Look returns the ends of the stream. With ErrReplica they are the replica's.
 	Look(done func(Ends, error))
 	// Since returns the first message that was stored after a time; its Seq is 0 when there is none.
 	Since(at time.Time, done func(journal.Mark, error))

@@ -151,7 +151,7 @@ func (l *Letters) Last(ctx context.Context, queue string) (uint64, error) {
 
 // Count returns how many dead letters a queue has; 0 when their stream does not exist. Errors wrap [wire.ErrUnavailable].
 func (l *Letters) Count(ctx context.Context, queue string) (uint64, error) {
-	info, err := l.info(ctx, queue)
+	info, err := wire.Roughly(l.info(ctx, queue))
 	return info.State.Messages, err
 }
 

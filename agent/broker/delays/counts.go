@@ -33,7 +33,7 @@ type tally struct {
 // old for each 20,000 messages outside the fullest level, and messages of levels that the queue no longer has count for the fullest.
 func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 	counts := make([]uint64, q.Levels)
-	info, err := d.Wire.Info(ctx, d.Names.DelayStream(q.Name), "", 0)
+	info, err := wire.Roughly(d.Wire.Info(ctx, d.Names.DelayStream(q.Name), "", 0))
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return counts, nil // then there are none
 	}
@@ -45,7 +45,7 @@ func (d *Delays) Counts(ctx context.Context, q config.Queue) ([]uint64, error) {
 		for _, one := range all {
 			counts[levelOf(q, one)]++
 		}
-		return counts, err
+		return wire.Roughly(counts, err)
 	}
 	found, _ := d.tallies.LoadOrStore(q.Name, new(tally))
 	t := found.(*tally)
@@ -66,7 +66,7 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, in
 	if len(t.levels) == q.Levels {
 		fullest = slices.Index(t.levels, slices.Max(t.levels))
 	}
-	visited, err := d.countUnder(ctx, q.Name, "*.*") // markers, which are no messages
+	visited, err := wire.Roughly(d.countUnder(ctx, q.Name, "*.*")) // markers, which are no messages
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (d *Delays) recountLocked(ctx context.Context, q config.Queue, t *tally, in
 			continue
 		}
 		for _, class := range classesOf(q, level) {
-			n, err := d.countUnder(ctx, q.Name, "*."+class+".*.*")
+			n, err := wire.Roughly(d.countUnder(ctx, q.Name, "*."+class+".*.*"))
 			if err != nil {
 				return err
 			}

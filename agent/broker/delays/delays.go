@@ -124,7 +124,7 @@ func (d *Delays) List(ctx context.Context, q config.Queue, most int) (*api.Delay
 func (d *Delays) under(ctx context.Context, queue, filter string) ([]names.Delayed, time.Time, error) {
 	prefix := d.Names.DelayPrefix(queue)
 	info, err := d.Wire.SubjectsAnywhere(ctx, d.Names.DelayStream(queue), prefix+filter)
-	if err != nil {
+	if info == nil {
 		return nil, time.Time{}, err
 	}
 	all := make([]names.Delayed, 0, len(info.State.Subjects))
@@ -134,5 +134,5 @@ func (d *Delays) under(ctx context.Context, queue, filter string) ([]names.Delay
 		}
 	}
 	slices.SortFunc(all, func(a, b names.Delayed) int { return cmp.Compare(a.Handle, b.Handle) }) // they begin with the time
-	return all, info.Now, nil
+	return all, info.Now, err
 }

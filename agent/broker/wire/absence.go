@@ -67,8 +67,8 @@ func (w *Wire) noneUnder(ctx context.Context, stream, filter string) (bool, erro
 // CountSubjects counts the subjects under a filter that have messages. A page beyond the end has their number and no list.
 func (w *Wire) CountSubjects(ctx context.Context, stream, filter string) (uint64, error) {
 	info, err := w.Info(ctx, stream, filter, math.MaxInt32)
-	if err != nil {
+	if info == nil {
 		return 0, err
 	}
-	return uint64(info.Total), nil
+	return uint64(info.Total), err
 }

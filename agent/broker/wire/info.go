@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"time"
@@ -76,13 +77,13 @@ const movedUp = 1000
 func subjects(ask func(offset int) (*StreamInfo, error)) (*StreamInfo, error) {
 	all, err := ask(0)
 	if err != nil {
-		return nil, err
+		return all, err
 	}
 	_, last := ends(all.State.Subjects)
 	for end, total := all.Limit, all.Total; end > 0 && end < total; {
 		page, err := ask(end - 1)
 		if err != nil {
-			return nil, err
+			return all, err
 		}
 		first, lastOfPage := ends(page.State.Subjects)
 		if first > last && end > 1 {
@@ -122,10 +123,19 @@ func (w *Wire) page(ctx context.Context, limit time.Duration, stream, filter str
 	}
 	w.noteLocation(stream, &info)
 	if info.Cluster != nil && info.Cluster.Leader == "" {
-		return nil, fmt.Errorf("broker: subjects of %s: %w", stream, errLeaderless)
+		return &info, fmt.Errorf("broker: subjects of %s: %w", stream, ErrLeaderless)
 	}
 	return &info, nil
 }
 
-// errLeaderless says that a replica has described a stream that has no leader. It may lack messages that were confirmed.
-var errLeaderless = fmt.Errorf("%w: the stream's servers have not elected a leader", ErrUnavailable)
+// ErrLeaderless says that a replica has described a stream that has no leader, so confirmed messages may be missing. What was
+// described so far comes with the error. It wraps [ErrUnavailable].
+var ErrLeaderless = fmt.Errorf("%w: the stream's servers have not elected a leader", ErrUnavailable)
+
+// Roughly accepts a result that came with [ErrLeaderless], for a figure that decides nothing.
+func Roughly[T any](result T, err error) (T, error) {
+	if errors.Is(err, ErrLeaderless) {
+		err = nil
+	}
+	return result, err
+}

@@ -85,6 +85,9 @@ func TestOnlyAStreamWithALeaderIsBelieved(t *testing.T) {
 		if _, err := w.Info(t.Context(), "S", "", 0); !errors.Is(err, want) {
 			t.Errorf("the description with cluster %s: got %v, want %v", cluster, err, want)
 		}
+		if info, err := Roughly(w.Info(t.Context(), "S", "", 0)); err != nil || info.State.LastSeq != 7 {
+			t.Errorf("the rough description with cluster %s: %+v, %v", cluster, info, err)
+		}
 		if _, err := w.Subjects(t.Context(), "S", ">"); !errors.Is(err, want) {
 			t.Errorf("the subjects with cluster %s: got %v, want %v", cluster, err, want)
 		}

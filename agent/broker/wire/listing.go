@@ -21,11 +21,11 @@ func (w *Wire) SubjectsAnywhere(ctx context.Context, stream, filter string) (*St
 		return w.Subjects(ctx, stream, filter)
 	}
 	info, err := w.Info(ctx, stream, filter, math.MaxInt32) // a page beyond the end has only their number
+	if info != nil && info.Total > 0 && int64(info.Total) <= w.MaxPayload()/listedBytes {
+		return w.Subjects(ctx, stream, filter)
+	}
 	if err != nil || info.Total == 0 {
 		return info, err
-	}
-	if int64(info.Total) <= w.MaxPayload()/listedBytes {
-		return w.Subjects(ctx, stream, filter)
 	}
 	info.State.Subjects = make(map[string]uint64, info.Total)
 	err = w.Scan(ctx, stream, jetstream.ConsumerConfig{FilterSubject: filter}, math.MaxInt, func(s *Stored) { info.State.Subjects[s.Subject]++ })

@@ -31,6 +31,9 @@ func streamError(err error) error {
 	if errors.Is(err, wire.ErrStreamMissing) {
 		return leader.ErrNoStream
 	}
+	if errors.Is(err, wire.ErrLeaderless) {
+		return leader.ErrReplica
+	}
 	if denied := new(wire.NotPermittedError); errors.As(err, &denied) {
 		return fmt.Errorf("%w: %s", leader.ErrForbidden, denied.Sentence())
 	}
@@ -61,27 +64,34 @@ func (w *World) List(done func(*leader.Listing, error)) {
 func (w *World) Look(done func(leader.Ends, error)) {
 	go func() {
 		var ends leader.Ends
-		list, err := w.list("", readWait)
-		if err == nil {
-			ends = list.Ends
+		i, err := w.describe("", readWait)
+		if i != nil {
+			ends = endsOf(i)
 		}
 		w.loop.Post(func() { done(ends, err) })
 	}()
 }
 
-// list counts the messages on the subjects that a filter covers; "" covers none.
-func (w *World) list(filter string, pageWait time.Duration) (*leader.Listing, error) {
+// describe asks for the stream's state, and for its subjects under a filter; "" covers none. After an error there may be a description too.
+func (w *World) describe(filter string, pageWait time.Duration) (*wire.StreamInfo, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), longestListing)
 	defer cancel()
-	stream, prefix := w.Names.Stream(w.name), w.Names.SubjectPrefix(w.name)
+	stream := w.Names.Stream(w.name)
 	i, err := w.Wire.SubjectsWithin(ctx, pageWait, stream, filter)
 	if err == nil {
 		w.replicas.Store(int32(i.Config.Replicas))
 		err = i.Align(func() (*wire.StreamInfo, error) { return w.Wire.SubjectsWithin(ctx, pageWait, stream, "") })
 	}
+	return i, streamError(err)
+}
+
+// list counts the messages on the subjects that a filter covers.
+func (w *World) list(filter string, pageWait time.Duration) (*leader.Listing, error) {
+	i, err := w.describe(filter, pageWait)
 	if err != nil {
-		return nil, streamError(err)
+		return nil, err
 	}
+	prefix := w.Names.SubjectPrefix(w.name)
 	list := &leader.Listing{Ends: endsOf(i), Lines: make(map[string]int, len(i.State.Subjects))}
 	for subject, n := range i.State.Subjects {
 		list.Lines[strings.ToValidUTF8(strings.TrimPrefix(subject, prefix), "?")] += int(n)
