@@ -49,8 +49,8 @@ func TestALargeRequestMayTakeLonger(t *testing.T) {
 	q := newTestRequester(t, nc, 2, 2*time.Second)
 	small, large := make(chan error, 1), make(chan error, 1)
 	q.Do(&nats.Msg{Subject: "echo", Data: make([]byte, 7<<20)}, func(_ *nats.Msg, err error) { large <- err })
+	q.Do(&nats.Msg{Subject: "echo"}, func(_ *nats.Msg, err error) { small <- err }) // its time runs while the large one travels
 	asked := wait(t, e.asked, "the large request")
-	q.Do(&nats.Msg{Subject: "echo"}, func(_ *nats.Msg, err error) { small <- err })
 	if err := wait(t, small, "the end of the small one"); !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("the small one: %v", err)
 	}
