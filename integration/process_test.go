@@ -131,12 +131,6 @@ func (p *process) wait(within time.Duration) int {
 	}
 }
 
-// awaitLog waits for words in its log, which reaches the test through a pipe, later than its answers may.
-func (p *process) awaitLog(words string) {
-	p.t.Helper()
-	eventually(p.t, "the log says "+words, patience, func() bool { return strings.Contains(p.errs.String(), words) })
-}
-
 // running reports whether it has not ended yet.
 func (p *process) running() bool {
 	select {
