@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/controls"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -77,11 +78,11 @@ func (e engine) Tenant(ctx context.Context, name, key string) (*api.Tenant, erro
 	var p *queue.Profile
 	var reads errgroup.Group
 	reads.Go(func() (err error) {
-		t.Delayed, err = e.client.Delays.CountOf(ctx, name, key)
+		t.Delayed, err = wire.Roughly(e.client.Delays.CountOf(ctx, name, key))
 		return brokerError(err)
 	})
 	reads.Go(func() (err error) {
-		t.Dead, err = e.client.Dead.CountOf(ctx, name, key)
+		t.Dead, err = wire.Roughly(e.client.Dead.CountOf(ctx, name, key))
 		return brokerError(err)
 	})
 	reads.Go(func() error {

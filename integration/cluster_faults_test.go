@@ -87,7 +87,7 @@ func TestWithoutAQuorumThereAreNumbersAndNoLists(t *testing.T) {
 	last := c.nodes[0]
 	q := startTrackedOn(t, last.natsServer, "history: 1h, storage: {replicas: 3}")
 	q.leader.submit("waits")
-	q.leader.submit("later", api.HeaderDelay, "1h")
+	q.leader.submit("later", api.HeaderDelay, "1h", api.HeaderKey, "acme")
 	nc := last.connect()
 	c.moveLeaders(last, "FL_Q_q", "FL_DELAY_q") // so it has both jobs
 	for _, n := range c.nodes[1:] {
@@ -103,6 +103,10 @@ func TestWithoutAQuorumThereAreNumbersAndNoLists(t *testing.T) {
 	status := q.leader.queue("q")
 	equal(t, "waiting", status.Waiting, 1)
 	equal(t, "delayed", status.Delayed, 1)
+	var tenant api.Tenant
+	if refused := q.leader.operate("GET", "/v1/queues/q/keys/acme", "", &tenant); refused != nil || tenant.Delayed != 1 {
+		t.Errorf("its tenant has %d delayed jobs: %v", tenant.Delayed, refused)
+	}
 	if q.leader.operate("GET", jobsPath+"?state=dead", "", new(api.JobList)) == nil {
 		t.Error("a replica's word has made a list")
 	}

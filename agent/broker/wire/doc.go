@@ -21,7 +21,8 @@
 //   - The outcome of each request is reported once, also when the connection breaks or the line is closed.
 //   - A request that was not sent is never reported as unknown, and one that was sent never as not done, unless somebody says so.
 //   - At most 64 deletes are in flight, and 1,024 writes; the others wait.
-//   - [Wire.Read] and [Wire.Subjects] ask the stream's leader: what was deleted is not shown.
+//   - [Wire.Read] and [Wire.Subjects] ask the stream's leader: what was deleted is not shown. A description by a replica comes with
+//     [ErrLeaderless].
 //
 // # Non-guarantees
 //
