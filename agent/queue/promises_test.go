@@ -2,13 +2,15 @@ package queue
 
 import (
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -233,12 +235,14 @@ func TestManyComeBackAtOnce(t *testing.T) {
 // the processor's time.
 func TestVeryManyAreDueAtOnce(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	worked := func() int64 {
-		var u syscall.Rusage
-		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	worked := func() int64 { // the user time of getrusage follows the kernel's ticks, and can stand still for a whole step
+		var used unix.Timespec
+		if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used); err != nil {
 			t.Fatal(err)
 		}
-		return u.Utime.Nano()
+		return used.Nano()
 	}
 	each := func(n int) int64 {
 		state := journal.NewState()

@@ -15,7 +15,8 @@ func TestMain(m *testing.M) {
 	if os.Getenv("RUN_CLOCK") == "" {
 		os.Exit(m.Run())
 	}
-	c, began := Start(), time.Now()
+	began := time.Now() // first, or the clock would have a head start
+	c := Start()
 	line := make([]byte, 1)
 	for {
 		if _, err := os.Stdin.Read(line); err != nil {
@@ -59,6 +60,7 @@ func TestTheClockStandsStillWithTheProcess(t *testing.T) {
 		b, _ := strconv.ParseInt(f[1], 10, 64)
 		return time.Duration(a), time.Duration(b)
 	}
+	ask() // it has started
 	time.Sleep(500 * time.Millisecond)
 	ran, passed := ask()
 	if ran > passed || ran == 0 {
