@@ -3,6 +3,7 @@ package integration
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,5 +110,8 @@ func TestWithoutAQuorumThereAreNumbersAndNoLists(t *testing.T) {
 	}
 	if q.leader.operate("GET", jobsPath+"?state=dead", "", new(api.JobList)) == nil {
 		t.Error("a replica's word has made a list")
+	}
+	if _, refused := q.leader.tryPublish("q", "later", api.HeaderDelay, "1h"); refused == nil || !strings.Contains(refused.Message, "elected a leader") {
+		t.Errorf("a delayed job is refused with %v, want the missing leader as the cause", refused)
 	}
 }

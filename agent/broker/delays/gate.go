@@ -115,11 +115,10 @@ func (g *gate) round(writes []write) []write {
 
 // measure reads the stream's limits, its use and its ballast.
 func (g *gate) measure() error {
-	var info jetstream.StreamInfo
-	request := map[string]string{"subjects_filter": g.ballastFilter(g.queue)}
-	err := g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, request, &info)
+	ctx, filter := context.Background(), g.ballastFilter(g.queue)
+	info, err := g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
 	if errors.Is(err, context.DeadlineExceeded) { // a server of the cluster may have died with the request
-		err = g.Wire.API(context.Background(), wire.AnswerWait, "STREAM.INFO."+g.stream, request, &info)
+		info, err = g.Wire.SubjectsWithin(ctx, wire.AnswerWait, g.stream, filter)
 	}
 	if errors.Is(err, wire.ErrStreamMissing) || errors.Is(err, nats.ErrNoResponders) {
 		return wire.ErrNobody
@@ -127,13 +126,13 @@ func (g *gate) measure() error {
 	if err != nil {
 		return err
 	}
-	if !info.Config.AllowMsgSchedules { // an old server ignores the setting, and the header
+	if !info.Config.AllowSchedules { // an old server ignores the setting, and the header
 		return ErrUnsupported
 	}
 	g.ballast.pieces = info.State.Subjects
 	g.room = capacity{
 		bytes:    quota{limit: info.Config.MaxBytes, used: int64(info.State.Bytes)},
-		messages: quota{limit: info.Config.MaxMsgs, used: int64(info.State.Msgs)},
+		messages: quota{limit: info.Config.MaxMessages, used: int64(info.State.Messages)},
 		maxAge:   info.Config.MaxAge,
 		largest:  min(info.Config.MaxBytes/largestShare, g.Wire.NC.MaxPayload()+recordOverhead),
 		lastSeq:  info.State.LastSeq,

@@ -1,13 +1,9 @@
 package delays
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
 	"math"
 	"strings"
-	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -16,8 +12,6 @@ import (
 )
 
 const (
-	// pageWait is how long a page of subjects may take.
-	pageWait = 6 * time.Second
 	// pageOverlap is how many subjects a page repeats of the one before, because deletions meanwhile move later subjects forward.
 	pageOverlap = 1000
 	// listedBytes is more than one subject takes in a page.
@@ -46,39 +40,11 @@ func (d *Delays) each(ctx context.Context, queue, filter string, pages int, f fu
 		}
 	}
 	for offset := 0; pages > 0; pages-- {
-		var page struct {
-			Total int `json:"total"`
-			Limit int `json:"limit"`
-			State struct {
-				Subjects keyVisitor `json:"subjects"`
-			} `json:"state"`
-		}
-		page.State.Subjects = visit
-		request := map[string]any{"subjects_filter": prefix + filter, "offset": offset}
-		if err := d.Wire.API(ctx, pageWait, "STREAM.INFO."+stream, request, &page); err != nil {
-			return fmt.Errorf("broker: subjects of %s: %w", stream, err)
-		}
-		if page.Limit == 0 || offset+page.Limit >= page.Total {
-			break
-		}
-		offset += page.Limit - min(pageOverlap, page.Limit/2)
-	}
-	return nil
-}
-
-// keyVisitor is called with each key of a JSON object of numbers. That saves building a map.
-type keyVisitor func(key string)
-
-// UnmarshalJSON implements [json.Unmarshaler].
-func (v *keyVisitor) UnmarshalJSON(data []byte) error {
-	for tokens := json.NewDecoder(bytes.NewReader(data)); tokens.More(); {
-		token, err := tokens.Token()
-		if err != nil {
+		limit, total, err := d.Wire.VisitPage(ctx, stream, prefix+filter, offset, visit)
+		if err != nil || limit == 0 || offset+limit >= total {
 			return err
 		}
-		if key, ok := token.(string); ok {
-			(*v)(key)
-		}
+		offset += limit - min(pageOverlap, limit/2)
 	}
 	return nil
 }

@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +13,7 @@ import (
 // listWait is how long a page of a stream's subjects may take.
 const listWait = 6 * time.Second
 
-// StreamInfo is the part of JetStream's answer that counts subjects.
+// StreamInfo is the part of JetStream's answer that has a stream's limits and counts.
 type StreamInfo struct {
 	Total  int       `json:"total"`
 	Offset int       `json:"offset"`
@@ -21,6 +23,11 @@ type StreamInfo struct {
 		Replicas    int    `json:"num_replicas"`
 		FirstSeq    uint64 `json:"first_seq"`
 		AllowDirect bool   `json:"allow_direct"`
+
+		AllowSchedules bool          `json:"allow_msg_schedules"`
+		MaxBytes       int64         `json:"max_bytes"`
+		MaxMessages    int64         `json:"max_msgs"`
+		MaxAge         time.Duration `json:"max_age"`
 	} `json:"config"`
 	Cluster *struct {
 		Name   string `json:"name"`
@@ -114,18 +121,64 @@ func (w *Wire) Info(ctx context.Context, stream, filter string, offset int) (*St
 
 func (w *Wire) page(ctx context.Context, limit time.Duration, stream, filter string, offset int) (*StreamInfo, error) {
 	var info StreamInfo
+	if err := w.describe(ctx, limit, stream, filter, offset, &info); err != nil {
+		return nil, err
+	}
+	w.noteLocation(stream, &info)
+	return &info, info.fromReplica(stream)
+}
+
+// VisitPage hands visit the subjects of one page, and keeps none of them. It returns how many a page can hold, and how many there are.
+// After an error, what was visited may be incomplete.
+func (w *Wire) VisitPage(ctx context.Context, stream, filter string, offset int, visit func(subject string)) (limit, total int, err error) {
+	var page struct {
+		StreamInfo
+		State struct {
+			Subjects keyVisitor `json:"subjects"`
+		} `json:"state"`
+	}
+	page.State.Subjects = visit
+	if err := w.describe(ctx, listWait, stream, filter, offset, &page); err != nil {
+		return 0, 0, err
+	}
+	return page.Limit, page.Total, page.fromReplica(stream)
+}
+
+// keyVisitor is called with each key of a JSON object of numbers. That saves building a map.
+type keyVisitor func(key string)
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (v *keyVisitor) UnmarshalJSON(data []byte) error {
+	for tokens := json.NewDecoder(bytes.NewReader(data)); tokens.More(); {
+		token, err := tokens.Token()
+		if err != nil {
+			return err
+		}
+		if key, ok := token.(string); ok {
+			(*v)(key)
+		}
+	}
+	return nil
+}
+
+// describe decodes a page of a stream's description into answer.
+func (w *Wire) describe(ctx context.Context, limit time.Duration, stream, filter string, offset int, answer any) error {
 	err := w.API(ctx, limit, "STREAM.INFO."+stream, struct {
 		Filter string `json:"subjects_filter"`
 		Offset int    `json:"offset"`
-	}{filter, offset}, &info)
+	}{filter, offset}, answer)
 	if err != nil {
-		return nil, fmt.Errorf("broker: subjects of %s: %w", stream, err)
+		return fmt.Errorf("broker: subjects of %s: %w", stream, err)
 	}
-	w.noteLocation(stream, &info)
-	if info.Cluster != nil && info.Cluster.Leader == "" {
-		return &info, fmt.Errorf("broker: subjects of %s: %w", stream, ErrLeaderless)
+	return nil
+}
+
+// fromReplica returns an error that wraps [ErrLeaderless] if no leader stands behind the description.
+func (i *StreamInfo) fromReplica(stream string) error {
+	if i.Cluster != nil && i.Cluster.Leader == "" {
+		return fmt.Errorf("broker: subjects of %s: %w", stream, ErrLeaderless)
 	}
-	return &info, nil
+	return nil
 }
 
 // ErrLeaderless says that a replica has described a stream that has no leader, so confirmed messages may be missing. What was
