@@ -37,9 +37,7 @@ func TestCelery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Dozens of workers start, so they share compiled modules, which stay out of the repository.
-	env := append(os.Environ(), "PATH="+bin+":"+filepath.Dir(python)+":"+os.Getenv("PATH"), "PYTHONPATH="+client,
-		"PYTHONDONTWRITEBYTECODE=", "PYTHONPYCACHEPREFIX="+t.TempDir())
+	env := append(os.Environ(), "PATH="+bin+":"+filepath.Dir(python)+":"+os.Getenv("PATH"), "PYTHONPATH="+client, "PYTHONDONTWRITEBYTECODE=1")
 	files, err := filepath.Glob("tests/test_*.py")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d files of tests: %v", len(files), err)
