@@ -34,10 +34,22 @@ var errOwnWithdrawn = fmt.Errorf("%w: a job with this id has been withdrawn, and
 
 // duplicate is a message that JetStream has not stored, because an earlier one had its id.
 type duplicate struct {
-	queue *config.Queue
-	msg   *nats.Msg
-	ack   wire.PubAck
-	done  func(Receipt, error)
+	queue      *config.Queue
+	msg        *nats.Msg
+	coversBoth bool // see Publication.coversBoth
+	ack        wire.PubAck
+	done       func(Receipt, error)
+}
+
+// narrow removes from a standing what it says about jobs of the other form, unless the duplicate's id covers both forms.
+func (d *duplicate) narrow(s *queue.Standing) {
+	switch {
+	case d.coversBoth:
+	case !isStandIn(d.msg.Header):
+		s.Delayed, s.Expected = ids.Claim{}, false
+	case s.Delayed.Taken:
+		s.Withdrawn = d.ack.Sequence
+	}
 }
 
 // duplicates asks a queue's leader whether those earlier messages still hold their ids: JetStream does not know that one was
@@ -52,7 +64,7 @@ type duplicates struct {
 }
 
 // enterOnce is enter for a published message: it is a duplicate only of a job that was not withdrawn.
-func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, error)) {
+func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, coversBoth bool, done func(Receipt, error)) {
 	e := c.entranceOf(q.Name)
 	level, standIn := queue.AddressOf(q, strings.TrimPrefix(m.Subject, e.prefix)).Level, isStandIn(m.Header)
 	stored := func(ack wire.PubAck, err error) {
@@ -64,7 +76,7 @@ func (c *Client) enterOnce(q *config.Queue, m *nats.Msg, done func(Receipt, erro
 			done(Receipt{Seq: ack.Sequence, Level: level, Duplicate: duplicated}, nil)
 		default:
 			list, _ := c.duplicates.LoadOrStore(q.Name, &duplicates{c: c})
-			list.(*duplicates).add(duplicate{q, m, ack, done})
+			list.(*duplicates).add(duplicate{q, m, coversBoth, ack, done})
 		}
 	}
 	if standIn { // it is worth no room
@@ -101,11 +113,7 @@ func (ds *duplicates) checkAll() {
 
 // check answers or stores the first duplicates of a list, and returns the rest.
 func (ds *duplicates) check(list []duplicate) []duplicate {
-	holders := make([]queue.Holder, min(len(list), checkedTogether))
-	for i := range holders {
-		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: idOf(list[i].msg)}
-	}
-	standings, unread, err := ds.settledStandings(list[0].queue.Name, holders)
+	standings, unread, err := ds.settledStandings(list[:min(len(list), checkedTogether)])
 	if err != nil { // to say "duplicate" could lose the job
 		for _, d := range list {
 			d.done(Receipt{}, fmt.Errorf("%w: the id was published before, and no leader can say whether that job was cancelled", wire.ErrOutcomeUnknown))
@@ -119,17 +127,24 @@ func (ds *duplicates) check(list []duplicate) []duplicate {
 			ds.decide(list[i], &standings[i])
 		}
 	}
-	return list[len(holders):]
+	return list[len(standings):]
 }
 
 // settledStandings asks for the standings until no delayed job is expected under one of the ids. unread has the error of each holder that
 // had to be read.
-func (ds *duplicates) settledStandings(name string, holders []queue.Holder) (standings []queue.Standing, unread []error, err error) {
+func (ds *duplicates) settledStandings(list []duplicate) (standings []queue.Standing, unread []error, err error) {
+	name, holders := list[0].queue.Name, make([]queue.Holder, len(list))
+	for i := range holders {
+		holders[i] = queue.Holder{Seq: list[i].ack.Sequence, ID: idOf(list[i].msg)}
+	}
 	for end := time.Now().Add(ids.ExpectedFor); ; time.Sleep(expectedPause) {
 		if standings, err = ds.c.Standings(context.Background(), name, holders); err != nil {
 			return nil, nil, err
 		}
 		unread = ds.c.markStandIns(name, holders, standings)
+		for i := range standings {
+			list[i].narrow(&standings[i])
+		}
 		if !slices.ContainsFunc(standings, func(s queue.Standing) bool { return s.Expected }) || time.Now().After(end) {
 			return standings, unread, nil
 		}
@@ -142,7 +157,7 @@ func (ds *duplicates) decide(d duplicate, s *queue.Standing) {
 	r := Receipt{Level: ds.c.levelOf(d.queue, d.msg.Subject), Duplicate: true}
 	switch {
 	case s.Withdrawn == 0 || !s.Delayed.Taken && d.msg.Header.Get(headers.MsgID) == id:
-		r.Seq = d.ack.Sequence
+		r.Seq, r.Duplicate = d.ack.Sequence, d.coversBoth || !isStandIn(d.msg.Header)
 		d.done(r, nil)
 	case s.Delayed.Taken:
 		if !s.Delayed.Entered {
@@ -154,7 +169,7 @@ func (ds *duplicates) decide(d duplicate, s *queue.Standing) {
 	default:
 		again := &nats.Msg{Subject: d.msg.Subject, Header: maps.Clone(d.msg.Header), Data: d.msg.Data}
 		again.Header[headers.MsgID] = []string{id}
-		ds.c.enterOnce(d.queue, again, d.done)
+		ds.c.enterOnce(d.queue, again, d.coversBoth, d.done)
 	}
 }
 

@@ -30,7 +30,7 @@ type Publication struct {
 	Weight      fairshare.Weight // 0: none given
 	Plan        string           // the tenant's from now on; "": none given
 	ID          string           // for duplicate suppression, per key; "" is none
-	Dedup       api.Dedup        // of the ID; "": api.DedupWindow
+	Dedup       api.Dedup        // of the ID; "": api.DedupWindow, but a delayed job and one without a delay are never duplicates
 	Kind        string           // what the job does; "" is none
 	Replace     bool             // with an ID: what waits under it is replaced, instead of this one being dropped
 	Within      time.Duration    // of Replace: the first one waits no longer than this for the sake of later ones; 0: as long as they come
@@ -45,6 +45,10 @@ type Publication struct {
 
 	single bool // it is no line of a batch, whose jobs the leader reads together
 }
+
+// coversBoth reports whether the publication's id means the same with and without a delay. It does only if the publisher has asked
+// for that, because a reminder often has the id of the job that it is about.
+func (p *Publication) coversBoth() bool { return p.Dedup != "" || p.Replace }
 
 // Receipt describes a publication that JetStream has stored.
 type Receipt struct {
@@ -111,7 +115,7 @@ func (c *Client) storeAt(now time.Time, q *config.Queue, p *Publication, done fu
 	if id := m.Header.Get(headers.MsgID); p.single && strings.HasPrefix(id, ownMark) && !p.At.After(now) {
 		c.recent.Keep(id, m.Subject, m.Data)
 	}
-	c.store(q, m, p.At, now, func(r Receipt, err error) {
+	c.store(q, m, p, now, func(r Receipt, err error) {
 		if !errors.Is(err, wire.ErrNobody) {
 			c.absent.Delete(q.Name)
 		} else if c.mayCome(q.Name) {
@@ -129,18 +133,18 @@ func (c *Client) mayCome(queue string) bool {
 }
 
 // store stores a message in its queue, or, when it is to come later, among the delayed ones.
-func (c *Client) store(q *config.Queue, m *nats.Msg, at, now time.Time, done func(Receipt, error)) {
+func (c *Client) store(q *config.Queue, m *nats.Msg, p *Publication, now time.Time, done func(Receipt, error)) {
 	answer := func(r Receipt, err error) {
 		if err != nil {
 			c.refused(q.Name, err)
 		}
 		done(r, err)
 	}
-	if at.After(now) {
-		c.holdID(q, m, answer, func() { c.storeDelayed(q, m, at, now, answer) })
+	if at := p.At; at.After(now) {
+		c.holdID(q, m, p.coversBoth(), answer, func() { c.storeDelayed(q, m, at, now, answer) })
 		return
 	}
-	c.enterOnce(q, m, answer)
+	c.enterOnce(q, m, p.coversBoth(), answer)
 }
 
 // levelOf returns the level at which a message on a subject is served.

@@ -51,7 +51,8 @@ func (c *Client) replaceWith(ctx context.Context, q config.Queue, p Publication,
 		if first.Turn == r.Turn && first.Since.Equal(r.Since) {
 			receipt.Duplicate = false // of itself: the answer to the first try was lost
 		} else { // of one that may have been published without this wish
-			if first.Since.IsZero() {
+			// The longest wait counts from the leader's time. The duplicate may be the latest of many versions, or one that was spared.
+			if !since.IsZero() {
 				first.Since = since
 			}
 			r.First = first
@@ -90,7 +91,7 @@ func (c *Client) storeNewest(q config.Queue, p Publication, r *queue.Replacement
 	text, _ := json.Marshal(r) // cannot fail: numbers, strings and times
 	m.Header[headers.Replace] = []string{string(text)}
 	r.Line = strings.TrimPrefix(m.Subject, c.names.SubjectPrefix(q.Name))
-	return wire.Await(context.Background(), func(done func(Receipt, error)) { c.store(&q, m, p.At, r.Since, done) })
+	return wire.Await(context.Background(), func(done func(Receipt, error)) { c.store(&q, m, &p, r.Since, done) })
 }
 
 // first returns the message of which another one was a duplicate; the zero value when it is not stored any more.

@@ -135,3 +135,33 @@ func TestDelayedVersions(t *testing.T) {
 		t.Errorf("then %s", got)
 	}
 }
+
+// Each version asks for an hour, so only the longest wait lets one through.
+func TestVersionsThatNeverStopAreDeliveredAfterEachLongestWait(t *testing.T) {
+	t.Parallel()
+	const longest = 300 * time.Millisecond
+	for name, before := range map[string]func(*rig){
+		"from the start": func(*rig) {},
+		"after a version without a longest wait": func(r *rig) {
+			r.newest("old", time.Hour, 0)
+			time.Sleep(longest) // it is overdue, and yet not due
+		},
+		"after a plain delayed job": func(r *rig) {
+			r.delayed(time.Hour, Publication{Level: 1, Key: "acme", ID: "doc"})
+			time.Sleep(longest)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, nil)
+			r.mover()
+			before(r)
+			// Nobody takes the jobs. A version that has waited long enough keeps its place, so they add up.
+			until(t, "three versions wait in the queue", func() bool {
+				r.newest("edit", time.Hour, longest)
+				time.Sleep(longest / 10)
+				return r.left() >= 3
+			})
+		})
+	}
+}

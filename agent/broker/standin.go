@@ -21,6 +21,8 @@ import (
 // the queue's stream, which the leader drops at once. The stand-in is a duplicate of an earlier job without a delay. And a later one is a
 // duplicate of the stand-in, which sends its publisher to the leader, who knows whether a delayed job still has the id. A stand-in whose
 // job was never stored therefore holds up its id for a second at most, while that job is expected.
+//
+// A publish without Fairlead-Dedup ignores jobs of the other form. It stores a stand-in all the same, for a later publish that has the header.
 
 // readsAtATime bounds the reads of holders that may be stand-ins.
 const readsAtATime = 8
@@ -29,7 +31,7 @@ func isStandIn(h nats.Header) bool { return len(h[headers.StandIn]) > 0 }
 
 // holdID stores the stand-in of a delayed message, and then calls answer or proceed. Without one, for instance in a full queue, the id
 // still suppresses other delayed jobs.
-func (c *Client) holdID(q *config.Queue, m *nats.Msg, answer func(Receipt, error), proceed func()) {
+func (c *Client) holdID(q *config.Queue, m *nats.Msg, coversBoth bool, answer func(Receipt, error), proceed func()) {
 	if !headers.HasWindow(m.Header) || strings.HasPrefix(m.Header.Get(headers.MsgID), ownMark) {
 		proceed()
 		return
@@ -41,9 +43,9 @@ func (c *Client) holdID(q *config.Queue, m *nats.Msg, answer func(Receipt, error
 		var r Receipt
 		var err error
 		if c.rules(q.Name) && !c.willRefuse(q, m) {
-			r, err = wire.Await(context.Background(), func(done func(Receipt, error)) { c.enterOnce(q, standIn, done) })
+			r, err = wire.Await(context.Background(), func(done func(Receipt, error)) { c.enterOnce(q, standIn, coversBoth, done) })
 		}
-		if r.Duplicate || errors.Is(err, wire.ErrOutcomeUnknown) { // another job may have the id
+		if r.Duplicate || coversBoth && errors.Is(err, wire.ErrOutcomeUnknown) { // another job may have the id
 			answer(r, err)
 		} else {
 			proceed()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/ids"
@@ -17,7 +18,7 @@ func TestAnOrdinaryPublishDoesNotOvertakeADelayedOneOfItsID(t *testing.T) {
 	r.publish(-1, "a", "so that there is a leader")
 	r.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "first"})
 	for i := range 20 {
-		p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), At: time.Now().Add(time.Hour)}
+		p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), Dedup: api.DedupWindow, At: time.Now().Add(time.Hour)}
 		first := make(chan Receipt, 1)
 		r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
 		p.At = time.Time{}
@@ -62,7 +63,7 @@ func TestADelayedAndAnOrdinaryPublishAtTwoAgentsStoreOneJob(t *testing.T) {
 	other := r.another()
 	other.delayed(time.Hour, Publication{Level: -1, Key: "a", ID: "second"})
 	for i := range 40 {
-		p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), At: time.Now().Add(time.Hour)}
+		p := Publication{Level: -1, Key: "a", ID: fmt.Sprint(i), Dedup: api.DedupWindow, At: time.Now().Add(time.Hour)}
 		first, began := make(chan Receipt, 1), time.Now()
 		r.PublishAsync(r.q, p, func(receipt Receipt, _ error) { first <- receipt })
 		time.Sleep(time.Duration(i%8) * 20 * time.Microsecond) // before, beside and behind the stand-in
@@ -89,5 +90,67 @@ func TestJetStreamKeepsAnExpiredMessageForItsID(t *testing.T) {
 		if err != nil || s == nil || s.Header.Get(headers.TTL) != "259200" {
 			t.Errorf("%+v, %v", s, err)
 		}
+	}
+}
+
+// The header of the later publish decides whether an id covers both a delayed job and one without a delay.
+func TestAnIDWithAndWithoutADelay(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.publish(-1, "a", "so that there is a leader")
+	modes := []api.Dedup{"", api.DedupWindow}
+	for _, firstDelayed := range []bool{false, true} {
+		for _, firstMode := range modes {
+			for _, secondMode := range modes {
+				id := fmt.Sprintf("delayed first: %v, %q, then %q", firstDelayed, firstMode, secondMode)
+				duplicate := func(delayed bool, mode api.Dedup) bool {
+					p := Publication{Level: -1, Key: "a", ID: id, Dedup: mode}
+					if delayed {
+						p.At = time.Now().Add(time.Hour)
+					}
+					receipt, err := r.Publish(within(t), r.q, p)
+					if err != nil {
+						t.Fatalf("%s: %v", id, err)
+					}
+					return receipt.Duplicate
+				}
+				got := [4]bool{
+					duplicate(firstDelayed, firstMode), duplicate(!firstDelayed, secondMode),
+					duplicate(firstDelayed, firstMode), duplicate(!firstDelayed, secondMode),
+				}
+				if want := [4]bool{false, secondMode != "", true, true}; got != want {
+					t.Errorf("%s, and both again: duplicates are %v, want %v", id, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestADelayedVersionThatHasEnteredBlocksOnlyAnExplicitWindow(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.mover()
+	r.publish(-1, "a", "so that there is a leader")
+	r.finish()
+	r.newest("version", 50*time.Millisecond, 0)
+	r.finish()
+	for _, mode := range []api.Dedup{api.DedupWindow, ""} {
+		receipt, err := r.Publish(within(t), r.q, Publication{Level: 1, Key: "acme", ID: "doc", Dedup: mode})
+		if err != nil || receipt.Duplicate != (mode != "") {
+			t.Errorf("with dedup %q: %+v, %v", mode, receipt, err)
+		}
+	}
+}
+
+func TestARepeatAtTheLimitOfDelayedJobsBesideAJobWithoutADelay(t *testing.T) {
+	r := newRig(t, func(q *config.Queue) { q.Limits.MaxDelayedPerKey = 1 })
+	p := Publication{Level: -1, Key: "a", ID: "order"}
+	if _, err := r.Publish(within(t), r.q, p); err != nil {
+		t.Fatal(err)
+	}
+	reminder := r.delayed(time.Hour, p)
+	p.At = time.Now().Add(time.Hour)
+	if again, err := r.Publish(within(t), r.q, p); err != nil || !again.Duplicate || again.Delayed != reminder {
+		t.Errorf("%+v, %v", again, err)
 	}
 }

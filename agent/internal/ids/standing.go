@@ -36,9 +36,12 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	state := r.state
 	newest := state.Newest[h.ID]
 	s := Standing{Turn: newest.Turn, Superseded: newest.Seq > h.Seq || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
-	if last := max(h.Seq, newest.Seq); state.IDs.Withdrawn.Has(last) {
+	switch last := max(h.Seq, newest.Seq); {
+	case state.IDs.Withdrawn.Has(last):
 		s.Withdrawn = last
-	} else if h.Seq <= max(newest.Freed, r.erasedTo(h.ID)) && state.Finished.Has(h.Seq) {
+	case h.Seq <= max(newest.Freed, r.erasedTo(h.ID)) && state.Finished.Has(h.Seq):
+		s.Withdrawn = h.Seq
+	case newest.Handle != "" && state.IDs.Withdrawn.Has(h.Seq): // the id has passed to a delayed version, which Delayed names
 		s.Withdrawn = h.Seq
 	}
 	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.free(h.ID, handle, &d) {

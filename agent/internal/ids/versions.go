@@ -109,7 +109,7 @@ func (r *Registry) version(job *Job, below uint64) {
 		r.markStale(had.Seq)
 	default:
 		r.replace(old)
-		m.Since = earlier(m.Since, had.Since)
+		m.Since = waitingSince(&m, had.Since, v.Within)
 	}
 	r.set(key, m)
 }
@@ -122,18 +122,26 @@ func jobOf(n *journal.Newest, id string) *Job {
 	return &Job{Job: delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Kind: n.Kind, Published: published}, Seq: n.Seq}
 }
 
-func earlier(a, b time.Time) time.Time {
-	if !b.IsZero() && b.Before(a) {
-		return b
+// waitingSince returns from when a version's longest wait counts, once it has replaced a job that has waited since a time. If that
+// job's wait was over already, the version begins a new one, as its publisher has assumed. With the old time, no later version would
+// ever be due in time to be spared.
+func waitingSince(version *journal.Newest, since time.Time, within time.Duration) time.Time {
+	if since.IsZero() || !since.Before(version.Since) || overdue(since, version.Published.Time(), within) {
+		return version.Since
 	}
-	return a
+	return since
+}
+
+// overdue reports whether the longest wait is over for a job that has waited since a time. A wait of 0 never is.
+func overdue(since, now time.Time, within time.Duration) bool {
+	return within > 0 && !since.IsZero() && now.Sub(since) >= within
 }
 
 // spared reports whether a job has waited so long when a version comes that it must run all the same. One that is not due would only
 // run after the version.
 func spared(old *Job, since, now time.Time, within time.Duration) bool {
 	due, _ := names.ParseHandle(old.Handle)
-	return within > 0 && !since.IsZero() && now.Sub(since) > within && !due.After(now)
+	return overdue(since, now, within) && !due.After(now)
 }
 
 // sweep replaces a job that is no version, if a sweep is under way and the job is older than its version.
@@ -147,7 +155,7 @@ func (r *Registry) sweep(job *Job) {
 		r.markStale(job.Seq)
 		return
 	}
-	if since := earlier(n.Since, job.Published); !since.Equal(n.Since) && (job.Seq == 0 || r.owner.Pending(job.Seq)) {
+	if since := waitingSince(&n, job.Published, n.Sweep.Within); !since.Equal(n.Since) && (job.Seq == 0 || r.owner.Pending(job.Seq)) {
 		n.Since = since
 		r.set(key, n)
 	}
