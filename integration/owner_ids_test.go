@@ -124,3 +124,19 @@ func TestDelayedIDsStayTakenThroughARestartOfNATS(t *testing.T) {
 	}
 	equal(t, "delayed jobs", delayedList(t, a, "q").Total, 1)
 }
+
+// A reservation that outlived its publisher would keep the next one waiting until it ends by itself.
+func TestAnAnsweredPublishHasEndedItsReservation(t *testing.T) {
+	t.Parallel()
+	server := startNATS(t)
+	link := server.link(t)
+	a := startAgent(t, settings{nats: link.url, yaml: "queues: [{name: q}]\n"})
+	a.submit("first", api.HeaderDedup, "unfinished")
+	link.change(linkState{delay: 200 * time.Millisecond}) // what the agent sends after its answer never arrives
+	a.submit("second", api.HeaderDedup, "unfinished")
+	link.breakAll()
+	a.kill()
+	if reserved := server.finished("FL_Q_q").IDs.Reserved; len(reserved) > 0 {
+		t.Errorf("the journal still has %v", reserved)
+	}
+}

@@ -70,14 +70,19 @@ func (c *Client) unlessHeld(q *config.Queue, p *Publication, store func() (Recei
 			return
 		}
 		var r Receipt
-		if err == nil {
+		reserved := err == nil
+		if reserved {
 			r, err = store()
 			if errors.Is(err, wire.ErrOutcomeUnknown) && r.Seq == 0 { // it may yet be stored, so the next publisher has to wait
 				done(r, err)
 				return
 			}
 		}
-		done(r, err)
+		if reserved { // once the publisher has its answer, this agent may be stopped, so the reservation ends first
+			defer done(r, err)
+		} else {
+			done(r, err)
+		}
 		ctx, cancel = context.WithTimeout(context.Background(), leaderless)
 		defer cancel()
 		c.Jobs.Release(ctx, q.Name, p.Key, p.ID, by)

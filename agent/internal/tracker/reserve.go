@@ -23,7 +23,10 @@ func (s *search) reserve() (r Result, err error) {
 		s.term.Commit(nil)
 	}
 	if s.Release {
-		return r, s.on(release)
+		return r, s.await(func(done func()) { // the publisher is answered next, and then this leader may die with it
+			s.q.IDs(time.Now()).Release(name, s.Reserve)
+			s.term.Commit(done)
+		})
 	}
 	if err := s.on(func() { mine = s.q.IDs(time.Now()).Reserve(name, s.Reserve) }); err != nil || !mine {
 		return r, errors.Join(err, errAskAgain)
