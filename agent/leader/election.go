@@ -117,7 +117,11 @@ func (m *Member) campaign(asked time.Time) {
 	e := &m.election
 	e.planned, e.running = false, true
 	e.begun++
+	begun := e.begun
 	m.w.Last(func(data []byte, last uint64, err error) {
+		if e.begun != begun {
+			return // see Reconnected
+		}
 		head, unreadable := wal.ReadHead(last, data)
 		e.running = false
 		switch {
@@ -203,4 +207,9 @@ func (m *Member) Reconnected() {
 	}
 	m.failures.clear(leading)
 	m.lull.end(m.w.Now())
+	if m.lead == nil && m.name == "" && !m.closed { // a campaign may wait for an answer that was lost with the connection
+		m.election.begun++
+		m.election.running = false
+		m.sendBeat()
+	}
 }
