@@ -40,5 +40,6 @@
 //   - A list costs in proportion to the subjects that it matches, and the agent holds one page of it. No message enters meanwhile,
 //     except during the search for overdue ones.
 //   - When an operator sets a limit below what the stream holds, JetStream drops the excess at once.
+//   - A message that the server cannot read stays where it is, and later ones overtake it.
 //   - An id suppresses duplicates among messages for later, and among those that were published at once, not across the two.
 package delays

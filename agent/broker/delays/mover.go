@@ -82,12 +82,14 @@ type mover struct {
 	room    room
 	stalled *stall
 	large   map[string]bool // handles of messages that would not fit into an empty queue; tried again with each sweep
+	// unreadable has the handles of messages that the server cannot read, and why. They too are tried again with each sweep.
+	unreadable map[string]error
 }
 
 func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover {
 	return &mover{
 		Delays: d, queue: queue, backlog: newBacklog(def), arrivals: arrivals{ofClass: map[string]time.Time{}},
-		upcoming: map[string]upcoming{}, large: map[string]bool{}, stalled: stalled,
+		upcoming: map[string]upcoming{}, large: map[string]bool{}, unreadable: map[string]error{}, stalled: stalled,
 	}
 }
 
@@ -127,13 +129,19 @@ func (m *mover) reopen() {
 	if len(m.large) > 0 && m.stalled.why == nil {
 		m.stalled.why = errLarge
 	}
+	for _, why := range m.unreadable { // any of them
+		m.stalled.why = why
+		break
+	}
 	m.stalled.report(m.Delays, m.queue)
 }
 
 var errLarge = errors.New("some are larger than its max_bytes, or than the server takes")
 
 // skips reports whether a listed message is to stay out of the backlog.
-func (m *mover) skips(handle string) bool { return m.large[handle] || m.room.waiting[handle] }
+func (m *mover) skips(handle string) bool {
+	return m.large[handle] || m.unreadable[handle] != nil || m.room.waiting[handle]
+}
 
 // step looks what is due and moves one batch. It returns how long to wait before the next step.
 func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, error) {
@@ -195,6 +203,8 @@ func (m *mover) settle(def config.Queue, batch []transfer) (full bool, err error
 		if t := &batch[i]; m.tooLarge(def, t) {
 			m.large[t.Handle], t.err = true, nil
 			m.Warn("a delayed message is larger than its queue or the server takes; it waits", "queue", m.queue, "bytes", t.size)
+		} else if t.original == nil && errors.Is(t.err, wire.ErrUnreadable) {
+			m.unreadable[t.Handle], m.stalled.why, t.err = t.err, t.err, nil
 		} else if limit := new(wire.FullError); errors.Is(t.err, errNoRoom) || errors.As(t.err, &limit) && limit.Reason == wire.FullBytes {
 			full = !m.room.setAside(t) || full
 		}

@@ -72,6 +72,7 @@ func (m *mover) tendSweep(ctx context.Context) error {
 		m.sweep = m.startSweep(ctx, m.queue, m.info.Now)
 		m.stale = !m.sweepAt.IsZero() // list again what was too large, or missed between two pages
 		clear(m.large)
+		clear(m.unreadable)
 		if m.info.State.Messages <= shortList { // soon done, and overdue messages keep their place before later ones
 			<-m.sweep.done
 		}

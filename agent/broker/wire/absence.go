@@ -2,13 +2,24 @@ package wire
 
 import (
 	"context"
-	"fmt"
 	"math"
 )
 
 // ErrUnreadable says that JetStream finds no message where its own counts say that there is one. It gives that answer for every failure
-// of its store, such as a server without free file descriptors. It wraps [ErrUnavailable].
-var ErrUnreadable = fmt.Errorf("%w: the server counts a message that it cannot read; check its log, its disk and its limit of open files", ErrUnavailable)
+// of its store, such as a damaged file or a lack of file descriptors. It wraps [ErrUnavailable].
+var ErrUnreadable error = unreadable{}
+
+// unreadable is an ErrUnavailable in other words: NATS can be reached.
+type unreadable struct{}
+
+// Error implements error.
+func (unreadable) Error() string {
+	return "the NATS server counts a message that it cannot read, so its store may be damaged: " +
+		"run fairlead store check on its machine, and check its log, its disk and its limit of open files"
+}
+
+// Unwrap makes errors.Is true for ErrUnavailable.
+func (unreadable) Unwrap() error { return ErrUnavailable }
 
 const (
 	// absenceRounds is how often a read and the counts may disagree before that is an error. They also differ when a message comes or

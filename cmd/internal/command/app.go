@@ -97,7 +97,7 @@ strict priority levels, inside each a fair share between tenants.`,
 		a.statusCommand(), a.topCommand(), a.dashboardCommand(), a.queuesCommand(), a.jobCommand(), a.jobsCommand(), a.peekCommand(), a.delayedCommand(), a.deadCommand(),
 		a.pauseCommand(), a.resumeCommand(), a.weightCommand(), a.purgeCommand(), a.cancelCommand(), a.tenantCommand(), a.planCommand(), a.eraseCommand(),
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),
-		a.backupCommand(), a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
+		a.backupCommand(), a.storeCommand(), a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
 	)
 	groupCommands(root)
 	a.noteStart(root.Commands())

@@ -1,0 +1,147 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/cmd/internal/store"
+)
+
+var errStoreDamaged = errors.New("the store is damaged: stop the NATS server, then run fairlead store repair for each stream above")
+
+func (a *app) storeCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "store check|repair",
+		Short: "Find damaged records in the files of a NATS server, and set them aside",
+		Long: `Check or repair the files of a NATS server. Run this on the server's machine. FOLDER is the server's store_dir, or that of an
+embedded server. Nothing is connected to. docs/operations.md has the whole procedure.`,
+		Example: `  fairlead store check /var/lib/nats
+  fairlead store repair /var/lib/nats FL_Q_orders --server-stopped`,
+	}
+	command.AddCommand(a.storeCheckCommand(), a.storeRepairCommand())
+	return command
+}
+
+func (a *app) storeCheckCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "check FOLDER [STREAM...]",
+		Short: "List the damaged records",
+		Long: `Read every record of the streams in FOLDER, and list what is damaged. This changes nothing. The exit code is 1 if there is damage.
+While the server runs, a record that it is just writing can look damaged.`,
+		Example: `  fairlead store check /var/lib/nats`,
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			streams, err := findStreams(args[0], args[1:])
+			if err != nil {
+				return err
+			}
+			damaged, err := a.checkStreams(streams, func(*store.Stream, *store.Damage) error { return nil })
+			if err == nil && damaged > 0 {
+				return errStoreDamaged
+			}
+			return err
+		},
+	}
+}
+
+func (a *app) storeRepairCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "repair FOLDER STREAM... --server-stopped",
+		Short: "Rewrite damaged blocks without their damaged records",
+		Long: `Rewrite the damaged blocks of the streams with the records that are intact. The jobs in the other records are lost. Each original
+block is kept in its stream's folder. The server must be stopped, and needs longer for its next start.`,
+		Example: `  fairlead store repair /var/lib/nats FL_Q_orders --server-stopped`,
+		Args:    cobra.MinimumNArgs(2),
+	}
+	stopped := command.Flags().Bool("server-stopped", false, "confirm that no NATS server or agent uses FOLDER; required")
+	command.RunE = func(_ *cobra.Command, args []string) error {
+		if !*stopped {
+			return usagef("a running server would write over the repair: stop it, and confirm that with --server-stopped")
+		}
+		streams, err := findStreams(args[0], args[1:])
+		for i := 0; i < len(streams) && err == nil; i++ {
+			err = streams[i].Repairable()
+		}
+		if err != nil {
+			return err
+		}
+		_, err = a.checkStreams(streams, func(s *store.Stream, d *store.Damage) error {
+			kept, err := s.Repair(d)
+			if err == nil {
+				fmt.Fprintf(a.out, "  repaired; the original is kept as %s\n", kept)
+			}
+			return err
+		})
+		return err
+	}
+	return command
+}
+
+// findStreams returns the streams of a store that have one of some names; all of them if there are no names.
+func findStreams(folder string, names []string) ([]store.Stream, error) {
+	streams, err := store.Find(folder)
+	if err != nil {
+		return nil, err
+	}
+	if len(streams) == 0 {
+		return nil, usagef("%s has no streams: give the store_dir of the NATS server", folder)
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(streams, func(s store.Stream) bool { return s.Name == name }) {
+			return nil, usagef("%s has no stream %q", folder, name)
+		}
+	}
+	return slices.DeleteFunc(streams, func(s store.Stream) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
+}
+
+// checkStreams prints the damage of each block, calls found for it, and returns the number of damaged blocks.
+func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *store.Damage) error) (damaged int, err error) {
+	blocks, checked := 0, 0
+	for _, s := range streams {
+		blocks += len(s.Blocks)
+	}
+	bar := a.progress(int64(blocks), "checking")
+	for i := range streams {
+		s := &streams[i]
+		if s.Encrypted {
+			fmt.Fprintf(a.out, "%s is encrypted, and cannot be checked\n", s.Name)
+			continue
+		}
+		for _, block := range s.Blocks {
+			d, err := s.Check(block)
+			if d != nil {
+				damaged++
+				_ = bar.Clear()
+				a.printDamage(s.Name, d)
+				err = found(s, d)
+			}
+			if err != nil {
+				return damaged, err
+			}
+			checked++
+			_ = bar.Add(1)
+		}
+	}
+	_ = bar.Finish()
+	fmt.Fprintf(a.out, "%s checked, %d damaged\n", count(checked, "block"), damaged)
+	return damaged, nil
+}
+
+func (a *app) printDamage(stream string, d *store.Damage) {
+	fmt.Fprintf(a.out, "%s is damaged in %s\n", stream, d.File)
+	if len(d.Gaps) == 0 {
+		fmt.Fprintln(a.out, "  the server cannot expand the block, but all its records can be recovered")
+	}
+	place := func(seq uint64, end string) string {
+		if seq == 0 {
+			return "the block's " + end
+		}
+		return fmt.Sprint("sequence ", seq)
+	}
+	for _, gap := range d.Gaps {
+		fmt.Fprintf(a.out, "  %d bytes cannot be read between %s and %s\n", gap.Bytes, place(gap.After, "start"), place(gap.Before, "end"))
+	}
+}

@@ -1,0 +1,90 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+
+	"github.com/klauspost/compress/s2"
+)
+
+// A compressed block begins with blockMark and the original size. An S2 stream follows, and then the last record's checksum as it is.
+// The stream is a series of chunks: a kind (1 byte), a length (3), a checksum of the content (4), and the content.
+const (
+	blockMark  = "cmp\x01"
+	streamMark = "\xff\x06\x00\x00S2sTwO"
+
+	chunkHead                   = 4
+	chunkChecksum               = 4
+	compressedChunk, plainChunk = 0, 1
+	// largestChunk bounds the content of a chunk, in bytes.
+	largestChunk = 4 << 20
+)
+
+// expand returns the records of a block as far as they can be recovered, and reports whether the server can expand it too.
+func expand(file []byte) (data []byte, whole bool) {
+	head := file[:min(len(file), len(blockMark)+binary.MaxVarintLen64+len(streamMark))]
+	marked := bytes.HasPrefix(head, []byte(blockMark))
+	if !marked && !bytes.Contains(head, []byte(streamMark)) || len(file) < len(blockMark)+checksumSize {
+		return file, true
+	}
+	body, checksum := file[len(blockMark):len(file)-checksumSize], file[len(file)-checksumSize:]
+	if _, n := binary.Uvarint(body); marked && n > 0 {
+		if data, err := io.ReadAll(s2.NewReader(bytes.NewReader(body[n:]))); err == nil {
+			return append(data, checksum...), true
+		}
+	}
+	return append(salvage(body), checksum...), false
+}
+
+// salvage expands the chunks of a damaged stream. What it makes of a damaged chunk may be wrong: the records' own checksums decide.
+func salvage(body []byte) (data []byte) {
+	damagedFrom := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMark))], []byte(streamMark))
+	if damagedFrom >= 0 {
+		damagedFrom += len(streamMark)
+	}
+	damagedFrom = max(damagedFrom, 0)
+	reader := s2.NewReader(nil)
+	for offset := damagedFrom; offset < len(body); {
+		content, size := intactChunk(reader, body[offset:])
+		if size == 0 {
+			offset++
+			continue
+		}
+		data = append(append(data, guessChunk(body[damagedFrom:offset])...), content...)
+		offset += size
+		damagedFrom = offset
+	}
+	return append(data, guessChunk(body[damagedFrom:])...)
+}
+
+// intactChunk returns the content of the chunk that b begins with, and the chunk's size. The size is 0 if there is no intact one.
+func intactChunk(reader *s2.Reader, b []byte) (content []byte, size int) {
+	if len(b) < chunkHead+chunkChecksum || b[0] != compressedChunk && b[0] != plainChunk {
+		return nil, 0
+	}
+	size = chunkHead + int(binary.LittleEndian.Uint32(b)>>8)
+	if size <= chunkHead+chunkChecksum || size > min(len(b), largestChunk) {
+		return nil, 0
+	}
+	reader.Reset(io.MultiReader(bytes.NewReader([]byte(streamMark)), bytes.NewReader(b[:size])))
+	content, err := io.ReadAll(reader)
+	if err != nil {
+		return nil, 0
+	}
+	return content, size
+}
+
+// guessChunk takes a damaged stretch for one chunk, whatever its head says.
+func guessChunk(b []byte) []byte {
+	if len(b) <= chunkHead+chunkChecksum {
+		return nil
+	}
+	content := b[chunkHead+chunkChecksum:]
+	if n, err := s2.DecodedLen(content); err == nil && n <= largestChunk {
+		if data, err := s2.Decode(nil, content); err == nil {
+			return data
+		}
+	}
+	return content
+}

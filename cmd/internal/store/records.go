@@ -1,0 +1,98 @@
+package store
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"hash"
+
+	"github.com/minio/highwayhash"
+)
+
+// A record has these fields, in little-endian order. Only a record with headers has their length.
+//
+//	length (4)  sequence (8)  time (8)  subject's length (2)  subject  [headers' length (4)]  headers  payload  checksum (8)
+const (
+	recordHead   = 22
+	checksumSize = 8
+	// hasHeaders is a flag in the length. The two highest bits of the sequence mark records that only stand for a deleted message.
+	hasHeaders  = 1 << 31
+	deletedBits = 3 << 62
+	// highestSequence is far above any that a stream reaches. It spares a search most checksums.
+	highestSequence = 1 << 56
+)
+
+// records reads the records of one block.
+type records struct {
+	data []byte
+	hash hash.Hash64
+}
+
+func newRecords(stream string, block int, data []byte) (*records, error) {
+	key := sha256.Sum256(fmt.Appendf(nil, "%s-%d", stream, block))
+	h, err := highwayhash.New64(key[:])
+	return &records{data, h}, err
+}
+
+// at returns the intact record that begins at an offset, or nil.
+func (r *records) at(offset int) []byte {
+	rest := r.data[offset:]
+	if len(rest) < recordHead+checksumSize {
+		return nil
+	}
+	field := binary.LittleEndian.Uint32(rest)
+	length, subjectEnd := int(field&^hasHeaders), recordHead+int(binary.LittleEndian.Uint16(rest[20:]))
+	content, end := subjectEnd, length-checksumSize
+	if field&hasHeaders != 0 {
+		content += 4
+	}
+	if length > len(rest) || content > end || sequenceOf(rest)&^deletedBits > highestSequence {
+		return nil
+	}
+	if field&hasHeaders != 0 && int(binary.LittleEndian.Uint32(rest[subjectEnd:])) > end-content { // the checksum leaves that field out
+		return nil
+	}
+	r.hash.Reset()
+	for _, part := range [][]byte{rest[4:20], rest[recordHead:subjectEnd], rest[content:end]} {
+		r.hash.Write(part)
+	}
+	if !bytes.Equal(r.hash.Sum(nil), rest[end:length]) {
+		return nil
+	}
+	return rest[:length]
+}
+
+func sequenceOf(record []byte) uint64 { return binary.LittleEndian.Uint64(record[4:]) }
+
+// Gap is a stretch of a block that has no intact record.
+type Gap struct {
+	Bytes int
+	// After and Before are the sequences of the intact messages around it; 0 at an end of the block.
+	After, Before uint64
+}
+
+// sift returns the intact records, and the gaps between them.
+func (r *records) sift() (intact []byte, gaps []Gap) {
+	var last uint64 // the sequence of the latest message
+	open := 0       // gaps from this one on have no message behind them yet
+	for offset, inGap := 0, false; offset < len(r.data); {
+		record := r.at(offset)
+		if record == nil {
+			if !inGap {
+				gaps = append(gaps, Gap{After: last})
+			}
+			gaps[len(gaps)-1].Bytes++
+			offset, inGap = offset+1, true
+			continue
+		}
+		if seq := sequenceOf(record); seq&deletedBits == 0 {
+			for last = seq; open < len(gaps); open++ {
+				gaps[open].Before = seq
+			}
+		}
+		intact = append(intact, record...)
+		offset, inGap = offset+len(record), false
+	}
+	return intact, gaps
+}
