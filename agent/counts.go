@@ -46,7 +46,7 @@ func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*a
 func statusOf(def config.Queue, n *queue.Numbers, delayed []uint64) *api.QueueStatus {
 	q := &api.QueueStatus{
 		QueueSummary: api.QueueSummary{Name: def.Name, Levels: def.Levels, Bytes: n.Bytes, HeldBack: append([]api.HeldBack{}, n.Held...)},
-		LevelStats:   make([]api.LevelStat, def.Levels), Keys: []api.KeyStat{}, KeysTotal: n.Total,
+		LevelStats:   make([]api.LevelStat, def.Levels), Keys: []api.KeyStat{}, KeysTotal: n.Total, Lost: n.Lost,
 	}
 	for i, l := range n.Levels {
 		one := &q.LevelStats[min(i, def.Levels-1)]

@@ -2,9 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -16,9 +13,6 @@ import (
 )
 
 var errLeaderKnowsNoTenants = &api.Error{Code: api.CodeBroker, Message: "the queue's leader runs an older version of Fairlead: finish the upgrade"}
-
-var errOlderAgentsForget = &api.Error{Code: api.CodeBroker,
-	Message: "an agent of the queue runs an older version of Fairlead, and would show the tenant's history again: finish the upgrade"}
 
 // askAbout asks a queue's leader about a tenant.
 func (a *Agent) askAbout(ctx context.Context, name string, t leader.Tenant) (*leader.TenantAnswer, error) {
@@ -98,59 +92,4 @@ func (e engine) Tenant(ctx context.Context, name, key string) (*api.Tenant, erro
 	t.KeyStat, t.PlanFrom, t.InFlightLimit = e.keyStat(def, p.KeyNumbers), p.PlanFrom, p.Most
 	t.Budgets, t.HeldBack = append([]api.Budget{}, p.Budgets...), append([]api.HeldBack{}, p.Held...)
 	return t, nil
-}
-
-// Erase takes steps that can all be repeated. The settings go last, so that a paused tenant's jobs never start.
-func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
-	switch fleet, err := e.askAbout(ctx, name, leader.Tenant{}); {
-	case err != nil: // an older leader could do only half of it
-		return nil, err
-	case fleet.Older > 0:
-		return nil, errOlderAgentsForget
-	}
-	def, _ := e.followed(name)
-	counting, lost := noteLostAnswers(ctx)
-	delayed, err := e.client.CancelAllDelayed(counting, def, api.CancelRequest{Key: &key})
-	if err != nil {
-		return nil, unfinishedErase(err)
-	}
-	cancelled, err := e.purge(counting, name, leader.Purge{Key: &key, Cancel: true})
-	if err != nil {
-		return nil, unfinishedErase(err)
-	}
-	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &cancelled.Until})
-	if err == nil && answer.GoneIn == 0 {
-		err = &api.Error{Code: api.CodeBroker, Message: "a job of the tenant cannot be moved to the dead letters: fairlead status says why"}
-	}
-	if err != nil {
-		return nil, unfinishedErase(err)
-	}
-	done := &api.Erased{Queue: name, Key: key, Waiting: delayed + cancelled.Removed, Running: cancelled.Running}
-	if done.Dead, err = e.client.Dead.PurgeOf(ctx, name, key); err != nil {
-		return nil, unfinishedErase(err)
-	}
-	for _, record := range []string{controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)} {
-		if err := e.controls.Unset(ctx, record); err != nil {
-			return nil, unfinishedErase(controlError(err))
-		}
-	}
-	stays := answer.GoneIn
-	if def.History != nil {
-		stays = max(stays, def.History.MaxAge+time.Minute) // JetStream's timer is not exact
-	}
-	done.GoneBy = time.Now().Add(stays).UTC().Truncate(time.Second)
-	e.log.Info("a tenant was erased", "queue", name, "key", key, "waiting", done.Waiting, "running", done.Running, "dead", done.Dead)
-	if lost.Load() && done.Waiting+done.Running == 0 {
-		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: fmt.Sprintf(
-			"the tenant is erased (dead: %d, gone_by: %s), but the leader's answer with the number of its jobs was lost", done.Dead, done.GoneBy.Format(time.RFC3339))}
-	}
-	return done, nil
-}
-
-func unfinishedErase(err error) error {
-	var e *api.Error
-	if !errors.As(brokerError(err), &e) {
-		return err
-	}
-	return &api.Error{Code: e.Code, Message: e.Message + "; the tenant is erased only in part: erase it again"}
 }

@@ -1249,6 +1249,7 @@ components:
       properties:
         name: {type: string}
         priority_levels: {type: integer}
+        lost: {type: integer, description: "jobs that have left the stream without ending; it returns to 0 a day after the latest loss"}
         waiting: {type: integer, description: can be delivered now}
         in_flight: {type: integer}
         delayed: {type: integer, description: "backs off, or waits for its time"}
@@ -1523,6 +1524,7 @@ components:
         running: {type: integer, description: "taken from apps, which are told"}
         dead: {type: integer}
         gone_by: {type: string, format: date-time, description: "when the tenant's last payload, output and error will have left NATS"}
+        not_overwritten: {type: boolean, description: "some jobs were deleted without overwriting them, so their bytes can stay in the files of NATS"}
     Purged:
       type: object
       required: [queue, removed, until, more]

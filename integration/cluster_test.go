@@ -37,6 +37,12 @@ var clusters = make(chan struct{}, runtime.GOMAXPROCS(0))
 // its own.
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
+	return startClusterOf(t, natsBinary)
+}
+
+// startClusterOf is startCluster with a binary of nats-server.
+func startClusterOf(t *testing.T, binary string) *cluster {
+	t.Helper()
 	clusters <- struct{}{}
 	t.Cleanup(func() { <-clusters }) // the last of its clean-ups
 	var urls []string
@@ -67,7 +73,7 @@ func startCluster(t *testing.T) *cluster {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n.natsServer = &natsServer{t: t, port: freePort(t), dir: folder(t), flags: []string{"-c", file}}
+		n.natsServer = &natsServer{t: t, port: freePort(t), dir: folder(t), flags: []string{"-c", file}, binary: binary}
 		n.url = fmt.Sprintf("nats://127.0.0.1:%d", n.port)
 		urls = append(urls, n.url)
 		n.launch()

@@ -133,6 +133,8 @@ type Problem struct {
 // QueueStatus is GET /v1/queues/{queue}.
 type QueueStatus struct {
 	QueueSummary
+	// Lost counts the jobs that have left the queue's stream without ending. It returns to 0 a day after the latest loss.
+	Lost             uint64        `json:"lost,omitempty"`
 	Definition       any           `json:"definition"` // the one in force
 	LevelStats       []LevelStat   `json:"levels"`
 	Keys             []KeyStat     `json:"keys"` // largest first

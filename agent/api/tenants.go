@@ -53,4 +53,6 @@ type Erased struct {
 	Dead    uint64 `json:"dead"`
 	// GoneBy is when the tenant's last payload, output and error will have left NATS.
 	GoneBy time.Time `json:"gone_by"`
+	// NotOverwritten is true if some jobs were deleted without overwriting them, so that their bytes can stay in the files of NATS.
+	NotOverwritten bool `json:"not_overwritten,omitempty"`
 }

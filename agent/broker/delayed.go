@@ -197,6 +197,12 @@ func (c *Client) CancelAllDelayed(ctx context.Context, q config.Queue, r api.Can
 	return n + more, err
 }
 
+// EraseDelayed cancels all delayed jobs of a tenant, and has the leader overwrite them on the server's disk. That goes on after the
+// call. The count holds also with an error.
+func (c *Client) EraseDelayed(ctx context.Context, queue, key string) (int, error) {
+	return c.cancelAtLeader(ctx, queue, tracker.Selection{Key: &key, Overwrite: true})
+}
+
 // cancelAtLeader asks for a ruling first, because an older leader would index the whole queue to answer the cancellation as a list.
 func (c *Client) cancelAtLeader(ctx context.Context, name string, which tracker.Selection) (int, error) {
 	switch ruling, err := c.askRuling(ctx, name, leader.Delays{}); {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Superfluous is why a job ends that never was one: a second copy of a delayed job, the copy of one that has ended, or a delayed
-// publish of an id that was taken. Nobody is told of it.
+// Superfluous is why a job ends that never was one: a second copy of a delayed job or of a source's message, the copy of a delayed
+// job that has ended, or a delayed publish of an id that was taken. Nobody is told of it.
 const Superfluous = "superfluous"
 
 // Delayed is what a leader has decided about a delayed job, which its handle names. Most delayed jobs have no entry until they are due.
@@ -22,6 +22,8 @@ type Delayed struct {
 	Seq      uint64 `json:"seq,omitempty"`      // the copy that is the job now
 	Why      string `json:"why,omitempty"`      // it has ended while it was delayed
 	Removed  bool   `json:"removed,omitempty"`  // from the stream of delayed jobs
+	// Overwrite is true if its tenant is erased, so that it must not stay on the server's disk.
+	Overwrite bool `json:"overwrite,omitempty"`
 
 	// Doubt is true if a copy may turn up that the leader does not know of.
 	Doubt bool `json:"doubt,omitempty"`

@@ -21,6 +21,8 @@
 //	use     what a tenant or the queue has spent of its rate and budget; snoozes and crashes
 //	revoke  a delivery that is about to be cancelled keeps its slot
 //	release that slot is free
+//	source  the newest message that JetStream has copied from a source
+//	scanned the positions of the sources reflect all messages up to this one
 //
 // Records are JSON, so that people can read them:
 //

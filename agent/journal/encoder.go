@@ -94,6 +94,7 @@ func (e *Encoder) preserve(op *Op) {
 		e.newest.preserve(op.Line)
 	case Delay:
 		e.delayed.preserve(op.Line)
+	case Source, Scanned: // the snapshot has them from its first step on
 	case Use:
 		e.accounts.preserve(op.Line)
 	case Revoke, Release:

@@ -97,7 +97,11 @@ type Account struct {
 	// Erased is when the tenant was erased, and ErasedTo the newest sequence that this covered.
 	Erased   Instant `json:"erased,omitempty"`
 	ErasedTo uint64  `json:"erased_to,omitempty"`
-	Expires  Instant `json:"expires,omitempty"` // from then on a tenant's account equals the zero value, and may be dropped
+	// Erasing is until when an erasure that has begun keeps the tenant's finished messages from being removed in the usual way.
+	Erasing Instant `json:"erasing,omitempty"`
+	// Overwrite is true if the messages of the erasure are to be overwritten on the server's disk.
+	Overwrite bool    `json:"overwrite,omitempty"`
+	Expires   Instant `json:"expires,omitempty"` // from then on a tenant's account equals the zero value, and may be dropped
 }
 
 // Starts counts the jobs that started in a short stretch of time.
@@ -188,7 +192,7 @@ func WithoutIsolation(ops []Op) []Op {
 // Upper bounds of what is encoded here, in bytes.
 const (
 	termsBytes   = 120
-	accountBytes = 380
+	accountBytes = 430
 	startsBytes  = 90
 )
 

@@ -22,6 +22,8 @@ const (
 	Release
 	Delay
 	ReserveID
+	Source
+	Scanned
 )
 
 // Why a message is finished.
@@ -45,11 +47,12 @@ type Delivery struct {
 type Op struct {
 	Kind Kind
 	// Seq is the message's sequence. Of a Clean it is the first message that stays, 0 for none; of a Cut the first one that
-	// was lost; of a Plan the message that names it; of a Begin where what is unfinished begins.
+	// was lost; of a Plan the message that names it; of a Begin where what is unfinished begins; of a Scanned the newest one
+	// that the positions of the sources reflect.
 	Seq uint64
 	// Line is the message's subject behind the queue's prefix: its level and its key, such as "p0.acme". A Done needs it only for
 	// a message that nobody had. Of a Clean it limits Seq to subjects that it covers; "" is all. Of a Begin it is such a filter, of a Plan
-	// the tenant's key, of a Replace and a ReserveID the tenant and the id, of a Delay the handle.
+	// the tenant's key, of a Replace and a ReserveID the tenant and the id, of a Delay the handle, of a Source its stream and subject.
 	Line string
 	Delivery
 	// Origin is the delivery that the message's token names, where another run of an agent speaks for it since: Out.
@@ -65,6 +68,10 @@ type Op struct {
 	Past    Past      // Back
 	Usage   *Usage    // Use; Line is the tenant's key
 	Delayed *Delayed  // Delay; nil forgets the job
+	// Overwrite is true for a Clean whose single messages must not stay on the server's disk.
+	Overwrite bool
+	// Position is for Source; nil forgets the source.
+	Position *SourcePosition
 	// At is, for Plan, when that was published. For Out and Back it is when the message expires, if that is news. A message that only has
 	// its queue's TTL, which can change, has its stored time here, negated. For ReserveID it is until when; 0 ends the reservation.
 	At Instant
@@ -90,6 +97,9 @@ func (op *Op) Size() int {
 	}
 	if d := op.Delayed; d != nil {
 		size += fixedBytes + textSize(d.Line, d.ID, d.Why, d.Kind)
+	}
+	if p := op.Position; p != nil {
+		size += fixedBytes + textSize(p.Identity)
 	}
 	if op.At != 0 {
 		size += 2 * seqBytes

@@ -174,7 +174,11 @@ func appendGroup(b []byte, ops []Op) []byte {
 			}
 			b = strconv.AppendUint(b, seq, 10)
 		}
-		b = append(b, "]}"...)
+		b = append(b, ']')
+		if op.Overwrite {
+			b = append(b, `,"overwrite":true`...)
+		}
+		b = append(b, '}')
 	case Plan:
 		b = appendString(append(b, `{"plan":`...), op.Why)
 		b = appendString(append(b, `,"key":`...), op.Line)
@@ -185,6 +189,8 @@ func appendGroup(b []byte, ops []Op) []byte {
 		b = appendString(append(b, `,"id":`...), op.Line)
 	case Delay:
 		b = appendDelay(b, op)
+	case Source, Scanned:
+		b = appendSource(b, op)
 	case ReserveID:
 		b = appendString(append(b, `{"reserve":`...), op.Line)
 		b = appendAt(appendString(append(b, `,"why":`...), op.Why), op)
@@ -312,6 +318,10 @@ type group struct {
 	Delayed  string     `json:"delayed"`
 	Is       *Delayed   `json:"is"`
 	Reserve  string     `json:"reserve"`
+
+	Source   string          `json:"source"`
+	Position *SourcePosition `json:"position"`
+	Scanned  *uint64         `json:"scanned"`
 	Terms
 	Past
 }
@@ -320,6 +330,12 @@ type cleanBody struct {
 	Below uint64   `json:"below"`
 	Line  string   `json:"line"`
 	Seqs  []uint64 `json:"seqs"`
+
+	Overwrite bool `json:"overwrite,omitempty"`
+}
+
+func (c *cleanBody) op() Op {
+	return Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs, Overwrite: c.Overwrite}
 }
 
 // Decode reads a record. Errors wrap [ErrVersion] when a newer version wrote it.
@@ -390,7 +406,7 @@ func (g *group) ops(list []Op) []Op {
 	case g.Back > 0:
 		list = append(list, Op{Kind: Back, Seq: g.Back, Line: g.Line, Attempt: g.Attempt, Until: g.Until, Why: g.Why, Final: g.Final, Past: g.Past, At: g.At})
 	case g.Clean != nil:
-		list = append(list, Op{Kind: Clean, Seq: g.Clean.Below, Line: g.Clean.Line, Seqs: g.Clean.Seqs})
+		list = append(list, g.Clean.op())
 	case g.Cut > 0:
 		list = append(list, Op{Kind: Cut, Seq: g.Cut})
 	case g.Fence > 0:
@@ -403,6 +419,10 @@ func (g *group) ops(list []Op) []Op {
 		list = append(list, Op{Kind: Replace, Line: g.ID, Newest: g.Newest})
 	case g.Reserve != "":
 		list = append(list, Op{Kind: ReserveID, Line: g.Reserve, Why: g.Why, At: g.At})
+	case g.Source != "":
+		list = append(list, Op{Kind: Source, Line: g.Source, Position: g.Position})
+	case g.Scanned != nil:
+		list = append(list, Op{Kind: Scanned, Seq: *g.Scanned})
 	case g.Use != nil:
 		list = append(list, Op{Kind: Use, Line: g.Key, Usage: g.Use})
 	case g.Revoke > 0:

@@ -32,6 +32,7 @@ type snapshot struct {
 	Ledger   Ledger              `json:"ledger,omitzero"`
 	IDs      IDs                 `json:"ids,omitzero"`
 	Delayed  map[string]Delayed  `json:"delayed,omitempty"`
+	Sources  Sources             `json:"sources,omitzero"`
 }
 
 type outBody struct {
@@ -104,10 +105,10 @@ func Split(state []byte, size int) (parts [][]byte) {
 
 // smallFields returns the fields of a snapshot that are encoded at once.
 func (s *State) smallFields() *snapshot {
-	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen}
+	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Sources: s.Sources}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	if c := &s.Cleaning; c.Kind == Clean {
-		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs}
+		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs, c.Overwrite}
 	}
 	for _, f := range s.by.latest(latestFinishers) {
 		j.By = append(j.By, byBody{f.seq, f.Boot, f.Take, f.cancelled})
@@ -198,10 +199,11 @@ func decodeState(parts [][]byte) (*State, error) {
 		}
 	}
 	if c := j.Clean; c != nil {
-		s.Cleaning = Op{Kind: Clean, Seq: c.Below, Line: c.Line, Seqs: c.Seqs}
+		s.Cleaning = c.op()
 	}
 	s.Ledger = j.Ledger
 	s.IDs = j.IDs
+	s.Sources = j.Sources
 	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
 	if j.Plans != nil {

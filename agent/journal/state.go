@@ -103,6 +103,7 @@ type State struct {
 	Cleaning Op
 	Ledger   Ledger
 	IDs      IDs
+	Sources  Sources
 	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
 	Stream *Stream
 
@@ -154,6 +155,8 @@ func (s *State) Apply(op *Op) {
 		s.applyDelay(op)
 	case ReserveID:
 		s.IDs.reserve(op)
+	case Source, Scanned:
+		s.Sources.apply(op)
 	case Fence:
 		s.Fence = max(s.Fence, op.Fence)
 	case Clean:
@@ -252,6 +255,7 @@ func (s *State) cut(seq uint64) {
 	s.Finished.Cut(seq)
 	s.IDs.cut(seq)
 	s.cutDelayed(seq)
+	s.Sources.cut(seq)
 	s.Seen.Seq = min(s.Seen.Seq, seq-1)
 	s.Cleaning.Seq = min(s.Cleaning.Seq, seq)
 	s.Cleaning.Seqs = slices.DeleteFunc(slices.Clone(s.Cleaning.Seqs), func(q uint64) bool { return q >= seq })

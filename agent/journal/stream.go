@@ -27,6 +27,8 @@ type Stream struct {
 	Fork Mark `json:"fork,omitzero"`
 	// Skew is how far the server's clock was ahead of the leader's when the term began, in milliseconds.
 	Skew int64 `json:"skew,omitempty"`
+	// Losses counts the jobs that the stream has lost.
+	Losses Losses `json:"losses,omitzero"`
 }
 
 // Span is the sequences from From up to, but not including, To.
@@ -108,7 +110,7 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	if s.clockFellBehind(e) { // the cut is wider than the loss may be
 		fork = s.lostByTime(e)
 	}
-	bound := Stream{Origin: e.Origin, Created: e.Created, Skew: e.skew(s.Stream.skew())}
+	bound := Stream{Origin: e.Origin, Created: e.Created, Skew: e.skew(s.Stream.skew()), Losses: s.lossesAfter(e, from, why)}
 	if s.Stream != nil && why != OtherStream {
 		bound.Vanished, bound.Spared, bound.Fork = s.Stream.Vanished, s.Stream.Spared, s.Stream.Fork
 	}

@@ -46,7 +46,7 @@ func (l *leader) tidy() {
 	l.w.After(l.m.o.Beat/2, l.tidy)
 	l.q.NoteBegins(l.m.o.Litter)
 	l.q.Audit()
-	l.sweepStream(false)
+	l.sweepStream(l.q.BlocksASubject())
 	l.scrub()
 	l.commit(nil)
 	l.pump()
@@ -59,7 +59,7 @@ func (l *leader) sweepStream(all bool) {
 		return
 	}
 	all, l.again = all || l.again, false
-	litter := queue.Litter{Some: l.m.o.Litter, Most: litterBound(l.ends)}
+	litter := queue.Litter{Some: l.m.o.Litter, Most: litterBound(l.ends), NoPurges: !l.mayPurge()}
 	batch := min(batchFor(l.q.State().Remains.Len(), litter.Most), litter.Some, journal.SeqsIn(l.log.OpBytes()))
 	op, more := l.q.Clean(l.w.Now(), all || l.tight(), litter, batch)
 	if op.Kind != journal.Clean {

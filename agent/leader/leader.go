@@ -40,6 +40,8 @@ type leader struct {
 	recovery recovery
 	dead     deadLetters
 	removals removals
+	scan     sourceScan
+	losses   lossWatch
 	fleet    fleet
 	failures failures
 	tracker  Tracker             // see tracked
@@ -187,6 +189,7 @@ func (l *leader) pump() {
 	l.wake()
 	l.read()
 	l.due(now)
+	l.followSources()
 	l.commit(nil)
 }
 
@@ -208,6 +211,7 @@ func (l *leader) tick() {
 	}
 	l.doChores()
 	l.reviewFleet(now)
+	l.watchLosses(now)
 	l.commit(nil)
 	l.checkAnchor(now)
 	l.ticks++

@@ -85,6 +85,7 @@ func (l *leader) prepareListing(list *Listing) {
 // takeListing takes in a listing, and lets other events have their turn between its steps.
 func (l *leader) takeListing(list *queue.Listing) {
 	if l.q.TakeIn(l.w.Now(), list) {
+		l.checkListing()
 		l.takeNoted(len(l.noted))
 		return
 	}

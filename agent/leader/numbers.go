@@ -17,7 +17,7 @@ const (
 func (l *leader) numbers(keys int, reply func(*Answer)) {
 	l.whenCounted(reply, func(ends Ends) {
 		n := l.q.Numbers(l.w.Now(), keys)
-		n.Bytes = ends.Bytes
+		n.Bytes, n.Lost = ends.Bytes, l.q.State().Losses().Recent(l.w.Now())
 		l.addAges(n, func() { reply(l.answer(Answer{Numbers: n})) })
 	})
 }

@@ -124,6 +124,7 @@ func (p *pinned) conclude(now Ends, err error, done func(error)) {
 		p.seen = &now
 		if p.l.q != nil {
 			p.l.q.State().NoteFirst(now.First)
+			p.l.q.State().CountLostBelow(now.First, p.Now())
 		}
 	}
 	done(err)

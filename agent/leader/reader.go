@@ -80,6 +80,7 @@ func (l *leader) count(m *queue.Message) {
 	l.notices.admit(m.Seq)
 	l.q.Stored(m.Line, m.Mark(), m.Plan)
 	l.q.Admit(now, m)
+	l.q.Sources().Scan(m.Seq, m.Mark(), &m.Source)
 	l.newest = m
 }
 

@@ -130,8 +130,12 @@ func (l *leader) replay(list []Raw) {
 func (l *leader) inspected(state *journal.State, cut *journal.Op) {
 	r := &l.recovery
 	r.state, r.cut = state, cut
+	if cut == nil { // otherwise the inspection may have added to the count
+		l.losses.logged = state.Losses().Recent(l.w.Now())
+	}
 	if r.records.Damaged() || r.head.Last == 0 && l.ends.Messages > 0 {
 		l.m.log.Error("the queue's journal has lost records; stored messages that it no longer knows count as waiting, and may run again")
+		state.RestartLosses()
 	}
 	if r.records.Damaged() || r.head.From == 0 || cut != nil {
 		l.log.RequestSnapshot()
@@ -183,6 +187,9 @@ func (l *leader) salvage(done func(error)) {
 	l.recover(func() {
 		state := l.recovery.state
 		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
+		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may have those jobs
+			op.Seq = min(op.Seq, samples[0])
+		}
 		for seq := range state.Remains.All() {
 			if seq >= op.Seq && len(op.Seqs) < l.m.o.Litter {
 				op.Seqs = append(op.Seqs, seq)

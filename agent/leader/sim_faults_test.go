@@ -108,6 +108,7 @@ func (s *sim) restartServer() {
 	d, v := s.between(50*ms, 800*ms), s.srv
 	s.log("the server is down for %v", d)
 	v.down = s.now + d
+	v.forgetPosition()
 	if v.forgetCopies(); !s.w.leaf {
 		v.starts++
 	}

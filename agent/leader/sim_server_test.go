@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
@@ -23,9 +24,12 @@ type simServer struct {
 	syncedQ func()           // goes back to what was synced
 	syncedJ func()
 
+	source  simSource
 	delayed []*simOriginal
 	copied  map[*fate]time.Duration // when: the window of ids
 	skew    time.Duration           // of its clock
+
+	elsewhere map[uint64]bool // messages that only another replica has; nil: there is one replica
 
 	journalBytes int // its max_bytes; 0: none
 	served       int // messages that reads have brought
@@ -39,6 +43,8 @@ type simMessage struct {
 	line string
 	gone time.Duration // when it was removed; 0: there
 	of   *fate
+
+	origin sources.Origin
 }
 
 type simRecord struct {
@@ -136,6 +142,9 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 	if v.s.w.leaf && !r.Seen.At.Equal(v.s.check.times[r.Seen.Seq]) { // it speaks of lost messages, and its mark says so
 		return v.lastJ, nil
 	}
+	if r.Stream != nil && r.Stream.Losses.Lost > 0 && !v.s.w.losesJobs() {
+		v.s.check.fail("false alarm", "%+v", r.Stream.Losses)
+	}
 	for i := range r.Ops {
 		last := r.Ops[i].Seq // that it speaks of
 		switch op := &r.Ops[i]; op.Kind {
@@ -182,7 +191,10 @@ func (v *simServer) remove(f func(*simMessage) bool) {
 }
 
 func (v *simServer) ends() Ends {
-	e := Ends{First: v.lastQ + 1, Last: v.lastQ, Now: v.clock()}
+	e := Ends{First: v.lastQ + 1, Last: v.lastQ, Now: v.clock(), Replicas: 1}
+	if v.elsewhere != nil {
+		e.Replicas = 3
+	}
 	for _, m := range v.msgs {
 		if m.gone == 0 {
 			e.First = min(e.First, m.seq)
@@ -222,7 +234,7 @@ func (v *simServer) message(m *simMessage) *queue.Message {
 	f := m.of
 	read := &queue.Message{
 		Seq: m.seq, Stored: m.when, Line: m.line, Plan: v.s.w.named(m.line), Size: 1, Content: f,
-		ID: f.name, Delayed: f.handle, Expires: timeOf(f.expires), Replaces: f.replaces,
+		ID: f.name, Delayed: f.handle, Expires: timeOf(f.expires), Replaces: f.replaces, Source: m.origin,
 	}
 	if f.original != nil {
 		read.Published = f.original.job.Published

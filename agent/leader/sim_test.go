@@ -62,6 +62,7 @@ type weather struct {
 	rates           bool    // for all, and for each tenant
 	unruly          bool    // see the function of that name
 	mixed           bool    // likewise
+	sourced         bool    // likewise
 	unreadable      float64 // reads of messages that fail
 	leaf            bool    // connections outlive the server
 	clock           bool    // the server's clock steps when its power fails
@@ -70,6 +71,11 @@ type weather struct {
 	distance time.Duration // added to every packet's way; members park their takes
 	script   func(*sim)    // schedules further faults
 	define   func(*config.Queue)
+}
+
+// losesJobs reports whether the server, or its journal, can lose what it has confirmed.
+func (w *weather) losesJobs() bool {
+	return w.power || w.script != nil || w.only == "none" && !w.steady
 }
 
 // fair is the weather of most runs.
@@ -115,6 +121,8 @@ var weathers = []struct {
 	{"mixed, crashes", func(w *weather) { mixed(w); w.only, w.nack = "crash", 0.4 }},
 	{"mixed, restarts", func(w *weather) { mixed(w); w.only = "server" }},
 	{"mixed, capped", func(w *weather) { mixed(w); w.limit, w.nack, w.slow = 1, 0.4, 0.15 }},
+	{"sourced", sourced},
+	{"sourced, restarts", func(w *weather) { sourced(w); w.only = "server" }},
 	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *weather) { w.sac = true }},
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
@@ -200,6 +208,8 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 	publishOn := s.publish
 	if w.mixed {
 		publishOn = s.publishMixed
+	} else if w.sourced {
+		publishOn = s.publishEvent
 	}
 	publish := func() { publishOn(fmt.Sprintf("p%d.k%d", s.r.Intn(2), s.r.Intn(4))) }
 	if w.backlog {

@@ -44,6 +44,7 @@ func (a *simAgent) erase(key string, upTo uint64) {
 		f.cancelled = f.cancelled || f.line[3:] == key && f.seq <= upTo
 	}
 	c.erasing[key]++
+	a.member.Do(Do{Tenant: &Tenant{Erasing: &key}}, func(*Answer) {})
 	a.member.Do(Do{Purge: &Purge{Key: &key, Cancel: true, Until: upTo}}, func(*Answer) {
 		a.member.Do(Do{Tenant: &Tenant{Key: &key, Erase: &upTo}}, func(answer *Answer) {
 			if answer != nil && answer.Tenant != nil {

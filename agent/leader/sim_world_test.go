@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/journal"
@@ -273,6 +274,11 @@ func (a *simAgent) Since(at time.Time, done func(journal.Mark, error)) {
 	}, done)
 }
 
+// OnlyOnReplica implements World.
+func (a *simAgent) OnlyOnReplica(seq uint64, done func(bool, error)) {
+	call(a, func(v *simServer) (bool, error) { return v.elsewhere[seq], nil }, done)
+}
+
 // Read implements World.
 func (a *simAgent) Read(r queue.Read, done func([]*queue.Message, bool, error)) {
 	type result struct {
@@ -295,6 +301,7 @@ func (a *simAgent) Remove(op journal.Op, done func(error)) {
 		for _, seq := range op.Seqs {
 			single[seq] = true
 		}
+		maps.DeleteFunc(v.elsewhere, func(seq uint64, _ bool) bool { return seq < op.Seq })
 		v.remove(func(m *simMessage) bool {
 			return op.Seq > 0 && m.seq < op.Seq && journal.Covers(op.Line, m.line) || single[m.seq]
 		})

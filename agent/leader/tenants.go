@@ -11,6 +11,8 @@ const (
 	scrubBeats = 10
 	// eraseMargin covers that, the snapshot itself, and the removal of a tenant's messages.
 	eraseMargin = time.Minute
+	// overwriteTime is a generous estimate of how long it takes to overwrite one message.
+	overwriteTime = 100 * time.Millisecond
 	// knowsErasures is among the features of a member that would keep an erased tenant hidden if it led. Records do not name it, because
 	// an older agent must still be able to lead after a rollback.
 	knowsErasures = "erasures"
@@ -21,6 +23,8 @@ type Tenant struct {
 	Key *string `json:"key,omitempty"` // nil: the whole queue, with Unsnooze
 	// Unsnooze ends a snooze.
 	Unsnooze bool `json:"unsnooze,omitempty"`
+	// Erasing is sent without Key before the jobs of a tenant are cancelled for an erasure. Older leaders ignore it.
+	Erasing *string `json:"erasing,omitempty"`
 	// Erase forgets the tenant, whose jobs up to this sequence have been cancelled.
 	Erase *uint64 `json:"erase,omitempty"`
 }
@@ -34,6 +38,8 @@ type TenantAnswer struct {
 	// GoneIn is how long an erased tenant's messages and records can stay. It is 0 if the tenant is not erased, because one of its jobs
 	// cannot be moved to the dead letters.
 	GoneIn time.Duration `json:"gone_in,omitempty"`
+	// Overwrites is true if the erased tenant's messages will be overwritten on the server's disk.
+	Overwrites bool `json:"overwrites,omitempty"`
 }
 
 func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
@@ -46,11 +52,21 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 		l.refuse() // a replaced leader must not answer before its successor
 		answer(TenantAnswer{Unsnoozed: l.q.Unsnooze(l.w.Now(), t.Key)})
 	case t.Key == nil:
-		answer(TenantAnswer{Older: l.fleet.lacking(knowsErasures)})
+		older := l.fleet.lacking(knowsErasures)
+		if t.Erasing == nil || older > 0 {
+			answer(TenantAnswer{Older: older})
+			return
+		}
+		l.whenCounted(reply, func(Ends) {
+			l.q.BeginErasure(l.w.Now(), *t.Erasing)
+			answer(TenantAnswer{})
+		})
 	case t.Erase != nil:
 		erase := func() {
 			l.q.Erase(l.w.Now(), *t.Key, *t.Erase)
-			answer(TenantAnswer{GoneIn: max(2*l.m.o.Sync, l.q.Definition().DedupWindow) + eraseMargin})
+			overwrites, pending := l.q.Overwrites(*t.Key)
+			margin := max(eraseMargin, eraseMargin/2+time.Duration(pending)*overwriteTime)
+			answer(TenantAnswer{GoneIn: max(2*l.m.o.Sync, l.q.Definition().DedupWindow) + margin, Overwrites: overwrites})
 		}
 		l.whenGone(&gone{seqs: l.q.GivenUpOf(*t.Key), then: l.unless(erase), failed: func(error) { answer(TenantAnswer{}) }})
 	default:

@@ -74,6 +74,10 @@ type World interface {
 	Look(done func(Ends, error))
 	// Since returns the first message that was stored after a time; its Seq is 0 when there is none.
 	Since(at time.Time, done func(journal.Mark, error))
+	// SourceSince is Since for a stream that feeds the queue. It returns only the sequence.
+	SourceSince(stream string, at time.Time, done func(seq uint64, err error))
+	// OnlyOnReplica reports whether a replica has a message that the stream's leader lacks. It fails if one of them cannot be asked.
+	OnlyOnReplica(seq uint64, done func(found bool, err error))
 	// Read reads messages; see queue.Got.
 	Read(r queue.Read, done func(messages []*queue.Message, complete bool, err error))
 	// Remove deletes what a journal.Clean names. The more single messages that is, the more it deletes at a time.
@@ -109,6 +113,7 @@ type Ends struct {
 	Created int64
 	// LastAt is when the message at Last was stored, if it still is; otherwise any time. Now is the time by the server's clock.
 	LastAt, Now time.Time
+	Replicas    int
 }
 
 // Listing lists the messages of a stream.

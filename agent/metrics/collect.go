@@ -183,6 +183,7 @@ func (m *Metrics) collectSamples(out sink) {
 		out.add(oldestReady, s.OldestRunnableSeconds, s.Name)
 		m.collectUsage(out, s.QueueStatus)
 		out.count(deadLetters, s.Dead, s.Name)
+		out.count(lostJobs, s.Lost, s.Name)
 		out.count(storedNow, s.Stored, s.Name)
 		out.count(bytes, s.Bytes, s.Name)
 		out.add(tenants, float64(s.KeysTotal), s.Name)

@@ -121,6 +121,7 @@ var (
 	runnable      = gauge("fairlead_runnable_messages", "Waiting jobs that could start now, given enough workers: no pause, limit or snooze holds them. Scale workers on this.", "queue", "priority")
 	oldestReady   = gauge("fairlead_oldest_runnable_age_seconds", "Age of the oldest of those; 0 without any.", "queue")
 	workerTime    = counter("fairlead_worker_seconds_total", "Time that jobs have held slots, including jobs that still run. It restarts with each leader.", "queue")
+	lostJobs      = gauge("fairlead_lost_jobs", "Jobs that have left the stream without ending. It returns to 0 a day after the latest loss.", "queue")
 	deadLetters   = gauge("fairlead_dead_letters", "Dead letters.", "queue")
 	storedNow     = gauge("fairlead_stored_messages", "Jobs in the queue's stream, which max_messages limits.", "queue")
 	bytes         = gauge("fairlead_stored_bytes", "Bytes in the queue's stream, which max_bytes limits.", "queue")

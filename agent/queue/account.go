@@ -41,6 +41,7 @@ func (q *Queue) openAccounts() {
 		if a.Snoozed > q.at {
 			q.accounts.noteSnooze(key)
 		}
+		q.erasures.begunUntil = max(q.erasures.begunUntil, a.Erasing)
 		if a.Erased != 0 {
 			q.resumeErasure(key, a.Erased)
 		}
@@ -199,10 +200,11 @@ func (q *Queue) spend(t *tenant, p pace, cost int64) {
 	}
 }
 
-// refund takes back the start of a job that no app has seen. At ten an hour, it would otherwise cost six minutes.
-func (q *Queue) refund(j *jobs.Job) {
+// refund takes back the start of a job that no app has seen. At ten an hour, it would otherwise cost six minutes. An erased
+// tenant gets nothing back.
+func (q *Queue) refund(j *jobs.Job, erased bool) {
 	t, ago, ledger := shareOfJob(j).tenant, max(q.at.Sub(j.Since), 0), &q.state.Ledger
-	if a := q.accountOf(t.key); t.pace.refund(&a, ago) {
+	if a := q.accountOf(t.key); !erased && t.pace.refund(&a, ago) {
 		q.save(t, t.key, a)
 		q.refreshTenant(t)
 	}
@@ -220,8 +222,9 @@ func (q *Queue) refund(j *jobs.Job) {
 	q.reckonQueue()
 }
 
-// correct replaces the declared cost of a job that still has its slot with the actual one.
-func (q *Queue) correct(j *jobs.Job, r *journal.Running, actual int64) {
+// correct replaces the declared cost of a job that still has its slot with the actual one. For a job of an erased tenant, it corrects only
+// the queue's budget.
+func (q *Queue) correct(j *jobs.Job, r *journal.Running, actual int64, erased bool) {
 	declared, s := r.Terms.Cost(), shareOfJob(j)
 	charged, known := q.accounts.charged[j.Seq]
 	delete(q.accounts.charged, j.Seq)
@@ -232,6 +235,9 @@ func (q *Queue) correct(j *jobs.Job, r *journal.Running, actual int64) {
 		charged = min(declared, q.def.Limits.CostRate.Cost)
 	}
 	q.spendShared(max(actual-declared, 0) + min(actual-charged, 0)) // what was forgiven is not refunded
+	if erased {
+		return
+	}
 	q.sched.correct(j, declared, actual)
 	q.spend(s.tenant, pace{}, actual-declared)
 	q.refreshTenant(s.tenant)

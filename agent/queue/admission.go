@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
@@ -23,11 +24,15 @@ func (q *Queue) Admit(now time.Time, m *Message) {
 	}
 }
 
-// admit is the one gate before a start. It reports whether a message may still run: not if it is a superfluous copy of a delayed job,
-// has been replaced, or has expired.
+// admit is the one gate before a start. It reports whether a message may still run: not if it is a superfluous copy of a delayed job
+// or of a source's message, has been replaced, or has expired.
 func (q *Queue) admit(m *Message) bool {
-	if m.Delayed == "" && m.ID == "" && m.Expires.IsZero() {
+	if m.Delayed == "" && m.ID == "" && m.Expires.IsZero() && m.Source.Seq == 0 {
 		return true
+	}
+	if q.verdictOn(m) == sources.Repeat {
+		q.Remove(m, journal.Superfluous)
+		return false
 	}
 	if m.Delayed != "" && q.Waits(m.Seq) && !q.delayed.Admit(m.Delayed, m.Line, m.Seq) {
 		q.Remove(m, journal.Superfluous)
@@ -42,6 +47,14 @@ func (q *Queue) admit(m *Message) bool {
 		q.Remove(m, journal.Expired)
 	}
 	return !q.state.Finished.Has(m.Seq)
+}
+
+// verdictOn says whether a source has copied a message before. A job that has started once stays a job.
+func (q *Queue) verdictOn(m *Message) sources.Verdict {
+	if m.Source.Seq == 0 || !q.Waits(m.Seq) {
+		return sources.New
+	}
+	return q.sources.Judge(m.Seq, &m.Source)
 }
 
 func (q *Queue) expired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }

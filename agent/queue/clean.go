@@ -25,6 +25,8 @@ func (q *Queue) Size() int {
 type Litter struct {
 	Some int // are not worth a thought; the next leader can read through five times as many
 	Most int // of all
+	// NoPurges has all of them deleted one by one: a purge could remove jobs that only another replica has.
+	NoPurges bool
 }
 
 // several is how many are too many beside so many other messages.
@@ -32,8 +34,8 @@ func (l Litter) several(others int) int { return max(l.Some, min(others/2, 5*l.S
 
 // Clean decides what to remove from the stream now: everything below the oldest unfinished message, and then what is too much litter: the
 // finished messages of a level or a subject that come before its unfinished ones, or up to batch single ones. A message
-// with an id stays for the queue's dedup_window, unless all are to go. The result is no [journal.Clean] when there is nothing to do; more
-// tells that there is more to do right after it.
+// with an id stays for the queue's dedup_window, and any message until the scan for sources has passed it, unless all are to go. The
+// result is no [journal.Clean] when there is nothing to do; more tells that there is more to do right after it.
 func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op journal.Op, more bool) {
 	if n := len(q.marks); n == 0 || now.Sub(q.marks[n-1].At) >= marksEvery {
 		q.marks = append(q.marks, journal.Mark{Seq: q.Known(), At: now})
@@ -41,17 +43,40 @@ func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op jou
 	if !q.HasListing() {
 		return op, false
 	}
+	q.sources.Flush()
 	n := q.state.Remains.Len()
 	if q.peak = max(q.peak, q.Size()-n); n == 0 {
 		q.peak, q.purges = q.Size(), nil
 		return op, false
 	}
 	free := q.forgotten(now)
-	kept := func(seq uint64, m journal.Remain) bool { return !all && !m.Plain && seq > free }
-	q.siftErased(now, kept)
-	if op = q.cleanErased(batch); op.Kind == journal.Clean {
+	needed := func(seq uint64, m journal.Remain) bool {
+		return !all && (!m.Plain && seq > free || !q.sources.Scanned(seq))
+	}
+	q.siftErased(now, needed)
+	erased := q.cleanErased(all, !litter.NoPurges, batch)
+	if erased.Kind != journal.Clean || q.erasures.overwrote { // overwriting is slow, so it takes turns with the rest
+		awaited := q.awaitsOverwriting(journal.InstantOf(now))
+		kept := func(seq uint64, m journal.Remain) bool { return needed(seq, m) || !all && awaited(seq, m.Line) }
+		op, more = q.cleanUsual(kept, all, litter, batch)
+	}
+	if op.Kind != journal.Clean {
+		op = erased
+	}
+	q.erasures.overwrote = op.Overwrite
+	if op.Kind == journal.Clean {
 		q.decide(op)
-		return op, true
+	}
+	return op, more || erased.Kind == journal.Clean
+}
+
+// cleanUsual chooses everything below the oldest message that has to stay, or else litter.
+func (q *Queue) cleanUsual(kept func(uint64, journal.Remain) bool, all bool, litter Litter, batch int) (op journal.Op, more bool) {
+	if litter.NoPurges {
+		if singles := q.survey(kept, batch).singles; len(singles) > 0 {
+			return journal.Op{Kind: journal.Clean, Seqs: singles}, len(singles) == batch
+		}
+		return op, false
 	}
 	floor, below := q.state.Finished.Floor(), 0
 	for seq, m := range q.state.Remains.All() {
@@ -64,15 +89,12 @@ func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op jou
 		}
 		below++
 	}
-	if below < min(n, surveyed) {
+	if below < min(q.state.Remains.Len(), surveyed) {
 		op, more = q.cleanLitter(kept, all, litter, batch)
 	}
 	if below > 0 {
 		op, more = journal.Op{Kind: journal.Clean, Seq: floor}, op.Kind == journal.Clean || below == surveyed
 		q.purges = nil
-	}
-	if op.Kind == journal.Clean {
-		q.decide(op)
 	}
 	return op, more
 }
@@ -110,4 +132,24 @@ func (q *Queue) oldest(c *backlog.Class) uint64 {
 		return min(seq, q.begin(c))
 	}
 	return q.begin(c)
+}
+
+// BlocksASubject reports whether finished messages keep a subject of a queue with sources near max_messages_per_key. An agent
+// that is refused asks for room, but a source only waits.
+func (q *Queue) BlocksASubject() bool {
+	limit := q.def.Limits.MaxMessagesPerKey
+	if limit <= 0 || len(q.def.Sources) == 0 || !q.HasListing() {
+		return false
+	}
+	subjects := q.state.Remains.Subjects()
+	for range surveyedSubjects { // each call starts at another subject
+		subject, ok := subjects.Next()
+		if !ok {
+			break
+		}
+		if stored := q.state.Remains.On(subject) + q.jobs.StoredOn(subject) + q.waitingOn(subject); int64(stored) >= limit-limit/10 {
+			return true
+		}
+	}
+	return false
 }

@@ -21,6 +21,9 @@ type erasures struct {
 	stored   []erasedRun   // those that have some which can go
 	held     []heldErasure // those that have one which stays for its id
 	scrub    bool          // the journal may have records of one
+
+	begunUntil journal.Instant // the latest Account.Erasing
+	overwrote  bool            // the last removal overwrote messages, so the usual cleaning has its turn now
 }
 
 // erasedRun is a tenant's finished messages up to a sequence.
@@ -55,7 +58,7 @@ func (q *Queue) GivenUpOf(key string) (seqs []uint64) {
 // now on, its jobs that have ended so far are [Queue.Erased], their ids are free, and [Queue.Clean] removes their messages as soon as it may.
 func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.advance(now)
-	q.rewrite(key, journal.Account{Erased: q.wall(), ErasedTo: upTo})
+	q.rewrite(key, journal.Account{Erased: q.wall(), ErasedTo: upTo, Overwrite: q.accountOf(key).Overwrite})
 	if had, named := q.state.Plans[key]; named && had.Seq <= upTo {
 		q.setPlan(key, journal.Named{Plan: noPlan, Seq: upTo, At: q.wall()})
 	}
@@ -79,20 +82,25 @@ func (q *Queue) TakeScrub() bool {
 // erasedUntil returns how long an account must remember an erasure; 0 if it has none.
 func (q *Queue) erasedUntil(a *journal.Account) journal.Instant {
 	if a.Erased == 0 {
-		return 0
+		return a.Erasing
 	}
 	until := a.Erased.Add(q.def.DedupWindow + erasedFor)
 	if q.def.History != nil {
 		until = until.Add(q.def.History.MaxAge)
 	}
-	return until
+	return max(until, a.Erasing)
 }
 
-// cleanErased chooses messages of an erased tenant to remove: a subject as far as it can go with one purge, and then single ones.
-func (q *Queue) cleanErased(batch int) journal.Op {
+// cleanErased chooses messages of an erased tenant to remove. Those that are to be overwritten go singly, unless the stream needs their
+// room now. Of the others, a subject goes as far as it can with one purge, and then single ones.
+func (q *Queue) cleanErased(needsRoom, mayPurge bool, mostSingles int) journal.Op {
 	for e := &q.erasures; len(e.stored) > 0; e.stored = e.stored[1:] {
 		key := e.stored[0].key
 		upTo := min(e.stored[0].upTo, q.accountOf(key).ErasedTo)
+		overwrite, batch := q.accountOf(key).Overwrite && !needsRoom, mostSingles
+		if overwrite {
+			batch = min(batch, overwrittenTogether)
+		}
 		var singles []uint64
 		theirs := map[string]bool{}
 		for seq, m := range q.state.Remains.All() {
@@ -104,7 +112,7 @@ func (q *Queue) cleanErased(batch int) journal.Op {
 				is = AddressOf(&q.def, m.Line).Key == key
 				theirs[m.Line] = is
 			}
-			if is && !known && q.state.Remains.On(m.Line) >= purgeWorth {
+			if is && !known && mayPurge && !overwrite && q.state.Remains.On(m.Line) >= purgeWorth {
 				if below := min(q.subjectCleared(&swath{filter: m.Line, class: new(swath)}), upTo+1); below > seq {
 					return journal.Op{Kind: journal.Clean, Seq: below, Line: m.Line}
 				}
@@ -114,7 +122,7 @@ func (q *Queue) cleanErased(batch int) journal.Op {
 			}
 		}
 		if len(singles) > 0 {
-			return journal.Op{Kind: journal.Clean, Seqs: singles}
+			return journal.Op{Kind: journal.Clean, Seqs: singles, Overwrite: overwrite}
 		}
 	}
 	return journal.Op{}

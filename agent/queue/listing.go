@@ -135,13 +135,20 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 // newer than the listing and is removed before its notice leaves the count one short, until the leader notices and lists again.
 func (q *Queue) recountSubject(subject string, stored int) {
 	l := q.lineOf(subject)
-	before := l.Waiting()
-	if !q.keyed {
-		before = q.waiting.bySubject[subject]
-	}
-	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - before
+	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - q.waitingOn(subject)
 	q.count(subject, change)
 	q.backlog.Recount(l, change, stored > 0)
+}
+
+// waitingOn counts the messages of a subject that were never handed out.
+func (q *Queue) waitingOn(subject string) int {
+	if !q.keyed {
+		return q.waiting.bySubject[subject]
+	}
+	if l := q.backlog.Line(subject); l != nil {
+		return l.Waiting()
+	}
+	return 0
 }
 
 // HasListing reports whether a listing was completed under the present definition, and no other one is replacing its counts. Otherwise

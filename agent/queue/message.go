@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/fairshare"
@@ -31,7 +32,8 @@ type Message struct {
 	Delay     time.Duration // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
 	// Replaces is set for a message that is to replace others of its id.
 	Replaces *Replacement
-	Content  any // for whoever hands it out
+	Source   sources.Origin // the zero value unless a source has brought it
+	Content  any            // for whoever hands it out
 }
 
 // Mark identifies the message.

@@ -23,6 +23,7 @@ type Numbers struct {
 	Usage      *Usage       `json:"usage,omitempty"`
 	Busiest    []KeyNumbers `json:"busiest,omitempty"` // those with the most recent worker time first
 	Suggestion string       `json:"suggestion,omitempty"`
+	Lost       uint64       `json:"lost,omitempty"` // jobs that have left the stream without ending; see [journal.Losses.Recent]
 	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
 	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }

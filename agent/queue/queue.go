@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/delayed"
 	"github.com/fairlead/fairlead/agent/internal/ids"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/internal/timers"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -24,6 +25,7 @@ type Queue struct {
 	jobs      *jobs.Table
 	delayed   *delayed.Table
 	ids       *ids.Registry
+	sources   *sources.Table
 	deadlines jobs.Deadlines[*Message] // of fresh messages, without their contents
 
 	observer   func(Transition)
@@ -98,6 +100,7 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 	q.jobs = jobs.New(state, host{q})
 	q.delayed = delayed.New(state, registrar{q})
 	q.ids = ids.New(state, q.delayed, registrar{q})
+	q.sources = sources.NewTable(state, func(op journal.Op) { q.effects.Ops = append(q.effects.Ops, op) })
 	q.openAccounts()
 	q.Define(def)
 	for j := range q.Jobs().Ascend(jobs.GivenUp, 0) {
@@ -121,6 +124,7 @@ func (q *Queue) Define(def config.Queue) {
 	q.keyed = q.needsKeys()
 	q.serial = def.SingleActiveConsumer || def.OrderedKeys
 	q.followLimits()
+	q.sources.Define(def.Sources)
 	q.Forget()
 }
 
@@ -146,6 +150,9 @@ func (q *Queue) Forget() {
 
 // Definition returns the definition that the queue follows.
 func (q *Queue) Definition() *config.Queue { return &q.def }
+
+// Sources returns the positions of the streams that feed the queue. Its decisions are among the queue's [Effects].
+func (q *Queue) Sources() *sources.Table { return q.sources }
 
 // State returns the state of the queue's messages. Do not change it.
 func (q *Queue) State() *journal.State { return q.state }

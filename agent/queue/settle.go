@@ -95,21 +95,25 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 	j := q.jobs.Get(how.Seq)
 	s, status := shareOfJob(j), OK
 	key, cost := q.keyOf(s, r.Line), r.Terms.Cost()
+	// The key of an erased tenant may be a new tenant's by now, so the job affects only the queue as a whole.
+	erased := q.cancelled(j.Seq) && j.Seq <= q.accountOf(key).ErasedTo
 	if how.Result == Unused {
 		cost = 0
-		q.refund(j)
+		q.refund(j, erased)
 	} else if how.Cost != nil {
 		cost = max(*how.Cost, 0)
 	}
-	q.correct(j, r, cost)
-	switch scopeOf(&how) {
-	case journal.OfQueue:
+	q.correct(j, r, cost, erased)
+	switch scope := scopeOf(&how); {
+	case scope == journal.OfQueue:
 		q.snoozeQueue(how.Delay)
-	case journal.OfKey:
+	case scope == journal.OfKey && !erased:
 		q.snoozeKey(s.tenant, key, how.Delay)
 	}
 	if q.cancelled(j.Seq) {
-		q.usage.settle(q.at, j, key, &Settlement{}, cost)
+		if !erased {
+			q.usage.settle(q.at, j, key, &Settlement{}, cost)
+		}
 		q.decide(journal.Op{Kind: journal.Release, Seq: j.Seq, Line: r.Line})
 		q.freed(s)
 		return Cancelled

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/fairshare"
 )
@@ -177,6 +178,8 @@ func (q *Queue) peek() (*share, *Message) {
 			q.effects.Resume = true
 			return s, nil
 		case m != nil && !q.admit(m):
+		case m != nil && q.verdictOn(m) == sources.InDoubt:
+			return s, nil // it keeps its turn, as while it is being read
 		case m != nil && m.Seq != s.order:
 			q.refresh(s) // now it is known where it stands among the others
 		case m != nil:

@@ -96,6 +96,9 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 // the stream's leader, and skipped messages are delivered late.
 func (q *Queue) Audit() { q.backlog.Audit(q.state.Finished.Floor()) }
 
+// TakeWriteOff reports whether an audit has given up on a message since the last call: it was counted, but no read finds it.
+func (q *Queue) TakeWriteOff() bool { return q.backlog.TakeWriteOff() }
+
 // waitingAt is how many messages of a level were never handed out.
 func (q *Queue) waitingAt(level int) (n int) {
 	for _, c := range q.backlog.Classes() {

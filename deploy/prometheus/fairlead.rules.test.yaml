@@ -80,6 +80,7 @@ tests:
       - {eval_time: 6h, alertname: FairleadBurialsFail, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadSettlementsUnavailable, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadDamagedPayloads, exp_alerts: []}
+      - {eval_time: 6h, alertname: FairleadJobsLost, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadQuietTenantsWait, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadEmptyPulls, exp_alerts: []}
       - {eval_time: 6h, alertname: FairleadNoActiveConsumer, exp_alerts: []}
@@ -433,6 +434,18 @@ tests:
         alertname: FairleadDamagedPayloads
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", instance: "a:9464"}, exp_annotations: {summary: 'The agent at a:9464 got payloads that cannot be expanded', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddamagedpayloads'}}
+  - name: FairleadJobsLost
+    interval: 1m
+    input_series:
+      - {series: 'fairlead_lost_jobs{job="fairlead",instance="a:9464",queue="jobs"}', values: '0x5 12x60'}
+      - {series: 'fairlead_lost_jobs{job="fairlead",instance="b:9464",queue="jobs"}', values: '0x5 12x60'}
+      - {series: 'fairlead_lost_jobs{job="fairlead",instance="a:9464",queue="mail"}', values: '0x60'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: FairleadJobsLost, exp_alerts: []}
+      - eval_time: 10m
+        alertname: FairleadJobsLost
+        exp_alerts:
+          - {exp_labels: {severity: "critical", job: "fairlead", queue: "jobs"}, exp_annotations: {summary: 'Queue jobs has lost 12 jobs', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadjobslost'}}
   - name: FairleadQuietTenantsWait
     interval: 1m
     input_series:

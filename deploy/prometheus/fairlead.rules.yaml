@@ -217,6 +217,13 @@ groups:
         annotations:
           summary: The agent at {{ $labels.instance }} got payloads that cannot be expanded
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddamagedpayloads
+      - alert: FairleadJobsLost
+        expr: max by (job, namespace, queue) (fairlead_lost_jobs) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Queue {{ $labels.queue }} has lost {{ $value }} jobs
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadjobslost
 
   - name: fairlead-fairness
     rules:

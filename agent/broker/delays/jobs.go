@@ -55,12 +55,16 @@ func (d *Delays) Remove(ctx context.Context, q config.Queue, r delayed.Removal) 
 		return nil // nothing can have this subject
 	}
 	stream, found := d.Names.DelayStream(q.Name), false
+	remove := d.Wire.Delete
+	if r.Overwrite {
+		remove = d.Wire.Overwrite
+	}
 	// In the order in which it passes them, and without a wildcard: the server would search all messages for each job of a flood.
 	for _, original.Due = range []bool{false, true} {
 		s, err := d.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: d.Names.DelayPrefix(q.Name) + original.Subject()})
 		if s != nil {
 			found = true
-			_, err = d.Wire.Delete(ctx, stream, s.Seq)
+			_, err = remove(ctx, stream, s.Seq)
 		}
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
 			return err

@@ -132,26 +132,6 @@ func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
-// IsSourced reports whether a source has brought a message. What its headers say of other jobs is then about another stream.
-func IsSourced(h nats.Header) bool { return len(h[origin]) > 0 }
-
-// origin is the header that JetStream adds to a message that it copied from another stream: stream, sequence, filter, transform,
-// subject, and more. Nobody else can: it refuses such messages.
-const origin = "Nats-Stream-Source"
-
-// originPrefix begins the names under which an application gets that. They are Fairlead's own, which no publisher can give.
-const originPrefix = "fairlead-source-"
-
-// readOrigin hands on where a message came from that a source brought, if it is said in a form that is known.
-func readOrigin(value string, set func(name, value string)) {
-	if f := strings.Split(value, " "); len(f) >= 5 {
-		stream, _, _ := strings.Cut(f[0], ":") // behind it: which account or domain
-		set(originPrefix+"stream", stream)
-		set(originPrefix+"seq", f[1])
-		set(originPrefix+"subject", f[4])
-	}
-}
-
 // margin is how much later than a message expires JetStream removes it by itself. Until then it is in the stream, so that an app that
 // works on it when its time is over can still settle it: this has to be longer than any work.
 const margin = 24 * time.Hour

@@ -31,3 +31,21 @@ func ForFormerDeadLetters(n names.Names, queues []config.Queue) (list []Permissi
 	}
 	return list
 }
+
+// ForSources lists what a leader uses in addition for queues with sources. When NATS copies messages again, the leader reads the time of
+// one message to tell them from those of a stream that was created anew. Without these rights it can do so only from nats-server 2.15 on.
+func ForSources(queues []config.Queue) (list []Permission) {
+	seen := map[string]bool{}
+	for _, q := range queues {
+		for _, s := range q.Sources {
+			if seen[s.Stream] {
+				continue
+			}
+			seen[s.Stream] = true
+			for _, r := range leading(Call("STREAM.INFO", s.Stream, "be looked at"), Call("STREAM.MSG.GET", s.Stream, "be checked for repeats")) {
+				list = append(list, r.permission("source "+s.Stream))
+			}
+		}
+	}
+	return list
+}

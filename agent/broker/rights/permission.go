@@ -87,7 +87,7 @@ func (r Right) permission(owner string) Permission {
 // Wanted returns the permission of agents with these queues, or of their setup, under which the use of a subject is allowed; the
 // zero Permission when they need none.
 func Wanted(n names.Names, queues []config.Queue, dir Direction, subject string) Permission {
-	for i, list := range [][]Permission{OfAgent(n, queues), OfSetup(n, queues), BehindLeaf(n, queues), ForFlowControlV2(n), ForTopics(n)} {
+	for i, list := range [][]Permission{OfAgent(n, queues), OfSetup(n, queues), BehindLeaf(n, queues), ForFlowControlV2(n), ForTopics(n), ForSources(queues)} {
 		for _, p := range list {
 			if p.Direction == dir && config.SubjectsMeet(p.Subject, subject) {
 				p.Setup = i == 1

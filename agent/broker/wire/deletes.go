@@ -4,15 +4,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // tries is how often an agent sends a write or a delete whose outcome is unknown. Repeating is safe: deletes are idempotent, and
 // writes carry an id.
 const tries = 3
 
+// longestOverwritePause bounds the pause after a message was overwritten. A longer request has waited for the network.
+const longestOverwritePause = 25 * time.Millisecond
+
 // Delete deletes one message of a stream, without overwriting it on the disk, and waits for the outcome. removed is false when somebody
 // else had deleted it before. After an error it may be gone; deleting it again is safe.
 func (w *Wire) Delete(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
+	return w.delete(ctx, stream, seq, false)
+}
+
+// Overwrite is Delete, but the server also overwrites the message on its disk. For that it locks the stream and rewrites a file of up to
+// 8 MiB. So this agent overwrites one message at a time, and pauses afterwards for as long as that took.
+func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (removed bool, err error) {
+	select {
+	case w.overwriting <- struct{}{}:
+	case <-ctx.Done():
+		return false, fmt.Errorf("broker: waiting to overwrite a message of %s: %w", stream, ctx.Err())
+	}
+	defer func() { <-w.overwriting }()
+	began := time.Now()
+	removed, err = w.delete(ctx, stream, seq, true)
+	time.Sleep(min(time.Since(began), longestOverwritePause))
+	return removed, err
+}
+
+func (w *Wire) delete(ctx context.Context, stream string, seq uint64, overwrite bool) (removed bool, err error) {
 	w.deleting <- struct{}{}
 	defer func() { <-w.deleting }()
 	for range tries {
@@ -22,7 +45,7 @@ func (w *Wire) Delete(ctx context.Context, stream string, seq uint64) (removed b
 		err = w.API(ctx, AnswerWait, "STREAM.MSG.DELETE."+stream, struct {
 			Seq     uint64 `json:"seq"`
 			NoErase bool   `json:"no_erase"`
-		}{seq, true}, &r)
+		}{seq, !overwrite}, &r)
 		if refused := new(APIError); errors.As(err, &refused) && refused.gone() {
 			return false, nil
 		}

@@ -66,6 +66,11 @@ func (w *Wire) readOnce(ctx context.Context, stream string, l Look) (*Stored, er
 	return w.readAtLeader(ctx, stream, l)
 }
 
+// ReadAtLeader asks only the stream's leader, and takes its word: nil may also mean that its store has failed.
+func (w *Wire) ReadAtLeader(ctx context.Context, stream string, l Look) (*Stored, error) {
+	return w.readAtLeader(ctx, stream, l)
+}
+
 // readAtLeader asks the stream's leader. It has the time that the largest message may take which the server allows; see [Wait].
 func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored, error) {
 	var r struct {

@@ -41,8 +41,9 @@ type Wire struct {
 	// Writes is for what is stored, and for acknowledgements that are confirmed: 4,096 at a time.
 	Writes *Requester
 
-	deleting chan struct{} // holds one for each delete under way
-	wanted   func(rights.Direction, string) rights.Permission
+	deleting    chan struct{} // holds one for each delete under way
+	overwriting chan struct{} // holds one while a message is being overwritten
+	wanted      func(rights.Direction, string) rights.Permission
 
 	locations locations
 	holds     holds
@@ -64,7 +65,7 @@ func NewInDomain(nc *nats.Conn, domain names.Domain, wanted func(rights.Directio
 	if err != nil {
 		return nil, err
 	}
-	w := &Wire{NC: conn, JS: JetStream{conn}, wanted: wanted, deleting: make(chan struct{}, deletesInFlight)}
+	w := &Wire{NC: conn, JS: JetStream{conn}, wanted: wanted, deleting: make(chan struct{}, deletesInFlight), overwriting: make(chan struct{}, 1)}
 	w.holds.until = map[string]time.Time{}
 	if w.Writes, err = newRequester(conn, publishesInFlight, AnswerWait); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/delays"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/internal/parse"
 )
@@ -44,6 +45,7 @@ func (w *World) Parse(s *wire.Stored) *queue.Message {
 	}
 	w.Wire.SawSize(header + payloadSize(s))
 	q.Retried = deadletters.IsRetry(s.Header)
+	q.Source = sources.Origin(headers.OriginOf(s.Header))
 	def := w.def()
 	if own {
 		readOwnHeaders(q, s.Header)

@@ -45,6 +45,9 @@ const (
 	longestPage = 20 * time.Second
 	// longestListing bounds the wait for all pages.
 	longestListing = 2 * time.Minute
+	// sourceWait bounds how long a source is asked, and sourcePause is the time between two tries.
+	sourceWait  = 15 * time.Second
+	sourcePause = 250 * time.Millisecond
 )
 
 // List implements leader.World. A slow listing earns the next one more time: the server finishes an abandoned request anyway, so
@@ -103,7 +106,7 @@ func endsOf(i *wire.StreamInfo) leader.Ends {
 	s := &i.State
 	return leader.Ends{
 		First: s.FirstSeq, Last: s.LastSeq, Messages: s.Messages, Bytes: s.Bytes,
-		Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro(), LastAt: s.LastTime, Now: i.Now,
+		Origin: i.Config.FirstSeq, Created: i.Created.UnixMicro(), LastAt: s.LastTime, Now: i.Now, Replicas: i.Config.Replicas,
 	}
 }
 
@@ -117,6 +120,25 @@ func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 		}
 		done(journal.Mark{Seq: s.Seq, At: s.Time}, nil)
 	})
+}
+
+// SourceSince implements leader.World. It tries again while the source's servers elect a leader, as they do after a restart.
+func (w *World) SourceSince(stream string, at time.Time, done func(uint64, error)) {
+	var seq uint64
+	from := at.Add(1)
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), sourceWait)
+		defer cancel()
+		s, err := w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
+		for ctx.Err() == nil && err != nil && !errors.Is(err, wire.ErrStreamMissing) && !errors.As(err, new(*wire.NotPermittedError)) && w.Wire.Connected() {
+			time.Sleep(sourcePause)
+			s, err = w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
+		}
+		if s != nil {
+			seq = s.Seq
+		}
+		w.loop.Post(func() { done(seq, err) })
+	}()
 }
 
 // deletesAtATime returns how many of a removal's single deletes are under way: 4 for up to about 700, and 128 for 4,096. Few leave the
@@ -150,21 +172,54 @@ func (w *World) remove(op journal.Op) error {
 		}
 	}
 	if op.Seq > 1 {
-		if _, err := w.Wire.Purge(ctx, stream, op.Seq, filter); err != nil {
+		if err := w.purge(ctx, stream, op.Seq, filter); err != nil {
 			return err
 		}
 	}
-	errs := make([]error, deletesAtATime(len(op.Seqs)))
+	remove, atATime := w.Wire.Delete, deletesAtATime(len(op.Seqs))
+	if op.Overwrite {
+		remove, atATime = w.Wire.Overwrite, 1
+	}
+	errs := make([]error, atATime)
 	var all sync.WaitGroup
 	for first := range errs {
 		all.Go(func() {
 			for i := first; i < len(op.Seqs) && errs[first] == nil; i += len(errs) {
-				_, errs[first] = w.Wire.Delete(ctx, stream, op.Seqs[i])
+				_, errs[first] = remove(ctx, stream, op.Seqs[i])
 			}
 		})
 	}
 	all.Wait()
 	return errors.Join(errs...)
+}
+
+// purge removes the messages under a filter below a sequence.
+//
+// nats-server 2.15.3 crashes if a purge without a filter makes a record with a bad checksum the stream's first. The first message that
+// stays is normally at the bound. If none can be read there, the others are deleted one by one.
+func (w *World) purge(ctx context.Context, stream string, below uint64, filter string) error {
+	if filter == "" && w.Wire.Local(stream) {
+		stays, err := w.Wire.Read(ctx, stream, wire.Look{Seq: below, Filter: ">"})
+		if stays != nil && stays.Seq > below || errors.Is(err, wire.ErrUnreadable) {
+			return w.deleteBelow(ctx, stream, below)
+		}
+	}
+	_, err := w.Wire.Purge(ctx, stream, below, filter)
+	return err
+}
+
+func (w *World) deleteBelow(ctx context.Context, stream string, below uint64) error {
+	for from := uint64(1); from < below; {
+		next, err := w.Wire.ReadAtLeader(ctx, stream, wire.Look{Seq: from, Filter: ">"})
+		if next == nil || next.Seq >= below {
+			return err // what cannot be read stays until a later purge
+		}
+		if _, err := w.Wire.Delete(ctx, stream, next.Seq); err != nil {
+			return err
+		}
+		from = next.Seq + 1
+	}
+	return nil
 }
 
 // spanOf covers a removal's purge, which has a filter, and its single messages. It is zero if there is nothing to remove.

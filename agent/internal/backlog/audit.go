@@ -36,6 +36,13 @@ func (b *Backlog) Audit(floor uint64) {
 	}
 }
 
+// TakeWriteOff reports whether a search has ended since the last call without finding what the ledger expected.
+func (b *Backlog) TakeWriteOff() bool {
+	wroteOff := b.wroteOff
+	b.wroteOff = false
+	return wroteOff
+}
+
 // search adds the next read of a class's disputed range.
 func (b *Backlog) search(reads []Read, c *Class) []Read {
 	if c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
@@ -44,7 +51,8 @@ func (b *Backlog) search(reads []Read, c *Class) []Read {
 	from := b.nextWaiting(max(c.ledger.cleared(c.disputed), b.floor, 1), c.disputed)
 	c.ledger.search(min(from, c.disputed))
 	if from >= c.disputed {
-		c.disputed = 0
+		b.wroteOff = b.wroteOff || !c.recovered
+		c.disputed, c.recovered = 0, false
 		return reads
 	}
 	c.searching = true
@@ -67,6 +75,7 @@ func (b *Backlog) gotSearch(r *Read, items []Item, complete bool) {
 	if !b.host.Waits(m.Seq) {
 		return
 	}
+	c.recovered = true
 	l := b.host.LineOf(m.Subject)
 	l.found = max(l.found, m.Seq)
 	if at, there := l.position(m.Seq); !there {

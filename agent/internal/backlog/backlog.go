@@ -57,6 +57,7 @@ type Backlog struct {
 	lineReads int       // under way
 	pinned    pin
 	more      bool // the last call of Reads ran out of steps
+	wroteOff  bool // see TakeWriteOff
 }
 
 // New returns a backlog that knows of no messages until its first listing.

@@ -30,6 +30,7 @@ type Class struct {
 
 	ledger    ledger
 	disputed  uint64 // a read may have skipped messages below it; 0: none
+	recovered bool   // the search of that range has found a message
 	searching bool
 }
 

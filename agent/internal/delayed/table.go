@@ -20,6 +20,8 @@ type Job struct {
 	Published time.Time `json:"published,omitzero"` // zero: an older agent has published it
 	// Due is true once JetStream has found it due. Until then, JetStream may store it again after it was deleted.
 	Due bool `json:"due,omitempty"`
+	// Overwrite is for [Table.End]: the original is to be overwritten on the server's disk.
+	Overwrite bool `json:"-"`
 }
 
 // Removal asks to delete the original of a job. If it has ended and is not Removed, tell the history first.
@@ -157,6 +159,7 @@ func (t *Table) End(job *Job, why string) bool {
 	d.At, d.Rank = t.owner.Now(), t.owner.Known()
 	d.Doubt = d.Doubt || d.Entering || !job.Due && journal.InstantOf(due) < d.At.Add(nearlyDue)
 	d.Why, d.Removed, d.ID, d.Kind, d.Published = why, false, job.ID, job.Kind, journal.InstantOf(job.Published)
+	d.Overwrite = job.Overwrite
 	switch {
 	case why == journal.Superfluous:
 		d.Holds = 0

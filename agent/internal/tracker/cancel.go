@@ -104,6 +104,7 @@ func (s *search) cancelSelected() (r Result, err error) {
 		}
 		r.Next.Pos = stored.Seq
 		if job, ok := s.Delays.Job(s.name, stored); ok && (want.ID == "" || want.ID == job.ID) {
+			job.Overwrite = want.Overwrite
 			jobs = append(jobs, job)
 		}
 	}

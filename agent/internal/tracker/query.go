@@ -43,6 +43,8 @@ type Selection struct {
 	Key    *string `json:"key,omitempty"`
 	ID     string  `json:"id,omitempty"`
 	Most   int     `json:"most,omitempty"`
+	// Overwrite does not narrow it. It has the jobs overwritten on the server's disk.
+	Overwrite bool `json:"overwrite,omitempty"`
 }
 
 // Result answers a query. The tracker does a bounded part of the work for each request.

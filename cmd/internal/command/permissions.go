@@ -35,7 +35,7 @@ It depends on the queues, the prefix and the bucket of the file: print it again 
 			return err
 		}
 		n := names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket)
-		list := slices.Concat(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n), rights.ForTopics(n))
+		list := slices.Concat(rights.OfAgent(n, cfg.Queues), rights.ForFlowControlV2(n), rights.ForTopics(n), rights.ForSources(cfg.Queues))
 		list = append(list, rights.ForFormerDeadLetters(n, cfg.Queues)...)
 		if *leaf || cfg.NATS.Domain != "" {
 			list = append(list, rights.BehindLeaf(n, cfg.Queues)...)

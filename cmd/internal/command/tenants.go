@@ -139,6 +139,9 @@ command fails or is interrupted, run it again.`,
 		return show(a, output, erased, func(w io.Writer, e *api.Erased) {
 			fmt.Fprintf(w, "%s is erased: %d waiting, %d running, %d dead\n", controlName(e.Queue, &e.Key), e.Waiting, e.Running, e.Dead)
 			fmt.Fprintf(w, "its data will have left NATS by %s\n", e.GoneBy.UTC().Format(time.RFC3339))
+			if e.NotOverwritten {
+				fmt.Fprintln(w, "some jobs were deleted without overwriting them: their bytes can stay in the files of NATS until the streams are rebuilt")
+			}
 		})
 	})
 	return command

@@ -1,0 +1,125 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/config"
+)
+
+const (
+	// mostOverwrittenInACall bounds how many delayed jobs, and how many dead letters, an erasure overwrites while its caller waits.
+	mostOverwrittenInACall = 2000
+	// removalPoll is the time between two counts of the delayed jobs that are being overwritten, and removalStall how long that count
+	// may stand still.
+	removalPoll  = 20 * time.Millisecond
+	removalStall = 5 * time.Second
+)
+
+var errOlderAgentsForget = &api.Error{Code: api.CodeBroker,
+	Message: "an agent of the queue runs an older version of Fairlead, and would show the tenant's history again: finish the upgrade"}
+
+// Erase takes steps that can all be repeated. The settings go last, so that a paused tenant's jobs never start.
+func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error) {
+	switch fleet, err := e.askAbout(ctx, name, leader.Tenant{Erasing: &key}); {
+	case err != nil: // an older leader could do only half of it
+		return nil, err
+	case fleet.Older > 0:
+		return nil, errOlderAgentsForget
+	}
+	def, _ := e.followed(name)
+	done := &api.Erased{Queue: name, Key: key}
+	counting, lost := noteLostAnswers(ctx)
+	if err := e.eraseDelayed(counting, def, done); err != nil {
+		return nil, unfinishedErase(err)
+	}
+	cancelled, err := e.purge(counting, name, leader.Purge{Key: &key, Cancel: true})
+	if err != nil {
+		return nil, unfinishedErase(err)
+	}
+	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &cancelled.Until})
+	if err == nil && answer.GoneIn == 0 {
+		err = &api.Error{Code: api.CodeBroker, Message: "a job of the tenant cannot be moved to the dead letters: fairlead status says why"}
+	}
+	if err != nil {
+		return nil, unfinishedErase(err)
+	}
+	done.Waiting, done.Running = done.Waiting+cancelled.Removed, cancelled.Running
+	done.NotOverwritten = done.NotOverwritten || !answer.Overwrites
+	if err := e.eraseDead(ctx, def, done); err != nil {
+		return nil, unfinishedErase(err)
+	}
+	for _, record := range []string{controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)} {
+		if err := e.controls.Unset(ctx, record); err != nil {
+			return nil, unfinishedErase(controlError(err))
+		}
+	}
+	stays := answer.GoneIn
+	if def.History != nil {
+		stays = max(stays, def.History.MaxAge+time.Minute) // JetStream's timer is not exact
+	}
+	done.GoneBy = time.Now().Add(stays).UTC().Truncate(time.Second)
+	e.log.Info("a tenant was erased", "queue", name, "key", key, "waiting", done.Waiting, "running", done.Running, "dead", done.Dead)
+	if lost.Load() && done.Waiting+done.Running == 0 {
+		return nil, &api.Error{Code: api.CodeOutcomeUnknown, Message: fmt.Sprintf(
+			"the tenant is erased (dead: %d, gone_by: %s), but the leader's answer with the number of its jobs was lost", done.Dead, done.GoneBy.Format(time.RFC3339))}
+	}
+	return done, nil
+}
+
+// eraseDelayed cancels a tenant's delayed jobs, and adds the outcome to done.
+func (e engine) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) error {
+	stored, err := wire.Roughly(e.client.Delays.CountOf(ctx, def.Name, done.Key))
+	if err != nil {
+		return err
+	}
+	if stored > mostOverwrittenInACall {
+		done.NotOverwritten = true
+		done.Waiting, err = e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &done.Key})
+		return err
+	}
+	if done.Waiting, err = e.client.EraseDelayed(ctx, def.Name, done.Key); err != nil || done.Waiting == 0 {
+		return err
+	}
+	// The leader overwrites them after it has answered, and lists show them until then. Jobs that are published meanwhile stay.
+	for shrank := time.Now(); stored > 0 && time.Since(shrank) < removalStall; {
+		left, err := wire.Roughly(e.client.Delays.CountOf(ctx, def.Name, done.Key))
+		if err != nil || left == 0 {
+			return err
+		}
+		if left < stored {
+			stored, shrank = left, time.Now()
+		}
+		time.Sleep(removalPoll)
+	}
+	return nil
+}
+
+// eraseDead deletes a tenant's dead letters, and adds the outcome to done.
+func (e engine) eraseDead(ctx context.Context, def config.Queue, done *api.Erased) error {
+	stored, err := wire.Roughly(e.client.Dead.CountOf(ctx, def.Name, done.Key))
+	if err == nil && stored > 0 && stored <= mostOverwrittenInACall {
+		done.Dead, err = e.client.Dead.OverwriteOf(ctx, def.Name, done.Key)
+	}
+	if err != nil && !errors.As(err, new(*wire.NotPermittedError)) { // a queue that keeps no dead letters any more may only purge them
+		return err
+	}
+	purged, err := e.client.Dead.PurgeOf(ctx, def.Name, done.Key)
+	done.Dead += purged
+	done.NotOverwritten = done.NotOverwritten || purged > 0
+	return err
+}
+
+func unfinishedErase(err error) error {
+	var e *api.Error
+	if !errors.As(brokerError(err), &e) {
+		return err
+	}
+	return &api.Error{Code: e.Code, Message: e.Message + "; the tenant is erased only in part: erase it again"}
+}

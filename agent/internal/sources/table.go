@@ -1,0 +1,210 @@
+package sources
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+)
+
+// mostPositions bounds the table. A definition has at most half as many sources, but servers before 2.15 let any publisher name one.
+const mostPositions = 200
+
+// Origin says where a copy came from. The zero value belongs to a message that no source has brought.
+type Origin struct {
+	Stream, Subject string // as in the source's definition
+	Seq             uint64
+	Identity        string // see [journal.SourcePosition]
+}
+
+// keyOf names a source. Its level and tenant are left out, so that changing them keeps its position.
+func keyOf(stream, subject string) string { return stream + " " + subject }
+
+// Verdict says what a message of the queue is.
+type Verdict int
+
+// The verdicts.
+const (
+	New     Verdict = iota // a job
+	Repeat                 // a second copy, which must not start
+	InDoubt                // either of them; it has to wait for [Table.Answer]
+)
+
+// Question asks for the first message that a source stream has stored after a time.
+type Question struct {
+	Stream string
+	After  time.Time
+
+	key          string
+	position     journal.SourcePosition // when it was asked
+	upTo         uint64                 // the newest message of the queue that was stored by then
+	sameIdentity bool                   // the copy in doubt comes from the very stream that the position is about
+}
+
+// Table is the sources of one queue. Make one with [NewTable].
+type Table struct {
+	state  *journal.State
+	record func(journal.Op)
+
+	changed map[string]bool // positions that the journal does not have yet
+	written uint64          // the value of Scanned that it has
+	// confirmed says, by source, up to which message of the queue an answer holds. It ends when the position changes.
+	confirmed map[string]uint64
+	question  *Question // the doubt that is being settled; nil if there is none
+	asked     bool
+}
+
+// NewTable returns a table over a state. record keeps an operation for the journal; the table has applied it already.
+func NewTable(state *journal.State, record func(journal.Op)) *Table {
+	return &Table{state: state, record: record, changed: map[string]bool{}, written: state.Sources.Scanned, confirmed: map[string]uint64{}}
+}
+
+// Define follows a definition. A source that it no longer has starts over if it comes back.
+func (t *Table) Define(sources []config.Source) {
+	defined := map[string]bool{}
+	for _, s := range sources {
+		key := keyOf(s.Stream, s.Subject)
+		defined[key] = true
+		if p := t.positionOf(key); !p.Defined {
+			p.Defined = true
+			t.set(key, &p)
+		}
+	}
+	for key, p := range t.state.Sources.Positions { // order does not matter: the entries are independent
+		if p.Defined && !defined[key] {
+			t.set(key, nil)
+		}
+	}
+}
+
+// positionOf returns the position of a source. For an unknown one it restarts the scan, which may have passed its copies.
+func (t *Table) positionOf(key string) journal.SourcePosition {
+	p, known := t.state.Sources.Positions[key]
+	if !known {
+		t.state.Apply(&journal.Op{Kind: journal.Scanned})
+		t.set(key, &p)
+	}
+	return p
+}
+
+func (t *Table) set(key string, p *journal.SourcePosition) {
+	t.state.Apply(&journal.Op{Kind: journal.Source, Line: key, Position: p})
+	t.changed[key] = true
+	delete(t.confirmed, key)
+}
+
+// Judge returns the verdict on a message of the queue. It can be called any number of times, for messages in any order.
+func (t *Table) Judge(seq uint64, from *Origin) Verdict {
+	if from.Seq == 0 {
+		return New
+	}
+	key := keyOf(from.Stream, from.Subject)
+	p := t.state.Sources.Positions[key]
+	switch {
+	case seq <= p.Copy.Seq || from.Seq > p.Seq:
+		return New
+	case seq <= t.confirmed[key]:
+		return Repeat
+	case t.question == nil:
+		sameIdentity := p.Identity != "" && p.Identity == from.Identity
+		t.question = &Question{Stream: from.Stream, After: p.Copy.At, key: key, position: p, upTo: seq, sameIdentity: sameIdentity}
+	}
+	return InDoubt
+}
+
+// Next returns the sequence of the queue from which the scan goes on. It is 0 for a queue without sources, which is not scanned.
+func (t *Table) Next() uint64 {
+	if len(t.state.Sources.Positions) == 0 {
+		return 0
+	}
+	return t.state.Sources.Scanned + 1
+}
+
+// Scanned reports whether a message may be removed, because the positions reflect it.
+func (t *Table) Scanned(seq uint64) bool { return t.Next() == 0 || seq < t.Next() }
+
+// Scan takes the first message of the queue from a sequence on. Finish it first if it is a Repeat. The scan advances only if it stands
+// within that range and the message is not in doubt.
+func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
+	var p journal.SourcePosition
+	var key string
+	if origin.Seq > 0 {
+		key = keyOf(origin.Stream, origin.Subject)
+		if _, known := t.state.Sources.Positions[key]; known || len(t.state.Sources.Positions) < mostPositions {
+			p = t.positionOf(key)
+		} else {
+			origin = new(Origin)
+		}
+	}
+	if next := t.Next(); next < max(from, 1) || next > m.Seq || t.Judge(m.Seq, origin) == InDoubt {
+		return
+	}
+	if m.Seq > p.Copy.Seq && origin.Seq > p.Seq {
+		t.set(key, &journal.SourcePosition{Seq: origin.Seq, Copy: m, Identity: origin.Identity, Defined: p.Defined})
+	}
+	t.state.Apply(&journal.Op{Kind: journal.Scanned, Seq: m.Seq})
+}
+
+// Skip says that the queue has no message from one sequence up to and with another.
+func (t *Table) Skip(from, to uint64) { t.Scan(from, journal.Mark{Seq: to}, new(Origin)) }
+
+// Ask returns the open question, once. known is the newest message of the queue that is known to be stored.
+func (t *Table) Ask(known uint64) (Question, bool) {
+	if t.question == nil || t.asked {
+		return Question{}, false
+	}
+	t.asked = true
+	t.question.upTo = max(t.question.upTo, known)
+	return *t.question, true
+}
+
+// Waiting reports whether a question is open.
+func (t *Table) Waiting() bool { return t.question != nil }
+
+// Answer settles a question. first is the message that it asks for; 0 if the source has none. It reports whether the source has other
+// messages under sequences that were copied before, as it does when it was created anew.
+func (t *Table) Answer(q *Question, first uint64) (renumbered bool) {
+	t.question, t.asked = nil, false
+	p := t.state.Sources.Positions[q.key]
+	if p.Seq != q.position.Seq || p.Copy.Seq != q.position.Copy.Seq {
+		return false // the answer is about an earlier position, so the next verdict asks again
+	}
+	if renumbered = first > 0 && first <= p.Seq; renumbered {
+		p.Seq = first - 1
+		t.set(q.key, &p)
+	}
+	t.confirmed[q.key] = q.upTo
+	return renumbered
+}
+
+// Unanswered settles a question that the source could not be asked. It reports whether the copies in doubt count as new jobs. They do
+// unless the server has named the stream's identity, and that is still the same.
+func (t *Table) Unanswered(q *Question) (countAsNew bool) {
+	if q.sameIdentity {
+		return t.Answer(q, 0)
+	}
+	return t.Answer(q, 1)
+}
+
+// Flush records the changes since the last call. Call it before messages are removed. Until then a new leader finds the same by scanning.
+func (t *Table) Flush() {
+	now := &t.state.Sources
+	if now.Scanned < t.written { // the journal must never have a new source together with an old scan
+		t.record(journal.Op{Kind: journal.Scanned, Seq: now.Scanned})
+		t.written = now.Scanned
+	}
+	for _, key := range slices.Sorted(maps.Keys(t.changed)) {
+		op := journal.Op{Kind: journal.Source, Line: key}
+		if p, kept := now.Positions[key]; kept {
+			op.Position = &p
+		}
+		t.record(op)
+	}
+	clear(t.changed)
+	if now.Scanned > t.written {
+		t.record(journal.Op{Kind: journal.Scanned, Seq: now.Scanned})
+		t.written = now.Scanned
+	}
+}

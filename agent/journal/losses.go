@@ -1,0 +1,180 @@
+package journal
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+const (
+	// lossesShownFor is how long after the latest loss the count of lost jobs is kept.
+	lossesShownFor = 24 * time.Hour
+	// mostSamples bounds Losses.Samples, which every record carries.
+	mostSamples = 8
+)
+
+// Losses counts the jobs that have left the stream without ending. JetStream gives sequences without gaps, so each one belongs to a job
+// that is finished, stored or lost. The value is part of [Stream], so it must not be changed in place.
+type Losses struct {
+	// From is the sequence below which all losses are counted. It is 0 until a leader has found out which gaps were there before: a
+	// restore and older versions leave gaps that are no losses.
+	From uint64 `json:"from,omitempty"`
+	// Gaps is how many unfinished sequences from From on are known to be missing. They are not counted again.
+	Gaps uint64 `json:"gaps,omitempty"`
+	// Estimate is what the stream's counts said about Gaps when it was last searched. The same figure needs no second search.
+	Estimate uint64 `json:"estimate,omitempty"`
+	// Lost is the number of jobs, and At the time of the latest loss.
+	Lost uint64  `json:"lost,omitempty"`
+	At   Instant `json:"at,omitempty"`
+	// Samples are some of the missing sequences, in order, that another replica may still have. No purge may pass them.
+	Samples []uint64 `json:"samples,omitempty"`
+}
+
+// Recent returns how many jobs were lost, if the latest loss was less than a day ago.
+func (l Losses) Recent(now time.Time) uint64 {
+	if InstantOf(now).Sub(l.At) >= lossesShownFor {
+		return 0
+	}
+	return l.Lost
+}
+
+// Unreadable reports whether the stream counts some of the missing jobs as stored, as it does with a damaged record.
+func (l Losses) Unreadable() bool { return l.Gaps > l.Estimate }
+
+func (l *Losses) add(n uint64, now time.Time) {
+	if n > 0 {
+		l.Lost, l.At = l.Recent(now)+n, InstantOf(now)
+	}
+}
+
+// sample keeps the lowest of the missing sequences.
+func (l *Losses) sample(seqs ...uint64) {
+	all := slices.Concat(l.Samples, seqs)
+	slices.Sort(all)
+	all = slices.Compact(all)
+	l.Samples = all[:min(len(all), mostSamples)]
+}
+
+// Losses returns what is known of lost jobs.
+func (s *State) Losses() Losses {
+	if s.Stream == nil {
+		return Losses{}
+	}
+	return s.Stream.Losses
+}
+
+func (s *State) setLosses(l Losses) {
+	if s.Stream != nil {
+		changed := *s.Stream // records under way share the old value
+		changed.Losses = l
+		s.Stream = &changed
+	}
+}
+
+// CountLostBelow counts the unfinished jobs below the stream's first sequence as lost. Call it before they are taken for finished.
+func (s *State) CountLostBelow(first uint64, now time.Time) {
+	l := s.Losses()
+	if l.From == 0 {
+		return
+	}
+	missing := s.Finished.MissingIn(l.From, first)
+	if missing == 0 {
+		return
+	}
+	known := min(missing, l.Gaps)
+	if missing > known {
+		l.add(missing-known, now)
+		l.sample(s.Finished.nextMissing(l.From, first))
+	}
+	l.From, l.Gaps, l.Estimate = first, l.Gaps-known, l.Estimate-min(missing, l.Estimate)
+	s.setLosses(l)
+}
+
+// CountGaps takes the result of a search of the whole stream: the ranges in which it has no message. first is where the stream began,
+// and estimate what its counts had said.
+func (s *State) CountGaps(first uint64, gaps []Span, estimate uint64, now time.Time) {
+	l := s.Losses()
+	var found uint64
+	var samples []uint64
+	for _, gap := range gaps {
+		from := max(gap.From, l.From)
+		if n := s.Finished.MissingIn(from, gap.To); n > 0 {
+			found += n
+			samples = append(samples, s.Finished.nextMissing(from, gap.To))
+		}
+	}
+	switch {
+	case l.From == 0:
+		l.From = max(first, 1)
+	case found > l.Gaps:
+		l.add(found-l.Gaps, now)
+		l.sample(samples...)
+	case len(l.Samples) > 0: // a replica that has them leads the stream now
+		l.Lost -= min(l.Gaps-found, l.Lost)
+	}
+	l.Gaps, l.Estimate = found, estimate
+	s.setLosses(l)
+}
+
+// RestartLosses has the gaps of the stream taken for granted once more. Call it if the state has forgotten which jobs are finished.
+func (s *State) RestartLosses() {
+	l := s.Losses()
+	s.setLosses(Losses{Lost: l.Lost, At: l.At, Samples: l.Samples})
+}
+
+// DropSample says that no purge has to wait for a missing sequence any more.
+func (s *State) DropSample(seq uint64) {
+	l := s.Losses()
+	l.Samples = slices.DeleteFunc(slices.Clone(l.Samples), func(sample uint64) bool { return sample == seq })
+	s.setLosses(l)
+}
+
+// lossesAfter returns the losses that go with the stream that a new leader has found. cut and why are the result of mismatch.
+func (s *State) lossesAfter(e *Evidence, cut uint64, why Mismatch) Losses {
+	if s.Stream == nil || s.Stream.Created != e.Created { // it was restored or replaced on purpose
+		return Losses{}
+	}
+	l := s.Stream.Losses
+	switch why {
+	case "":
+		return l
+	case LostEnd: // the cut may be wider than the loss
+		l.add(s.Finished.MissingIn(max(cut, s.lostByTime(e)), s.Seen.Seq+1), e.Answered)
+		return Losses{Lost: l.Lost, At: l.At}
+	}
+	return Losses{}
+}
+
+// MissingIn counts the sequences from one up to, but not including, another that are not in the set.
+func (s *Set) MissingIn(from, to uint64) uint64 {
+	from = max(from, s.floor)
+	if from >= to {
+		return 0
+	}
+	missing := to - from
+	if first, last := from/chunkBits, (to-1)/chunkBits; last-first < uint64(len(s.chunks)) {
+		for k := first; k <= last; k++ {
+			missing -= s.chunks[k].countIn(k*chunkBits, from, to)
+		}
+		return missing
+	}
+	for k, c := range s.chunks { // order does not matter: it is a sum
+		missing -= c.countIn(k*chunkBits, from, to)
+	}
+	return missing
+}
+
+// countIn counts the sequences of a chunk that lie in a range. base is the chunk's first sequence. A nil chunk has none.
+func (c *chunk) countIn(base, from, to uint64) (n uint64) {
+	if c == nil {
+		return 0
+	}
+	for seq, end := max(from, base), min(to, base+chunkBits); seq < end; seq += 64 - seq%64 {
+		word := c[seq%chunkBits/64] >> (seq % 64)
+		if end-seq < 64 {
+			word &= 1<<(end-seq) - 1
+		}
+		n += uint64(bits.OnesCount64(word))
+	}
+	return n
+}

@@ -1,0 +1,96 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+const (
+	// scanPage is how many messages one read of the scan asks for.
+	scanPage = 1024
+	// sourceWarningPause is the least time between two log lines about a source that has started over.
+	sourceWarningPause = time.Minute
+)
+
+// sourceScan is the leader's state for following the queue's sources; see package sources.
+type sourceScan struct {
+	reading bool
+	logged  time.Time
+}
+
+// followSources asks a source about copies that are in doubt, or reads the messages that the scan has missed.
+func (l *leader) followSources() {
+	table := l.q.Sources()
+	if question, open := table.Ask(l.q.Known()); open {
+		l.w.SourceSince(question.Stream, question.After, func(first uint64, err error) {
+			if l.stopped() {
+				return
+			}
+			if err != nil {
+				l.logRestart(question.Stream, table.Unanswered(&question), err)
+			} else {
+				l.logRestart(question.Stream, table.Answer(&question, first), nil)
+			}
+			l.pump()
+		})
+	}
+	if next := table.Next(); next > 0 && next <= l.q.Known() && !table.Waiting() && !l.scan.reading {
+		l.readForScan(next)
+	}
+}
+
+func (l *leader) readForScan(from uint64) {
+	l.scan.reading = true
+	known := l.q.Known()
+	again := l.unless(func() {
+		l.scan.reading = false
+		l.pump()
+	})
+	l.w.Read(queue.Read{Filter: ">", From: from, Max: scanPage}, func(messages []*queue.Message, complete bool, err error) {
+		switch {
+		case l.stopped():
+		case err != nil || len(messages) == 0 && !complete:
+			l.w.After(l.m.pause(), again)
+		default:
+			l.scanRead(from, known, messages, complete)
+			again()
+		}
+	})
+}
+
+// scanRead scans the result of a read, which began when the messages up to known were stored. It leaves later ones to their notices.
+func (l *leader) scanRead(from, known uint64, messages []*queue.Message, complete bool) {
+	table := l.q.Sources()
+	for _, m := range messages {
+		if m.Seq > known {
+			complete = true
+			break
+		}
+		l.saw(m)
+		table.Scan(from, m.Mark(), &m.Source)
+		from = m.Seq + 1
+	}
+	if complete {
+		table.Skip(from, known)
+	}
+}
+
+// logRestart logs that JetStream has copied sequences of a source that it had copied before. countAsNew says whether they are delivered.
+// err is why the source could not be asked.
+func (l *leader) logRestart(stream string, countAsNew bool, err error) {
+	now := l.w.Now()
+	if !countAsNew && now.Sub(l.scan.logged) < sourceWarningPause {
+		return
+	}
+	l.scan.logged = now
+	switch {
+	case !countAsNew:
+		l.m.log.Info("NATS copies messages of a source again; the repeats are dropped", "source", stream)
+	case err != nil:
+		l.m.log.Warn("NATS copies messages of a source again, and the source cannot be read to check them; finished jobs may run again",
+			"source", stream, "error", err)
+	default:
+		l.m.log.Warn("a source has other messages under sequences that were copied before; they count as new jobs", "source", stream)
+	}
+}
