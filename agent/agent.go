@@ -170,6 +170,7 @@ func (a *Agent) start(ctx context.Context) error {
 		Capsules: cfg.Capsules, Definitions: cfg.Queues, Duplicate: a.die, Logger: a.log.Named("group"),
 	})
 	a.client.Streams.Fixed, a.client.Streams.Follows = a.o.NoSetup, !cfg.Coordination.Lead
+	a.client.Streams.RecreateAll = a.o.CreateQueues // in development there may be no file to run setup with
 	a.leases = newCandidates(a)
 	a.defs = &definer{a: a, ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1), effective: map[string]string{}}
 	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)

@@ -97,7 +97,7 @@ func controlError(err error) error {
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: it may have been stored; ask again, saying it twice does no harm"}
 	case errors.Is(err, bucket.ErrUnusable):
-		return &api.Error{Code: api.CodeBroker, Message: "nothing can be set, because it is kept in the coordination bucket (" + err.Error() + "): run setup, or restart an agent that may make it"}
+		return &api.Error{Code: api.CodeBroker, Message: "nothing can be set, because it is kept in the coordination bucket (" + err.Error() + "): if that lasts, " + wire.MissingAdvice}
 	}
 	return brokerError(err)
 }

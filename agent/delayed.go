@@ -71,5 +71,5 @@ func delayError(queue string, err error) error {
 }
 
 func noDelays(queue string) error {
-	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s has no stream for delayed messages: run setup, or restart an agent that may make it", queue)}
+	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s has no stream for delayed messages: %s", queue, wire.MissingAdvice)}
 }

@@ -43,7 +43,7 @@ func publishError(queue string, err error) error {
 	case errors.Is(err, delays.ErrNoStream):
 		return noDelays(queue)
 	case errors.Is(err, wire.ErrNobody):
-		return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is there, but nothing stores messages of queue %s: its stream is missing (run setup, or restart an agent that may make it), or JetStream is not enabled", queue)}
+		return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is there, but nothing stores messages of queue %s: its stream is missing (fairlead status says what to do), or JetStream is not enabled", queue)}
 	}
 	return brokerError(err)
 }

@@ -33,12 +33,20 @@ func connectOnce(ctx context.Context, cfg *config.Config, log hclog.Logger) (*br
 
 // Setup makes the streams and the bucket with the identity of the file, so that agents can run with one that may not. What is there is
 // brought to the file's definitions, also while live agents still follow others. Running it again changes nothing.
+// It fails for a queue whose stream is missing while its journal knows of unfinished jobs: see [Recreate].
 func Setup(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
+	return Recreate(ctx, cfg, log, nil)
+}
+
+// Recreate is [Setup] that creates the missing streams of some queues whatever their journals know. Such a queue goes on with the jobs
+// that the server can still load, or with none. No stream that exists is emptied.
+func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues []string) error {
 	client, err := connectOnce(ctx, cfg, log)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	client.Streams.Recreate = queues
 	if err := client.Streams.CheckDomains(ctx, cfg.Queues); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}

@@ -147,7 +147,7 @@ func TestTheStreamIsDeletedUnderneath(t *testing.T) {
 	if lines := strings.Count(a.errs.String(), "\n"); lines > 100 {
 		t.Errorf("the log has %d lines: it does not back off", lines)
 	}
-	if _, stderr, code := command(t, nil, "setup", "--config", a.dir+"/fairlead.yaml"); code != 0 {
+	if _, stderr, code := command(t, nil, "setup", "--config", a.dir+"/fairlead.yaml", "--recreate", "jobs"); code != 0 {
 		t.Fatalf("setup: exit code %d: %s", code, stderr)
 	}
 	eventually(t, "publishing works again", patience, func() bool { _, refused := a.tryPublish("jobs", "new"); return refused == nil })

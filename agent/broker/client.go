@@ -200,8 +200,10 @@ func (c *Client) dialOptions(o Options, up func()) ([]nats.Option, error) {
 				return // Connect failed
 			}
 			if refused := c.wire.Deny(err); refused != nil {
-				c.setErr(refused)
-				c.throttled.Warn(refused.Sentence())
+				if !refused.Optional {
+					c.setErr(refused)
+					c.throttled.Warn(refused.Sentence())
+				}
 				return
 			}
 			c.setErr(err)

@@ -60,7 +60,7 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		case errors.Is(err, errStoredBefore):
 			err = nil
 		case errors.Is(err, wire.ErrNobody):
-			err = fmt.Errorf("broker: stream %s is missing: run setup, or restart an agent that may make it", l.Names.DeadStream(def.Name))
+			err = fmt.Errorf("broker: stream %s is missing: %s", l.Names.DeadStream(def.Name), wire.MissingAdvice)
 			fallthrough
 		default:
 			l.Counters.DeadFailed.Add(1)

@@ -70,7 +70,8 @@ func OfSetup(n names.Names, queues []config.Queue) []Permission {
 	for _, group := range groups(n, queues) {
 		list = append(list, Permission{Subject: "$JS.API.STREAM.INFO." + group.Stream, For: group.Owner + ": look at the stream"},
 			Permission{Subject: "$JS.API.STREAM.CREATE." + group.Stream, For: group.Owner + ": make the stream"},
-			Permission{Subject: "$JS.API.STREAM.UPDATE." + group.Stream, For: group.Owner + ": bring the stream to its definition"})
+			Permission{Subject: "$JS.API.STREAM.UPDATE." + group.Stream, For: group.Owner + ": bring the stream to its definition"},
+			Permission{Subject: "$JS.API.STREAM.PURGE." + group.Stream, For: group.Owner + ": create the stream without erasing what NATS has on disk"})
 		for _, r := range group.List {
 			if r.Setup {
 				list = append(list, r.permission(group.Owner))

@@ -101,7 +101,7 @@ func OfJournal(n names.Names, q config.Queue) Group {
 	stream := n.Journal(q.Name)
 	return Group{Owner: "journal of queue " + q.Name, Stream: stream, List: leading(
 		Right{Subject: n.JournalSubject(q.Name), May: "be written", Header: elsewhere, Setup: true},
-		Call("STREAM.MSG.GET", stream, "be read"),
+		Right{Subject: "$JS.API.STREAM.MSG.GET." + stream, May: "be read", Body: refused, Setup: true},
 		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be shortened", Body: badPurge},
 	)}
 }

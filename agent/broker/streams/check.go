@@ -202,6 +202,11 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 	group := rights.OfQueue(s.names, q)
 	problems, info := s.checkStream(ctx, group, s.queue(q))
+	if info == nil && len(problems) == 0 { // it does not exist, and this identity may create it
+		if _, err := s.consultJournal(ctx, q); err != nil {
+			problems = append(problems, fmt.Sprintf("%s: stream %s: %v", group.Owner, group.Stream, err))
+		}
+	}
 	if info == nil {
 		other, err := wire.Permitted(ctx, s.wire, "$JS.API.STREAM.NAMES", func(ctx context.Context) (string, error) {
 			return s.wire.JS.StreamNameBySubject(ctx, s.names.Subjects(q.Name))

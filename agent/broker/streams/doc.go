@@ -17,11 +17,14 @@
 //   - The audit finds a stream without replicas that its server can no longer write: see [Streams.DiskFailure].
 //   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes, once.
 //   - Sequences never start again, also not when a stream is deleted and made anew.
+//   - A missing stream is not created while the queue's journal knows of unfinished jobs, unless [Streams.Recreate] names the queue.
+//   - Creating a stream keeps the messages that its server has on disk and failed to load: see [wire.Wire.FindOrMake].
 //   - No change of a definition drops messages that were accepted.
 //   - [Streams.Check] makes, changes and stores nothing.
 //   - Any number of agents can do this at once with the same definition.
 //
 // # Non-guarantees
 //
+//   - An identity that may not read the journal, or purge the stream, creates it without those two precautions.
 //   - A source whose level or key is changed can bring what it takes in that instant twice.
 package streams

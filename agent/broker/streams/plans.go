@@ -32,7 +32,8 @@ func (s *Streams) queue(q config.Queue) plan {
 		}
 		return s.deferLimit(ctx, q, have.Config, want)
 	}
-	return plan{name: s.names.Stream(q.Name), size: size{q.Limits.MaxBytes, queueBytes}, adjust: adjust, set: func(c *jetstream.StreamConfig) {
+	witness := func(ctx context.Context) (uint64, error) { return s.consultJournal(ctx, q) }
+	return plan{name: s.names.Stream(q.Name), size: size{q.Limits.MaxBytes, queueBytes}, adjust: adjust, witness: witness, set: func(c *jetstream.StreamConfig) {
 		set(c, q, "Fairlead queue "+q.Name, subjects)
 		c.Duplicates, c.Discard = q.DedupWindow, jetstream.DiscardNew
 		c.MaxMsgs = unlimited(q.Limits.MaxMessages)

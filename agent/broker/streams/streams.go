@@ -22,6 +22,10 @@ type Streams struct {
 	Follows bool // this agent never leads a queue: Check leaves out what only leaders need
 	Fixed   bool // this agent may not make streams: Ensure only looks at them
 
+	// Recreate names the queues whose missing stream is created although their journal knows of unfinished jobs.
+	Recreate    []string
+	RecreateAll bool // the same for every queue
+
 	Coordination config.Coordination // the bucket that Check expects
 
 	wire  *wire.Wire
@@ -104,6 +108,8 @@ type plan struct {
 	size size
 	// adjust, unless nil, can change what an existing stream becomes, in view of its state.
 	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
+	// witness, unless nil, can refuse the creation of the stream. It returns the first_seq setting of an earlier one, or 0.
+	witness func(ctx context.Context) (origin uint64, err error)
 }
 
 // fresh returns the configuration of a new stream.
@@ -123,11 +129,32 @@ func (p plan) different(have jetstream.StreamConfig) (want jetstream.StreamConfi
 // ErrNotChanged reports that a stream exists, and that JetStream did not take its new configuration.
 var ErrNotChanged = errors.New("cannot be changed to what the file says")
 
+// findOrCreate returns a stream, and creates it if it does not exist and its witness agrees.
+func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, error) {
+	stream, err := s.wire.Stream(ctx, p.name)
+	if !errors.Is(err, jetstream.ErrStreamNotFound) {
+		return stream, wire.Making(err)
+	}
+	c := p.fresh()
+	if p.witness != nil {
+		if c.FirstSeq, err = p.witness(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if stream, err = s.sized(ctx, p, c, nil, withinAccount(s.wire.FindOrMake)); err != nil {
+		return nil, wire.Making(err)
+	}
+	if info := stream.CachedInfo(); info.State.Msgs > 0 && info.Config.FirstSeq == c.FirstSeq {
+		s.log.Warn("NATS had not loaded a stream; it is back with the messages on the server's disk", "stream", p.name, "messages", info.State.Msgs)
+	}
+	return stream, nil
+}
+
 // ensure creates a stream, or updates it as planned.
 func (s *Streams) ensure(ctx context.Context, p plan) error {
-	stream, err := s.sized(ctx, p, p.fresh(), nil, withinAccount(s.wire.FindOrMake))
+	stream, err := s.findOrCreate(ctx, p)
 	if err != nil {
-		return fmt.Errorf("broker: stream %s: %w", p.name, wire.Making(err))
+		return fmt.Errorf("broker: stream %s: %w", p.name, err)
 	}
 	have := stream.CachedInfo()
 	if have.Config.Retention != jetstream.LimitsPolicy {

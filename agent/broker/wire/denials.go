@@ -25,6 +25,7 @@ type NotPermittedError struct {
 	Direction rights.Direction
 	Subject   string            // as it was used
 	Missing   rights.Permission // what has to be allowed; zero if nothing here needs the subject
+	Optional  bool              // the agent does without it; see [Wire.Optional]
 }
 
 // Error implements error.
@@ -99,8 +100,10 @@ func (w *Wire) Deny(err error) *NotPermittedError {
 		refused.Missing.Subject = w.NC.domain.Qualify(refused.Missing.Subject)
 	}
 	w.mu.Lock()
+	refused.Optional = w.optional[optionalRight{refused.Direction, refused.Subject}] > 0
 	known := slices.IndexFunc(w.denials, func(d denial) bool { return *d.err == *refused })
 	switch {
+	case refused.Optional:
 	case known >= 0:
 		w.denials[known].last = time.Now()
 	case len(w.denials) < maxDenials:
@@ -170,29 +173,29 @@ func Permitted[T any](ctx context.Context, w *Wire, subject string, call func(co
 	return v, err
 }
 
-// Stream looks at a stream.
-func (w *Wire) Stream(ctx context.Context, name string) (jetstream.Stream, error) {
-	return Permitted(ctx, w, "$JS.API.STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) {
-		return w.JS.Stream(ctx, name)
-	})
+// Optional says that the caller does without a right if the server refuses it, so [Wire.Missing] does not list that refusal. Call done
+// when the request has ended.
+func (w *Wire) Optional(dir rights.Direction, subject string) (done func()) {
+	key := optionalRight{dir, subject}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.optional == nil {
+		w.optional = map[optionalRight]int{}
+	}
+	w.optional[key]++
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.optional[key]--
+		if w.optional[key] == 0 {
+			delete(w.optional, key)
+		}
+	}
 }
 
-// FindOrMake looks at a stream, and makes it if it does not exist. Its sequences start at the present time in microseconds: they
-// identify messages in journals and in what was handed to apps, and none may come again when the stream is deleted and made anew. Many
-// agents can call it at once.
-func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
-	stream, err := w.Stream(ctx, cfg.Name)
-	if !errors.Is(err, jetstream.ErrStreamNotFound) {
-		return stream, err
-	}
-	cfg.FirstSeq = uint64(time.Now().UnixMicro())
-	stream, err = Permitted(ctx, w, "$JS.API.STREAM.CREATE."+cfg.Name, func(ctx context.Context) (jetstream.Stream, error) {
-		return w.JS.CreateStream(ctx, cfg)
-	})
-	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
-		return w.Stream(ctx, cfg.Name) // another agent was faster
-	}
-	return stream, err
+type optionalRight struct {
+	dir     rights.Direction
+	subject string
 }
 
 // UpdateStream changes a stream.

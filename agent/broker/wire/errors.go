@@ -7,6 +7,9 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
+// MissingAdvice tells an operator what to do about a stream that NATS does not find.
+const MissingAdvice = "check in the NATS server's log whether it failed to load the stream, then run setup"
+
 var (
 	// ErrUnavailable says that NATS or JetStream cannot be reached now. Nothing was stored.
 	ErrUnavailable = errors.New("broker: NATS is not reachable")
@@ -29,9 +32,9 @@ var (
 	ErrClosed = errors.New("broker: closed")
 	// ErrConflict says that a record was not at the expected revision. Nothing was written.
 	ErrConflict = errors.New("broker: the record has changed")
-	// ErrStreamMissing says that a queue's stream does not exist: it was deleted underneath, or never set up. The agent does
-	// not make it again by itself: it does not know what the one who deleted it wanted.
-	ErrStreamMissing = errors.New("broker: the queue's stream does not exist; run setup or restart an agent to make it again")
+	// ErrStreamMissing says that a queue's stream does not exist: it was deleted underneath, was never set up, or the server has
+	// failed to load it. A running agent does not make it again by itself: it does not know what the one who deleted it wanted.
+	ErrStreamMissing = errors.New("broker: the queue's stream does not exist; " + MissingAdvice)
 )
 
 // Unanswered reports whether an error says only that NATS was silent or out of reach. It is false where NATS has answered: with a

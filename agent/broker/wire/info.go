@@ -28,6 +28,8 @@ type StreamInfo struct {
 		MaxBytes       int64         `json:"max_bytes"`
 		MaxMessages    int64         `json:"max_msgs"`
 		MaxAge         time.Duration `json:"max_age"`
+
+		Metadata map[string]string `json:"metadata"`
 	} `json:"config"`
 	Cluster *struct {
 		Name   string `json:"name"`
@@ -123,6 +125,9 @@ func (w *Wire) page(ctx context.Context, limit time.Duration, stream, filter str
 	var info StreamInfo
 	if err := w.describe(ctx, limit, stream, filter, offset, &info); err != nil {
 		return nil, err
+	}
+	if info.Config.Metadata[closedKey] != "" {
+		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
 	}
 	w.noteLocation(stream, &info)
 	return &info, info.fromReplica(stream)

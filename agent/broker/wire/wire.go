@@ -50,6 +50,8 @@ type Wire struct {
 	mu      sync.Mutex
 	denials []denial            // what the server has refused this identity
 	asked   map[*asked]struct{} // calls that end when they are refused
+
+	optional map[optionalRight]int // requests under way that may be refused; guarded by mu
 }
 
 // New returns the line over a connection, which need not stand yet and stays the caller's. wanted says what is to be allowed for a

@@ -231,6 +231,7 @@ func TestSetup(t *testing.T) {
 	if out := s.must(0, "setup", "--config", path); out != path+": 1 queue set up\n" || s.agents.log() != "setup" {
 		t.Errorf("%s, %s", out, s.agents.log())
 	}
+	s.must(exitUsage, "setup", "--config", path, "--recreate", "odres")
 	s.agents.setupErr = agent.ErrBroker
 	s.must(exitUnavailable, "setup", "--config", path)
 }

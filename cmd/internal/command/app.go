@@ -35,11 +35,11 @@ type app struct {
 // agents are the functions of package agent that commands call. Tests replace them.
 type agents struct {
 	new   func(*config.Config, agent.Options) instance
-	setup func(context.Context, *config.Config, hclog.Logger) error
+	setup func(ctx context.Context, cfg *config.Config, log hclog.Logger, recreate []string) error
 	check func(context.Context, *config.Config) (problems, warnings []string, err error)
 }
 
-var realAgents = agents{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Setup, check: agent.Check}
+var realAgents = agents{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Recreate, check: agent.Check}
 
 // instance is an agent.Agent.
 type instance interface {

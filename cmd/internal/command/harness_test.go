@@ -159,7 +159,7 @@ func (f *fakeAgents) create(cfg *config.Config, o agent.Options) instance {
 	return f.last
 }
 
-func (f *fakeAgents) setup(context.Context, *config.Config, hclog.Logger) error {
+func (f *fakeAgents) setup(context.Context, *config.Config, hclog.Logger, []string) error {
 	f.note("setup")
 	return f.setupErr
 }

@@ -1,0 +1,114 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/wal"
+	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/config"
+)
+
+// recordsAtOnce is how many records of a journal are read at the same time.
+const recordsAtOnce = 64
+
+// newJournalRecords is the number of records with which a journal is created.
+const newJournalRecords = 2
+
+// consultJournal decides whether the missing stream of a queue may be created. It returns the first_seq setting that the stream had,
+// or 0 if that is not known.
+//
+// If the journal knows of unfinished jobs, they may be on a disk that is not mounted, or in a backup. A leader that finds an empty stream
+// forgets them, so an operator has to decide.
+func (s *Streams) consultJournal(ctx context.Context, q config.Queue) (origin uint64, err error) {
+	if q.Storage.Type == "memory" {
+		return 0, nil // no copy of the jobs is left
+	}
+	state, err := s.readJournal(ctx, q.Name)
+	if err == nil && state.Stream != nil {
+		origin = state.Stream.Origin
+	}
+	if s.RecreateAll || slices.Contains(s.Recreate, q.Name) {
+		return origin, nil
+	}
+	command := "fairlead setup --config FILE --recreate " + q.Name
+	if err != nil {
+		return 0, fmt.Errorf("NATS does not find it, and the journal cannot tell whether it held jobs (%w); if this lasts, run %q", err, command)
+	}
+	if !hasUnfinished(state, origin) {
+		return origin, nil
+	}
+	if _, err := s.wire.Stream(ctx, s.names.Stream(q.Name)); err == nil {
+		return origin, nil // another agent has created it meanwhile, and the jobs are new
+	}
+	return 0, fmt.Errorf("NATS does not find it, but the queue's journal knows of unfinished jobs, so it is not created again. "+
+		"The server may have failed to load it: check the server's log, or restore a backup. "+
+		"To go on with the jobs that the server can still load, or with none, run %q", command)
+}
+
+// hasUnfinished reports whether a job up to the newest one that the journal knows is unfinished.
+func hasUnfinished(state *journal.State, origin uint64) bool {
+	seq := max(state.Finished.Floor(), origin, 1)
+	for seq <= state.Seen.Seq && state.Finished.Has(seq) {
+		seq++
+	}
+	return seq <= state.Seen.Seq || len(state.Out)+len(state.Back) > 0
+}
+
+// readJournal returns the state in a queue's journal. It is empty if there is no journal, or if this identity may not read it.
+func (s *Streams) readJournal(ctx context.Context, queue string) (*journal.State, error) {
+	name := s.names.Journal(queue)
+	defer s.wire.Optional(rights.Publish, "$JS.API.STREAM.MSG.GET."+name)()
+	state, err := s.replay(ctx, name)
+	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, nats.ErrPermissionViolation) {
+		return journal.NewState(), nil
+	}
+	return state, err
+}
+
+func (s *Streams) replay(ctx context.Context, name string) (*journal.State, error) {
+	stream, err := s.wire.Stream(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	info := stream.CachedInfo()
+	if info.State.Msgs == 0 || info.State.LastSeq < info.Config.FirstSeq+newJournalRecords {
+		return journal.NewState(), nil
+	}
+	last, err := s.wire.Read(ctx, name, wire.Look{Seq: info.State.LastSeq})
+	if err != nil || last == nil {
+		return journal.NewState(), err
+	}
+	head, err := wal.ReadHead(last.Seq, last.Data)
+	if err != nil {
+		return nil, err
+	}
+	recovery := wal.Recover(head.From)
+	for from := max(head.From, info.State.FirstSeq); from <= head.Last; from += recordsAtOnce {
+		records := make([]*wire.Stored, min(recordsAtOnce, head.Last-from+1))
+		var reads errgroup.Group
+		for i := range records {
+			reads.Go(func() (err error) {
+				records[i], err = s.wire.Read(ctx, name, wire.Look{Seq: from + uint64(i)})
+				return err
+			})
+		}
+		if err := reads.Wait(); err != nil {
+			return nil, err
+		}
+		for _, record := range slices.DeleteFunc(records, func(r *wire.Stored) bool { return r == nil }) {
+			if err := recovery.Add(record.Seq, record.Data); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return recovery.State(), nil
+}
