@@ -3,9 +3,11 @@ package integration
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -131,5 +133,34 @@ func TestAStreamThatHeldNothingToKeepIsCreatedAgain(t *testing.T) {
 				t.Errorf("the new job has sequence %d, and an old one had %d", after.Seq, before.Seq)
 			}
 		})
+	}
+}
+
+// Earlier releases listed no right to purge, or to read the journal, for the identity that runs setup.
+func TestSetupCreatesStreamsWithoutTheRightsOfItsPrecautions(t *testing.T) {
+	t.Parallel()
+	const queues = "queues: [{name: q}]\n"
+	lines := slices.DeleteFunc(strings.Split(permissionsOf(t, queues, "--setup"), "\n"), func(line string) bool {
+		return strings.Contains(line, "STREAM.PURGE") || strings.Contains(line, "STREAM.MSG.GET")
+	})
+	users := "authorization: {users: [{user: owner, password: owner}\n{user: setup, password: setup, " + strings.Join(lines, "\n") + "}]}"
+	server := startNATSWith(t, users, nats.UserInfo("owner", "owner"))
+	setUp := func() {
+		t.Helper()
+		if _, stderr, code := command(t, nil, "setup", "--config", signedIn(t, "setup", server.url, queues).file); code != 0 || strings.Contains(stderr, "violation") {
+			t.Fatalf("setup: exit code %d: %s", code, stderr)
+		}
+	}
+	setUp()
+	a := signedIn(t, "owner", server.url, queues).run(t)
+	a.submit("old")
+	before := a.runNext(api.Settlement{Result: api.Ack})
+	a.stop()
+	if err := server.accountClient().DeleteStream(t.Context(), "FL_Q_q"); err != nil {
+		t.Fatal(err)
+	}
+	setUp()
+	if after := signedIn(t, "owner", server.url, queues).run(t).submit("new"); after.Seq <= before.Seq+1 {
+		t.Errorf("the new job has sequence %d, and an old one had %d", after.Seq, before.Seq)
 	}
 }
