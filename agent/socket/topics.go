@@ -150,9 +150,7 @@ func (x *exchange) writeBroadcasts(s *topics.Subscriber, topic string) bool {
 		if b == nil {
 			return true
 		}
-		line := api.TopicLine{ContentType: b.ContentType}
-		line.Data, line.DataBase64 = api.Text(b.Data)
-		if !x.writeLine(line) {
+		if writeBroadcast(x.w, b) != nil {
 			return false
 		}
 	}
