@@ -96,10 +96,18 @@ func controlError(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrOutcomeUnknown):
 		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: it may have been stored; ask again, saying it twice does no harm"}
+	case errors.Is(err, controls.ErrNoRoom):
+		return bucketFull(err.Error())
+	case errors.Is(err, wire.ErrQueueFull):
+		return bucketFull("the coordination bucket is full")
 	case errors.Is(err, bucket.ErrUnusable):
 		return &api.Error{Code: api.CodeBroker, Message: "nothing can be set, because it is kept in the coordination bucket (" + err.Error() + "): if that lasts, " + wire.MissingAdvice}
 	}
 	return brokerError(err)
+}
+
+func bucketFull(why string) error {
+	return &api.Error{Code: api.CodeBroker, Reason: "bucket_full", Message: why + ": raise coordination.max_bytes, or unset plans and weights that are not needed"}
 }
 
 // purgeError translates why a purge ended early.

@@ -50,7 +50,7 @@ func (c Code) HTTPStatus() int { return cmp.Or(statuses[c], http.StatusInternalS
 type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // queue_full: which limit; broker_unavailable: store_full, or none
+	Reason  string `json:"reason,omitempty"` // queue_full: which limit; broker_unavailable: store_full, bucket_full, or none
 }
 
 // Error implements error.

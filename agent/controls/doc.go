@@ -23,6 +23,7 @@
 //   - Set and Unset return nil only after the bucket has confirmed the write, and then this agent's follower was told.
 //   - Agents that have seen the same records have the same state, in whatever order records of different things came.
 //   - What is set survives restarts of agents and of the server.
+//   - Tenants' records leave room in a bucket that has a size: new ones get [ErrNoRoom]. Those that exist can be changed and unset.
 //   - No byte of a key reaches a record's name.
 //   - While the bucket cannot be read, what was known last holds.
 //

@@ -152,8 +152,8 @@ func (s *Store) Get(record string) (Control, bool) {
 	return c, there && err == nil
 }
 
-// Set writes the record of a pause, or of a weight above 0, and blocks until that is stored. The error wraps one of the broker's; with
-// [wire.ErrOutcomeUnknown] it may have been stored.
+// Set writes the record of a pause, or of a weight above 0, and blocks until that is stored. The error wraps [ErrNoRoom] or one of
+// the broker's; with [wire.ErrOutcomeUnknown] it may have been stored.
 func (s *Store) Set(ctx context.Context, record string, w fairshare.Weight) (api.Said, error) {
 	var v value
 	if w > 0 {
@@ -163,6 +163,9 @@ func (s *Store) Set(ctx context.Context, record string, w fairshare.Weight) (api
 }
 
 func (s *Store) put(ctx context.Context, record string, v value) (api.Said, error) {
+	if err := s.checkRoom(ctx, record); err != nil {
+		return api.Said{}, err
+	}
 	v.Said = api.Said{Agent: s.agent, At: time.Now().UTC().Truncate(time.Millisecond)}
 	text, _ := json.Marshal(v) // cannot fail: strings, a number and a time
 	return v.Said, write(ctx, func(ctx context.Context) error {
@@ -173,6 +176,9 @@ func (s *Store) put(ctx context.Context, record string, v value) (api.Said, erro
 
 // Unset takes what a record sets back, and blocks until that is stored. What is not set stays so. Errors are as of [Store.Set].
 func (s *Store) Unset(ctx context.Context, record string) error {
+	if errors.Is(s.checkRoom(ctx, record), ErrNoRoom) {
+		return nil // it is not set, and the marker of its deletion would take room
+	}
 	return write(ctx, func(ctx context.Context) error { return s.bucket.Delete(ctx, record) })
 }
 

@@ -60,6 +60,8 @@ type Bucket struct {
 	lastSign time.Time // when seen grew, or a silent watch was given up
 	givenUp  int       // silent watches since one caught up
 
+	unsizedAt time.Time // when JetStream last said that the bucket has no size
+
 	scope    scope
 	families map[string]bool // first tokens of the keys in use
 

@@ -1,0 +1,34 @@
+package bucket
+
+import (
+	"context"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// unsizedAge is how long a bucket without a size is assumed to have none still.
+const unsizedAge = time.Second
+
+// Usage returns the bytes that the bucket holds and the bytes that it may hold; both are 0 if it has no size. It asks JetStream.
+func (b *Bucket) Usage(ctx context.Context) (used, size int64, err error) {
+	b.mu.Lock()
+	unsized := time.Since(b.unsizedAt) < unsizedAge
+	b.mu.Unlock()
+	if unsized {
+		return 0, 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
+	defer cancel()
+	info, err := b.w.Info(ctx, "KV_"+b.name, "", 0)
+	if err != nil {
+		return 0, 0, err
+	}
+	if info.Config.MaxBytes > 0 {
+		return int64(info.State.Bytes), info.Config.MaxBytes, nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.unsizedAt = time.Now()
+	return 0, 0, nil
+}
