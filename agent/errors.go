@@ -41,11 +41,17 @@ func publishError(queue string, err error) error {
 	case errors.Is(err, delays.ErrUnsupported):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, delays.ErrNoStream):
-		return noDelays(queue)
+		return nobodyStores("delayed messages", queue)
 	case errors.Is(err, wire.ErrNobody):
-		return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is there, but nothing stores messages of queue %s: its stream is missing (fairlead status says what to do), or JetStream is not enabled", queue)}
+		return nobodyStores("messages", queue)
 	}
 	return brokerError(err)
+}
+
+// nobodyStores is the error for a publish that no server takes. Asking NATS for the cause would hold up each refused publisher.
+func nobodyStores(what, queue string) error {
+	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is there, but nothing stores %s of queue %s: their stream is unavailable. "+
+		"It has no leader at the moment, or does not exist, or JetStream is not enabled: try again, and if that lasts, run fairlead validate --connect", what, queue)}
 }
 
 func fullMessage(queue, reason string) string {
@@ -69,7 +75,7 @@ func brokerError(err error) error {
 		return err
 	case errors.Is(err, names.ErrInvalidKey):
 		return &api.Error{Code: api.CodeInvalidKey, Message: err.Error()}
-	case errors.Is(err, wire.ErrStreamMissing), errors.As(err, new(*wire.NotPermittedError)):
+	case errors.Is(err, wire.ErrStreamMissing), errors.Is(err, wire.ErrSubscriptionLimit), errors.As(err, new(*wire.NotPermittedError)):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.As(err, &refused):
 		return refusal(refused)

@@ -48,7 +48,7 @@ func (e engine) Status() *api.AgentStatus {
 
 func (a *Agent) warnings() []string {
 	_, pending := a.client.Streams.Pending()
-	all := slices.Concat([]string{*a.warn.Load()}, a.addressWarnings, a.client.Missing(), []string{a.client.OldServer()}, pending, a.group.Warnings())
+	all := slices.Concat([]string{*a.warn.Load()}, a.addressWarnings, a.client.Missing(), []string{a.client.SubscriptionWarning(), a.client.OldServer()}, pending, a.group.Warnings())
 	for _, def := range a.group.Definitions() {
 		all = append(all, a.sourceProblems(def.Name)...)
 		if seat := a.seat(def.Name); seat != nil {

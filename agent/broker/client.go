@@ -207,6 +207,10 @@ func (c *Client) dialOptions(o Options, up func()) ([]nats.Option, error) {
 				return
 			}
 			c.setErr(err)
+			if c.wire.NoteSubscriptionLimit(err) {
+				c.throttled.Warn(c.wire.SubscriptionWarning())
+				return
+			}
 			if sub != nil {
 				c.throttled.Warn("NATS reported an error: "+err.Error(), "subject", sub.Subject)
 				return
@@ -290,6 +294,9 @@ func (c *Client) MaxPayload() int64 { return c.wire.MaxPayload() }
 // Missing describes the permissions that the server has refused this agent within the last minute, one for each thing that
 // it needs them for.
 func (c *Client) Missing() []string { return c.wire.Missing() }
+
+// SubscriptionWarning returns a sentence if NATS has refused this agent a subscription for their number, and "" otherwise.
+func (c *Client) SubscriptionWarning() string { return c.wire.SubscriptionWarning() }
 
 // Bucket is the coordination bucket. It must be started once the bucket exists.
 func (c *Client) Bucket() *bucket.Bucket { return c.bucket }

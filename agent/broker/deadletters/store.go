@@ -60,8 +60,9 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 		case errors.Is(err, errStoredBefore):
 			err = nil
 		case errors.Is(err, wire.ErrNobody):
-			err = fmt.Errorf("broker: stream %s is missing: %s", l.Names.DeadStream(def.Name), wire.MissingAdvice)
-			fallthrough
+			l.Counters.DeadFailed.Add(1)
+			go func() { done(l.Wire.WhyNobody(l.Names.DeadStream(def.Name))) }() // this callback must not block
+			return
 		default:
 			l.Counters.DeadFailed.Add(1)
 		}

@@ -31,6 +31,9 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	if problem := s.checkJetStream(ctx); problem != "" {
 		return []string{problem}
 	}
+	if problem := s.checkSubscriptions(ctx, len(queues)); problem != "" { // the other checks subscribe too
+		return []string{problem}
+	}
 	var checks []func() []string
 	stream := func(group rights.Group, p plan) {
 		checks = append(checks, func() []string { problems, _ := s.checkStream(ctx, group, p); return problems })
@@ -185,6 +188,9 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 			rights.Call("STREAM.CREATE", group.Stream, "make stream "+group.Stream+", which does not exist (run setup with an identity that may)"),
 		}), nil
 	}
+	if why := unavailable(stream, err); why != "" {
+		return []string{fmt.Sprintf("%s: stream %s is unavailable: %s", group.Owner, group.Stream, why)}, nil
+	}
 	if err != nil {
 		return []string{fmt.Sprintf("%s: may not look at stream %s: %s", group.Owner, group.Stream, s.why("$JS.API.STREAM.INFO."+group.Stream, err))}, nil
 	}
@@ -197,6 +203,20 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 		list = append(slices.Clip(list), rights.Call("STREAM.UPDATE", group.Stream, "change stream "+group.Stream+" to what the file says"))
 	}
 	return s.tries(ctx, group.Owner, list), info
+}
+
+// unavailable says what to check if a look at a stream shows that no server leads it, and returns "" otherwise.
+func unavailable(stream jetstream.Stream, err error) string {
+	const advice = "check that its servers run and have a leader"
+	switch {
+	case errors.Is(err, context.DeadlineExceeded): // the hub of a leaf node refuses a right by silence
+		return "no answer in time; " + advice + ", and that this identity has the right to look at it ($JS.API.STREAM.INFO)"
+	case refusedWith(err, codeNotAvailable, codeStreamOffline):
+		return advice
+	case err == nil && stream.CachedInfo().Cluster != nil && stream.CachedInfo().Cluster.Leader == "":
+		return advice
+	}
+	return ""
 }
 
 func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {

@@ -31,10 +31,12 @@ const (
 // Error codes of JetStream.
 const (
 	codeNoPeers          = 10005
+	codeNotAvailable     = 10008
 	codeNoMemory         = 10028
 	codeNoStorage        = 10047
 	codeNameMismatch     = 10056
 	codeMaxBytesRequired = 10113
+	codeStreamOffline    = 10118
 )
 
 // size is the max_bytes of a stream.

@@ -47,6 +47,8 @@ type Wire struct {
 	locations locations
 	holds     holds
 
+	refusedSubs subscriptionRefusals
+
 	mu      sync.Mutex
 	denials []denial            // what the server has refused this identity
 	asked   map[*asked]struct{} // calls that end when they are refused
@@ -86,7 +88,10 @@ func (w *Wire) MaxPayload() int64 {
 }
 
 // Disconnected gives up all writes in flight: whether one was carried out is unknown. It is called when the connection is gone.
-func (w *Wire) Disconnected() { w.Writes.disconnected() }
+func (w *Wire) Disconnected() {
+	w.refusedSubs.recent.Store(false) // the next connection sends all subscriptions again
+	w.Writes.disconnected()
+}
 
 // Close fails all writes, and refuses later ones. It can be called twice. The caller closes the connection.
 func (w *Wire) Close() { w.Writes.close() }

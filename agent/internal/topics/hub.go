@@ -92,7 +92,7 @@ func (h *Hub) confirm(ctx context.Context, dir rights.Direction, subject string,
 }
 
 // Subscribe subscribes to a topic, and blocks until NATS has confirmed that, for a few seconds at most. Errors wrap
-// [wire.ErrUnavailable] or [wire.ErrOutcomeUnknown]; nothing is left of the subscription then.
+// [wire.ErrUnavailable], [wire.ErrSubscriptionLimit] or [wire.ErrOutcomeUnknown]; nothing is left of the subscription then.
 func (h *Hub) Subscribe(name string) (*Subscriber, error) {
 	if !h.wire.Connected() {
 		return nil, wire.ErrUnavailable
@@ -120,10 +120,14 @@ func (h *Hub) Subscribe(name string) (*Subscriber, error) {
 func (h *Hub) open(t *topic) {
 	defer close(t.ready)
 	subject := h.names.Topic(t.name)
+	refused := h.wire.WatchSubscriptions()
 	t.err = h.confirm(context.Background(), rights.Subscribe, subject, func() (err error) {
 		t.sub, err = h.wire.NC.Listen(subject, func(m *nats.Msg) { h.spread(t, m) })
 		return err
 	})
+	if t.err == nil && refused() {
+		t.err = wire.ErrSubscriptionLimit
+	}
 	if t.err != nil {
 		h.mu.Lock()
 		defer h.mu.Unlock()
