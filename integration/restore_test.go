@@ -3,6 +3,7 @@ package integration
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -111,6 +112,9 @@ func (s *restoreScene) after(requests ...string) {
 	s.agent.stop()
 	for _, r := range requests {
 		s.request("$JS.API.STREAM."+r, nil)
+	}
+	if slices.Equal(requests, []string{"DELETE.FL_Q_q"}) { // the journal knows of unfinished jobs, so no agent creates the stream
+		s.agent.must("setup", "--config", s.agent.dir+"/fairlead.yaml", "--recreate", "q")
 	}
 	s.start()
 	s.agent.publish("q", "new")

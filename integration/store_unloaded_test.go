@@ -49,8 +49,9 @@ func TestAQueueWithUnfinishedJobsIsNotCreatedAgainUnasked(t *testing.T) {
 	server.restartWithout("FL_Q_q")
 
 	const cure = "--recreate q"
-	a = startAgent(t, settings{nats: server.url, yaml: "queues: [{name: q}, {name: other}]\n"})
+	a = startAgent(t, settings{nats: server.url, probes: file.probes, yaml: "queues: [{name: q}, {name: other}]\n"})
 	eventually(t, "status says why", patience, func() bool { return a.warns("FL_Q_q", "unfinished jobs", cure) })
+	equal(t, "ready", file.isReady(), false)
 	a.publish("other", "is served")
 	for _, args := range [][]string{{"setup"}, {"validate", "--connect"}} {
 		if stdout, stderr, code := command(t, nil, append(args, "--config", file.file)...); code == 0 || !strings.Contains(stdout+stderr, cure) {
@@ -128,6 +129,7 @@ func TestAStreamThatHeldNothingToKeepIsCreatedAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 			a = file.runWithSetup(t)
+			equal(t, "the server warns of a request", strings.Contains(server.errs.String(), "Invalid JetStream request"), false)
 			a.submit("new")
 			if after := a.runNext(api.Settlement{Result: api.Ack}); after.Seq <= before.Seq+1 {
 				t.Errorf("the new job has sequence %d, and an old one had %d", after.Seq, before.Seq)

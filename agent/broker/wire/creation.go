@@ -135,21 +135,19 @@ func (w *Wire) advance(ctx context.Context, name string, first uint64) error {
 	return err
 }
 
-// mayOpen reports whether this identity may purge and update a stream. It sends requests that JetStream cannot read.
+// mayOpen reports whether this identity may purge and update a stream. JetStream refuses both requests, whether the stream exists or
+// not: the purge has two bounds, and the update names another stream. They are valid JSON, so the server logs no warning.
 func (w *Wire) mayOpen(ctx context.Context, name string) (bool, error) {
-	for _, verb := range []string{"STREAM.PURGE.", "STREAM.UPDATE."} {
-		if may, err := w.may(ctx, verb+name); !may {
-			return false, err
-		}
+	if may, err := w.may(ctx, "STREAM.PURGE."+name, map[string]int{"seq": 2, "keep": 1}); !may {
+		return false, err
 	}
-	return true, nil
+	return w.may(ctx, "STREAM.UPDATE."+name, map[string]string{"name": "fairlead-checks-access", "storage": "file"})
 }
 
-func (w *Wire) may(ctx context.Context, call string) (bool, error) {
+func (w *Wire) may(ctx context.Context, call string, request any) (bool, error) {
 	defer w.Optional(rights.Publish, "$JS.API."+call)()
-	unreadable := map[string]any{"keep": "fairlead checks access", "name": 0}
 	for range rightTries {
-		err := w.API(ctx, AnswerWait, call, unreadable, &struct{}{})
+		err := w.API(ctx, AnswerWait, call, request, &struct{}{})
 		switch {
 		case errors.As(err, new(*APIError)):
 			return true, nil
