@@ -96,6 +96,8 @@ func TestAStreamWithoutALeaderIsNotCalledMissing(t *testing.T) {
 	c := startCluster(t)
 	a := startAgent(t, settings{nats: c.url, yaml: "queues: [{name: q, storage: {replicas: 3}}]\n"})
 	eventually(t, "the queue takes a job", patience, func() bool { _, refused := a.tryPublish("q", "job"); return refused == nil })
+	eventually(t, "the queue is set up", patience, func() bool { return a.operate("GET", "/v1/queues/q", "", new(api.QueueStatus)) == nil })
+	c.leader("FL_DEAD_q")
 	js := c.accountClient()
 	stream, err := js.Stream(t.Context(), "FL_DEAD_q")
 	if err != nil {
