@@ -311,3 +311,53 @@ func TestSnoozesDoNotSuggestSharingByTime(t *testing.T) {
 		}
 	}
 }
+
+func TestALateSettlementLeavesANewTenantOfTheSameNameAlone(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		f := newFleet(t, twoPlans(), 0, 0)
+		f.publish("p0.a")
+		job := f.expect(1, "")[0]
+		token := f.q.state.Out[job.Seq].Token()
+		f.q.Cancel(job.Message)
+		f.q.Erase(f.now, "a", f.last)
+		if failover {
+			f.failover()
+		}
+		late := &Settlement{Seq: job.Seq, Delivery: token, Result: Snooze, Delay: time.Hour, WholeKey: true, Cost: new(int64(1_000_000))}
+		if status := f.q.Settle(f.now, late); status != Cancelled {
+			t.Errorf("the settlement is answered %s", status)
+		}
+		f.publish("p0.a")
+		if p := f.q.Profile(f.now, "a"); *p.CostLeft != 100 || len(p.Held) > 0 {
+			t.Errorf("the new tenant has %d left, and is held by %+v", *p.CostLeft, p.Held)
+		}
+		f.expect(1, "")
+	}
+}
+
+func TestOnlyTheErasureRemovesItsTenantsMessages(t *testing.T) {
+	f := newFleet(t, fair(1), 0, 0)
+	f.publish("p0.stays")
+	f.publish(repeat(40, "p0.gone")...)
+	f.publish("p0.stays")
+	f.ack(f.next(42))
+	clean := func() (overwritten int) {
+		for more := true; more; {
+			var op journal.Op
+			if op, more = f.q.Clean(f.now, false, Litter{Some: 1, Most: 1}, 64); op.Overwrite {
+				overwritten += len(op.Seqs)
+			}
+		}
+		return overwritten
+	}
+	f.q.BeginErasure(f.now, "gone")
+	f.failover()
+	if clean(); f.q.state.Remains.On("p0.gone") != 40 || f.q.state.Remains.On("p0.stays") != 0 {
+		t.Errorf("before the erasure is complete, %d messages are left", f.q.state.Remains.Len())
+	}
+	f.q.Erase(f.now, "gone", f.last)
+	f.failover()
+	if n := clean(); n != 40 || f.q.state.Remains.Len() != 0 {
+		t.Errorf("%d messages were overwritten, and %d are left", n, f.q.state.Remains.Len())
+	}
+}

@@ -39,11 +39,11 @@ func expand(file []byte) (data []byte, whole bool) {
 
 // salvage expands the chunks of a damaged stream. What it makes of a damaged chunk may be wrong: the records' own checksums decide.
 func salvage(body []byte) (data []byte) {
-	damagedFrom := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMark))], []byte(streamMark))
-	if damagedFrom >= 0 {
-		damagedFrom += len(streamMark)
+	begin := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMark))], []byte(streamMark))
+	if begin < 0 { // the mark is damaged, so the size before it is probably not
+		_, begin = binary.Uvarint(body)
 	}
-	damagedFrom = max(damagedFrom, 0)
+	damagedFrom := min(max(begin, 0)+len(streamMark), len(body))
 	reader := s2.NewReader(nil)
 	for offset := damagedFrom; offset < len(body); {
 		content, size := intactChunk(reader, body[offset:])

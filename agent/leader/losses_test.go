@@ -1,0 +1,110 @@
+package leader
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/queue"
+)
+
+// lose takes messages out of the stream, as a server does that cannot load their block.
+func (s scene) lose(from, to uint64) {
+	for _, m := range s.srv.msgs {
+		if from <= m.seq && m.seq <= to {
+			m.gone = s.now
+			if s.srv.elsewhere != nil {
+				s.srv.elsewhere[m.seq] = true
+			}
+		}
+	}
+}
+
+func (s scene) lost() uint64 {
+	if a := s.leading(); a != nil && a.member.Leads() {
+		return a.member.lead.q.State().Losses().Recent(a.Now())
+	}
+	return 0
+}
+
+func (s scene) failOver() {
+	terms := s.check.terms
+	s.agents[0].reconnected()
+	s.until("a new term serves", func() bool { return s.check.terms > terms && s.agents[0].member.Leads() })
+	s.run(10 * sec)
+}
+
+func (s scene) ack(n int) {
+	s.agents[0].member.Settle(s.hold(s.agents[0], n, queue.Ack), func([]queue.Status) {})
+	s.run(10 * sec)
+}
+
+func TestEachLostJobIsCountedOnce(t *testing.T) {
+	for name, lose := range map[string]func(scene){
+		"the first ones":  func(s scene) { s.lose(1, 30) },
+		"in the middle":   func(s scene) { s.lose(41, 70) },
+		"the newest ones": func(s scene) { s.lose(71, 100) },
+		"scattered":       func(s scene) { s.lose(1, 10); s.lose(21, 21); s.lose(51, 69) },
+	} {
+		for _, newLeader := range []bool{false, true} {
+			s := newScene(t, 1)
+			s.store(100, "p0.k1")
+			s.run(10 * sec)
+			if lose(s); newLeader {
+				s.failOver()
+			}
+			s.until(name+" are counted", func() bool { return s.lost() == 30 })
+			s.failOver()
+			s.ack(70)
+			s.failOver()
+			s.run(time.Minute)
+			if warning := s.agents[0].member.lead.warning(); s.lost() != 30 || !strings.Contains(warning, "jobs (30)") {
+				t.Errorf("%s: %d are lost in the end, and the status says %q", name, s.lost(), warning)
+			}
+		}
+	}
+}
+
+func TestNoPurgePassesAJobThatAnotherReplicaHas(t *testing.T) {
+	s := newScene(t, 1)
+	s.srv.elsewhere = map[uint64]bool{}
+	s.store(100, "p0.k1")
+	s.lose(41, 70)
+	s.failOver()
+	s.ack(70)
+	s.failOver()
+	s.store(1, "p0.k1")
+	s.ack(1)
+	if warning := s.agents[0].member.lead.warning(); len(s.srv.elsewhere) != 30 || s.srv.count() != 0 || !strings.Contains(warning, "another replica") {
+		t.Errorf("the replica has %d jobs, the stream %d, and the status says %q", len(s.srv.elsewhere), s.srv.count(), warning)
+	}
+	clear(s.srv.elsewhere) // the operator has given them up
+	s.until("purges go on", s.agents[0].member.lead.mayPurge)
+}
+
+func TestTheJournalGivesUpAnErasedTenantsErrors(t *testing.T) {
+	s := newScene(t, 1)
+	a := s.agents[0]
+	inJournal := func() bool {
+		return slices.ContainsFunc(s.srv.recs, func(r simRecord) bool { return bytes.Contains(r.data, []byte("secret")) })
+	}
+	s.store(1, "p0.k1")
+	nack := s.hold(a, 1, queue.Nack)
+	nack[0].Reason, nack[0].Delay = "secret", time.Hour
+	a.member.Settle(nack, func([]queue.Status) {})
+	s.until("the journal has the error", inJournal)
+	var goneIn time.Duration
+	s.check.all[0].cancelled = true
+	a.member.Do(Do{Purge: &Purge{Key: new("k1"), Cancel: true}}, func(*Answer) {
+		a.member.Do(Do{Tenant: &Tenant{Key: new("k1"), Erase: new(uint64(1))}}, func(r *Answer) { goneIn = r.Tenant.GoneIn })
+	})
+	s.until("the tenant is erased", func() bool { return goneIn > 0 })
+	for end := s.now + goneIn; s.now < end; {
+		s.run(min(time.Minute, end-s.now))
+	}
+	if inJournal() {
+		t.Errorf("after %v, the journal still has the error", goneIn)
+	}
+}
