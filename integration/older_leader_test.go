@@ -36,7 +36,7 @@ func TestNewSettlementsUnderAnOlderLeader(t *testing.T) {
 // An older leader could do only half of an erasure, and an older member would show the history again once it leads.
 func TestEraseWaitsForTheEndOfAnUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, commit := range journalReleases {
+	for _, commit := range []string{journalV1, withJobTable} { // later releases know erasures
 		for role, refusal := range map[string]string{"leader": "the queue's leader runs an older version", "member": "would show the tenant's history again"} {
 			t.Run(commit+" as "+role, func(t *testing.T) {
 				t.Parallel()

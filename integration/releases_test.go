@@ -15,10 +15,11 @@ const (
 	beforeJournal = "65bc27f"
 	journalV1     = "e89be54"
 	withJobTable  = "7565c45"
+	withErasures  = "faf87287"
 )
 
 // journalReleases can share a queue with the code under test. They are the commits of .ci/releases.
-var journalReleases = []string{journalV1, withJobTable}
+var journalReleases = []string{journalV1, withJobTable, withErasures}
 
 func TestEveryReleaseIsTested(t *testing.T) {
 	text, err := os.ReadFile("../.ci/releases")

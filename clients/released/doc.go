@@ -2,11 +2,13 @@
 //
 // # Guarantees
 //
-//   - Every test of a release runs, but for those in corrections, each of which names the wrong result that it expected.
+//   - Every quick test of a release runs, but for those in corrections, each of which names the wrong result that it expected. Releases
+//     before 0.4.0 have no other tests.
 //   - The others run unchanged, but for repairs, which remove a race or lengthen a lease, as in today's versions of those tests.
 //
 // # Non-guarantees
 //
 //   - A checkout without the releases' commits skips these tests, except in CI.
+//   - The tests that a release marks as long do not run, nor do those of its adapters in real frameworks.
 //   - They run only with LONG_TESTS=1, which CI sets.
 package released

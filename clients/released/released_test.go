@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-var releases = []string{"e89be54", "7565c45"}
+var releases = []string{"e89be54", "7565c45", "faf87287"}
 
 // A correction is a released test that expects a wrong result.
 type correction struct{ release, suite, test, wrong string }
@@ -60,7 +60,11 @@ func TestReleasedSuites(t *testing.T) {
 			t.Parallel()
 			tree := checkOut(t, today, release)
 			mend(t, tree, release)
-			for name, run := range map[string]func(*suite){"python": python, "node": node, "types": types, "go": goClient, "conformance": conformance} {
+			suites := map[string]func(*suite){"python": python, "node": node, "types": types, "go": goClient, "conformance": conformance}
+			if _, err := os.Stat(tree + "/clients/ruby"); err == nil {
+				suites["ruby"] = ruby
+			}
+			for name, run := range suites {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
 					s := &suite{T: t, today: today, tree: tree}
@@ -92,7 +96,7 @@ func unavailable(t *testing.T, why any) {
 	t.Skip(why)
 }
 
-// checkOut returns a folder with a release's tests, and today's Python and Node clients in the place of its own.
+// checkOut returns a folder with a release's tests, and today's Python, Node and Ruby clients in the place of its own.
 func checkOut(t *testing.T, today, release string) string {
 	t.Helper()
 	if exec.Command("git", "cat-file", "-e", release+"^{commit}").Run() != nil {
@@ -104,7 +108,8 @@ func checkOut(t *testing.T, today, release string) string {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(tree) })
 	const script = `git -C "$1" archive "$2" client clients | tar -xf -
-for part in python/fairlead_client node/lib node/index.js node/index.d.ts node/testing.js node/testing.d.ts node/package.json; do
+for part in python/fairlead_client node/lib node/index.js node/index.d.ts node/testing.js node/testing.d.ts node/package.json ruby/lib ruby/exe; do
+	test -d "clients/${part%%/*}" || continue
 	rm -r "clients/$part"
 	cp -R "$1/clients/$part" "clients/$part"
 done
@@ -122,6 +127,7 @@ type suite struct {
 	*testing.T
 	today, tree string
 	excluded    []string
+	env         []string // NAME=value, beside the test's own
 }
 
 func (s *suite) run(dir, program string, args ...string) (string, error) {
@@ -130,7 +136,8 @@ func (s *suite) run(dir, program string, args ...string) (string, error) {
 	if cmd.Err != nil {
 		unavailable(s.T, cmd.Err)
 	}
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONPATH=.", "PYTHONDONTWRITEBYTECODE=1", "LONG_TESTS=")
+	cmd.Env = append(cmd.Env, s.env...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -183,6 +190,19 @@ func types(s *suite) {
 	}
 }
 
+// ruby runs the quick tests of the gem, which need the real agent.
+func ruby(s *suite) {
+	agent := filepath.Join(s.TempDir(), "fairlead")
+	if out, err := s.run(s.today, "go", "build", "-o", agent, "./cmd/agent"); err != nil {
+		s.Fatalf("%v\n%s", err, out)
+	}
+	s.env = []string{"FAIRLEAD_BINARY=" + agent}
+	out, err := s.run(s.tree+"/clients/ruby", "ruby", "test/client_test.rb", "--exclude", "/^("+strings.Join(s.excluded, "|")+")$/")
+	if err != nil || !regexp.MustCompile(`(?m)^[1-9]\d+ runs`).MatchString(out) {
+		s.Errorf("%v\n%s", err, out)
+	}
+}
+
 func goClient(s *suite) { s.goTest("client") }
 
 func conformance(s *suite) { s.goTest("clients/conformance") }
@@ -197,7 +217,7 @@ func (s *suite) goTest(pkg string) {
 	theirs, _ := filepath.Glob(filepath.Join(s.tree, pkg, "*_test.go"))
 	for _, file := range theirs {
 		overlay[filepath.Join(s.today, pkg, filepath.Base(file))] = file
-		for _, language := range []string{"python", "node"} { // the release's conformance programs, too
+		for _, language := range []string{"python", "node", "ruby"} { // the release's conformance programs, too
 			s.rewrite(file, `"../`+language+"/", `"`+s.tree+"/clients/"+language+"/")
 		}
 	}

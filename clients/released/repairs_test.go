@@ -3,27 +3,33 @@ package released
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 // A repair takes luck out of a released test, as today's version of that test does.
 type repair struct {
-	release  string // "": all
+	releases []string
 	file     string // in clients/
 	from, to string
 }
 
+var (
+	before040 = []string{"e89be54", "7565c45"}
+	only030   = []string{"7565c45"}
+)
+
 var repairs = []repair{
 	// An extension must not be taken for the settlement.
-	{"", "node/test/work.test.mjs", "leaves no request behind', async (t) => {", "leaves no request behind', async (t) => { agent.lease = 3600_000;"},
+	{before040, "node/test/work.test.mjs", "leaves no request behind', async (t) => {", "leaves no request behind', async (t) => { agent.lease = 3600_000;"},
 	// The last events of a program could be missed.
-	{"", "conformance/process_test.go", "found = w.all(kind)\n\t\treturn len(found) >= n || !w.runs()",
+	{before040, "conformance/process_test.go", "found = w.all(kind)\n\t\treturn len(found) >= n || !w.runs()",
 		"ended := !w.runs(); found = w.all(kind)\n\t\treturn len(found) >= n || ended"},
 	// A publish is repeated after a lost answer.
-	{"", "conformance/faults_test.go", "s.queue, client.Message{Data: []byte(quick)})", `s.queue, client.Message{Data: []byte(quick), ID: "after"})`},
+	{before040, "conformance/faults_test.go", "s.queue, client.Message{Data: []byte(quick)})", `s.queue, client.Message{Data: []byte(quick), ID: "after"})`},
 	// An extension must not be heard before the handler has taken its token away.
-	{"", "python/tests/test_worker.py", `
+	{before040, "python/tests/test_worker.py", `
         def handle(message):
             with agent.changed:
                 del agent.running[message.token]
@@ -37,17 +43,17 @@ var repairs = []repair{
             lost.set()
 `},
 	// A stall must not outlast a lease.
-	{"7565c45", "conformance/handlers_test.go", `lease: 3s", run: busy`, `lease: 6s", run: busy`},
-	{"7565c45", "conformance/handlers_test.go", `"busy_ms":4000`, `"busy_ms":7000`},
-	{"7565c45", "conformance/jobs_test.go", "lease: 3s", "lease: 6s"},
-	{"7565c45", "conformance/jobs_test.go", `"ms":4000`, `"ms":7000`},
+	{only030, "conformance/handlers_test.go", `lease: 3s", run: busy`, `lease: 6s", run: busy`},
+	{only030, "conformance/handlers_test.go", `"busy_ms":4000`, `"busy_ms":7000`},
+	{only030, "conformance/jobs_test.go", "lease: 3s", "lease: 6s"},
+	{only030, "conformance/jobs_test.go", `"ms":4000`, `"ms":7000`},
 }
 
 // mend applies a release's repairs to its tree.
 func mend(t *testing.T, tree, release string) {
 	t.Helper()
 	for _, r := range repairs {
-		if r.release != "" && r.release != release {
+		if !slices.Contains(r.releases, release) {
 			continue
 		}
 		file := filepath.Join(tree, "clients", r.file)
