@@ -1,6 +1,8 @@
 package integration
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/integration/internal/checker"
 )
@@ -70,12 +74,17 @@ func checkPlan(t *testing.T, plan checker.Plan, binary string) {
 type checkedFleet struct {
 	t      *testing.T
 	server *natsServer
+	js     jetstream.JetStream
 	files  [checker.Agents]settings
 	agents [checker.Agents]*agent
 }
 
 func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedFleet {
 	f := &checkedFleet{t: t, server: startNATS(t)}
+	var err error
+	if f.js, err = jetstream.New(f.server.connect()); err != nil {
+		t.Fatal(err)
+	}
 	for i := range f.agents {
 		f.files[i] = settings{nats: f.server.url, dir: folder(t), binary: binary,
 			yaml: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
@@ -106,6 +115,22 @@ func (f *checkedFleet) Restart(agent int, kill bool) {
 		a.wait(patience) // its exit code says whether apps still held jobs
 	}
 	f.agents[agent] = startAgent(f.t, f.files[agent])
+}
+
+func (f *checkedFleet) Payloads(ctx context.Context, queue string) (payloads []string, err error) {
+	stream, err := f.js.Stream(ctx, "FL_Q_"+queue)
+	if err != nil {
+		return nil, err
+	}
+	for seq := uint64(1); ; {
+		m, err := stream.GetMsg(ctx, seq, jetstream.WithGetMsgSubject(">"))
+		if errors.Is(err, jetstream.ErrMsgNotFound) {
+			return payloads, nil
+		} else if err != nil {
+			return nil, err
+		}
+		payloads, seq = append(payloads, string(m.Data)), m.Sequence+1
+	}
 }
 
 func (f *checkedFleet) RestartNATS() {

@@ -95,12 +95,18 @@ func describeCounts(q api.QueueStatus) string {
 	return fmt.Sprintf("%d waiting, %d in flight, %d delayed, %d dead, led by %s", q.Waiting, q.InFlight, q.Delayed, q.Dead, q.Leader)
 }
 
-func (s *session) readPlan(agent int, key string) {
+// readPlan reads a tenant's plan from its weight or from its profile. The agent knows an assigned plan itself, so only the profile shows
+// whether the leader follows it.
+func (s *session) readPlan(agent int, key string, profile bool) {
 	if !s.queue.plans {
 		return
 	}
-	c, body := s.send(request{agent: agent, admin: true, method: http.MethodGet, path: s.tenantPath(selector{key: &key}, "weight")})
-	answer, ok := decode[api.KeyWeight](c, body)
+	path := s.tenantPath(selector{key: &key}, "weight")
+	if profile {
+		path = s.path("/keys/" + key)
+	}
+	c, body := s.send(request{agent: agent, admin: true, method: http.MethodGet, path: path})
+	answer, ok := decode[struct{ Plan string }](c, body)
 	s.record(c, func(h *history) {
 		if ok {
 			h.planReads = append(h.planReads, &planRead{call: c, key: key, plan: strings.TrimPrefix(answer.Plan, "default")})

@@ -9,8 +9,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// dedupWindow outlasts every run, so an id never becomes free by age.
-const dedupWindow = far
+const (
+	// longWindow is the dedup_window of a queue with a script. It outlasts every run, so an id never becomes free by age.
+	longWindow = far
+	// shortWindow is that of [drillQueue].
+	shortWindow = time.Second
+)
 
 // planSlots is the in_flight of each plan, in queues that have plans. "" is a tenant without one.
 var planSlots = map[string]int{"": 2, "free": 1, "premium": 3}
@@ -28,11 +32,13 @@ type definition struct {
 	maxAttempts            int
 	backoff                time.Duration
 	ttl, timeout, ackWait  time.Duration
+	window                 time.Duration // the dedup_window
 }
 
 func drawDefinition(t *rapid.T, name string) definition {
 	d := definition{
 		name:        name,
+		window:      longWindow,
 		levels:      oneOf(t, 1, 1, 3),
 		fair:        chance(t, 2),
 		ordered:     chance(t, 3),
@@ -66,6 +72,9 @@ func drawDefinition(t *rapid.T, name string) definition {
 // bounded reports whether the queue can be full.
 func (d definition) bounded() bool { return d.maxMessages+d.maxPerKey+d.maxBytes > 0 }
 
+// keysApart reports whether the queue tells tenants apart, which pausing or erasing one requires.
+func (d definition) keysApart() bool { return d.fair || d.ordered || d.plans || d.perKey > 0 }
+
 // slots returns how many jobs a tenant of this plan may run at once; 0 is any number.
 func (d definition) slots(plan string) int {
 	switch {
@@ -80,7 +89,7 @@ func (d definition) slots(plan string) int {
 
 // String returns the definition as YAML.
 func (d definition) String() string {
-	fields := []string{fmt.Sprintf("name: %s, priority_levels: %d, app_cancel: true, dedup_window: %s, ack_wait: %s", d.name, d.levels, dedupWindow, d.ackWait),
+	fields := []string{fmt.Sprintf("name: %s, priority_levels: %d, app_cancel: true, dedup_window: %s, ack_wait: %s", d.name, d.levels, d.window, d.ackWait),
 		fmt.Sprintf("retry: {max_attempts: %d, backoff: [%s]}", d.maxAttempts, d.backoff)}
 	add := func(to *[]string, wanted bool, format string, args ...any) {
 		if wanted {

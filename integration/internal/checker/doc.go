@@ -1,8 +1,11 @@
 // Package checker runs random operations on two agents through their sockets, and judges the answers by what the manual promises.
 //
 // A seed gives a [Plan]: a few queue definitions, and for each a script of steps. The operations of a step run concurrently, and so do the
-// scripts. Some operations stop or kill a leader, or restart or freeze NATS. [Run] records every call with its start, its end and its
+// scripts. Some operations stop or kill a leader, or restart or freeze NATS. [Plan.Run] records every call with its start, its end and its
 // answer in a history. In the end it works each queue empty, and reads it once more. The rules then judge the history.
+//
+// Drills (drills.go) add what chance rarely produces. Before the script, they share ids between delayed and undelayed jobs, and debounce
+// an id. After it, they leave state with the leader, restart both agents, and try what that state forbids.
 //
 // The oracle knows nothing of the agent's inside. A call takes effect at some moment between its start and its end; one whose outcome is
 // unknown may take effect at any later time, or never. So each fact about a job comes in two strengths:

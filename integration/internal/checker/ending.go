@@ -43,7 +43,7 @@ func (s *session) empty() {
 	s.resumeAll()
 	s.drain()
 	for _, key := range s.keys() {
-		s.readPlan(0, key)
+		s.readPlan(0, key, false)
 		s.insist("a cancel is confirmed", func() bool { return s.cancel(1, selector{key: &key}, false).outcome == confirmed })
 	}
 	var returned atomic.Bool
@@ -121,7 +121,7 @@ func (s *session) audit() {
 		}
 	}
 	for _, key := range s.keys() {
-		s.readPlan(1, key)
+		s.readPlan(1, key, true)
 	}
 }
 

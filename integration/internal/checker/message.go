@@ -25,13 +25,14 @@ type message struct {
 	maxWait time.Duration // with replace
 	delay   time.Duration
 	ttl     time.Duration
+	drill   bool // it belongs to a drill, and not to the script
 }
 
 // A style says what the messages of one script are like. Its odds are those of [chance].
 type style struct {
 	queue                  definition
 	keys, ids              []string
-	dedup                  api.Dedup
+	dedups                 []api.Dedup
 	replaceOdds, delayOdds int
 	ttlOdds, anonymousOdds int
 	epoch                  int // of the ids
@@ -39,11 +40,13 @@ type style struct {
 }
 
 func drawStyle(t *rapid.T, queue definition) *style {
+	plain, window, mixed := []api.Dedup{""}, []api.Dedup{api.DedupWindow}, []api.Dedup{"", api.DedupWindow}
+	unfinished, none := []api.Dedup{api.DedupUnfinished}, []api.Dedup{api.DedupNone}
 	return &style{
 		queue:         queue,
 		keys:          oneOf(t, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"", "a", "b"}),
 		ids:           oneOf(t, []string{"x"}, []string{"x", "y"}, []string{"u", "v", "w", "x", "y", "z"}),
-		dedup:         oneOf(t, "", "", "", api.DedupUnfinished, api.DedupUnfinished, api.DedupNone),
+		dedups:        oneOf(t, plain, plain, window, mixed, unfinished, unfinished, none),
 		replaceOdds:   oneOf(t, 0, 0, 1, 2, 4),
 		delayOdds:     oneOf(t, 0, 2, 2, 4),
 		ttlOdds:       oneOf(t, 0, 0, 2, 5),
@@ -57,7 +60,7 @@ func (s *style) drawMessage(t *rapid.T) message {
 	if !chance(t, s.anonymousOdds) {
 		// Ids change now and then, or all later publishes would be duplicates.
 		m.id = fmt.Sprint(oneOf(t, s.ids...), s.epoch)
-		m.replace, m.dedup = chance(t, s.replaceOdds), s.dedup
+		m.replace, m.dedup = chance(t, s.replaceOdds), oneOf(t, s.dedups...)
 	}
 	m.kind = oneOf(t, "", "mail", "sync")
 	if chance(t, s.delayOdds) {

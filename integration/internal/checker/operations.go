@@ -201,6 +201,6 @@ func drawCount(t *rapid.T, _ *style) action {
 }
 
 func drawPlanRead(t *rapid.T, st *style) action {
-	agent, key := drawAgent(t), oneOf(t, st.keys...)
-	return func(s *session) { s.readPlan(agent, key) }
+	agent, key, profile := drawAgent(t), oneOf(t, st.keys...), chance(t, 2)
+	return func(s *session) { s.readPlan(agent, key, profile) }
 }

@@ -17,13 +17,14 @@ const (
 // A Plan is all that a seed decides.
 type Plan struct {
 	scripts []script
-	// finale restarts both agents before the last reading, so that the answers come from what was stored.
-	finale bool
+	// restarts says how each agent ends in the finale.
+	restarts [Agents]faultKind
 }
 
 // A script is what happens to one queue.
 type script struct {
 	queue definition
+	drill drill
 	steps []step
 }
 
@@ -45,10 +46,14 @@ type move struct {
 // Draw returns the plan of a seed.
 func Draw(seed int) Plan {
 	return rapid.Custom(func(t *rapid.T) Plan {
-		p := Plan{finale: chance(t, 3)}
+		var p Plan
+		for agent := range Agents {
+			p.restarts[agent] = oneOf(t, agentStopped, agentKilled)
+		}
 		for i := range queuesInPlan {
 			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i)))
 		}
+		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
 		return p
 	}).Example(seed)
 }
@@ -64,7 +69,7 @@ func (p Plan) Settings() string {
 }
 
 func drawScript(t *rapid.T, name string) script {
-	s := script{queue: drawDefinition(t, name)}
+	s := script{queue: drawDefinition(t, name), drill: drawDrill(t)}
 	style := drawStyle(t, s.queue)
 	choices := drawMix(t)
 	faults := oneOf(t, 0, 1, 1, 2)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 func outline(p Plan) string {
@@ -23,6 +25,21 @@ func TestASeedDecidesThePlan(t *testing.T) {
 	first, again, other := outline(Draw(1)), outline(Draw(1)), outline(Draw(2))
 	if first != again || first == other {
 		t.Errorf("one seed gives one plan: %v; two seeds give two: %v", first == again, first != other)
+	}
+}
+
+// TestChecker runs the first four seeds.
+func TestFourSeedsShareIDsAfterEachHeader(t *testing.T) {
+	drawn := map[api.Dedup]bool{}
+	for seed := range 4 {
+		for _, s := range Draw(seed + 1).scripts {
+			drawn[s.drill.firstDedup] = drawn[s.drill.firstDedup] || !s.queue.bounded()
+		}
+	}
+	for _, dedup := range []api.Dedup{"", api.DedupWindow, api.DedupUnfinished} {
+		if !drawn[dedup] {
+			t.Errorf("no queue with room publishes an id first with the header %q", dedup)
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 type Report struct {
 	// Queue is the queue's name, and Trace all its calls.
 	Queue, Trace string
-	// Jobs and Deliveries say how much was judged.
+	// Jobs and Deliveries say how much of the script was judged.
 	Jobs, Deliveries int
 	// Violations has the first violation of each promise, the earliest first.
 	Violations []Violation
@@ -23,8 +23,9 @@ type Violation struct{ Promise, Text, Trace string }
 
 func (s *session) report() (r Report) {
 	s.consult(func(o *oracle) {
-		r = Report{Queue: s.queue.name, Trace: o.trace(finding{at: forever}), Jobs: len(o.jobs)}
-		for _, j := range o.jobs {
+		r = Report{Queue: s.queue.name, Trace: o.trace(finding{at: forever})}
+		for _, j := range filter(o.jobs, func(j *job) bool { return !j.drill }) {
+			r.Jobs++
 			r.Deliveries += len(j.deliveries)
 		}
 		findings := append(o.judge(), s.findings...)

@@ -13,7 +13,7 @@ const (
 	promiseOutput      = "the output of the first ack stands"
 	promiseReplaced    = "a replaced version never starts"
 	promiseNewest      = "the newest version is never lost"
-	promiseLongestWait = "a version is due within its longest wait"
+	promiseLongestWait = "a version is due within the longest wait, and then keeps its place"
 	promiseDuplicate   = "only an id that is in use is a duplicate"
 	promiseIDOnce      = "an id is stored once"
 	promiseRetry       = "a dead letter is retried once, unless it was replaced"
@@ -29,6 +29,7 @@ const (
 	promisePause       = "nothing starts during a pause"
 	promisePlan        = "a tenant has its assigned plan, or else that of its latest publish"
 	promiseErased      = "nothing shows an erased tenant's jobs"
+	promiseRemoved     = "an erased tenant's payloads leave the queue"
 	promiseExcused     = "only a lost attempt is excused, and an announced stop always is"
 	promiseFound       = "a job can be found"
 	promiseState       = "a read shows the job's state"
@@ -43,6 +44,7 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkFinal,
 	(*oracle).checkOutput,
 	(*oracle).checkReplaced,
+	(*oracle).checkLongestWait,
 	(*oracle).checkIDOnce,
 	(*oracle).checkTimes,
 	(*oracle).checkRedeliveries,

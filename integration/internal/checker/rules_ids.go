@@ -61,6 +61,9 @@ func (o *oracle) checkIDOnce(j *job) {
 		if !holder.certain || holder.parent != nil || j.before(holder) || holder.replace && !holder.before(j) {
 			continue
 		}
+		if !j.surelyMeets(holder) {
+			continue
+		}
 		// Between a delayed job and another, an id holds if the queue had a leader and room, and concurrent publishes took less than a second.
 		crossing := (holder.handle == "") != (j.handle == "")
 		stalled := !holder.before(j) && max(holder.origin.to-holder.origin.from, j.origin.to-j.origin.from) >= time.Second
@@ -80,6 +83,39 @@ func (o *oracle) checkIDOnce(j *job) {
 	}
 }
 
+// A form says whether a job was published with a delay. Without a header for duplicates, each form has its own ids.
+type form int
+
+const (
+	eitherForm form = iota
+	undelayedForm
+	delayedForm
+)
+
+// form is eitherForm for a retried dead letter, and if the delay can have ended before the job was stored.
+func (j *job) form() form {
+	switch {
+	case j.parent != nil:
+		return eitherForm
+	case j.delay == 0:
+		return undelayedForm
+	case j.handle != "", j.maxWait == 0 && j.origin.effect().to < j.origin.from+j.delay-rounding:
+		return delayedForm
+	}
+	return eitherForm
+}
+
+// surelyMeets reports whether the later of two publishes of an id had to take the other one into account.
+func (j *job) surelyMeets(other *job) bool {
+	sameForm := j.form() == other.form() && j.form() != eitherForm
+	return sameForm || j.dedup != "" && (other.dedup != "" || other.before(j))
+}
+
+// mayMeet reports whether a publish can be a duplicate of another job of its id.
+func (j *job) mayMeet(other *job) bool {
+	return j.dedup != "" || j.form() == other.form() || j.form() == eitherForm || other.form() == eitherForm
+}
+
 // unique reports whether a job, or the dead letter that it was, wants to be the only unfinished one of its id.
 func (j *job) unique() bool { return j.dedup == api.DedupUnfinished && !j.publish.replace }
 
@@ -95,9 +131,11 @@ func (o *oracle) checkUnique(j *job) {
 	}
 }
 
-// mayForgetIDs reports whether NATS restarted while a limit may have needed the room of finished jobs, which remember their ids.
+// mayForgetIDs reports whether the dedup_window can have passed within s, or NATS restarted while a limit may have needed the room of
+// finished jobs, which remember their ids.
 func (o *oracle) mayForgetIDs(s span) bool {
-	return o.queue.bounded() && slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind == brokerRestarted && f.overlaps(s) })
+	return s.to-s.from >= o.queue.window-drift ||
+		o.queue.bounded() && slices.ContainsFunc(o.faults, func(f fault) bool { return f.kind == brokerRestarted && f.overlaps(s) })
 }
 
 // checkDuplicates wants a job that can have held the id of each duplicate.
@@ -115,7 +153,9 @@ func (o *oracle) checkDuplicates() {
 			overtook := j.publish.request == p.request && o.queue.bounded() // while the line waited for room
 			return (!second.before(j) || overtook) && !withdrawn && !over && o.erasedBy(j) >= p.from
 		}
-		if namesakes := o.namesakes(second); p.replace || !slices.ContainsFunc(namesakes, holds) {
+		// A replaced job has passed its id on, also to a version of the other form.
+		meets := func(j *job) bool { return second.mayMeet(j) && (holds(j) || o.mayEnd(j, api.JobReplaced, p.to)) }
+		if namesakes := o.namesakes(second); p.replace || !slices.ContainsFunc(namesakes, holds) || !slices.ContainsFunc(namesakes, meets) {
 			o.report(promiseDuplicate, p.to, second, "was dropped as a duplicate of one of %v", namesakes)
 		}
 	}

@@ -21,7 +21,7 @@ func (o *oracle) checkFound(j *job) {
 	}
 }
 
-// checkDueTime wants a delayed job to be due after its delay, or after its longest wait if that is shorter.
+// checkDueTime wants a delayed job to be due after its delay, or when its longest wait ends if that is sooner.
 func (o *oracle) checkDueTime(j *job) {
 	for _, s := range j.sightings {
 		if s.shown.State != api.JobDelayed || !j.certain {
@@ -30,7 +30,7 @@ func (o *oracle) checkDueTime(j *job) {
 		switch due := s.shown.NextAt.Sub(o.began); {
 		case due < o.dueFrom(j)-drift || due > j.origin.to+j.delay+drift:
 			o.report(promiseState, s.to, j, "is shown as due at %s", clock(due))
-		case j.maxWait > 0 && due > j.origin.to+j.maxWait+drift:
+		case j.maxWait > 0 && due > o.firstWaiting(j).origin.to+j.maxWait+drift:
 			o.report(promiseLongestWait, s.to, j, "is due at %s", clock(due))
 		}
 	}

@@ -103,6 +103,38 @@ var stories = []struct {
 	{"a delay outlasts the longest wait", promiseLongestWait, func(s *story, legal bool) {
 		s.show(s.publish(message{id: "x", replace: true, delay: time.Minute, maxWait: either(legal, far, time.Second)}), api.JobDelayed)
 	}},
+	{"edits starve a job", promiseLongestWait, func(s *story, legal bool) {
+		var versions []*publish
+		for range 3 {
+			versions = append(versions, s.publish(message{id: "x", replace: true, delay: time.Second, maxWait: time.Second}))
+			s.sleep(700 * time.Millisecond)
+		}
+		s.show(versions[0], api.JobReplaced)
+		s.show(versions[1], either(legal, api.JobWaiting, api.JobReplaced))
+	}},
+	{"a version starts the longest wait afresh", promiseLongestWait, func(s *story, legal bool) {
+		version := message{id: "x", replace: true, delay: time.Minute, maxWait: time.Minute}
+		first := s.publish(version)
+		s.sleep(time.Second)
+		s.show(s.publish(version), api.JobDelayed).jobs[0].NextAt = s.began.Add(first.from + time.Minute + either(legal, 0, time.Second))
+		s.show(first, api.JobReplaced)
+	}},
+	{"a reminder is dropped for the id of its order", promiseDuplicate, func(s *story, legal bool) {
+		s.publish(message{id: "x", dedup: api.DedupWindow})
+		s.publish(message{id: "x", delay: far, dedup: either(legal, api.DedupWindow, "")}).duplicate = true
+	}},
+	{"an order is dropped for the id of its reminder", promiseDuplicate, func(s *story, legal bool) {
+		s.publish(message{id: "x", delay: far})
+		s.publish(message{id: "x", dedup: either(legal, api.DedupUnfinished, "")}).duplicate = true
+	}},
+	{"an explicit window misses a delayed job", promiseIDOnce, func(s *story, legal bool) {
+		s.publish(message{id: "x", delay: far})
+		s.publish(message{id: "x", dedup: either(legal, "", api.DedupWindow)})
+	}},
+	{"two delayed jobs have one id", promiseIDOnce, func(s *story, legal bool) {
+		s.publish(message{id: "x", delay: either(legal, 0, far)})
+		s.publish(message{id: "x", delay: far})
+	}},
 	{"a cancelled job keeps its id", promiseDuplicate, func(s *story, legal bool) {
 		s.publish(message{id: "x"})
 		s.remove(api.JobCancelled, 1)
@@ -112,6 +144,12 @@ var stories = []struct {
 	{"a finished job loses its id", promiseIDOnce, func(s *story, legal bool) {
 		s.finish(s.publish(message{id: "x"}), api.Ack)
 		s.publish(message{id: "x", key: either(legal, "other", "")})
+	}},
+	{"an id is free before its window has passed", promiseIDOnce, func(s *story, legal bool) {
+		s.queue.window = shortWindow
+		s.publish(message{id: "x"})
+		s.sleep(either(legal, shortWindow, shortWindow/2))
+		s.publish(message{id: "x"})
 	}},
 	{"a dead letter comes back twice", promiseRetry, func(s *story, legal bool) {
 		p := s.publish(message{})

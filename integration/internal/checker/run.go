@@ -16,7 +16,7 @@ const (
 	patience = 30 * time.Second
 )
 
-// A Fleet is two agents on one NATS server. Its methods return when what they stopped answers again. No two run at once.
+// A Fleet is two agents on one NATS server. Its faults return when what they stopped answers again. No two run at once.
 type Fleet interface {
 	// Sockets returns the paths of an agent's sockets, which stay the same.
 	Sockets(agent int) (app, admin string)
@@ -26,6 +26,8 @@ type Fleet interface {
 	RestartNATS()
 	// FreezeNATS suspends the server for a while.
 	FreezeNATS(time.Duration)
+	// Payloads returns what a queue's stream stores, finished jobs included. It is called concurrently.
+	Payloads(ctx context.Context, queue string) ([]string, error)
 }
 
 // A run is what the sessions of a plan share.
@@ -65,13 +67,21 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 		all.Wait()
 	}
 	inAll((*session).awaitLeader)
+	inAll((*session).shareIDs)
+	inAll((*session).keepEditing)
 	inAll((*session).play)
 	inAll((*session).empty)
-	if p.finale {
-		for agent := range Agents {
-			r.inject(agentStopped, agent)
-		}
+	inAll((*session).audit)
+
+	// The finale restarts both agents, so every queue changes its leader, and the answers come from what was stored.
+	inAll((*session).leaveState)
+	for agent, kind := range p.restarts {
+		inAll(func(s *session) { s.erase(agent, erasedTenant(agent)) }) // last, so that the leader has no time to finish it
+		r.inject(kind, agent)
+		inAll((*session).awaitLeader)
 	}
+	inAll((*session).probeState)
+	inAll((*session).empty)
 	inAll((*session).audit)
 	cancel()
 	var reports []Report

@@ -13,6 +13,7 @@ type session struct {
 	*run
 	script
 	waiters sync.WaitGroup // long waits, which outlive their step
+	drilled int            // messages of the drills, which make one call at a time
 
 	mu       sync.Mutex
 	history  history

@@ -15,7 +15,7 @@ type story struct {
 }
 
 func newStory() *story {
-	return &story{history: history{queue: definition{levels: 3, history: true, ackWait: time.Minute}, began: time.Now()}}
+	return &story{history: history{queue: definition{levels: 3, history: true, window: longWindow, ackWait: time.Minute}, began: time.Now()}}
 }
 
 func (s *story) call() *call {
