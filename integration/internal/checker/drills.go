@@ -14,8 +14,10 @@ import (
 // tenants of their own. The rules judge their calls like any others.
 
 const (
-	// editGap is the pause between two versions of a debounced job, and editTime how long they come after the first one is stored.
-	editGap, editTime = 50 * time.Millisecond, time.Second + drift
+	// editGap is the pause between two versions of a debounced job, and editTime how long they come at least.
+	editGap, editTime = 50 * time.Millisecond, time.Second
+	// longestEditWait stays far below the patience with which the ending waits for the last version.
+	longestEditWait = 8 * time.Second
 
 	editingTenant, remindingTenant             = "editing", "reminding"
 	plannedTenant, snoozedTenant, pausedTenant = "planned", "snoozed", "paused"
@@ -27,8 +29,7 @@ type drill struct {
 	agent int // gets the first call
 	// firstDedup is the header of the first publish of each id that is used with and without a delay.
 	firstDedup api.Dedup
-	// editWait is the longest wait of the debounced job. A short one ends several times. A long one lets versions come faster than their
-	// delay ends even on a slow machine.
+	// editWait is the longest wait of the debounced job. A short one ends several times.
 	editWait time.Duration
 }
 
@@ -64,15 +65,18 @@ func (s *session) shareIDs() {
 }
 
 // keepEditing debounces one id for longer than its longest wait. Nobody pulls meanwhile, so the lookup tells which versions were replaced.
+//
+// Versions must come faster than their delay ends. So on a slow machine, the wait is as long as the run's calls have taken so far.
 func (s *session) keepEditing() {
+	wait := min(max(s.drill.editWait, s.now().Round(drift)), longestEditWait)
 	target := selector{key: new(editingTenant), id: "document"}
 	edit := func() {
 		m := s.drillMessage(editingTenant)
-		m.id, m.replace, m.delay, m.maxWait = target.id, true, s.drill.editWait*9/10, s.drill.editWait
+		m.id, m.replace, m.delay, m.maxWait = target.id, true, wait*9/10, wait
 		s.publish(s.drilled%Agents, m)
 	}
 	edit()
-	for end := s.now() + editTime; s.now() <= end; time.Sleep(editGap) {
+	for end := s.now() + max(wait, editTime) + drift; s.now() <= end; time.Sleep(editGap) {
 		edit()
 	}
 	edit()
