@@ -37,39 +37,17 @@ export interface Message {
   /** What the job does, if its publisher said so. */
   kind?: string;
   /** The job is given up when this attempt fails; 0 is never. */
-  // @ts-ignore: see the next declaration
   maxAttempts: number;
   /** How often it was snoozed. */
-  // @ts-ignore: likewise
   snoozes: number;
   /** What the publisher declared that the job would use. Assign what this attempt has really used, from 0 to 10⁹; a fraction is rounded up. */
-  // @ts-ignore: likewise
   cost: number;
   /** Decodes the payload as JSON. */
-  // @ts-ignore: likewise
-  json: <T = any>() => T;
-}
-
-// A literal in a test may leave these members out, while a handler reads them without a check. TypeScript has no word for that, but it takes
-// a merged member's type from its first declaration, and lets literals omit it if any declaration is optional.
-export interface Message {
-  // @ts-ignore: optional here only
-  maxAttempts?: number;
-  // @ts-ignore: likewise
-  snoozes?: number;
-  // @ts-ignore: likewise
-  cost?: number;
-  // @ts-ignore: likewise
-  json?: <T = any>() => T;
-}
-
-/** A message from a worker, which has every member. */
-export interface Delivery extends Message {
-  maxAttempts: number;
-  snoozes: number;
-  cost: number;
   json<T = any>(): T;
 }
+
+/** Another name for {@link Message}. */
+export type Delivery = Message;
 
 export interface Context {
   /**
@@ -86,7 +64,7 @@ export interface Context {
 export type Handler = (message: Message, context: Context) => unknown;
 
 /** Runs around each job. `next` runs the rest, and rejects with what the handler threw; what the middleware throws counts as the handler's. */
-export type Middleware = (message: Delivery, next: () => Promise<unknown>, context: Context) => unknown;
+export type Middleware = (message: Message, next: () => Promise<unknown>, context: Context) => unknown;
 
 export interface WorkOptions {
   /** Runs around each job, the first outermost. */
@@ -112,7 +90,7 @@ export interface WorkOptions {
   /**
    * Is told what a handler threw, with its message; and, without one, that the agent is away or has trouble. Default: prints to stderr.
    */
-  onError?: (error: unknown, message?: Delivery) => void;
+  onError?: (error: unknown, message?: Message) => void;
 }
 
 /**
@@ -120,7 +98,7 @@ export interface WorkOptions {
  * what runs, and resolves. It goes on by itself when the agent or NATS was away, and rejects only for what no waiting mends, such as an unknown
  * capsule.
  */
-export function work(capsule: string, handler: (message: Delivery, context: Context) => unknown, options?: WorkOptions): Promise<void>;
+export function work(capsule: string, handler: Handler, options?: WorkOptions): Promise<void>;
 
 export interface PublishOptions {
   /** A level's number, 0 is the highest, or its name. Default: the queue's. */

@@ -1,11 +1,11 @@
-import { Context, Delivery, Duration, Message, WorkOptions } from './index.js';
+import { Duration, Handler, Message, WorkOptions } from './index.js';
 
 /** Makes the argument of a handler: `message('17', { key: 'acme' })`. */
-export function message(data?: unknown, fields?: Partial<Omit<Delivery, 'data' | 'priority'>> & { priority?: number | string }): Delivery;
+export function message(data?: unknown, fields?: Partial<Omit<Message, 'data' | 'priority'>> & { priority?: number | string }): Message;
 
 /** How one delivery ended. */
 export interface Settled {
-  message: Delivery;
+  message: Message;
   result: 'ack' | 'nack' | 'reject' | 'snooze';
   reason: string;
   /** What {@link RetryAfter} asked for, for instance `5000ms`; else `""`. */
@@ -43,14 +43,14 @@ export class FakeAgent {
   /** In the order in which it happened. */
   readonly settled: Settled[];
   /** Rejected, or failed too often. */
-  readonly dead: Delivery[];
-  readonly waiting: Delivery[];
+  readonly dead: Message[];
+  readonly waiting: Message[];
   /** Opens the socket. Until `stop`, `FAIRLEAD_SOCKET` points to it. */
   start(): Promise<this>;
   /** Breaks all connections, as a killed agent does. It knows its messages if it is started again. */
   stop(): Promise<void>;
   /** Works until no message of the capsule is left. */
-  work(capsule: string, handler: (message: Delivery, context: Context) => unknown, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
+  work(capsule: string, handler: Handler, options?: Omit<WorkOptions, 'signal' | 'socket'>): Promise<void>;
   /** Resolves when the condition holds. It is asked after each request. */
   until(condition: () => boolean): Promise<void>;
   /** Takes a message away from the handler that works on it. */

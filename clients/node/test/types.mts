@@ -1,5 +1,5 @@
 // What programs write, for the compiler alone: npm run types.
-import { FairleadError, job, publish, publishBatch, Reject, RetryAfter, Snooze, subscribe, wait, work, type Handler, type Message } from 'fairlead';
+import { FairleadError, job, publish, publishBatch, Reject, RetryAfter, Snooze, subscribe, wait, work, type Delivery, type Handler, type Message } from 'fairlead';
 import { FakeAgent, message } from 'fairlead/testing';
 
 await work('orders', async ({ data }: Message, { signal }) => {
@@ -22,9 +22,10 @@ await agent.work('orders', () => { throw new Reject(); });
 agent.revoke(message('17', { key: 'acme' }));
 console.log(agent.settled[0]?.result === 'reject');
 
-// A literal needs only the members that messages have always had, and a Message still offers the others.
+// A handler can be called with a literal.
 const literal: Message = {
   data: Buffer.from('17'), key: '', priority: 0, queue: 'q', seq: 1, attempt: 1, id: '', headers: {}, contentType: '', fence: 0, token: 't', enqueuedAt: new Date(),
+  maxAttempts: 5, snoozes: 0, cost: 1, json: () => JSON.parse('17'),
 };
 const priced = (got: Message): number => got.json<{ price: number }>().price * got.cost + got.snoozes + got.maxAttempts;
 const handler: Handler = (got) => { got.cost = priced(got); };
@@ -33,6 +34,15 @@ await work('orders', handler, { middleware: [(got, next) => priced(got) > 0 && n
 priced(message('17', { cost: 2 }));
 // @ts-expect-error: a cost is a number
 literal.cost = 'high';
+
+// Types that are made from Message have its members as it does.
+const billed = ({ cost, snoozes, maxAttempts, json }: Pick<Message, 'cost' | 'snoozes' | 'maxAttempts' | 'json'>) => json<number>() * cost + snoozes + maxAttempts;
+const frozen = (got: Readonly<Message>): number => got.json<number>() * got.cost;
+const bare = (got: Omit<Message, 'data'>): number => got.maxAttempts - got.attempt;
+const charged = ({ cost }: { cost: number }): number => cost;
+interface Traced extends Message { span: string }
+await work('orders', (got: Delivery) => billed(got) + frozen(got) + bare(got) + charged(got));
+export const spent = (got: Traced): Message['cost'] => charged(got) + charged({ ...got });
 
 // A class can stand in for a message.
 class Stub implements Message {
@@ -55,3 +65,6 @@ await publish('orders', '17', { dedup: 'always' });
 await work('orders', () => {}, { concurency: 1 });
 // @ts-expect-error: a handler is needed
 await work('orders');
+
+// Delivery is another name for Message.
+export const same: [(got: Message) => Delivery, (got: Delivery) => Message] = [(got) => got, (got) => got];
