@@ -4,6 +4,7 @@ const { randomBytes } = builtin('node:crypto');
 const http = builtin('node:http');
 const { tmpdir } = builtin('node:os');
 const { join } = builtin('node:path');
+const { setTimeout, unixNow } = require('./lib/clock.js');
 const { FairleadError } = require('./lib/errors.js');
 const { History } = require('./lib/fake-history.js');
 const { frame } = require('./lib/frames.js');
@@ -169,7 +170,7 @@ class FakeAgent {
     this.#history.started(one);
     const entry = this.#history.of(one);
     if (!entry.timeout) return;
-    one.timeoutAt = new Date(Date.now() + entry.timeout);
+    one.timeoutAt = new Date(unixNow() + entry.timeout);
     setTimeout(() => {
       if (!this.running.has(one.token)) return;
       entry.timedOut = one.token;
@@ -322,7 +323,7 @@ class FakeAgent {
   }
 
   #delivery({ data, contentType, enqueuedAt, cost, maxAttempts, timeoutAt, ...rest }) {
-    const times = { enqueued_at: enqueuedAt, timeout_at: timeoutAt, deadline: new Date(Date.now() + this.lease) };
+    const times = { enqueued_at: enqueuedAt, timeout_at: timeoutAt, deadline: new Date(unixNow() + this.lease) };
     return { ...rest, ...times, cost, content_type: contentType, max_attempts: maxAttempts };
   }
 }

@@ -11,8 +11,11 @@ const legacy = {
   'node:net': () => require('node:net'),
   'node:os': () => require('node:os'),
   'node:path': () => require('node:path'),
+  'node:perf_hooks': () => require('node:perf_hooks'),
+  'node:timers': () => require('node:timers'),
   'node:timers/promises': () => require('node:timers/promises'),
   'node:util': () => require('node:util'),
+  'node:vm': () => require('node:vm'),
   'node:worker_threads': () => require('node:worker_threads'),
 };
 

@@ -1,4 +1,5 @@
 'use strict';
+const { clearInterval, performance, setInterval, unixNow } = require('./clock.js');
 const { LIMIT_SLACK } = require('./watchdog.js');
 
 // A Job is a delivery in this worker's hands: from its arrival until the agent has confirmed what became of it.
@@ -16,8 +17,8 @@ class Job {
     this.delivery = delivery;
     this.data = data;
     this.token = delivery.token;
-    this.lease = Date.parse(delivery.deadline) - Date.now();
-    this.limit = delivery.timeout_at ? performance.now() + Date.parse(delivery.timeout_at) - Date.now() : Infinity;
+    this.lease = Date.parse(delivery.deadline) - unixNow();
+    this.limit = delivery.timeout_at ? performance.now() + Date.parse(delivery.timeout_at) - unixNow() : Infinity;
     this.beat = setInterval(extend, Math.max(this.lease / 3, 100), this);
   }
 

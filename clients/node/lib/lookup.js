@@ -1,7 +1,6 @@
 'use strict';
 // Finding, awaiting, cancelling and purging jobs.
-const { builtin } = require('./builtin.js');
-const { setTimeout: sleep } = builtin('node:timers/promises');
+const { performance, sleep } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { call, duration, pathOf, pools, queuePath } = require('./socket.js');
 const { bytesOf, milliseconds, refuseOptions, text } = require('./values.js');

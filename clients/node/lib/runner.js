@@ -3,6 +3,7 @@
 // worker.js. They call each other's methods by posting [name, ...arguments] to a port.
 const { builtin } = require('./builtin.js');
 const { AsyncResource } = builtin('node:async_hooks');
+const { performance, setImmediate, unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Message } = require('./message.js');
@@ -168,7 +169,7 @@ class Runner {
   #skipped({ message, revoked, received, canSnooze }) {
     if (revoked) return { result: 'nack', reason: `revoked: ${revoked}` };
     const limit = this.#stopped ? 0 : (message.timeoutAt?.getTime() ?? Infinity) - received;
-    const stale = canSnooze && Date.now() - received > Math.max(STALE_AFTER, STALE_SHARE * limit);
+    const stale = canSnooze && unixNow() - received > Math.max(STALE_AFTER, STALE_SHARE * limit);
     return stale ? { result: 'snooze', delay: '1ms', cost: 0, reason: 'its worker was busy' } : undefined;
   }
 

@@ -1,7 +1,6 @@
 'use strict';
 // Broadcasts, which nothing stores.
-const { builtin } = require('./builtin.js');
-const { setTimeout: sleep } = builtin('node:timers/promises');
+const { sleep } = require('./clock.js');
 const { payload } = require('./publish.js');
 const { call, lines, open, pathOf, pools } = require('./socket.js');
 const { bytesOf, refuseOptions, text } = require('./values.js');

@@ -5,6 +5,7 @@ const { randomUUID } = builtin('node:crypto');
 const { constants } = builtin('node:os');
 const { MessageChannel } = builtin('node:worker_threads');
 const { Acks } = require('./acks.js');
+const { setTimeout } = require('./clock.js');
 const { deepenStacks } = require('./failure.js');
 const { connect } = require('./helper.js');
 const { around } = require('./middleware.js');

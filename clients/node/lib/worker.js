@@ -2,8 +2,8 @@
 const { builtin } = require('./builtin.js');
 const { setMaxListeners } = builtin('node:events');
 const { writeSync } = builtin('node:fs');
-const { setTimeout: sleep } = builtin('node:timers/promises');
 const { Acks } = require('./acks.js');
+const { clearInterval, clearTimeout, performance, setImmediate, setInterval, setTimeout, sleep, unixNow } = require('./clock.js');
 const { FairleadError } = require('./errors.js');
 const { frames } = require('./frames.js');
 const { Job } = require('./job.js');
@@ -53,7 +53,7 @@ class Worker {
     const session = this.keepSession();
     await finished;
     clearInterval(ticks);
-    clearTimeout(this.patience);
+    globalThis.clearTimeout(this.patience);
     this.over.abort();
     for (const job of this.held.values()) {
       job.forget();
@@ -137,7 +137,7 @@ class Worker {
       const { abandoned, probedAt } = this.watchdog;
       if (this.stopped && !this.pull && this.running === abandoned.size && probedAt === Infinity) {
         if (this.held.size === abandoned.size) this.finish();
-        else this.patience ??= setTimeout(this.finish, PATIENCE);
+        else this.patience ??= globalThis.setTimeout(this.finish, PATIENCE); // a test's fake timers may skip this wait
       }
     });
   }
@@ -308,7 +308,7 @@ class Worker {
 
   begin(answer) {
     const copy = new Uint8Array(answer);
-    this.port.postMessage(['begin', copy, Date.now()], [copy.buffer]);
+    this.port.postMessage(['begin', copy, unixNow()], [copy.buffer]);
   }
 
   noteLimit(answer) {
