@@ -34,8 +34,17 @@ var names atomic.Int64
 // Agent is the agent in memory. Its methods are safe for several goroutines.
 type Agent struct {
 	Socket string // the path, as FAIRLEAD_SOCKET has it
-	Queue  string // the name of its one queue and capsule; may be changed before the first call
+	Queue  string // the name of its first queue and capsule; may be changed before the first call
 	Levels []string
+
+	// Queues, if set before the first call, are more queues. Each has a capsule of its name, and the same Levels, Plans and limits.
+	Queues []string
+
+	// Capsules, if set before the first call, are more capsules. Each serves its queues in strict order.
+	Capsules map[string][]string
+
+	// MaxAttempts is the attempt after whose failure a job is dead: 5, unless it is changed before the first pull. 0 retries for ever.
+	MaxAttempts int
 
 	// Plans, if set before the first call, are the plans that can be assigned. They limit nothing.
 	Plans []string
@@ -58,20 +67,16 @@ type Agent struct {
 
 	mu          sync.Mutex
 	changed     chan struct{} // closed and replaced at every change
-	messages    []*Message
+	queues      []*queue      // read it through allQueues
+	turns       int           // how many jobs were handed out
 	byToken     map[string]*Message
-	served      map[string]float64
-	ids         map[string]bool
 	sessions    map[string]chan api.Event
 	subscribers map[*subscriber]struct{}
 	settled     []api.Settlement
-	delayed     []api.Delayed
-	later       map[string]api.Content // of the delayed ones, by handle
 	requests    int
 	draining    bool
 	broken      *api.Error
 	deaf        int // settlements
-	set         settings
 }
 
 // New starts an agent with the queue and capsule "default" and the levels high, medium and low. It ends with the test.
@@ -98,17 +103,14 @@ func Start(path string) (*Agent, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &Agent{
-		Socket: path, Queue: "default", Levels: []string{"high", "medium", "low"},
+		Socket: path, Queue: "default", Levels: []string{"high", "medium", "low"}, MaxAttempts: defaultMaxAttempts,
 		ctx: ctx, cancel: cancel,
 		changed:     make(chan struct{}),
 		byToken:     map[string]*Message{},
-		served:      map[string]float64{},
-		ids:         map[string]bool{},
 		sessions:    map[string]chan api.Event{},
 		subscribers: map[*subscriber]struct{}{},
-		later:       map[string]api.Content{},
-		set:         settings{keys: map[string]bool{}, weight: map[string]float64{}, plan: map[string]string{}},
 	}
+	a.queues = []*queue{newQueue(a, "")}
 	a.server = &http.Server{Handler: http.HandlerFunc(a.serve), BaseContext: func(net.Listener) context.Context { return ctx }, ReadHeaderTimeout: time.Minute}
 	go func() { _ = a.server.Serve(listener) }()
 	return a, nil
@@ -160,18 +162,12 @@ func (a *Agent) Requests() int {
 	return a.requests
 }
 
-// Waiting returns how many messages wait, and how many are in apps' hands.
+// Waiting returns how many messages wait, and how many are in apps' hands, in all queues.
 func (a *Agent) Waiting() (waiting, inFlight int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, m := range a.messages {
-		switch {
-		case m.finished:
-		case m.taken:
-			inFlight++
-		default:
-			waiting++
-		}
+	for _, q := range a.allQueues() {
+		w, running := q.counts()
+		waiting += w
+		inFlight += running
 	}
 	return waiting, inFlight
 }
@@ -216,58 +212,61 @@ func (a *Agent) tellLocked() {
 	a.changed = make(chan struct{})
 }
 
-// Put stores a message, as Publish does.
+// Put stores a message in the first queue, as Publish does.
 func (a *Agent) Put(level int, key, data string) {
-	a.store(&Message{Delivery: api.Delivery{Priority: level, Key: key, Cost: api.DefaultCost, Content: api.Content{DataBase64: []byte(data), Headers: map[string]string{}}}})
+	a.allQueues()[0].store(&Message{Delivery: api.Delivery{Priority: level, Key: key, Cost: api.DefaultCost, Content: api.Content{DataBase64: []byte(data), Headers: map[string]string{}}}})
 }
 
 // store returns the sequence, and whether it was a duplicate.
-func (a *Agent) store(m *Message) (seq uint64, duplicate bool) {
-	a.update(func() {
-		if duplicate = a.duplicateLocked(m); duplicate {
+func (q *queue) store(m *Message) (seq uint64, duplicate bool) {
+	q.agent.update(func() {
+		if duplicate = q.duplicateLocked(m); duplicate {
 			return
 		}
 		if m.dedup != api.DedupNone {
-			a.ids[m.Key+"\x00"+m.ID] = true
+			q.ids[m.Key+"\x00"+m.ID] = true
 		}
 		if m.Weight == 0 {
 			m.Weight = 1
 		}
-		m.Queue, m.Seq, m.EnqueuedAt = a.Queue, uint64(len(a.messages)+1), time.Now()
-		a.messages = append(a.messages, m)
+		m.Queue, m.Seq, m.EnqueuedAt = q.name(), uint64(len(q.messages)+1), time.Now()
+		q.messages = append(q.messages, m)
 		seq = m.Seq
 	})
 	return seq, duplicate
 }
 
-func (a *Agent) duplicateLocked(m *Message) bool {
+func (q *queue) duplicateLocked(m *Message) bool {
 	switch {
 	case m.ID == "" || m.dedup == api.DedupNone:
 		return false
 	case m.dedup == api.DedupUnfinished:
-		return slices.ContainsFunc(a.messages, func(o *Message) bool { return o.Key == m.Key && o.ID == m.ID && !o.finished }) ||
-			slices.ContainsFunc(a.delayed, func(d api.Delayed) bool { return d.Key == m.Key && d.ID == m.ID })
+		return slices.ContainsFunc(q.messages, func(o *Message) bool { return o.Key == m.Key && o.ID == m.ID && !o.finished }) ||
+			slices.ContainsFunc(q.delayed, func(d api.Delayed) bool { return d.Key == m.Key && d.ID == m.ID })
 	default:
-		return a.ids[m.Key+"\x00"+m.ID]
+		return q.ids[m.Key+"\x00"+m.ID]
 	}
 }
 
 // take hands out up to limit messages, and reports whether the agent drains.
-func (a *Agent) take(limit int, lease time.Duration, session string) (out []api.Delivery, draining bool) {
+func (a *Agent) take(from capsule, limit int, lease time.Duration, session string) (out []api.Delivery, draining bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for len(out) < limit && !a.draining && a.ctx.Err() == nil {
-		best := a.nextLocked()
+		best, q := from.nextLocked()
 		if best == nil {
 			break
 		}
 		best.taken, best.session = true, session
 		best.Attempt++
+		best.MaxAttempts = a.MaxAttempts
 		best.Token = "t" + strconv.FormatInt(names.Add(1), 10)
 		best.Deadline = time.Now().Add(lease)
 		a.byToken[best.Token] = best
 		a.beginLocked(best)
-		a.served[best.lane()] += 1 / best.Weight
+		q.served[best.lane()] += 1 / best.Weight
+		a.turns++
+		q.lastTurn = a.turns
 		out = append(out, best.Delivery)
 	}
 	if len(out) > 0 {
@@ -278,22 +277,22 @@ func (a *Agent) take(limit int, lease time.Duration, session string) (out []api.
 
 func (m *Message) lane() string { return strconv.Itoa(m.Priority) + "/" + m.Key }
 
-func (a *Agent) nextLocked() *Message {
+func (q *queue) nextLocked() *Message {
 	var best *Message
-	for _, m := range a.messages {
-		if m.taken || m.finished || a.set.paused || a.set.keys[m.Key] {
+	for _, m := range q.messages {
+		if m.taken || m.finished || q.set.paused || q.set.keys[m.Key] {
 			continue
 		}
-		if best == nil || a.beforeLocked(m, best) {
+		if best == nil || q.beforeLocked(m, best) {
 			best = m
 		}
 	}
 	return best
 }
 
-func (a *Agent) beforeLocked(m, n *Message) bool {
-	if a.Order != nil {
-		return a.Order(m, n)
+func (q *queue) beforeLocked(m, n *Message) bool {
+	if q.agent.Order != nil {
+		return q.agent.Order(m, n)
 	}
 	if m.Priority != n.Priority {
 		return m.Priority < n.Priority
@@ -301,9 +300,9 @@ func (a *Agent) beforeLocked(m, n *Message) bool {
 	if m.Key == n.Key {
 		return m.Seq < n.Seq
 	}
-	p, q := a.served[m.lane()], a.served[n.lane()]
-	if diff := p - q; diff > 1e-9 || diff < -1e-9 {
-		return p < q
+	x, y := q.served[m.lane()], q.served[n.lane()]
+	if diff := x - y; diff > 1e-9 || diff < -1e-9 {
+		return x < y
 	}
 	return m.Key < n.Key
 }

@@ -23,41 +23,42 @@ import (
 // of a queue or a capsule, and then of a key or a delayed message.
 type call func(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error)
 
-func (a *Agent) calls() map[string]call {
+// calls returns the calls by method and path. q is the queue that the path names, if it names one.
+func (a *Agent) calls(q *queue) map[string]call {
 	return map[string]call{
-		"POST queues/*/messages":        a.publish,
-		"POST queues/*/batch":           a.batch,
+		"POST queues/*/messages":        q.publish,
+		"POST queues/*/batch":           q.batch,
 		"POST capsules/*/pull":          a.pull,
 		"POST settle":                   a.settleAll,
 		"GET session":                   a.session,
 		"POST session/*/stop":           func(http.ResponseWriter, *http.Request, []string) (any, *api.Error) { return nil, nil },
 		"GET status":                    a.status,
 		"GET overview":                  a.overview,
-		"GET queues":                    a.queues,
-		"GET queues/*":                  a.queue,
-		"GET queues/*/peek":             a.peek,
-		"GET queues/*/delayed":          a.listDelayed,
-		"DELETE queues/*/delayed/*":     a.cancelDelayed,
-		"POST queues/*/pause":           a.pause,
-		"POST queues/*/resume":          a.pause,
-		"POST queues/*/purge":           a.purge,
-		"POST queues/*/keys/*/pause":    a.pause,
-		"POST queues/*/keys/*/resume":   a.pause,
-		"POST queues/*/keys/*/purge":    a.purge,
-		"GET queues/*/keys/*/weight":    a.weight,
-		"PUT queues/*/keys/*/weight":    a.weight,
-		"DELETE queues/*/keys/*/weight": a.weight,
-		"GET queues/*/keys/*":           a.tenant,
-		"GET queues/*/keys/*/plan":      a.plan,
-		"PUT queues/*/keys/*/plan":      a.plan,
-		"DELETE queues/*/keys/*/plan":   a.plan,
-		"POST queues/*/keys/*/erase":    a.erase,
-		"GET queues/*/jobs":             a.jobs,
-		"GET queues/*/jobs/*":           a.job,
-		"POST queues/*/jobs/*":          a.changeJobs,
+		"GET queues":                    a.listQueues,
+		"GET queues/*":                  q.describe,
+		"GET queues/*/peek":             q.peek,
+		"GET queues/*/delayed":          q.listDelayed,
+		"DELETE queues/*/delayed/*":     q.cancelDelayed,
+		"POST queues/*/pause":           q.pause,
+		"POST queues/*/resume":          q.pause,
+		"POST queues/*/purge":           q.purge,
+		"POST queues/*/keys/*/pause":    q.pause,
+		"POST queues/*/keys/*/resume":   q.pause,
+		"POST queues/*/keys/*/purge":    q.purge,
+		"GET queues/*/keys/*/weight":    q.weight,
+		"PUT queues/*/keys/*/weight":    q.weight,
+		"DELETE queues/*/keys/*/weight": q.weight,
+		"GET queues/*/keys/*":           q.tenant,
+		"GET queues/*/keys/*/plan":      q.plan,
+		"PUT queues/*/keys/*/plan":      q.plan,
+		"DELETE queues/*/keys/*/plan":   q.plan,
+		"POST queues/*/keys/*/erase":    q.erase,
+		"GET queues/*/jobs":             q.jobs,
+		"GET queues/*/jobs/*":           q.job,
+		"POST queues/*/jobs/*":          q.changeJobs,
 		"POST topics/*":                 a.broadcast,
 		"GET topics/*":                  a.subscribe,
-		"POST queues/*/cancel":          a.cancelJobs,
+		"POST queues/*/cancel":          q.cancelJobs,
 		"POST drain":                    a.drain,
 		"POST dashboard": func(http.ResponseWriter, *http.Request, []string) (any, *api.Error) {
 			return api.DashboardLink{URL: "http://127.0.0.1:9465/enter/secret"}, nil
@@ -73,9 +74,10 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 		name, _ := url.PathUnescape(words[i])
 		names, words[i] = append(names, name), "*"
 	}
-	listed := false
-	if words[0] == "capsules" && len(names) > 0 && strings.HasPrefix(names[0], api.QueuesPrefix) {
-		names[0], listed = a.firstUnknown(names[0]), true
+	var q *queue
+	var unknown *api.Error
+	if words[0] == "queues" && len(names) > 0 {
+		q, unknown = a.findQueue(names[0])
 	}
 	state, fault := api.StateActive, (*api.Error)(nil)
 	a.update(func() {
@@ -89,7 +91,7 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	})
 	w.Header().Set(api.HeaderState, state)
 	w.Header().Set("Content-Type", api.TypeJSON)
-	answer := a.calls()[r.Method+" "+strings.Join(words, "/")]
+	answer := a.calls(q)[r.Method+" "+strings.Join(words, "/")]
 	var out any
 	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // the client then gives each wait a connection
 		answer = nil
@@ -100,12 +102,8 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	case fault != nil:
 	case answer == nil:
 		fault = &api.Error{Code: api.CodeNotFound, Message: "this agent has no such call"}
-	case words[0] == "topics":
-		out, fault = answer(w, r, names)
-	case len(names) > 0 && names[0] != a.Queue && (words[0] == "queues" || listed):
-		fault = &api.Error{Code: api.CodeUnknownQueue, Message: "no queue is called " + strconv.Quote(names[0])}
-	case len(names) > 0 && names[0] != a.Queue:
-		fault = &api.Error{Code: api.CodeUnknownCapsule, Message: "no capsule is called " + strconv.Quote(names[0])}
+	case unknown != nil:
+		fault = unknown
 	default:
 		out, fault = answer(w, r, names)
 	}
@@ -116,16 +114,6 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	if out != nil {
 		_ = json.NewEncoder(w).Encode(out)
 	}
-}
-
-// firstUnknown returns the first queue of a list such as queues:a,b that is not the agent's, or else the agent's.
-func (a *Agent) firstUnknown(list string) string {
-	for name := range strings.SplitSeq(strings.TrimPrefix(list, api.QueuesPrefix), ",") {
-		if name = strings.TrimSpace(name); name != a.Queue {
-			return name
-		}
-	}
-	return a.Queue
 }
 
 func badRequest(err error) *api.Error {
@@ -143,12 +131,12 @@ func (a *Agent) level(s string) (int, *api.Error) {
 	return 0, &api.Error{Code: api.CodePriority, Message: "no level is called " + strconv.Quote(s)}
 }
 
-func (a *Agent) publish(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	data, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, badRequest(err)
 	}
-	level, bad := a.level(r.Header.Get(api.HeaderPriority))
+	level, bad := q.agent.level(r.Header.Get(api.HeaderPriority))
 	if bad != nil {
 		return nil, bad
 	}
@@ -169,17 +157,17 @@ func (a *Agent) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 			m.Headers[strings.ToLower(rest)] = values[0]
 		}
 	}
-	out := api.Published{Queue: a.Queue, Priority: level, Key: key}
+	out := api.Published{Queue: q.name(), Priority: level, Key: key}
 	if after, err := time.ParseDuration(r.Header.Get(api.HeaderDelay)); err == nil && after > 0 {
-		out.Delayed = a.delay(m, after)
+		out.Delayed = q.delay(m, after)
 	} else {
-		out.Seq, out.Duplicate = a.store(m)
+		out.Seq, out.Duplicate = q.store(m)
 	}
 	w.WriteHeader(http.StatusCreated)
 	return out, nil
 }
 
-func (a *Agent) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+func (q *queue) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	_ = http.NewResponseController(w).EnableFullDuplex()
 	w.Header().Set("Content-Type", api.TypeNDJSON)
 	lines := bufio.NewReader(r.Body)
@@ -187,7 +175,7 @@ func (a *Agent) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, 
 	for {
 		line, err := lines.ReadBytes('\n')
 		if line = bytes.TrimSpace(line); len(line) > 0 && (err == nil || errors.Is(err, io.EOF)) {
-			_ = encoder.Encode(a.batchLine(line))
+			_ = encoder.Encode(q.batchLine(line))
 			if lines.Buffered() == 0 {
 				_ = http.NewResponseController(w).Flush()
 			}
@@ -198,12 +186,12 @@ func (a *Agent) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, 
 	}
 }
 
-func (a *Agent) batchLine(line []byte) api.BatchResult {
+func (q *queue) batchLine(line []byte) api.BatchResult {
 	var in api.BatchMessage
 	if err := json.Unmarshal(line, &in); err != nil {
 		return api.BatchResult{Error: badRequest(err)}
 	}
-	level, bad := a.level(strings.Trim(string(in.Priority), `"`))
+	level, bad := q.agent.level(strings.Trim(string(in.Priority), `"`))
 	if bad != nil {
 		return api.BatchResult{Error: bad}
 	}
@@ -218,11 +206,15 @@ func (a *Agent) batchLine(line []byte) api.BatchResult {
 	if bad := cmp.Or(m.declare(strings.Trim(string(in.Cost), `"`), in.Timeout), m.identify(in.Kind, string(in.Dedup))); bad != nil {
 		return api.BatchResult{Error: bad}
 	}
-	seq, duplicate := a.store(m)
+	seq, duplicate := q.store(m)
 	return api.BatchResult{Seq: seq, Duplicate: duplicate}
 }
 
-func (a *Agent) pull(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+func (a *Agent) pull(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	from, fault := a.findCapsule(names[0])
+	if fault != nil {
+		return nil, fault
+	}
 	query := r.URL.Query()
 	session := query.Get("session")
 	a.mu.Lock()
@@ -262,17 +254,21 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, _ []string) (any, *
 			return false
 		}
 		var draining bool
-		messages, draining = a.take(max(limit, 1), lease, session)
+		messages, draining = a.take(from, max(limit, 1), lease, session)
 		return len(messages)+len(failed) > 0 || draining
 	})
-	if len(messages)+len(failed) == 0 {
+	switch {
+	case len(messages)+len(failed) == 0:
 		w.WriteHeader(http.StatusNoContent)
-		return nil, nil
-	}
-	if r.Header.Get("Accept") == api.TypeNDJSON {
+	case r.Header.Get("Accept") == api.TypeNDJSON:
 		writeLines(w, failed, messages)
-		return nil, nil
+	default:
+		writeFrames(w, failed, messages)
 	}
+	return nil, nil
+}
+
+func writeFrames(w http.ResponseWriter, failed []api.SettleResult, messages []api.Delivery) {
 	w.Header().Set("Content-Type", api.TypeFrames)
 	if len(failed) > 0 {
 		writeFrame(w, api.SettleFailed{SettleFailed: failed}, nil)
@@ -282,7 +278,6 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, _ []string) (any, *
 		d.DataBase64 = nil
 		writeFrame(w, d, payload)
 	}
-	return nil, nil
 }
 
 func writeLines(w http.ResponseWriter, failed []api.SettleResult, messages []api.Delivery) {
@@ -318,9 +313,11 @@ func (a *Agent) session(w http.ResponseWriter, r *http.Request, _ []string) (any
 	a.update(func() { a.sessions[id] = events })
 	defer a.update(func() {
 		delete(a.sessions, id)
-		for _, m := range a.messages {
-			if m.session == id && !m.finished {
-				m.taken = false
+		for _, q := range a.queues {
+			for _, m := range q.messages {
+				if m.session == id && !m.finished {
+					m.taken = false
+				}
 			}
 		}
 	})

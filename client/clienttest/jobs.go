@@ -28,6 +28,8 @@ type history struct {
 	progress api.JSON
 	output   api.JSON
 	dropped  bool // its app could not send the output
+
+	deadReason string
 }
 
 // declare reads the cost and the time limit of a publish; "" is not given.
@@ -109,6 +111,7 @@ func (m *Message) apply(s api.Settlement) api.Status {
 		m.end(api.JobDone)
 	case api.Reject:
 		m.end(api.JobDead)
+		m.deadReason = "rejected"
 	case api.Snooze:
 		m.Attempt--
 		m.Snoozes++
@@ -116,6 +119,10 @@ func (m *Message) apply(s api.Settlement) api.Status {
 		m.taken = false
 	default:
 		m.taken = false
+		if m.MaxAttempts > 0 && m.Attempt >= m.MaxAttempts {
+			m.end(api.JobDead)
+			m.deadReason = "max_attempts"
+		}
 	}
 	return status
 }
@@ -126,29 +133,30 @@ func (m *Message) end(outcome api.JobState) {
 }
 
 // withdrawLocked ends a message that was cancelled or purged, which frees its id.
-func (a *Agent) withdrawLocked(m *Message, outcome api.JobState) {
+func (q *queue) withdrawLocked(m *Message, outcome api.JobState) {
 	m.end(outcome)
-	delete(a.ids, m.Key+"\x00"+m.ID)
+	delete(q.ids, m.Key+"\x00"+m.ID)
 }
 
 // snapshot returns all jobs: those of the queue by sequence, then the delayed ones.
-func (a *Agent) snapshot(payloads bool) []api.Job {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (q *queue) snapshot(payloads bool) []api.Job {
+	q.agent.mu.Lock()
+	defer q.agent.mu.Unlock()
 	all := []api.Job{}
 	ahead := map[string]int{}
-	for _, m := range a.messages {
+	for _, m := range q.messages {
 		if m.erased {
 			continue
 		}
 		j := api.Job{
-			Queue: a.Queue, Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
+			Queue: q.name(), Seq: m.Seq, ID: m.ID, Kind: m.Kind, Key: m.Key, Priority: m.Priority, Attempt: m.Attempt, EnqueuedAt: m.EnqueuedAt,
 			Attempts: append([]api.JobAttempt{}, m.attempts[max(len(m.attempts)-api.MaxJobAttempts, 0):]...),
 			Progress: json.RawMessage(m.progress), Output: json.RawMessage(m.output), OutputDropped: m.dropped,
 		}
 		switch {
 		case m.finished:
 			j.State = m.outcome
+			j.Reason = m.deadReason
 		case m.taken:
 			j.State = api.JobRunning
 		default:
@@ -161,10 +169,10 @@ func (a *Agent) snapshot(payloads bool) []api.Job {
 		}
 		all = append(all, j)
 	}
-	for _, d := range a.delayed {
-		j := api.Job{Queue: a.Queue, Delayed: d.Handle, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At}
+	for _, d := range q.delayed {
+		j := api.Job{Queue: q.name(), Delayed: d.Handle, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At}
 		if payloads {
-			j.SetContent(shown(a.later[d.Handle]))
+			j.SetContent(shown(q.later[d.Handle]))
 		}
 		all = append(all, j)
 	}
@@ -178,26 +186,26 @@ func shown(c api.Content) *api.Content {
 }
 
 // find returns the jobs that match, once they have ended or the request's wait is over.
-func (a *Agent) find(r *http.Request, match func(api.Job) bool) (found []api.Job) {
+func (q *queue) find(r *http.Request, match func(api.Job) bool) (found []api.Job) {
 	wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	a.until(ctx, func() bool {
-		found = slices.DeleteFunc(a.snapshot(r.URL.Query().Get("payload") == "true"), func(j api.Job) bool { return !match(j) })
+	q.agent.until(ctx, func() bool {
+		found = slices.DeleteFunc(q.snapshot(r.URL.Query().Get("payload") == "true"), func(j api.Job) bool { return !match(j) })
 		return !slices.ContainsFunc(found, func(j api.Job) bool { return !j.State.Ended() })
 	})
 	return found
 }
 
-func (a *Agent) job(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
-	found := a.find(r, func(j api.Job) bool { return strconv.FormatUint(j.Seq, 10) == names[1] })
+func (q *queue) job(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+	found := q.find(r, func(j api.Job) bool { return strconv.FormatUint(j.Seq, 10) == names[1] })
 	if len(found) == 0 {
 		return nil, &api.Error{Code: api.CodeUnknownJob, Message: "there is no job " + names[1]}
 	}
 	return found[0], nil
 }
 
-func (a *Agent) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	query := r.URL.Query()
 	if state := api.JobState(query.Get("state")); state != "" && !state.Valid() {
 		return nil, badRequest(fmt.Errorf("state %q: use one of %v", state, api.JobStates()))
@@ -206,7 +214,7 @@ func (a *Agent) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	if err != nil || from < 0 {
 		return nil, badRequest(errors.New("after is not a cursor: pass the next of the page before"))
 	}
-	found := a.find(r, func(j api.Job) bool {
+	found := q.find(r, func(j api.Job) bool {
 		return allows(query, "id", j.ID) && allows(query, "key", j.Key) && allows(query, "state", string(j.State)) && allows(query, "kind", j.Kind)
 	})
 	if query.Has("id") {
@@ -227,15 +235,15 @@ func allows(query url.Values, name, value string) bool {
 }
 
 // changeJobs answers jobs/purge and jobs/cancel.
-func (a *Agent) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+func (q *queue) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	if names[1] == "purge" {
-		return a.purge(w, r, names[:1])
+		return q.purge(w, r, names[:1])
 	}
-	return a.cancelJobs(w, r, names)
+	return q.cancelJobs(w, r, names)
 }
 
 // cancelJobs answers the cancellations of apps and of operators.
-func (a *Agent) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
+func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	var in api.CancelRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 		return nil, badRequest(err)
@@ -244,24 +252,24 @@ func (a *Agent) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (
 		return nil, badRequest(errors.New("name a seq, an id or a key"))
 	}
 	var out api.Cancelled
-	a.update(func() { out = a.cancelLocked(in) })
+	q.agent.update(func() { out = q.cancelLocked(in) })
 	return out, nil
 }
 
-func (a *Agent) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
+func (q *queue) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
 	meant := func(seq uint64, id, key string) bool {
 		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || in.ID == id) && (in.Key == nil || *in.Key == key)
 	}
-	delayed := len(a.delayed)
-	a.delayed = slices.DeleteFunc(a.delayed, func(d api.Delayed) bool { return meant(0, d.ID, d.Key) })
-	out.Waiting = delayed - len(a.delayed)
-	for _, m := range a.messages {
+	delayed := len(q.delayed)
+	q.delayed = slices.DeleteFunc(q.delayed, func(d api.Delayed) bool { return meant(0, d.ID, d.Key) })
+	out.Waiting = delayed - len(q.delayed)
+	for _, m := range q.messages {
 		if m.finished || !meant(m.Seq, m.ID, m.Key) {
 			continue
 		}
-		a.withdrawLocked(m, api.JobCancelled)
+		q.withdrawLocked(m, api.JobCancelled)
 		if m.taken {
-			a.revokeLocked(m, api.RevokedCancelled)
+			q.agent.revokeLocked(m, api.RevokedCancelled)
 			out.Running++
 		} else {
 			out.Waiting++

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-func (a *Agent) plan(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
+func (q *queue) plan(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	var body struct {
 		Plan string `json:"plan"`
 	}
@@ -19,39 +19,39 @@ func (a *Agent) plan(_ http.ResponseWriter, r *http.Request, names []string) (an
 		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
 			return nil, badRequest(err)
 		}
-		if !slices.Contains(a.Plans, body.Plan) {
-			return nil, badRequest(fmt.Errorf("queue %s has no plan %q: use one of %s", a.Queue, body.Plan, strings.Join(a.Plans, ", ")))
+		if !slices.Contains(q.agent.Plans, body.Plan) {
+			return nil, badRequest(fmt.Errorf("queue %s has no plan %q: use one of %s", q.name(), body.Plan, strings.Join(q.agent.Plans, ", ")))
 		}
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	q.agent.mu.Lock()
+	defer q.agent.mu.Unlock()
 	if r.Method != http.MethodGet {
-		a.set.plan[names[1]] = body.Plan
+		q.set.plan[names[1]] = body.Plan
 	}
-	return a.planLocked(names[1]), nil
+	return q.planLocked(names[1]), nil
 }
 
-func (a *Agent) planLocked(key string) api.KeyPlan {
-	p := api.KeyPlan{Queue: a.Queue, Key: key, Plan: a.set.plan[key]}
+func (q *queue) planLocked(key string) api.KeyPlan {
+	p := api.KeyPlan{Queue: q.name(), Key: key, Plan: q.set.plan[key]}
 	if p.Plan != "" {
 		p.From, p.Said = api.PlanOverride, api.Said{Agent: "test-1", At: start}
 	}
 	return p
 }
 
-func (a *Agent) tenant(_ http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (q *queue) tenant(_ http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
+	q.agent.mu.Lock()
+	defer q.agent.mu.Unlock()
 	key := names[1]
-	plan := a.planLocked(key)
+	plan := q.planLocked(key)
 	t := api.Tenant{
-		Queue: a.Queue, PlanFrom: plan.From, Budgets: []api.Budget{}, HeldBack: []api.HeldBack{},
-		KeyStat: api.KeyStat{Key: key, Plan: plan.Plan, Weight: 1, From: api.WeightMessages, Paused: a.set.keys[key]},
+		Queue: q.name(), PlanFrom: plan.From, Budgets: []api.Budget{}, HeldBack: []api.HeldBack{},
+		KeyStat: api.KeyStat{Key: key, Plan: plan.Plan, Weight: 1, From: api.WeightMessages, Paused: q.set.keys[key]},
 	}
-	if weight, ok := a.set.weight[key]; ok {
+	if weight, ok := q.set.weight[key]; ok {
 		t.Weight, t.From = weight, api.WeightOverride
 	}
-	for _, m := range a.messages {
+	for _, m := range q.messages {
 		switch {
 		case m.Key != key || m.erased:
 		case m.finished && m.outcome == api.JobDead:
@@ -63,7 +63,7 @@ func (a *Agent) tenant(_ http.ResponseWriter, _ *http.Request, names []string) (
 			t.Waiting++
 		}
 	}
-	for _, d := range a.delayed {
+	for _, d := range q.delayed {
 		if d.Key == key {
 			t.Delayed++
 		}
@@ -74,13 +74,13 @@ func (a *Agent) tenant(_ http.ResponseWriter, _ *http.Request, names []string) (
 	return t, nil
 }
 
-func (a *Agent) erase(_ http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
+func (q *queue) erase(_ http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {
 	key := names[1]
-	out := api.Erased{Queue: a.Queue, Key: key, GoneBy: time.Now().UTC().Truncate(time.Second)}
-	a.update(func() {
-		cancelled := a.cancelLocked(api.CancelRequest{Key: &key})
+	out := api.Erased{Queue: q.name(), Key: key, GoneBy: time.Now().UTC().Truncate(time.Second)}
+	q.agent.update(func() {
+		cancelled := q.cancelLocked(api.CancelRequest{Key: &key})
 		out.Waiting, out.Running = cancelled.Waiting, cancelled.Running
-		for _, m := range a.messages {
+		for _, m := range q.messages {
 			if m.Key != key || m.erased {
 				continue
 			}
@@ -88,11 +88,11 @@ func (a *Agent) erase(_ http.ResponseWriter, _ *http.Request, names []string) (a
 				out.Dead++
 			}
 			m.erased = true
-			delete(a.ids, key+"\x00"+m.ID)
+			delete(q.ids, key+"\x00"+m.ID)
 		}
-		delete(a.set.plan, key)
-		delete(a.set.weight, key)
-		delete(a.set.keys, key)
+		delete(q.set.plan, key)
+		delete(q.set.weight, key)
+		delete(q.set.keys, key)
 	})
 	return out, nil
 }

@@ -1,0 +1,115 @@
+package clienttest
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// defaultMaxAttempts is the default of a real queue's retry.max_attempts.
+const defaultMaxAttempts = 5
+
+// queue holds the jobs and settings of one queue. The agent's mutex guards them.
+type queue struct {
+	agent    *Agent
+	declared string // its name in Agent.Queues; "" for the first queue, whose name a test may change
+
+	messages []*Message
+	served   map[string]float64
+	ids      map[string]bool
+	delayed  []api.Delayed
+	later    map[string]api.Content // of the delayed ones, by handle
+	set      settings
+	lastTurn int // the value of Agent.turns when it last handed out a job
+}
+
+func newQueue(a *Agent, declared string) *queue {
+	return &queue{
+		agent: a, declared: declared,
+		served: map[string]float64{},
+		ids:    map[string]bool{},
+		later:  map[string]api.Content{},
+		set:    settings{keys: map[string]bool{}, weight: map[string]float64{}, plan: map[string]string{}},
+	}
+}
+
+func (q *queue) name() string { return cmp.Or(q.declared, q.agent.Queue) }
+
+// allQueues returns the first queue, and then those of Agent.Queues.
+func (a *Agent) allQueues() []*queue {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, name := range a.Queues {
+		if !slices.ContainsFunc(a.queues, func(q *queue) bool { return q.name() == name }) {
+			a.queues = append(a.queues, newQueue(a, name))
+		}
+	}
+	return slices.Clone(a.queues)
+}
+
+func (a *Agent) findQueue(name string) (*queue, *api.Error) {
+	for _, q := range a.allQueues() {
+		if q.name() == name {
+			return q, nil
+		}
+	}
+	return nil, &api.Error{Code: api.CodeUnknownQueue, Message: "no queue is called " + strconv.Quote(name)}
+}
+
+// capsule is the queues that a pull takes from, in strict order or in turns.
+type capsule struct {
+	queues  []*queue
+	inTurns bool
+}
+
+func (a *Agent) findCapsule(name string) (capsule, *api.Error) {
+	names, declared := a.Capsules[name]
+	list, listed := strings.CutPrefix(name, api.QueuesPrefix)
+	if !declared {
+		names = []string{name}
+	}
+	if listed {
+		names = strings.Split(list, ",")
+	}
+	c := capsule{inTurns: listed}
+	for _, one := range names {
+		q, fault := a.findQueue(strings.TrimSpace(one))
+		if fault != nil && !declared && !listed {
+			fault = &api.Error{Code: api.CodeUnknownCapsule, Message: "no capsule is called " + strconv.Quote(name)}
+		}
+		if fault != nil {
+			return c, fault
+		}
+		c.queues = append(c.queues, q)
+	}
+	return c, nil
+}
+
+// nextLocked returns the job that goes next and its queue, or nil.
+func (c capsule) nextLocked() (next *Message, from *queue) {
+	for _, q := range c.queues {
+		if m := q.nextLocked(); m != nil && (next == nil || c.inTurns && q.lastTurn < from.lastTurn) {
+			next, from = m, q
+		}
+	}
+	return next, from
+}
+
+// counts returns how many of its jobs wait, and how many are running.
+func (q *queue) counts() (waiting, inFlight int) {
+	q.agent.mu.Lock()
+	defer q.agent.mu.Unlock()
+	for _, m := range q.messages {
+		switch {
+		case m.finished:
+		case m.taken:
+			inFlight++
+		default:
+			waiting++
+		}
+	}
+	return waiting, inFlight
+}
