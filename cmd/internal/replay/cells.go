@@ -127,10 +127,14 @@ func (c *cells) duration(text string, unit time.Duration) (float64, error) {
 }
 
 // instant returns seconds since any fixed time. A time without a zone counts as UTC, since only differences matter.
-func (c *cells) instant(text string, unit time.Duration) (float64, notation, error) {
+// unit is that of the column's name. guess gives the unit of a number if neither the name nor a flag does.
+func (c *cells) instant(text string, unit time.Duration, guess func(float64) (time.Duration, error)) (float64, notation, error) {
 	n, err := c.number(text)
 	if !errors.Is(err, errNotANumber) {
-		n, err = bounded(n*cmp.Or(c.TimeUnit, unit, unixUnit(n)).Seconds(), err)
+		if unit = cmp.Or(c.TimeUnit, unit); unit == 0 && err == nil {
+			unit, err = guess(n)
+		}
+		n, err = bounded(n*unit.Seconds(), err)
 		return n, asNumber, err
 	}
 	written := noZone
@@ -177,15 +181,6 @@ func (c *cells) timestamp(text string) (time.Time, notation, error) {
 		}
 	}
 	return t, "", errors.New("there is no such date or time of day")
-}
-
-// unixUnit tells Unix times in seconds, milliseconds, microseconds and nanoseconds apart by their size.
-func unixUnit(n float64) time.Duration {
-	unit := time.Second
-	for unit > time.Nanosecond && n*unit.Seconds() > maxSeconds {
-		unit /= 1000
-	}
-	return unit
 }
 
 func bounded(seconds float64, err error) (float64, error) {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +33,7 @@ type table struct {
 	columns
 	separator rune
 	above     int // lines before the first that rows reads
-	rows      *csv.Reader
+	rows      rowReader
 }
 
 // openTable finds the separator and the header, which is the first row that has the columns that a replay needs.
@@ -48,14 +47,14 @@ func openTable(in io.Reader, f Format) (*table, error) {
 	lines := strings.SplitAfterN(head, "\n", headLines+1)
 	for above, line := range lines[:min(len(lines), headLines)] {
 		for _, separator := range separators {
-			row, err := newRows(strings.NewReader(line), separator).Read()
+			row, _, err := newRows(strings.NewReader(line), separator, 0).read()
 			if err != nil || isDecoration(row) {
 				continue
 			}
 			found := findColumns(row, f)
 			if found.problem == nil {
 				_, err := text.Discard(offset)
-				return &table{columns: found, separator: separator, above: above, rows: newRows(text, separator)}, err
+				return &table{columns: found, separator: separator, above: above, rows: newRows(text, separator, len(found.header))}, err
 			}
 			if found.closerThan(&closest) {
 				closest = found
@@ -104,14 +103,6 @@ func decode(in io.Reader) (*bufio.Reader, string, error) {
 	return text, string(head), nil
 }
 
-func newRows(in io.Reader, separator rune) *csv.Reader {
-	rows := csv.NewReader(in)
-	rows.Comma, rows.FieldsPerRecord, rows.ReuseRecord = separator, -1, true
-	rows.TrimLeadingSpace = separator != '\t'
-	rows.LazyQuotes = separator == '\t' || separator == '|' // databases print such tables without quoting
-	return rows
-}
-
 func isDecoration(row []string) bool {
 	return !slices.ContainsFunc(row, func(cell string) bool { return !decoration.MatchString(cell) })
 }
@@ -120,9 +111,9 @@ func isDecoration(row []string) bool {
 // At the end the error is io.EOF.
 func (t *table) next() ([]string, int, error) {
 	for {
-		row, err := t.rows.Read()
-		if malformed := new(csv.ParseError); errors.As(err, &malformed) {
-			return nil, 0, fmt.Errorf("row %d: %w", t.above+malformed.StartLine, malformed.Err)
+		row, line, err := t.rows.read()
+		if err != nil && line > 0 {
+			return nil, 0, fmt.Errorf("row %d: %w", t.above+line, err)
 		} else if err != nil {
 			return nil, 0, err
 		}
@@ -133,7 +124,6 @@ func (t *table) next() ([]string, int, error) {
 		if isDecoration(row) || !t.numbered && slices.Equal(row, t.header) { // joined files repeat the header
 			continue
 		}
-		line, _ := t.rows.FieldPos(0)
 		if len(row) != len(t.header) && (!t.numbered || len(row) <= t.last()) {
 			return nil, 0, fmt.Errorf("row %d has the wrong number of fields, %d instead of %d: quote the values that contain %q", t.above+line, len(row), len(t.header), t.separator)
 		}

@@ -29,7 +29,7 @@ type Trace struct {
 type Format struct {
 	// The columns, each by its name or by its number from 1. "" looks for the usual names.
 	Arrival, Tenant, Duration, Start, End string
-	// The units of plain numbers. 0 is the unit in the column's name; else seconds, or for a large time whatever makes it a Unix time.
+	// The units of plain numbers. 0 is the unit in the column's name; else seconds, or for a column of large times whatever makes them Unix times.
 	DurationUnit, TimeUnit time.Duration
 
 	Decimal string // DecimalPoint or DecimalComma; "" goes by the first number that has a mark
@@ -114,6 +114,9 @@ type reading struct {
 	notations [roles]notation // of the first value; the start and the end share that of the end
 	notDays   bool            // a start or an end cannot be a spreadsheet's count of days
 
+	guessed  [roles]time.Duration // the unit that the sizes of a column's numbers suggest so far
+	unitNote string               // set if they suggest more than one
+
 	incomplete, firstIncomplete int // rows without a time, and the line of the first
 }
 
@@ -153,17 +156,19 @@ func (r *reading) isTotal(row []string) bool {
 }
 
 func (r *reading) add(row []string, line int) error {
+	times := []role{roleArrival, roleDuration, roleStart, roleEnd}
+	// The other cells of such a row are not read, so that they have no say in the unit of their column.
+	if slices.ContainsFunc(times, func(of role) bool { return r.has(of) && isNull(row[r.of[of].index]) }) {
+		r.incomplete++
+		r.firstIncomplete = cmp.Or(r.firstIncomplete, line)
+		return nil
+	}
 	var values [roles]float64
-	for _, role := range []role{roleArrival, roleDuration, roleStart, roleEnd} {
+	for _, role := range times {
 		if !r.has(role) {
 			continue
 		}
 		text := row[r.of[role].index]
-		if isNull(text) {
-			r.incomplete++
-			r.firstIncomplete = cmp.Or(r.firstIncomplete, line)
-			return nil
-		}
 		var err error
 		if values[role], err = r.value(role, text); err != nil {
 			return fmt.Errorf("row %d: %v %.64q: %w", line, role, text, err)
@@ -201,7 +206,7 @@ func (r *reading) value(of role, text string) (float64, error) {
 	if of == roleDuration {
 		return r.cells.duration(text, unit)
 	}
-	seconds, written, err := r.cells.instant(text, unit)
+	seconds, written, err := r.cells.instant(text, unit, func(n float64) (time.Duration, error) { return r.guessUnit(of, n) })
 	if err != nil {
 		return 0, err
 	}
@@ -245,6 +250,9 @@ func (r *reading) finish(totalLine int) (*Trace, error) {
 	}
 	if r.cells.Decimal == DecimalComma {
 		trace.Notes = append(trace.Notes, "the decimal mark is the comma")
+	}
+	if r.unitNote != "" {
+		trace.Notes = append(trace.Notes, r.unitNote)
 	}
 	if r.incomplete > 0 {
 		trace.Notes = append(trace.Notes, fmt.Sprintf("rows left out because they lack a time: %d, first row %d", r.incomplete, r.firstIncomplete))

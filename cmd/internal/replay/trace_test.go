@@ -89,6 +89,7 @@ func TestExportsGiveTheSameJobs(t *testing.T) {
 		"durations with units":  {text: lasting("duration", "1500 ms", "PT20M0.25S", "2s")},
 		"Unix milliseconds":     {text: arriving("1772359200000", "1772359202000", "1772359260000")},
 		"Unix nanoseconds":      {text: arriving("1772359200000000000", "1772359202000000000", "1772359260000000000")},
+		"one unit for a column": {text: arriving("9999999000", "10000001000", "10000059000"), note: "all read as milliseconds"},
 		"RFC 3339":              {text: stamped(time.RFC3339)},
 		"no zone":               {text: stamped("2006-01-02 15:04:05.0000000")},
 		"no zone, with a T":     {text: stamped("2006-01-02T15:04:05")},
@@ -122,6 +123,20 @@ func TestExportsGiveTheSameJobs(t *testing.T) {
 				t.Errorf("the notes are %q, want %q", notes, c.note)
 			}
 		})
+	}
+}
+
+func TestArrivalsKeepTheirProportionsInAnyOrder(t *testing.T) {
+	for _, rows := range []string{"0,a,1\n4e9,b,1\n4e12,c,1\n4e15,d,1\n", "4e15,d,1\n0,a,1\n4e12,c,1\n4e9,b,1\n"} {
+		for _, column := range []string{"arrival", "start"} {
+			trace, err := Read(strings.NewReader(column+",tenant,duration\n"+rows), Format{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !slices.EqualFunc(trace.Jobs, []float64{0, 4e3, 4e6, 4e9}, func(j Job, want float64) bool { return math.Abs(j.Arrival-want) < 1e-3 }) {
+				t.Errorf("%s %q: got %+v", column, rows, trace.Jobs)
+			}
+		}
 	}
 }
 
@@ -174,6 +189,8 @@ func TestWhatCannotBeReadNamesTheCure(t *testing.T) {
 		{text: arriving("13/3/2026 10:00", "3/13/2026 10:00", "3/3/2026 10:00"), want: "with the day first, row 3"},
 		{text: arriving("2026-03-01 10:00:00", "2026-03-01T10:00:00Z", "0"), want: "write them alike"},
 		{text: arriving("2026-03-01", "0", "0"), want: "no time of day"},
+		{text: "tenant,start,end\na,0,5000000000\nb,20000000000,30000000000\n", want: "row 3: start \"20000000000\": the sizes of the numbers"},
+		{text: "tenant,duration,end\na,1,1772359200000\nb,1,1772359201\n", want: "use --time-unit"},
 		{text: "tenant,start,end\na,5,4\n", want: "row 2: the job ends before it starts"},
 	} {
 		if _, err := Read(strings.NewReader(c.text), c.Format); err == nil || !strings.Contains(err.Error(), c.want) {
