@@ -120,6 +120,8 @@ func delivery(meta []byte) api.Delivery {
 			d.MaxAttempts = int(value.Num)
 		case "snoozes":
 			d.Snoozes = int(value.Num)
+		case "dead_retry":
+			d.DeadRetry = value.Bool()
 		case "timeout_at":
 			d.TimeoutAt = value.Time()
 		case "content_type":

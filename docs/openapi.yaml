@@ -991,6 +991,7 @@ components:
         cost: {type: integer, description: as the publisher declared it}
         max_attempts: {type: integer, description: "0: no limit"}
         snoozes: {type: integer, description: how often it was returned without using an attempt}
+        dead_retry: {type: boolean, description: "true if the job was retried from the dead letters; else absent"}
         timeout_at: {type: string, format: date-time, description: "when this attempt is revoked, however often it is extended"}
     Settlement:
       type: object

@@ -24,6 +24,8 @@ type Delivery struct {
 	MaxAttempts int `json:"max_attempts"`
 	// Snoozes counts how often the job was returned without using an attempt.
 	Snoozes int `json:"snoozes"`
+	// DeadRetry is set if an operator has retried the job from the dead letters. An app that counts attempts in the payload starts again.
+	DeadRetry bool `json:"dead_retry,omitempty"`
 	// TimeoutAt is when this attempt is revoked, however often it is extended; zero without a time limit.
 	TimeoutAt time.Time `json:"timeout_at,omitzero"`
 	Content

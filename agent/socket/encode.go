@@ -47,6 +47,9 @@ func (e *encoder) delivery(d *delivery.Delivery, data []byte) {
 	e.number(`,"cost":`, uint64(m.DeclaredCost()))
 	e.number(`,"max_attempts":`, uint64(m.MaxAttempts))
 	e.number(`,"snoozes":`, uint64(m.Snoozes))
+	if m.DeadRetry {
+		e.WriteString(`,"dead_retry":true`)
+	}
 	if !d.TimeoutAt.IsZero() {
 		e.time(`,"timeout_at":`, d.TimeoutAt)
 	}

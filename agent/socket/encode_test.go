@@ -21,7 +21,7 @@ func checkEncoding(t testing.TB, frames bool, d *delivery.Delivery) {
 	v := api.Delivery{
 		Token: d.Token, Queue: m.Queue, Priority: m.Level, Key: m.Key, Seq: m.Seq, Attempt: m.Attempt, ID: m.ID,
 		EnqueuedAt: m.EnqueuedAt.UTC(), Deadline: d.Deadline.UTC(), Fence: m.Fence(),
-		Cost: m.DeclaredCost(), MaxAttempts: m.MaxAttempts, Snoozes: m.Snoozes, TimeoutAt: d.TimeoutAt.UTC(),
+		Cost: m.DeclaredCost(), MaxAttempts: m.MaxAttempts, Snoozes: m.Snoozes, DeadRetry: m.DeadRetry, TimeoutAt: d.TimeoutAt.UTC(),
 		Content: api.Content{ContentType: m.ContentType, Headers: m.Headers},
 	}
 	if !frames {
@@ -76,6 +76,7 @@ func TestEncoding(t *testing.T) {
 			EnqueuedAt: time.Date(2026, 11, 29, 12, 0, 0, 123e6, time.UTC),
 		}},
 		{"escapes", broker.Message{Key: "a\"b\\c\x00\x1f\x7f\u2028\u2029é😀<&>", Fields: headers.Fields{Headers: map[string]string{"n\"": "v\n"}}, Data: []byte("\b\f\n\r\t\u2028\u2029 \x01é😀")}},
+		{"a retried dead letter", broker.Message{Fields: headers.Fields{DeadRetry: true, Headers: map[string]string{}}}},
 		{"binary", broker.Message{Fields: headers.Fields{Headers: map[string]string{}}, Data: []byte{0xff, 0xfe, 0, 1}}},
 		{"cut in a character", broker.Message{Fields: headers.Fields{Headers: map[string]string{}}, Data: []byte("é")[:1]}},
 		{"not UTF-8", broker.Message{Fields: headers.Fields{ID: "a\xff", Headers: map[string]string{}}, Data: []byte("\xed\xa0\x80")}},

@@ -157,14 +157,10 @@ func (r record) String() string {
 	return string(b)
 }
 
-// retryMark begins the id of a message that was put back. It is no escape, because those are in upper case, so that it cannot
-// meet the id of any publisher.
-const retryMark = "=dead:"
-
 // IsRetry reports whether headers are those of a dead letter's retried copy.
-func IsRetry(h nats.Header) bool { return strings.HasPrefix(h.Get(headers.MsgID), retryMark) }
+func IsRetry(h nats.Header) bool { return strings.HasPrefix(h.Get(headers.MsgID), headers.RetryMark) }
 
-func (d *Letter) retryID() string { return retryMark + identity(d.Seq, d.EnqueuedAt) }
+func (d *Letter) retryID() string { return headers.RetryMark + identity(d.Seq, d.EnqueuedAt) }
 
 // RetriedAs reports whether headers are those of this dead letter's retried copy.
 func (d *Letter) RetriedAs(h nats.Header) bool { return h.Get(headers.MsgID) == d.retryID() }

@@ -27,6 +27,10 @@ const (
 	// TTL tells JetStream when to remove a message by itself.
 	TTL = "Nats-TTL"
 
+	// RetryMark begins the MsgID of a dead letter's retried copy. It is no escape, because those are in upper case, so that it cannot
+	// meet the id of any publisher.
+	RetryMark = "=dead:"
+
 	size      = "Fairlead-Size"
 	encoding  = "Content-Encoding"
 	ownPrefix = "Fairlead-"
@@ -41,6 +45,7 @@ type Fields struct {
 	ContentType string
 	Headers     map[string]string // of the application, names in lower case; never nil
 	Delayed     string            // the handle that it had when it was delayed
+	DeadRetry   bool              // it is a dead letter's retried copy
 	Compressed  bool
 	Size        int64 // of the payload before it was compressed; 0 when that is not said
 
@@ -68,6 +73,8 @@ func Read(h nats.Header) Fields {
 		switch {
 		case strings.EqualFold(name, origin):
 			readOrigin(value, set)
+		case name == MsgID:
+			f.DeadRetry = strings.HasPrefix(value, RetryMark)
 		case isServers(name):
 		case strings.EqualFold(name, Weight):
 			weight, err := parse.Weight(value)
@@ -126,7 +133,9 @@ next:
 func isServers(name string) bool { return hasPrefixFold(name, "Nats-") }
 
 // Matters reports whether a header says anything to whoever works on a message: most of the server's do not.
-func Matters(name string) bool { return !isServers(name) || strings.EqualFold(name, origin) }
+func Matters(name string) bool {
+	return !isServers(name) || name == MsgID || strings.EqualFold(name, origin)
+}
 
 func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)

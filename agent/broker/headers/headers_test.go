@@ -24,3 +24,12 @@ func TestRead(t *testing.T) {
 		t.Errorf("moved: %+v", f)
 	}
 }
+
+// A leader sends other agents only the headers that matter.
+func TestADeadRetryIsKnownToEveryAgent(t *testing.T) {
+	for id, want := range map[string]bool{RetryMark + "1@2": true, "acme:order-17": false} {
+		if f := Read(nats.Header{MsgID: {id}}); !Matters(MsgID) || f.DeadRetry != want || len(f.Headers) > 0 {
+			t.Errorf("%s: got %+v, and Matters is %v", id, f, Matters(MsgID))
+		}
+	}
+}
