@@ -71,7 +71,7 @@ module Fairlead
       raise answer.error if answer.status >= 400
 
       answer
-    rescue IOError, SystemCallError, JSON::ParserError => e
+    rescue Wire::Broken, JSON::ParserError => e
       raise Error.new("outcome_unknown", "the agent's answer did not come: #{e.message}")
     ensure
       close if answer.nil? || answer.headers["connection"] == "close"
@@ -91,7 +91,7 @@ module Fairlead
     end
 
     def read_head
-      status = @wire.line[%r{\AHTTP/1\.\d (\d{3})}n, 1] || raise(IOError, "it is not HTTP")
+      status = @wire.line[%r{\AHTTP/1\.\d (\d{3})}n, 1] || raise(Wire::Broken, "it is not HTTP")
       headers = {}
       until (line = @wire.line).empty?
         name, _, value = line.partition(":")

@@ -1,12 +1,18 @@
 # frozen_string_literal: true
 
-require "io/wait"
 require "socket"
 require_relative "errors"
 
 module Fairlead
-  # A connected Unix socket with buffered reads and a time limit. Its methods raise IOError or SystemCallError when it breaks.
+  # A connected Unix socket with buffered reads and a time limit. Reads and #write raise Broken when it breaks.
+  # An exception that the caller's own timeout raises during a wait passes through, whatever its class.
   class Wire
+    # The connection has failed.
+    class Broken < IOError; end
+
+    # The agent has closed the connection.
+    class Ended < Broken; end
+
     PATIENCE = 60 # seconds until a silent agent counts as gone: it pings every 15 s, and answers each call within 45 s
     READ_SIZE = 65_536
 
@@ -23,19 +29,21 @@ module Fairlead
 
     # Whether the agent has closed this idle connection, so that a request on it would be lost.
     def stale?
-      !@socket.wait_readable(0).nil?
+      @socket.recv_nonblock(1, Socket::MSG_PEEK, exception: false) != :wait_readable
+    rescue SystemCallError
+      true
     end
 
     # Writes a request. The agent answers a batch while it reads, and stops reading when nobody takes the answer, so this reads too.
     def write(bytes)
       until bytes.empty?
-        sent = @socket.write_nonblock(bytes, exception: false)
+        sent = transfer { @socket.write_nonblock(bytes, exception: false) }
         next bytes = bytes.byteslice(sent..) unless sent == :wait_writable
 
-        readable, = IO.select([@socket], [@socket], nil, PATIENCE) || raise(IOError, "the agent reads nothing")
+        readable, = await([@socket]) || raise(Broken, "the agent reads nothing")
         fill unless readable.empty?
       end
-    rescue Errno::EPIPE, Errno::ECONNRESET, EOFError
+    rescue Ended
       nil # an agent can refuse a request before it has read all of it, and its answer says why
     end
 
@@ -68,10 +76,41 @@ module Fairlead
     private
 
     def fill
-      while (got = @socket.read_nonblock(READ_SIZE, @scratch, exception: false)) == :wait_readable
-        @socket.wait_readable(PATIENCE) || raise(IOError, "nothing came for #{PATIENCE} s")
+      while (got = transfer { @socket.read_nonblock(READ_SIZE, @scratch, exception: false) }) == :wait_readable
+        await(nil) || raise(Broken, "nothing came for #{PATIENCE} s")
       end
-      @unread << (got || raise(EOFError, "the connection ended"))
+      @unread << (got || raise(Ended, "the connection ended"))
+    end
+
+    # Runs a read or a write that does not block.
+    def transfer
+      yield
+    rescue Errno::EPIPE, Errno::ECONNRESET => e
+      raise Ended, e.message
+    rescue IOError, SystemCallError => e
+      raise Broken, e.message
+    end
+
+    # Waits until the socket is readable, or one of +writers+ is writable. It returns what IO.select does.
+    #
+    # Under a fiber scheduler, a thread waits on the fiber's behalf. Otherwise IO.select would stop all fibers on Ruby 3.1, and
+    # wait_readable would lose the caller's timeout: version 1 of the async gem takes that exception for the end of the wait.
+    def await(writers)
+      return select(writers) unless Fiber.current_scheduler
+
+      waiter = Thread.new do
+        Thread.current.report_on_exception = false
+        select(writers)
+      end
+      waiter.value
+    ensure
+      waiter&.kill
+    end
+
+    def select(writers)
+      IO.select([@socket], writers, nil, PATIENCE)
+    rescue IOError, Errno::EBADF => e
+      @socket.closed? ? raise(Broken, e.message) : raise
     end
   end
 end

@@ -1,0 +1,61 @@
+# frozen_string_literal: true
+
+require "async"
+require "timeout"
+require_relative "support/agent"
+
+# Calls under a fiber scheduler, and under the caller's own time limit.
+class AsyncTest < Minitest::Test
+  AGENT = Agent.new(jobs: { history: "1h" })
+  Late = Class.new(Async::TimeoutError)
+
+  # A client of a socket that accepts connections, and neither reads nor answers.
+  def silent
+    @server = UNIXServer.new("#{new_folder}/silent.sock")
+    Fairlead::Client.new(socket: @server.path)
+  end
+
+  def teardown = @server&.close
+
+  # Returns the class of the exception that ends the block.
+  def interrupted(limit, exception, &)
+    Async do |task|
+      task.with_timeout(limit, exception, &)
+    rescue StandardError => e
+      e.class
+    end.wait
+  end
+
+  def test_the_callers_exception_ends_a_call_that_reads_or_writes
+    client = silent
+    [Async::TimeoutError, Late, IOError, Errno::EPIPE].product(["small", "x" * (8 << 20)]) do |exception, data|
+      assert_equal(exception, interrupted(0.02, exception) { client.publish("jobs", data) })
+    end
+  end
+
+  def test_the_exception_of_a_plain_timeout_passes_too
+    client = silent
+    [IOError, Errno::ETIMEDOUT].each do |exception|
+      assert_raises(exception) { Timeout.timeout(0.02, exception) { client.publish("jobs") } }
+    end
+  end
+
+  def test_a_timeout_arrives_in_a_series_of_publishes
+    20.times do
+      assert_equal(Late, interrupted(0.01, Late) { 5000.times { AGENT.client.publish("jobs") } })
+    end
+  end
+
+  def test_a_timeout_ends_a_wait
+    seq = AGENT.client.publish("jobs").seq
+
+    assert_equal(Late, interrupted(0.2, Late) { AGENT.client.wait("jobs", seq, timeout: 5) })
+  end
+
+  def test_fibers_get_their_own_answers
+    keys = Array.new(100) { |n| "tenant-#{n}" }
+    answers = Async { |task| keys.map { |key| task.async { AGENT.client.publish("jobs", key:).key } }.map(&:wait) }.wait
+
+    assert_equal keys, answers
+  end
+end
