@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/fairlead/fairlead/internal/longtest"
@@ -18,14 +19,19 @@ func TestRuby(t *testing.T) {
 	for _, suite := range []struct {
 		name, gems string
 		long       bool
+		rails      string // another version than the installed one
 	}{
-		{"client", "minitest", false},
-		{"process", "minitest", true},
-		{"active_job", "minitest activejob", true},
-		{"command", "minitest activejob bundler", true},
-		{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true},
+		{"client", "minitest", false, ""},
+		{"process", "minitest", true, ""},
+		{"async", "minitest async", true, ""},
+		{"active_job", "minitest activejob", true, ""},
+		{"active_job", "minitest activejob", true, "7.2"},
+		{"commit", "minitest activejob activerecord sqlite3", true, ""},
+		{"commit", "minitest activejob activerecord sqlite3", true, "7.2"},
+		{"command", "minitest activejob bundler", true, ""},
+		{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true, ""},
 	} {
-		t.Run(suite.name, func(t *testing.T) {
+		t.Run(suite.name+suite.rails, func(t *testing.T) {
 			t.Parallel()
 			if suite.long {
 				longtest.Only(t)
@@ -33,6 +39,9 @@ func TestRuby(t *testing.T) {
 			need(t, suite.gems)
 			cmd := exec.CommandContext(t.Context(), "ruby", "test/"+suite.name+"_test.rb")
 			cmd.Env = append(os.Environ(), "FAIRLEAD_BINARY="+agent)
+			if suite.rails != "" {
+				cmd.Env = append(cmd.Env, "RUBYLIB="+railsLoadPath(t, suite.rails))
+			}
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
@@ -40,16 +49,36 @@ func TestRuby(t *testing.T) {
 	}
 }
 
-// need skips a test that lacks Ruby or one of these gems. CI must have everything, so there it fails.
+// need skips a test that lacks Ruby or one of these gems.
 func need(t *testing.T, gems string) {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "ruby", "-e", "ARGV[0].split.each { |name| gem name }", gems).CombinedOutput()
-	if err == nil {
-		return
+	if err != nil {
+		unavailable(t, "it needs Ruby with %s, which .ci/ruby installs: %v\n%.300s", gems, err, out)
 	}
-	report := t.Skipf
+}
+
+// railsLoadPath returns the load path of a version of Rails that .ci/ruby has unpacked.
+func railsLoadPath(t *testing.T, version string) string {
+	t.Helper()
+	cache, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	gems := filepath.Join(strings.TrimSpace(string(cache)), "fairlead-rails-"+version)
+	folders, _ := filepath.Glob(gems + "/*/lib") // the patterns are valid
+	nested, _ := filepath.Glob(gems + "/*/lib/concurrent-ruby")
+	if len(folders) == 0 {
+		unavailable(t, "it needs Rails %s, which .ci/ruby unpacks", version)
+	}
+	return strings.Join(append(folders, nested...), string(filepath.ListSeparator))
+}
+
+// unavailable skips a test. CI must have everything, so there it fails.
+func unavailable(t *testing.T, format string, args ...any) {
+	t.Helper()
 	if os.Getenv("CI") != "" {
-		report = t.Fatalf
+		t.Fatalf(format, args...)
 	}
-	report("it needs Ruby with %s, which .ci/ruby installs: %v\n%.300s", gems, err, out)
+	t.Skipf(format, args...)
 }

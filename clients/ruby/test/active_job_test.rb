@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "support/agent"
+require "digest"
 require "logger"
 require_relative "../lib/fairlead/active_job"
 require_relative "../lib/fairlead/testing"
@@ -15,6 +16,8 @@ LATER = Time.now + 3600
 Account = Struct.new(:id) do
   include GlobalID::Identification
   def self.find(id) = id == "gone" ? raise(KeyError, "no such account") : new(id)
+  # Active Job finds records this way after 8.1.
+  def self.where(ids) = ids.values.flatten.map { |id| find(id) }
 end
 
 # Notes each run with its delivery.
@@ -88,6 +91,24 @@ class UrgentJob < NoteJob
   queue_with_priority(-5)
 end
 
+# What the adapter relies on in job-iteration, unless the real gem is on the load path.
+begin
+  require "job-iteration"
+rescue LoadError
+  require_relative "support/job_iteration"
+end
+
+class RowsJob < ActiveJob::Base
+  include JobIteration::Iteration
+
+  def build_enumerator(cursor:) = enumerator_builder.array([*0...100], cursor:)
+
+  def each_iteration(row)
+    RUNS << row
+    eventually("stopping?") { queue_adapter.stopping? } if row == 45
+  end
+end
+
 if defined?(ActiveJob::Continuable)
   class StepsJob < NoteJob
     include ActiveJob::Continuable
@@ -144,6 +165,45 @@ class ActiveJobTest < Minitest::Test
     assert_equal([1, 2, 3, 4, 5], runs(5).map { |run| run[:job].executions })
     assert_equal([%w[rejected FlakyJob]], dead(job).map { |letter| letter.values_at("reason", "kind") })
     assert_match(/\AIOError: as asked\n.*active_job_test.rb/, dead(job).first["last_error"])
+  end
+
+  def test_a_retried_dead_letter_has_all_its_attempts_again
+    job = FlakyJob.perform_later("IOError")
+    runs(5)
+    2.times do
+      AGENT.retry_dead("default", job.job_id)
+      seen = []
+      working(worker) { eventually("a dead letter") { dead(job).any? } }
+      seen << RUNS.pop[:job].executions until RUNS.empty?
+
+      assert_equal [1, 2, 3, 4, 5], seen
+    end
+  end
+
+  # A schedule in the agent's file publishes such a payload.
+  def test_a_payload_without_queue_and_id_takes_them_from_its_delivery
+    Fairlead.configuration.queue_names = ->(name) { name.delete_prefix("app-") if name.start_with?("app-") || flunk("#{name} is mapped") }
+    [nil, "nightly"].each do |id|
+      seq = Fairlead.publish("default", { job_class: "FlakyJob", arguments: ["IOError"] }, id:, key: "acme", priority: :low).seq
+      seen = runs(5, worker(["app-default"])).map { |run| [run[:job].job_id, run[:job].queue_name, run[:message].key, run[:message].priority] }
+
+      assert_equal [[id || "default-#{seq}", "default", "acme", 2]] * 5, seen
+    end
+  end
+
+  LONGEST_NAMES = ["a" * 128, "株" * 14, "#{"a" * 125}."].freeze
+  # Names that are too long for a key, and the part of each that is kept.
+  LONG_NAMES = {
+    "a" * 129 => "a" * 64, "株" * 20 => "株" * 7, "#{"株" * 19}式" => "株" * 7, "#{"a" * 126}." => "a" * 64, "#{"a" * 62}.#{"b" * 64}" => "a" * 62
+  }.freeze
+
+  def test_a_long_name_gets_a_stable_key_of_its_own
+    self.tenant = ->(job) { job.arguments.first }
+    (LONGEST_NAMES + LONG_NAMES.keys).each { |name| NoteJob.perform_later(name) }
+    keys = runs(8).to_h { |run| [run[:arguments].first, run[:message].key] }
+
+    assert_equal LONGEST_NAMES, keys.values_at(*LONGEST_NAMES)
+    assert_equal(LONG_NAMES.map { |name, prefix| "#{prefix}-#{Digest::SHA256.hexdigest(name)[0, 32]}" }, keys.values_at(*LONG_NAMES.keys))
   end
 
   def test_an_unhandled_error_gets_the_queues_retries
@@ -307,6 +367,20 @@ class ActiveJobTest < Minitest::Test
 
     assert_equal "done", Fairlead.wait("default", id: job.job_id, timeout: PATIENCE).state
     refute_predicate ActiveJob::Base.queue_adapter, :stopping?
+  end
+
+  def test_stopping_takes_a_job_or_none
+    adapter = ActiveJob::Base.queue_adapter
+
+    assert_equal [false, false], [adapter.stopping?, adapter.stopping?(NoteJob.new)]
+  end
+
+  def test_job_iteration_is_interrupted_and_resumes_on_the_next_worker
+    RowsJob.perform_later
+    working(worker) { eventually("46 rows") { RUNS.size == 46 } }
+
+    assert_equal [*0..45], Array.new(RUNS.size) { RUNS.pop }
+    assert_equal [*46...100], runs(54)
   end
 
   def test_a_continuation_resumes_on_the_next_worker

@@ -10,14 +10,15 @@ class RailsTest < Minitest::Test
   FileUtils.cp_r("#{__dir__}/shop/.", APP)
 
   def setup
+    @app = APP
     @folder = new_folder
     @agent = Agent.new(default: { fair_share: true, history: "1h", retry: { max_attempts: 1 } }, "reports-eu": {}, post: {})
     @env = @agent.env.merge("DATABASE_URL" => "sqlite3:#{@folder}/db.sqlite3")
   end
 
   def teardown = @agent.kill
-  def start(*arguments, **env) = Program.new("bin/fairlead-jobs", *arguments, env: @env.merge(env), chdir: APP)
-  def runner(script) = Program.new("bin/rails", "runner", script, env: @env, chdir: APP).finish
+  def start(*arguments, **env) = Program.new("bin/fairlead-jobs", *arguments, env: @env.merge(env), chdir: @app)
+  def runner(script) = Program.new("bin/rails", "runner", script, env: @env, chdir: @app).finish
 
   def test_a_worker_without_flags_serves_all_jobs_inside_the_executor
     runner("Current.account = 'acme'; 8.times { ProbeJob.perform_later }; ReportJob.perform_later; NoteMailer.note.deliver_later")
@@ -28,6 +29,85 @@ class RailsTest < Minitest::Test
     assert_includes output, "serving queues:default,post,reports-eu, concurrency 5"
     assert_equal ["probe: key=acme account=nil executor=true cache=true"] * 8, output.scan(/^probe: .*/)
     assert_empty @agent.dead("default")
+  end
+
+  # Makes #start and #runner use a copy of the app that also has these files.
+  def add_files(files)
+    FileUtils.cp_r(APP, @app = "#{@folder}/shop") if @app == APP
+    files.each { |name, text| File.write("#{@app}/#{name}", text) }
+  end
+
+  def test_an_app_that_queries_at_boot_has_a_connection_for_each_job
+    add_files("config/initializers/boot.rb" => <<~BOOT, "app/jobs/gather_job.rb" => <<~JOB)
+      Rails.application.config.after_initialize { ActiveRecord::Base.connection.select_value("SELECT 1") }
+      ARRIVED = Concurrent::CountDownLatch.new(5)
+    BOOT
+      class GatherJob < ApplicationJob
+        discard_on(StandardError) { |_, error| $stdout.write("ended: \#{error.class}\\n") && ARRIVED.count_down }
+
+        def perform
+          ActiveRecord::Base.connection.select_value("SELECT 1")
+          ARRIVED.count_down
+          ActiveSupport::Dependencies.interlock.permit_concurrent_loads { ARRIVED.wait }
+          $stdout.write("ended: well\\n")
+        end
+      end
+    JOB
+    5.times { @agent.client.publish("default", { job_class: "GatherJob", job_id: "1", queue_name: "default" }) }
+    worker = start
+    eventually("all end") { worker.output.scan("ended: ").size == 5 }
+
+    assert_equal ["well"] * 5, worker.stop.scan(/ended: (.*)/).flatten
+  end
+
+  def test_a_concurrency_limit_of_solid_queue_stops_the_start
+    add_files("app/jobs/limited_job.rb" => <<~JOB)
+      class LimitedJob < ApplicationJob
+        limits_concurrency key: :one
+        def perform = nil
+
+        class Elsewhere < LimitedJob
+          self.queue_adapter = :inline
+        end
+      end
+    JOB
+    [%w[--check], %w[-q default], %w[--capsule default]].each do |flags|
+      assert_match(/does not enforce limits_concurrency, which LimitedJob uses/, start(*flags).finish(78))
+    end
+  end
+
+  def test_recurring_tasks_stop_the_start_unless_they_run_elsewhere
+    add_files("config/recurring.yml" => <<~YAML)
+      development:
+        digest: {class: ReportJob, schedule: every <%= 1 + 1 %> hours}
+        clear_finished: {command: "SolidQueue::Job.clear_finished_in_batches", schedule: every hour}
+      test:
+        clear_finished: {command: "SolidQueue::Job.clear_finished_in_batches", schedule: every hour}
+    YAML
+
+    assert_match(%r{does not run the tasks in .*config/recurring.yml \(digest\).*--skip-recurring}, start("--check").finish(78))
+    start("--check", "--skip-recurring").finish
+    start("--check", "-e", "test").finish
+    add_files("config/broken.yml" => "digest: [")
+
+    assert_match(/cannot read .*broken.yml/, start("--check", "SOLID_QUEUE_RECURRING_SCHEDULE" => "config/broken.yml").finish(78))
+  end
+
+  def test_settings_of_good_job_and_sidekiq_get_a_warning
+    add_files("config/initializers/cron.rb" => <<~CRON, "app/jobs/tuned_job.rb" => <<~JOB)
+      Rails.configuration.good_job = ActiveSupport::OrderedOptions.new.update(cron: { digest: { cron: "0 3 * * *", class: "ReportJob" } })
+    CRON
+      class TunedJob < ApplicationJob
+        good_job_control_concurrency_with total_limit: 1
+        sidekiq_options retry: 0
+        def perform = nil
+      end
+    JOB
+    output = start("--check").finish
+
+    assert_match(/WARN .*GoodJob's concurrency controls, which TunedJob uses/, output)
+    assert_match(/WARN .*sidekiq_options, which TunedJob uses/, output)
+    assert_match(/WARN .*config.good_job.cron \(digest\)/, output)
   end
 
   def test_jobs_are_enqueued_after_the_commit

@@ -4,6 +4,8 @@ require "active_job"
 require_relative "../fairlead"
 require_relative "active_job/adapter"
 require_relative "active_job/bulk"
+require_relative "active_job/early_tenant"
+require_relative "active_job/iteration"
 require_relative "active_job/verdicts"
 
 module Fairlead
@@ -22,6 +24,8 @@ ActiveJob.extend(Fairlead::ActiveJob::Bulk) unless ActiveJob.respond_to?(:perfor
 
 ActiveSupport.on_load(:active_job) do
   prepend Fairlead::ActiveJob::Verdicts
+  prepend Fairlead::ActiveJob::Iteration
+  Fairlead::ActiveJob::EarlyTenant.install unless Fairlead::ActiveJob::AfterCommit::NEEDED
 
   # Active Job has this setting since 7.2. Before that, the adapter honours it.
   class_attribute :enqueue_after_transaction_commit, instance_accessor: false, default: true if Fairlead::ActiveJob::AfterCommit::NEEDED

@@ -45,6 +45,7 @@ module Fairlead
     def attempt = @delivery["attempt"]
     def max_attempts = @delivery.fetch("max_attempts", 0)
     def snoozes = @delivery.fetch("snoozes", 0)
+    def dead_retry? = @delivery.fetch("dead_retry", false)
     def token = @delivery["token"]
     def fence = @delivery["fence"]
     def enqueued_at = Time.iso8601(@delivery["enqueued_at"])

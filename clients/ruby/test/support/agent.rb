@@ -35,6 +35,7 @@ class Agent
   def env = { "FAIRLEAD_SOCKET" => "unix://#{socket}" }
   def dead(name) = get("admin", "/v1/queues/#{name}/dead?max=1000")["dead"]
   def dead_letter(name, seq) = JSON.parse(get("admin", "/v1/queues/#{name}/dead/#{seq}")["data"])
+  def retry_dead(name, id) = request("admin", "POST", "/v1/queues/#{name}/dead/retry", JSON.generate(id:))
 
   def queue(name)
     get("agent", "/v1/queues/#{name}")
@@ -48,9 +49,11 @@ class Agent
 
   private
 
-  def get(which, target)
+  def get(which, target) = request(which, "GET", target)
+
+  def request(which, ...)
     connection = Fairlead::Connection.new("#{@folder}/#{which}.sock")
-    connection.call("GET", target).json
+    connection.call(...).json
   ensure
     connection.close
   end

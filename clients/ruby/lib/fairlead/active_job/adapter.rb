@@ -34,9 +34,9 @@ module ActiveJob
         true
       end
 
-      # Tells a continuation to save its place and end.
-      def stopping?
-        (defined?(super) && super) || Fairlead::ActiveJob::Execution.current&.stopping? || false
+      # Tells a continuation to save its place and end. Active Job passes the job after 8.1.
+      def stopping?(_job = nil)
+        (defined?(super) && super()) || Fairlead::ActiveJob::Execution.current&.stopping? || false
       end
 
       private

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "database"
+
 module Fairlead
   module ActiveJob
     # Enqueues once the open transactions have committed, for an Active Job that cannot do so itself. To a transaction it is a record.
@@ -13,22 +15,11 @@ module Fairlead
 
         # Runs the block now, or after the commit if the job wants that. After a rollback it never runs.
         def run(job, &block)
-          connections = wanted?(job) ? in_transaction : []
+          connections = wanted?(job) ? Database.in_transaction : []
           return yield if connections.empty?
 
           record = new(connections.size, block)
           connections.each { |connection| connection.add_transaction_record(record) }
-        end
-
-        private
-
-        # The transaction around a test is not joinable, and never commits.
-        def in_transaction
-          return [] unless defined?(::ActiveRecord::Base) && !::ActiveRecord.autoload?(:Base)
-
-          handler = ::ActiveRecord::Base.connection_handler
-          pools = handler.respond_to?(:each_connection_pool) ? handler.connection_pool_list(:all) : handler.all_connection_pools
-          pools.select(&:active_connection?).map(&:connection).select { |connection| connection.current_transaction.joinable? }
         end
       end
 

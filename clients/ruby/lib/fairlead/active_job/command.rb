@@ -3,6 +3,8 @@
 require "optparse"
 require_relative "../errors"
 require_relative "../version"
+require_relative "database"
+require_relative "foreign_settings"
 require_relative "inventory"
 
 module Fairlead
@@ -22,13 +24,16 @@ module Fairlead
         @queues = []
         @options = { concurrency: Integer(ENV.fetch("RAILS_MAX_THREADS", ""), exception: false) || 5 }
         @check_only = false
+        @skip_recurring = false
       end
 
       # Returns the exit code.
       def run(arguments)
         parse(arguments)
         load_app
-        serve(@options[:capsule] ? {} : queues)
+        served = @options[:capsule] ? {} : queues
+        check_foreign_settings
+        serve(served)
         0
       rescue OptionParser::ParseError => e
         complain("#{e.message}\nSee fairlead-jobs --help.", USAGE)
@@ -46,7 +51,8 @@ module Fairlead
           flags.on("-q", "--queue NAMES", Array, "serve these queues in turns (default: those of the app's jobs)") { |names| @queues += names }
           flags.on("--capsule NAME", "serve this capsule of the agent's file instead") { |name| @options[:capsule] = name }
           flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") { |n| @options[:concurrency] = n }
-          flags.on("--check", "only check that the agent has the queues") { @check_only = true }
+          flags.on("--skip-recurring", "start although config/recurring.yml has tasks: something else runs them") { @skip_recurring = true }
+          flags.on("--check", "only check the app's settings, and that the agent has the queues") { @check_only = true }
         end
       end
 
@@ -78,11 +84,23 @@ module Fairlead
         File.file?(file) || File.file?("#{file}.rb")
       end
 
+      def eager_load
+        Rails.application.eager_load! if defined?(Rails.application) && Rails.application
+      end
+
+      def check_foreign_settings
+        eager_load if ForeignSettings.solid_queue?
+        settings = ForeignSettings.new(Inventory.on_fairlead)
+        settings.warnings.each { |text| Fairlead.logger.warn(text) }
+        refusals = settings.refusals(skip_recurring: @skip_recurring)
+        raise Error.new("unsupported_setting", refusals.join("\n"), status: 400) unless refusals.empty?
+      end
+
       # Returns who uses each of the queues to serve.
       def queues
         return @queues.to_h { |name| [name, ["--queue"]] } unless @queues.empty?
 
-        Rails.application.eager_load! if defined?(Rails.application) && Rails.application
+        eager_load
         Inventory.queues.presence || { "default" => ["Active Job"] }
       end
 
@@ -92,6 +110,7 @@ module Fairlead
         return Fairlead.logger.info("the agent has the queues #{queues.keys.sort.join(", ")}") if @check_only
 
         check_database_pool
+        Database.release_connections # those that the app took while it booted
         Fairlead.logger.info("serving #{worker.capsule}, concurrency #{@options[:concurrency]}")
         Fairlead.run(worker)
       end

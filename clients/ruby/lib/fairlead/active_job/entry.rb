@@ -7,6 +7,7 @@ module Fairlead
     # A job as it was when it was enqueued, ready to be published.
     class Entry
       WEIGHT = "fairlead_weight" # a delivery does not carry its weight, so the payload does
+      PLACED = "fairlead_placed" # marks a payload whose queue_name is the agent's, which queue_names must not map
       MAX_KIND = 128 # bytes
       MAX_LEVELS = 100
 
@@ -16,13 +17,15 @@ module Fairlead
       def initialize(job, timestamp)
         Execution.current&.check_retry(job)
         @job = job
-        @queue = Routing.queue(job.queue_name)
-        @priority = priority_of(job)
+        place = Execution.current&.place_of(job)
+        @queue = place ? place.queue : Routing.queue(job.queue_name)
+        @priority = priority_of(job) || place&.priority
         job.provider_job_id = job.job_id
         tenant = Tenant.of(job)
+        data = job.serialize.merge({ WEIGHT => tenant.weight, PLACED => (true if place) }.compact)
         # Retries share the job's id, so it must not make them duplicates.
         @message = {
-          data: JSON.generate(job.serialize.merge({ WEIGHT => tenant.weight }.compact), max_nesting: false), content_type: "application/json",
+          data: JSON.generate(data, max_nesting: false), content_type: "application/json",
           id: job.job_id, dedup: :none, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h
         }
       end

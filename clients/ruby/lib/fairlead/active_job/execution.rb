@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "active_support/core_ext/object/deep_dup"
 require_relative "entry"
 
 module Fairlead
@@ -7,6 +8,8 @@ module Fairlead
     # One run of a job on a worker.
     class Execution
       CURRENT = :fairlead_execution
+      # The counts that a job starts with.
+      NO_ATTEMPTS = { "executions" => 0, "exception_executions" => {}, "resumptions" => 0 }.freeze
 
       # The run that this thread is in, or nil.
       def self.current
@@ -16,7 +19,7 @@ module Fairlead
       def initialize(message, worker)
         @message = message
         @worker = worker
-        @job_data = parse(message)
+        @job_data = complete(parse(message))
         @given_up = false
       end
 
@@ -46,6 +49,11 @@ module Fairlead
         job.job_id == @job_data["job_id"]
       end
 
+      # Returns the running Message if this job is its retry, and has no other queue than the one it was delivered from. Else nil.
+      def place_of(job)
+        @message if @job_data[Entry::PLACED] && runs?(job) && job.queue_name == @message.queue
+      end
+
       def give_up(job)
         @given_up = true if runs?(job)
       end
@@ -68,6 +76,16 @@ module Fairlead
           nil
         end
         data.is_a?(Hash) && data["job_class"] ? data : reject("it was not enqueued by Active Job: give other publishers their own queue")
+      end
+
+      # A payload that Active Job did not write, such as a schedule's, may have only a class and arguments. The rest comes from the delivery.
+      # A dead letter's payload has the counts with which it was given up, so they start again when an operator retries it.
+      def complete(data)
+        data["job_id"] = data["job_id"].presence || @message.id.presence || "#{@message.queue}-#{@message.seq}"
+        data["provider_job_id"] ||= data["job_id"]
+        data["exception_executions"] ||= {}
+        data.update("queue_name" => @message.queue, Entry::PLACED => true) if data["queue_name"].blank?
+        @message.dead_retry? ? data.merge(NO_ATTEMPTS.deep_dup) : data
       end
 
       def resumed_too_often?(error)

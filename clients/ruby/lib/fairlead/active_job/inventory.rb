@@ -10,13 +10,20 @@ module Fairlead
         # It counts the classes on Fairlead's adapter. If there are none, the app is moving to another adapter and its workers are
         # draining what is left, so it counts all.
         def queues
-          classes = ::ActiveJob::Base.descendants.select { |job_class| job_class.name && performs?(job_class) }
-          ours = classes.select { |job_class| job_class.queue_adapter.is_a?(::ActiveJob::QueueAdapters::FairleadAdapter) }
-          uses = (ours.empty? ? classes : ours).flat_map { |job_class| uses_of(job_class) }
+          uses = (on_fairlead.presence || classes).flat_map { |job_class| uses_of(job_class) }
           uses.group_by(&:first).transform_values { |pairs| pairs.map(&:last).uniq.sort }
         end
 
+        # Returns the loaded job classes that use Fairlead's adapter.
+        def on_fairlead
+          classes.select { |job_class| job_class.queue_adapter.is_a?(::ActiveJob::QueueAdapters::FairleadAdapter) }
+        end
+
         private
+
+        def classes
+          ::ActiveJob::Base.descendants.select { |job_class| job_class.name && performs?(job_class) }
+        end
 
         def performs?(job_class)
           job_class.instance_method(:perform).owner != ::ActiveJob::Execution

@@ -1,20 +1,32 @@
 # frozen_string_literal: true
 
+require "digest/sha2"
+
 module Fairlead
   module ActiveJob
     Tenant = Struct.new(:key, :weight)
 
     # Whose share a job runs on. Key and weight may be nil.
     class Tenant
+      MAX_KEY = 128 # bytes, as the agent encodes a key
+      KEPT_PREFIX = 64 # of those, for the beginning of a longer name
+      DIGEST_DIGITS = 32
+
       # Returns the tenant that fair_share names, or else that of the running job. A retry keeps its own: the callable may depend on a
       # request that is over, or on arguments that could not be loaded.
       def self.of(job)
+        remembered = job.take_fairlead_tenant if job.respond_to?(:take_fairlead_tenant)
         running = Execution.current
         return running.tenant if running&.runs?(job)
 
-        named = named_by(Fairlead.configuration.fair_share&.call(job), job)
+        named = remembered || named_for(job)
         inherited = running&.tenant || new
         named.key.nil? || named.key == inherited.key ? new(inherited.key, (named.weight if named.key) || inherited.weight) : named
+      end
+
+      # Returns the tenant that fair_share names at this moment.
+      def self.named_for(job)
+        named_by(Fairlead.configuration.fair_share&.call(job), job)
       end
 
       def self.named_by(answer, job)
@@ -29,17 +41,31 @@ module Fairlead
 
       def self.key_of(value)
         return if value.blank? && !value.is_a?(Enumerable)
-        return Draft.text("key", value) unless value.respond_to?(:to_global_id)
+        return shorten(Draft.text("key", value)) unless value.respond_to?(:to_global_id)
 
         id = value.to_global_id
-        "#{id.model_name}/#{id.model_id}"
+        shorten("#{id.model_name}/#{id.model_id}")
+      end
+
+      # Replaces the end of a name that is too long for a key with a digest. The adapters for Celery and Django give the same key.
+      def self.shorten(name)
+        return name if encoded_size(name) <= MAX_KEY
+
+        room = KEPT_PREFIX
+        prefix = name.each_char.take_while { |character| (room -= encoded_size(character)) >= 0 }.join
+        "#{prefix}-#{Digest::SHA256.hexdigest(name)[0, DIGEST_DIGITS]}"
+      end
+
+      # The agent writes each byte other than these as three.
+      def self.encoded_size(text)
+        text.bytesize + (2 * text.b.count("^A-Za-z0-9_-"))
       end
 
       def self.weight?(value)
         value.is_a?(Numeric) && value.positive? && value <= 1000
       end
 
-      private_class_method :named_by, :key_of, :weight?
+      private_class_method :named_by, :key_of, :shorten, :encoded_size, :weight?
     end
   end
 end

@@ -1,0 +1,77 @@
+# frozen_string_literal: true
+
+module Fairlead
+  module ActiveJob
+    # Finds the settings of other Active Job backends that an app still has, and that do nothing on Fairlead.
+    class ForeignSettings
+      # The class attributes in which each backend keeps a job's settings.
+      SOLID_QUEUE = %i[concurrency_key].freeze
+      GOOD_JOB = %i[good_job_concurrency_config good_job_concurrency_rules].freeze
+      SIDEKIQ = %i[sidekiq_options_hash sidekiq_retry_in_block sidekiq_retries_exhausted_block].freeze
+
+      # Whether the app has Solid Queue. All its job classes must then be loaded, so that no limit is missed.
+      def self.solid_queue?
+        ::ActiveJob::Base.respond_to?(:limits_concurrency)
+      end
+
+      # +classes+ are the job classes that use Fairlead.
+      def initialize(classes)
+        @classes = classes
+      end
+
+      # Returns the reasons why a worker must not start.
+      def refusals(skip_recurring:)
+        limits = used("limits_concurrency", SOLID_QUEUE, "Remove it, or keep the class on Solid Queue with self.queue_adapter = :solid_queue")
+        [limits, (recurring_refusal unless skip_recurring)].compact
+      end
+
+      def warnings
+        [
+          used("GoodJob's concurrency controls", GOOD_JOB, "Remove them, or keep the class on GoodJob with self.queue_adapter = :good_job"),
+          used("sidekiq_options", SIDEKIQ, "Use retry_on and queue_as instead, also for sidekiq_retry_in and sidekiq_retries_exhausted"),
+          cron_warning
+        ].compact
+      end
+
+      private
+
+      # Returns the Rails app, unless it has no job on Fairlead: its workers then only finish what is left, and the other backend is running.
+      def rails
+        Rails.application if defined?(Rails.application) && (@classes.any? || ::ActiveJob::Base.queue_adapter_name == "fairlead")
+      end
+
+      def used(what, attributes, cure)
+        names = @classes.select { |job_class| attributes.any? { |name| job_class.try(name).present? } }.map(&:name).sort
+        "Fairlead does not enforce #{what}, which #{names.join(", ")} #{names.one? ? "uses" : "use"}. #{cure}" unless names.empty?
+      end
+
+      def recurring_refusal
+        return unless rails
+
+        file = rails.root.join(ENV.fetch("SOLID_QUEUE_RECURRING_SCHEDULE", "config/recurring.yml"))
+        tasks = file.file? ? recurring_tasks(file) : []
+        return if tasks.empty?
+
+        "Fairlead does not run the tasks in #{file} (#{tasks.join(", ")}). Move them to schedules in the agent's configuration, " \
+          "or keep Solid Queue's scheduler running and pass --skip-recurring"
+      rescue StandardError, SyntaxError => e
+        "cannot read #{file}, which may have tasks that Fairlead does not run: #{e.message}"
+      end
+
+      # Returns the names of this environment's tasks. A new Rails app has one that only cleans Solid Queue's own tables.
+      def recurring_tasks(file)
+        require "active_support/configuration_file"
+        all = ActiveSupport::ConfigurationFile.parse(file)
+        tasks = (all[Rails.env] || all).select { |_, task| task.is_a?(Hash) && task.key?("schedule") }
+        tasks.reject { |_, task| task["command"].to_s.start_with?("SolidQueue::") }.keys
+      end
+
+      def cron_warning
+        tasks = rails&.config.try(:good_job)&.[](:cron)
+        return if tasks.blank?
+
+        "Fairlead does not run the tasks in config.good_job.cron (#{tasks.keys.join(", ")}). Move them to schedules in the agent's configuration"
+      end
+    end
+  end
+end
