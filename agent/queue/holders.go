@@ -16,8 +16,8 @@ type Holding struct {
 	// Elsewhere is true in an answer if the app has gone to another agent, and has extended or acked the delivery there.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	TimedOut  bool `json:"timed_out,omitempty"` // in an answer: the attempt ran past its time limit
-	// Keep is true in an answer if the delivery keeps its slot until it is settled, or a beat no longer names it. A beat sets it to say
-	// that the app has been told.
+	// Keep is true in an answer if the delivery keeps its slot until it is settled, a later answer ends it, or a beat no longer names it.
+	// A beat sets it to say that the app has been told.
 	Keep bool `json:"keep,omitempty"`
 }
 
@@ -47,8 +47,11 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 		case !ours || r.Take < b.Open: // otherwise the answer is on its way
 			by, why := q.state.FinishedBy(h.Seq)
 			own := journal.Delivery{Boot: b.Boot, Take: h.Take}
-			elsewhere := out && r.Token() == own || !out && by == own && why == journal.Acked
-			revoked = append(revoked, Holding{Seq: h.Seq, Take: h.Take, Cancelled: why == journal.Cancelled, Elsewhere: elsewhere})
+			// An agent keeps the slot of a cancelled job, but this delivery may have been settled at another agent. So the agent first tells
+			// its app of the cancellation, and the answer to its next beat ends the delivery.
+			tell := why == journal.Cancelled && !h.Keep
+			elsewhere := out && r.Token() == own || !out && by == own && !tell
+			revoked = append(revoked, Holding{Seq: h.Seq, Take: h.Take, Cancelled: tell, Keep: tell, Elsewhere: elsewhere})
 		}
 	}
 	if agreed < q.jobs.Holds(b.Boot) {
