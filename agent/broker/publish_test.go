@@ -287,12 +287,16 @@ func TestAWriteIsRepeatedInsideTheDedupWindow(t *testing.T) {
 			if _, err := r.Publish(within(t), r.q, p); !errors.Is(err, wire.ErrOutcomeUnknown) {
 				t.Errorf("without an answer: %v", err)
 			}
-			n := 0
+			job, standIn := 0, 0
 			for m, err := silent.NextMsg(0); err == nil; m, err = silent.NextMsg(0) {
-				n += len(m.Header[headers.ID])
+				if isStandIn(m.Header) {
+					standIn++
+				} else {
+					job += len(m.Header[headers.ID])
+				}
 			}
-			if n != tt.want {
-				t.Errorf("it was written %d times; want %d", n, tt.want)
+			if job != tt.want || standIn > tt.want {
+				t.Errorf("it was written %d times, and its stand-in %d times; want %d", job, standIn, tt.want)
 			}
 		})
 	}
