@@ -74,7 +74,7 @@ func Read(h nats.Header) Fields {
 		case strings.EqualFold(name, origin):
 			readOrigin(value, set)
 		case name == MsgID:
-			f.DeadRetry = strings.HasPrefix(value, RetryMark)
+			f.DeadRetry = MarksDeadRetry(name, value)
 		case isServers(name):
 		case strings.EqualFold(name, Weight):
 			weight, err := parse.Weight(value)
@@ -133,8 +133,11 @@ next:
 func isServers(name string) bool { return hasPrefixFold(name, "Nats-") }
 
 // Matters reports whether a header says anything to whoever works on a message: most of the server's do not.
-func Matters(name string) bool {
-	return !isServers(name) || name == MsgID || strings.EqualFold(name, origin)
+func Matters(name string) bool { return !isServers(name) || strings.EqualFold(name, origin) }
+
+// MarksDeadRetry reports whether a header says that its message is a retried dead letter.
+func MarksDeadRetry(name, value string) bool {
+	return name == MsgID && strings.HasPrefix(value, RetryMark)
 }
 
 func hasPrefixFold(s, prefix string) bool {

@@ -28,8 +28,8 @@ func TestRead(t *testing.T) {
 // A leader sends other agents only the headers that matter.
 func TestADeadRetryIsKnownToEveryAgent(t *testing.T) {
 	for id, want := range map[string]bool{RetryMark + "1@2": true, "acme:order-17": false} {
-		if f := Read(nats.Header{MsgID: {id}}); !Matters(MsgID) || f.DeadRetry != want || len(f.Headers) > 0 {
-			t.Errorf("%s: got %+v, and Matters is %v", id, f, Matters(MsgID))
+		if f := Read(nats.Header{MsgID: {id}}); MarksDeadRetry(MsgID, id) != want || f.DeadRetry != want || len(f.Headers) > 0 {
+			t.Errorf("%s: got %+v, and MarksDeadRetry is %v", id, f, MarksDeadRetry(MsgID, id))
 		}
 	}
 }

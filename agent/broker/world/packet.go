@@ -141,7 +141,7 @@ func appendContent(b []byte, m *nats.Msg, most int) []byte {
 	b = appendFlag(b, true)
 	b = appendText(b, m.Data)
 	for name, values := range m.Header {
-		if len(values) > 0 && headers.Matters(name) { // of several values, the first one counts
+		if len(values) > 0 && (headers.Matters(name) || headers.MarksDeadRetry(name, values[0])) { // of several values, the first one counts
 			b = appendText(appendText(appendFlag(b, true), name), values[0])
 		}
 	}
