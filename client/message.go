@@ -14,7 +14,7 @@ const ZeroCost int64 = math.MinInt64
 
 // The values of a Message's Dedup.
 const (
-	DedupWindow     = api.DedupWindow     // within the queue's dedup_window; the default
+	DedupWindow     = api.DedupWindow     // within the queue's dedup_window; the default too, but only this value covers delayed and undelayed jobs together
 	DedupUnfinished = api.DedupUnfinished // while a job of that ID has not ended
 	DedupNone       = api.DedupNone       // never
 )

@@ -902,7 +902,7 @@ components:
     Level: {description: "a level: its number, 0 the highest, or its name", anyOf: [{type: integer, minimum: 0, maximum: 99}, {type: string}]}
     WeightValue: {description: "above 0, at most 1000; three decimals count", anyOf: [{type: number, exclusiveMinimum: 0, maximum: 1000}, {type: string}]}
     Kind: {type: string, maxLength: 128, description: "what a job does, such as billing.send_invoice"}
-    Dedup: {description: "when a second publish of the id is a duplicate. window: within the queue's dedup_window. unfinished: while a job of that id has not ended. none: never", enum: [window, unfinished, none], default: window}
+    Dedup: {description: "when a second publish of the id is a duplicate. window: within the queue's dedup_window. unfinished: while a job of that id has not ended. none: never. Without it, window applies, but a delayed job and one without a delay are never duplicates", enum: [window, unfinished, none]}
     Headers: {type: object, description: names in lower case, additionalProperties: {type: string}}
     Base64: {type: string, contentEncoding: base64}
     Code:

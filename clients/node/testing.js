@@ -117,13 +117,14 @@ class FakeAgent {
       ...(kind && { kind }), queue, id, key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,
       contentType: headers['content-type'] ?? '', headers: Object.fromEntries(own.map(([name, value]) => [name.replace('fairlead-header-', ''), value])),
     });
+    const delayed = milliseconds(headers['fairlead-delay'] ?? 0) > 0 || Date.parse(headers['fairlead-at']) > Date.now();
     if (headers['fairlead-replace']) {
       for (const earlier of id ? this.#history.find(queue, { id, key: stored.key, state: 'waiting' }) : []) this.#withdraw(earlier, 'replaced');
     } else {
-      const holder = this.#history.holder(stored, dedup);
+      const holder = this.#history.holder(stored, headers['fairlead-dedup'], delayed);
       if (holder) return { queue, priority: stored.priority, key: stored.key, seq: holder.message.seq, duplicate: true };
     }
-    Object.assign(this.#history.of(stored), { dedup, timeout: milliseconds(timeout) });
+    Object.assign(this.#history.of(stored), { dedup, delayed, timeout: milliseconds(timeout) });
     this.waiting.push(stored);
     return { queue, priority: stored.priority, key: stored.key, seq: stored.seq, duplicate: false };
   }

@@ -6,7 +6,7 @@ const { ENDED } = require('./lookup.js');
 const STATES = ['delayed', 'waiting', 'running', 'retrying', ...ENDED];
 
 /** @typedef {import('../index.js').Message} Message */
-/** @typedef {{ message: Message, state: string, attempts: object[], dedup?: string, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
+/** @typedef {{ message: Message, state: string, attempts: object[], dedup?: string, delayed?: boolean, timeout?: number, progress?: unknown, output?: unknown, dropped?: boolean }} Entry */
 /** @typedef {{ seq?: number | string, id?: string, key?: string, kind?: string, state?: string }} Query */
 
 class History {
@@ -50,13 +50,13 @@ class History {
   }
 
   /**
-   * Returns the job, if any, of which a message would be a duplicate.
-   * @type {(message: Message, dedup: string) => Entry | undefined}
+   * Returns the job, if any, of which a message would be a duplicate. Without `dedup`, a delayed job and one without a delay never are.
+   * @type {(message: Message, dedup: string | undefined, delayed: boolean) => Entry | undefined}
    */
-  holder({ queue, id, key }, dedup) {
+  holder({ queue, id, key }, dedup, delayed) {
     const earlier = id && dedup !== 'none' ? this.find(queue, { id, key }) : [];
     if (dedup === 'unfinished') return earlier.find(({ state }) => !ENDED.has(state));
-    const newest = earlier.find((entry) => entry.dedup !== 'none');
+    const newest = earlier.find((entry) => entry.dedup !== 'none' && (dedup || entry.delayed === delayed));
     return newest && !['cancelled', 'purged'].includes(newest.state) ? newest : undefined;
   }
 

@@ -8,6 +8,13 @@ let agent;
 beforeEach(async () => { agent = await new FakeAgent().start(); });
 afterEach(() => agent.stop());
 
+test('a delayed job shares its id with one without a delay, unless dedup is given', async () => {
+  const duplicates = [];
+  for (const options of [{}, { delay: '1h' }, { at: new Date(Date.now() + 3600_000) }]) duplicates.push((await publish('q', '', { id: 1, ...options })).duplicate);
+  for (const options of [{}, { delay: '1h', dedup: 'window' }]) duplicates.push((await publish('q', '', { id: 2, ...options })).duplicate);
+  assert.deepEqual(duplicates, [false, false, true, false, true]);
+});
+
 test('dedup says how long an id blocks, and a kind finds jobs', async () => {
   const duplicate = async (dedup) => (await publish('q', 'é', { id: 1, dedup, kind: 'señal' })).duplicate;
   assert.deepEqual([await duplicate('none'), await duplicate('none'), await duplicate('unfinished')], [false, false, true]);

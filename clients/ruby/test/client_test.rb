@@ -8,7 +8,7 @@ Fairlead.configuration.logger = Log.new
 QUEUE = {
   priority_levels: %w[high medium low], fair_share: true, history: "1h", app_cancel: true, retry: { max_attempts: 2, backoff: ["1ms"] }
 }.freeze
-AGENT = Agent.new(**%i[options ids payloads verdicts refusals limit batch waits forks].to_h { |name| [name, QUEUE] })
+AGENT = Agent.new(**%i[options ids forms payloads verdicts refusals limit batch waits forks].to_h { |name| [name, QUEUE] })
 
 # What holds for the real agent must hold for the fake.
 module Promises
@@ -30,6 +30,13 @@ module Promises
     assert client.cancel("ids", id: "a", key: "other")
     refute client.cancel("ids", id: "a", key: "other")
     assert_equal ["other"], client.jobs("ids", state: "cancelled").map(&:key)
+  end
+
+  def test_a_delayed_job_shares_its_id_unless_dedup_is_given
+    duplicate = ->(id) { ->(options) { client.publish("forms", id:, **options).duplicate } }
+
+    assert_equal [false, false, true], [{}, { delay: "1h" }, { at: Time.now + 3600 }].map(&duplicate["a"])
+    assert_equal [false, true], [{}, { delay: "1h", dedup: :window }].map(&duplicate["b"])
   end
 
   def test_payloads_and_purge

@@ -95,7 +95,7 @@ module Fairlead
       def store(queue, draft)
         members = { queue:, priority: level(draft.fields[:priority]), cost: cost(draft.fields[:cost]), max_attempts: @max_attempts }
         change do
-          holder = holder(queue, draft.fields)
+          holder = holder(queue, draft)
           @records << Record.new(draft, seq: @records.size + 1, **members) unless holder
           message = (holder || @records.last).message
           Published.new(queue:, priority: message.priority, key: message.key, seq: message.seq, duplicate: !holder.nil?)
@@ -103,15 +103,24 @@ module Fairlead
       end
 
       # Returns the job of which a new one is a duplicate, or nil. It withdraws the jobs that the new one replaces.
-      def holder(queue, fields)
+      def holder(queue, draft)
+        fields = draft.fields
         earlier = fields[:id] ? find(queue, { key: "", **fields.slice(:key, :id) }) : []
-        case fields[:replace] ? "replace" : fields.fetch(:dedup, "window").downcase
+        case fields[:replace] ? "replace" : fields[:dedup]&.downcase
         when "replace" then replace(earlier)
-        when "window" then earlier.reject { |one| one.state == "cancelled" }.last
+        when nil then in_window(earlier.select { |one| delayed?(one.draft) == delayed?(draft) })
+        when "window" then in_window(earlier)
         when "unfinished" then earlier.reject(&:ended?).last
         when "none" then nil
         else raise Error.new("bad_request", "dedup #{fields[:dedup].inspect}: use window, unfinished or none", status: 400)
         end
+      end
+
+      def in_window(records) = records.reject { |one| one.state == "cancelled" }.last
+
+      def delayed?(draft)
+        delay, at = draft.fields.values_at(:delay, :at)
+        at ? Time.iso8601(at) > Time.now : !delay.nil? && Duration.seconds("delay", delay).positive?
       end
 
       def replace(records)
