@@ -4,7 +4,8 @@
 //
 //   - Every quick test of a release runs, but for those in corrections, each of which names the wrong result that it expected. Releases
 //     before 0.4.0 have no other tests.
-//   - The others run unchanged, but for repairs, which remove a race or lengthen a lease, as in today's versions of those tests.
+//   - The others run unchanged, but for repairs, which remove a race, lengthen a lease or complete a TypeScript literal, as in today's
+//     versions of those tests.
 //
 // # Non-guarantees
 //

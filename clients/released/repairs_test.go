@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A repair takes luck out of a released test, as today's version of that test does.
+// A repair takes luck or one wrong line out of a released test, as today's version of that test does.
 type repair struct {
 	releases []string
 	file     string // in clients/
@@ -18,6 +18,7 @@ type repair struct {
 var (
 	before040 = []string{"e89be54", "7565c45"}
 	only030   = []string{"7565c45"}
+	only040   = []string{"faf87287"}
 )
 
 var repairs = []repair{
@@ -47,6 +48,10 @@ var repairs = []repair{
 	{only030, "conformance/handlers_test.go", `"busy_ms":4000`, `"busy_ms":7000`},
 	{only030, "conformance/jobs_test.go", "lease: 3s", "lease: 6s"},
 	{only030, "conformance/jobs_test.go", `"ms":4000`, `"ms":7000`},
+	// The types of 0.4.0 let a literal omit four members of Message, which broke Readonly<Message> and the like for programs of 0.3.0.
+	// TypeScript cannot have both, so the literal gets those members and the rest of the file is checked as it was released.
+	{only040, "node/test/types.mts", "token: 't', enqueuedAt: new Date(),\n};",
+		"token: 't', enqueuedAt: new Date(), maxAttempts: 5, snoozes: 0, cost: 1, json: () => JSON.parse('17'),\n};"},
 }
 
 // mend applies a release's repairs to its tree.
