@@ -16,8 +16,8 @@ const (
 // Losses counts the jobs that have left the stream without ending. JetStream gives sequences without gaps, so each one belongs to a job
 // that is finished, stored or lost. The value is part of [Stream], so it must not be changed in place.
 type Losses struct {
-	// From is the sequence below which all losses are counted. It is 0 until a leader has found out which gaps were there before: a
-	// restore and older versions leave gaps that are no losses.
+	// From is the sequence below which all losses are counted. It is 0 until a leader has found out which gaps were there before:
+	// older versions and a stream that was replaced leave gaps that are no losses.
 	From uint64 `json:"from,omitempty"`
 	// Gaps is how many unfinished sequences from From on are known to be missing. They are not counted again.
 	Gaps uint64 `json:"gaps,omitempty"`
@@ -131,7 +131,7 @@ func (s *State) DropSample(seq uint64) {
 
 // lossesAfter returns the losses that go with the stream that a new leader has found. cut and why are the result of mismatch.
 func (s *State) lossesAfter(e *Evidence, cut uint64, why Mismatch) Losses {
-	if s.Stream == nil || s.Stream.Created != e.Created { // it was restored or replaced on purpose
+	if s.Stream == nil || s.Stream.Created != e.Created { // it was replaced on purpose; some restores keep the time
 		return Losses{}
 	}
 	l := s.Stream.Losses

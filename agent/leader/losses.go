@@ -23,15 +23,30 @@ const (
 	markBeats = 5
 )
 
+// Location says which of a stream's servers has a message.
+type Location int
+
+// The locations.
+const (
+	Nowhere        Location = iota // or the stream has no other replica that could be asked
+	OnlyOnReplica                  // the stream's leader lacks it
+	AtStreamLeader                 // it can be read
+)
+
 // lossWatch is the leader's state for noticing lost jobs.
 type lossWatch struct {
 	search   *gapSearch // nil unless one is under way
 	again    bool       // another search is needed after that
 	estimate uint64     // by the latest listing; see [journal.Losses]
+	// recountFrom is zero unless a listing that begins after it is due, and then a search.
+	recountFrom time.Time
+	// salvaged is true if this leader found the store full. Its predecessor may then have removed finished jobs without a record.
+	salvaged bool
 
 	logged  uint64 // the count of lost jobs that the log has
 	probing bool
-	found   int // looks in a row that have found a lost job on another replica
+	found   int  // looks in a row that have found a lost job on another replica
+	back    bool // the stream's leader has lost jobs again, and a recount was asked for
 }
 
 // gapSearch reads the whole stream, and collects the ranges in which unfinished jobs are missing.
@@ -48,12 +63,30 @@ func (l *leader) checkListing() {
 	unfinished := state.Finished.MissingIn(max(known.From, l.ends.First), l.q.Known()+1)
 	stored := uint64(max(l.q.Size()-state.Remains.Len(), 0))
 	l.losses.estimate = unfinished - min(stored, unfinished)
-	switch {
+	switch from := l.losses.recountFrom; {
+	case !from.IsZero() && !l.listed.Before(from):
+		l.losses.recountFrom = time.Time{}
+		l.searchGaps()
 	case l.losses.estimate != known.Estimate:
 		l.searchGaps()
 	case known.From == 0:
 		state.CountGaps(l.ends.First, nil, 0, l.w.Now())
 		l.log.Force()
+	}
+}
+
+// recount has the stream listed and then searched. A search alone would be compared with the counts of an old listing.
+func (l *leader) recount() {
+	l.losses.recountFrom = l.w.Now()
+}
+
+// counting reports whether the leader is about to learn which jobs are missing.
+func (w *lossWatch) counting() bool { return w.search != nil || !w.recountFrom.IsZero() }
+
+// noteWriteOff starts a recount if the reads have given up on a job.
+func (l *leader) noteWriteOff() {
+	if l.q.TakeWriteOff() {
+		l.recount()
 	}
 }
 
@@ -114,15 +147,15 @@ func (s *gapSearch) take(finished *journal.Set, messages []*queue.Message) {
 // watchLosses does the periodic work, once a beat.
 func (l *leader) watchLosses(now time.Time) {
 	state, w := l.q.State(), &l.losses
-	if l.q.TakeWriteOff() {
-		l.searchGaps()
+	if l.noteWriteOff(); !w.recountFrom.IsZero() && !l.relisting {
+		l.list()
 	}
 	if written := l.log.Proven(); l.ticks%markBeats == 0 && (l.notices.led.After(written) || l.listed.After(written) && l.q.Size() > 0) {
 		l.log.Force() // each record names the newest message
 	}
 	if lost := state.Losses().Recent(now); lost != w.logged {
 		added := lost - min(w.logged, lost)
-		w.logged = lost
+		w.logged, w.back = lost, w.back && added == 0
 		l.log.Force() // a replaced leader sees its successor's removals as losses, and must not get to report them
 		l.commit(func() {
 			if added > 0 {
@@ -132,7 +165,7 @@ func (l *leader) watchLosses(now time.Time) {
 		})
 	}
 	if samples := state.Losses().Samples; len(samples) == 0 {
-		w.found = 0
+		w.found, w.back = 0, false
 	} else if !w.probing && (l.ticks%probeBeats == 0 || w.found == 1 || l.ends.Replicas <= 1) {
 		l.probeReplicas(samples[0])
 	}
@@ -140,15 +173,20 @@ func (l *leader) watchLosses(now time.Time) {
 
 // probeReplicas finds out whether a missing job is a reason not to purge.
 func (l *leader) probeReplicas(seq uint64) {
-	l.losses.probing = true
-	l.w.OnlyOnReplica(seq, func(found bool, err error) {
-		l.losses.probing = false
+	w := &l.losses
+	w.probing = true
+	l.w.Locate(seq, func(found Location, err error) {
+		w.probing = false
 		switch {
 		case l.stopped() || err != nil:
-		case found:
-			l.losses.found++
+		case found == OnlyOnReplica:
+			w.found, w.back = w.found+1, false
+		case found == AtStreamLeader && !w.back: // the reads have passed it, so a purge could remove it until the stream is listed again
+			w.found, w.back = 0, true
+			l.recount()
+		case found == AtStreamLeader && w.counting():
 		default:
-			l.losses.found = 0
+			w.found = 0
 			l.q.State().DropSample(seq)
 			if samples := l.q.State().Losses().Samples; len(samples) > 0 {
 				l.probeReplicas(samples[0])
@@ -159,8 +197,9 @@ func (l *leader) probeReplicas(seq uint64) {
 
 // mayPurge reports whether a purge is safe. It is not if it may meet a damaged record, or a job that only another replica has.
 func (l *leader) mayPurge() bool {
+	l.noteWriteOff()
 	losses := l.q.State().Losses()
-	return !losses.Unreadable() && (l.ends.Replicas <= 1 || l.losses.search == nil && len(losses.Samples) == 0)
+	return !losses.Unreadable() && (l.ends.Replicas <= 1 || !l.losses.counting() && len(losses.Samples) == 0)
 }
 
 // lossWarning returns a sentence about lost jobs for the status; "" if there are none.
@@ -171,7 +210,7 @@ func (l *leader) lossWarning() string {
 	case l.losses.found > 1: // one find may be a replica that lags behind an operator's deletion
 		return fmt.Sprintf("the NATS server that leads its stream lacks jobs (%d) that another replica has: "+
 			"make another server lead the stream, and then rebuild the damaged replica", losses.Lost)
-	case lost > 0 && losses.Unreadable():
+	case losses.Unreadable():
 		return fmt.Sprintf("NATS counts jobs (%d) in its stream that it cannot read, so the store is damaged: "+
 			"run fairlead store check on the server's machine", losses.Gaps-losses.Estimate)
 	case lost > 0:

@@ -22,6 +22,26 @@ func (s scene) lose(from, to uint64) {
 	}
 }
 
+// stepDown lets the replica lead that has the lost messages.
+func (v *simServer) stepDown() {
+	for _, m := range v.msgs {
+		if v.elsewhere[m.seq] {
+			m.gone = 0
+		}
+	}
+	clear(v.elsewhere)
+}
+
+func (v *simServer) locate(seq uint64) Location {
+	switch {
+	case v.elsewhere[seq]:
+		return OnlyOnReplica
+	case v.elsewhere != nil && slices.ContainsFunc(v.msgs, func(m *simMessage) bool { return m.seq == seq && m.gone == 0 }):
+		return AtStreamLeader
+	}
+	return Nowhere
+}
+
 func (s scene) lost() uint64 {
 	if a := s.leading(); a != nil && a.member.Leads() {
 		return a.member.lead.q.State().Losses().Recent(a.Now())
@@ -82,6 +102,46 @@ func TestNoPurgePassesAJobThatAnotherReplicaHas(t *testing.T) {
 	}
 	clear(s.srv.elsewhere) // the operator has given them up
 	s.until("purges go on", s.agents[0].member.lead.mayPurge)
+}
+
+// A busy queue never compares its counts with the stream's, so only the look at the replicas shows that the jobs are back.
+func TestPurgesWaitUntilReturnedJobsAreListed(t *testing.T) {
+	s := newScene(t, 1)
+	s.srv.elsewhere = map[uint64]bool{}
+	s.store(1, "p1.k1") // it stays, so that the stream's first message does not change
+	s.store(100, "p0.k1")
+	s.lose(41, 70)
+	s.failOver()
+	s.ack(70)
+	l := s.agents[0].member.lead
+	s.srv.stepDown()
+	s.until("purges go on", func() bool {
+		l.miscount = 0
+		return l.mayPurge()
+	})
+	if l.q.Size() < 31 || s.lost() != 0 {
+		t.Fatalf("the leader knows of %d messages, and %d count as lost", l.q.Size(), s.lost())
+	}
+	s.ack(30)
+}
+
+func TestADeletedJobIsNoSignOfDamage(t *testing.T) {
+	s := newScene(t, 1)
+	s.store(1, "p1.k1") // it stays, so that the stream's first message does not change
+	s.failOver()
+	l := s.agents[0].member.lead
+	for range 100 {
+		s.srv.store("p0.k1")
+	}
+	s.lose(50, 50) // before anybody has read it
+	s.agents[0].member.Settle(s.hold(s.agents[0], 99, queue.Ack), func([]queue.Status) {})
+	s.until("the job is counted", func() bool {
+		l.miscount = 0
+		return s.lost() == 1
+	})
+	if warning := l.warning(); strings.Contains(warning, "damaged") {
+		t.Errorf("the status says %q", warning)
+	}
 }
 
 func TestTheJournalGivesUpAnErasedTenantsErrors(t *testing.T) {

@@ -158,6 +158,9 @@ func (l *leader) build() {
 // open begins to decide.
 func (l *leader) open(q *queue.Queue) {
 	state := q.State()
+	if l.losses.salvaged {
+		state.RestartLosses()
+	}
 	l.q = q
 	l.track()
 	l.q.Control(l.m.controls)
@@ -186,6 +189,7 @@ func (l *leader) open(q *queue.Queue) {
 func (l *leader) salvage(done func(error)) {
 	l.recover(func() {
 		state := l.recovery.state
+		l.losses.salvaged = true
 		op := journal.Op{Kind: journal.Clean, Seq: state.Finished.Floor()}
 		if samples := state.Losses().Samples; len(samples) > 0 { // another replica may have those jobs
 			op.Seq = min(op.Seq, samples[0])

@@ -7,15 +7,28 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// removalsAtOnce bounds how many delayed jobs are being removed.
-const removalsAtOnce = 64
+// These bound how many delayed jobs are being deleted, and how many are being overwritten. An agent overwrites one at a time.
+const deletesAtOnce, overwritesAtOnce = 64, 2
 
 // removals is the line of delayed jobs that the journal has ended or let enter, and whose originals are yet to be deleted.
 type removals struct {
-	waiting []removal
-	active  int
+	// Overwriting is slow, so it has its own lane and holds up no other tenant's jobs.
+	deletes, overwrites removalLane
+
 	open    map[string]int // by handle: decided, and not done
 	callers []*removalCaller
+}
+
+type removalLane struct {
+	waiting []removal
+	active  int
+}
+
+func (r *removals) laneOf(one *delayed.Removal) *removalLane {
+	if one.Overwrite {
+		return &r.overwrites
+	}
+	return &r.deletes
 }
 
 type removal struct {
@@ -81,18 +94,23 @@ func (l *leader) carryOut(then func()) {
 // beginRemovals carries out removals that the journal has.
 func (l *leader) beginRemovals(list []delayed.Removal) {
 	for _, r := range list {
-		l.removals.waiting = append(l.removals.waiting, removal{Removal: r, told: r.Removed || r.Why == "" || r.Why == journal.Superfluous})
+		lane := l.removals.laneOf(&r)
+		lane.waiting = append(lane.waiting, removal{Removal: r, told: r.Removed || r.Why == "" || r.Why == journal.Superfluous})
 	}
 	l.removeDelayed()
 }
 
 // removeDelayed deletes originals. The history comes first: once the journal has the deletion, nobody tells it again.
 func (l *leader) removeDelayed() {
-	line := &l.removals
-	for l.ready() && len(line.waiting) > 0 && line.active < removalsAtOnce {
-		r := line.waiting[0]
-		line.waiting = line.waiting[1:]
-		line.active++
+	l.removeFrom(&l.removals.deletes, deletesAtOnce)
+	l.removeFrom(&l.removals.overwrites, overwritesAtOnce)
+}
+
+func (l *leader) removeFrom(lane *removalLane, atOnce int) {
+	for l.ready() && len(lane.waiting) > 0 && lane.active < atOnce {
+		r := lane.waiting[0]
+		lane.waiting = lane.waiting[1:]
+		lane.active++
 		remove := l.unless(func() { l.w.RemoveDelayed(r.Removal, func(err error) { l.delayedRemoved(r.Removal, err) }) })
 		if r.told {
 			remove()
@@ -107,15 +125,16 @@ func (l *leader) delayedRemoved(r delayed.Removal, err error) {
 		return
 	}
 	l.observe(removingDelayed, err)
+	lane := l.removals.laneOf(&r)
 	if err != nil {
 		l.w.After(l.m.pause(), l.unless(func() {
-			l.removals.active--
-			l.removals.waiting = append(l.removals.waiting, removal{r, true})
+			lane.active--
+			lane.waiting = append(lane.waiting, removal{r, true})
 			l.removeDelayed()
 		}))
 		return
 	}
-	l.removals.active--
+	lane.active--
 	l.q.Delayed(l.w.Now()).Removed(r.Handle)
 	ready := l.removals.done(r.Handle)
 	l.commit(func() { // a successor would record the end again

@@ -181,7 +181,7 @@ func (v *simServer) lastRecord() uint64 {
 
 func (v *simServer) remove(f func(*simMessage) bool) {
 	old := v.s.now - 100*ms // replicas that are behind know of them
-	v.msgs = slices.DeleteFunc(v.msgs, func(m *simMessage) bool { return m.gone != 0 && m.gone < old })
+	v.msgs = slices.DeleteFunc(v.msgs, func(m *simMessage) bool { return m.gone != 0 && m.gone < old && !v.elsewhere[m.seq] })
 	for _, m := range v.msgs {
 		if m.gone == 0 && f(m) {
 			m.gone = v.s.now

@@ -65,14 +65,15 @@ func (v *simServer) forgetPosition() {
 }
 
 // SourceSince implements World. The real one repeats its request, so this one does too.
-func (a *simAgent) SourceSince(stream string, at time.Time, done func(uint64, error)) {
-	call(a, func(v *simServer) (uint64, error) {
-		return uint64(slices.IndexFunc(v.source.events, func(f *fate) bool { return timeOf(f.at).After(at) }) + 1), nil
-	}, func(seq uint64, err error) {
+func (a *simAgent) SourceSince(stream string, at time.Time, done func(sources.Reply, error)) {
+	call(a, func(v *simServer) (sources.Reply, error) {
+		first := slices.IndexFunc(v.source.events, func(f *fate) bool { return timeOf(f.at).After(at) }) + 1
+		return sources.Reply{First: uint64(first), HasOlder: len(v.source.events) > 0 && first != 1}, nil
+	}, func(reply sources.Reply, err error) {
 		if err != nil {
 			a.After(10*ms, func() { a.SourceSince(stream, at, done) })
 			return
 		}
-		done(seq, nil)
+		done(reply, nil)
 	})
 }

@@ -274,9 +274,9 @@ func (a *simAgent) Since(at time.Time, done func(journal.Mark, error)) {
 	}, done)
 }
 
-// OnlyOnReplica implements World.
-func (a *simAgent) OnlyOnReplica(seq uint64, done func(bool, error)) {
-	call(a, func(v *simServer) (bool, error) { return v.elsewhere[seq], nil }, done)
+// Locate implements World.
+func (a *simAgent) Locate(seq uint64, done func(Location, error)) {
+	call(a, func(v *simServer) (Location, error) { return v.locate(seq), nil }, done)
 }
 
 // Read implements World.

@@ -3,6 +3,7 @@ package leader
 import (
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
@@ -23,15 +24,11 @@ type sourceScan struct {
 func (l *leader) followSources() {
 	table := l.q.Sources()
 	if question, open := table.Ask(l.q.Known()); open {
-		l.w.SourceSince(question.Stream, question.After, func(first uint64, err error) {
+		l.w.SourceSince(question.Stream, question.After, func(reply sources.Reply, err error) {
 			if l.stopped() {
 				return
 			}
-			if err != nil {
-				l.logRestart(question.Stream, table.Unanswered(&question), err)
-			} else {
-				l.logRestart(question.Stream, table.Answer(&question, first), nil)
-			}
+			l.logRestart(question.Stream, table.Answer(&question, reply), err)
 			l.pump()
 		})
 	}

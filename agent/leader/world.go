@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/internal/wal"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -74,10 +75,10 @@ type World interface {
 	Look(done func(Ends, error))
 	// Since returns the first message that was stored after a time; its Seq is 0 when there is none.
 	Since(at time.Time, done func(journal.Mark, error))
-	// SourceSince is Since for a stream that feeds the queue. It returns only the sequence.
-	SourceSince(stream string, at time.Time, done func(seq uint64, err error))
-	// OnlyOnReplica reports whether a replica has a message that the stream's leader lacks. It fails if one of them cannot be asked.
-	OnlyOnReplica(seq uint64, done func(found bool, err error))
+	// SourceSince asks a stream that feeds the queue what it has stored before and after a time. With an error, the reply is zero.
+	SourceSince(stream string, at time.Time, done func(sources.Reply, error))
+	// Locate finds out which of the stream's servers has a message. It fails if one of them cannot be asked.
+	Locate(seq uint64, done func(Location, error))
 	// Read reads messages; see queue.Got.
 	Read(r queue.Read, done func(messages []*queue.Message, complete bool, err error))
 	// Remove deletes what a journal.Clean names. The more single messages that is, the more it deletes at a time.

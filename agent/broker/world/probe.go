@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/leader"
 )
 
 // replicaProbes is how many direct reads look for a message. The server picks the replica that answers at random, so with three replicas
@@ -16,33 +17,33 @@ const replicaProbes = 32
 
 var errReplicaAway = errors.New("world: a replica of the stream is offline or behind")
 
-// OnlyOnReplica implements leader.World.
-func (w *World) OnlyOnReplica(seq uint64, done func(bool, error)) {
-	var found bool
+// Locate implements leader.World.
+func (w *World) Locate(seq uint64, done func(leader.Location, error)) {
+	var found leader.Location
 	w.background(func(err error) { done(found, err) }, func(ctx context.Context) (err error) {
-		found, err = w.onlyOnReplica(ctx, seq)
+		found, err = w.locate(ctx, seq)
 		return err
 	})
 }
 
-func (w *World) onlyOnReplica(ctx context.Context, seq uint64) (bool, error) {
+func (w *World) locate(ctx context.Context, seq uint64) (leader.Location, error) {
 	stream := w.Names.Stream(w.name)
 	if w.replicas.Load() == 1 || !w.Wire.DirectSafe(stream) {
-		return false, nil
+		return leader.Nowhere, nil
 	}
 	if s, err := w.Wire.ReadAtLeader(ctx, stream, wire.Look{Seq: seq}); s != nil || err != nil {
-		return false, err
+		return leader.AtStreamLeader, err
 	}
 	for range replicaProbes {
 		answer, err := w.Wire.NC.RequestMsgWithContext(ctx, &nats.Msg{Subject: "$JS.API.DIRECT.GET." + stream, Data: fmt.Appendf(nil, `{"seq":%d}`, seq)})
 		if err != nil {
-			return false, err
+			return leader.Nowhere, err
 		}
 		if lastOf(answer.Header["Nats-Stream"]) == stream { // a mirror gives its own name, and an answer without a message none
-			return true, nil
+			return leader.OnlyOnReplica, nil
 		}
 	}
-	return false, w.allReplicasAnswer(ctx, stream)
+	return leader.Nowhere, w.allReplicasAnswer(ctx, stream)
 }
 
 // allReplicasAnswer returns an error if a replica takes no part in direct reads just now.

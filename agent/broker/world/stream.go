@@ -11,6 +11,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/delayed"
+	"github.com/fairlead/fairlead/agent/internal/sources"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -123,22 +124,35 @@ func (w *World) Since(at time.Time, done func(journal.Mark, error)) {
 }
 
 // SourceSince implements leader.World. It tries again while the source's servers elect a leader, as they do after a restart.
-func (w *World) SourceSince(stream string, at time.Time, done func(uint64, error)) {
-	var seq uint64
-	from := at.Add(1)
+func (w *World) SourceSince(stream string, at time.Time, done func(sources.Reply, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), sourceWait)
 		defer cancel()
-		s, err := w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
+		reply, err := w.askSource(ctx, stream, at)
 		for ctx.Err() == nil && err != nil && !errors.Is(err, wire.ErrStreamMissing) && !errors.As(err, new(*wire.NotPermittedError)) && w.Wire.Connected() {
 			time.Sleep(sourcePause)
-			s, err = w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
+			reply, err = w.askSource(ctx, stream, at)
 		}
-		if s != nil {
-			seq = s.Seq
-		}
-		w.loop.Post(func() { done(seq, err) })
+		w.loop.Post(func() { done(reply, err) })
 	}()
+}
+
+// askSource reads the oldest message last, so that a stream that is created anew between the reads does not pass for the old one.
+func (w *World) askSource(ctx context.Context, stream string, at time.Time) (sources.Reply, error) {
+	from := at.Add(1)
+	first, err := w.Wire.Read(ctx, stream, wire.Look{Time: &from, Filter: ">"})
+	if err != nil {
+		return sources.Reply{}, err
+	}
+	oldest, err := w.Wire.Read(ctx, stream, wire.Look{Seq: 1, Filter: ">"})
+	if err != nil {
+		return sources.Reply{}, err
+	}
+	reply := sources.Reply{HasOlder: oldest != nil && !oldest.Time.After(at)}
+	if first != nil {
+		reply.First = first.Seq
+	}
+	return reply, nil
 }
 
 // deletesAtATime returns how many of a removal's single deletes are under way: 4 for up to about 700, and 128 for 4,096. Few leave the

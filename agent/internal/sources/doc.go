@@ -12,7 +12,7 @@
 //	  └───────otherwise─────> InDoubt ──Answer──> Repeat, or New
 //
 // The source stream itself settles the doubt. The messages that it had stored when the position's copy was made are the ones that were
-// copied. A [Question] asks where they end.
+// copied. A [Question] asks where they end. If the source has none of them left, only the server's name for the stream can show a repeat.
 //
 // # Guarantees
 //

@@ -32,7 +32,15 @@ const (
 	InDoubt                // either of them; it has to wait for [Table.Answer]
 )
 
-// Question asks for the first message that a source stream has stored after a time.
+// Reply is what a source stream says to a [Question].
+type Reply struct {
+	// First is the first message that it has stored after the time; 0 if it has none.
+	First uint64
+	// HasOlder is true if it also has a message from before, which shows that it was not created anew since.
+	HasOlder bool
+}
+
+// Question asks which messages a source stream has stored before and after a time.
 type Question struct {
 	Stream string
 	After  time.Time
@@ -61,7 +69,7 @@ func NewTable(state *journal.State, record func(journal.Op)) *Table {
 	return &Table{state: state, record: record, changed: map[string]bool{}, written: state.Sources.Scanned, confirmed: map[string]uint64{}}
 }
 
-// Define follows a definition. A source that it no longer has starts over if it comes back.
+// Define follows a definition. A source that it no longer has loses its position, except for what its stored copies say.
 func (t *Table) Define(sources []config.Source) {
 	defined := map[string]bool{}
 	for _, s := range sources {
@@ -163,10 +171,14 @@ func (t *Table) Ask(known uint64) (Question, bool) {
 // Waiting reports whether a question is open.
 func (t *Table) Waiting() bool { return t.question != nil }
 
-// Answer settles a question. first is the message that it asks for; 0 if the source has none. It reports whether the source has other
+// Answer settles a question. Use the zero Reply if the source could not be asked. It reports whether the source may have had other
 // messages under sequences that were copied before, as it does when it was created anew.
-func (t *Table) Answer(q *Question, first uint64) (renumbered bool) {
+func (t *Table) Answer(q *Question, r Reply) (renumbered bool) {
 	t.question, t.asked = nil, false
+	first := r.First
+	if !r.HasOlder && !q.sameIdentity { // a new stream may have removed its first messages already
+		first = 1
+	}
 	p := t.state.Sources.Positions[q.key]
 	if p.Seq != q.position.Seq || p.Copy.Seq != q.position.Copy.Seq {
 		return false // the answer is about an earlier position, so the next verdict asks again
@@ -177,15 +189,6 @@ func (t *Table) Answer(q *Question, first uint64) (renumbered bool) {
 	}
 	t.confirmed[q.key] = q.upTo
 	return renumbered
-}
-
-// Unanswered settles a question that the source could not be asked. It reports whether the copies in doubt count as new jobs. They do
-// unless the server has named the stream's identity, and that is still the same.
-func (t *Table) Unanswered(q *Question) (countAsNew bool) {
-	if q.sameIdentity {
-		return t.Answer(q, 0)
-	}
-	return t.Answer(q, 1)
 }
 
 // Flush records the changes since the last call. Call it before messages are removed. Until then a new leader finds the same by scanning.
