@@ -36,7 +36,8 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	def, _ := e.followed(name)
 	done := &api.Erased{Queue: name, Key: key}
 	counting, lost := noteLostAnswers(ctx)
-	if err := e.eraseDelayed(counting, def, done); err != nil {
+	overwriting, err := e.eraseDelayed(counting, def, done)
+	if err != nil {
 		return nil, unfinishedErase(err)
 	}
 	cancelled, err := e.purge(counting, name, leader.Purge{Key: &key, Cancel: true})
@@ -53,6 +54,9 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	done.Waiting, done.Running = done.Waiting+cancelled.Removed, cancelled.Running
 	done.NotOverwritten = done.NotOverwritten || !answer.Overwrites
 	if err := e.eraseDead(ctx, def, done); err != nil {
+		return nil, unfinishedErase(err)
+	}
+	if err := e.awaitOverwrites(ctx, name, key, overwriting); err != nil {
 		return nil, unfinishedErase(err)
 	}
 	for _, record := range []string{controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)} {
@@ -73,23 +77,28 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	return done, nil
 }
 
-// eraseDelayed cancels a tenant's delayed jobs, and adds the outcome to done.
-func (e engine) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) error {
+// eraseDelayed cancels a tenant's delayed jobs, and adds the outcome to done. It returns how many the leader is about to overwrite.
+func (e engine) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) (overwriting uint64, err error) {
 	stored, err := wire.Roughly(e.client.Delays.CountOf(ctx, def.Name, done.Key))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if stored > mostOverwrittenInACall {
 		done.NotOverwritten = true
 		done.Waiting, err = e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &done.Key})
-		return err
+		return 0, err
 	}
 	if done.Waiting, err = e.client.EraseDelayed(ctx, def.Name, done.Key); err != nil || done.Waiting == 0 {
-		return err
+		return 0, err
 	}
-	// The leader overwrites them after it has answered, and lists show them until then. Jobs that are published meanwhile stay.
+	return stored, nil
+}
+
+// awaitOverwrites waits while the leader overwrites a tenant's stored delayed jobs, because lists show them until then. Jobs that are
+// published meanwhile stay.
+func (e engine) awaitOverwrites(ctx context.Context, name, key string, stored uint64) error {
 	for shrank := time.Now(); stored > 0 && time.Since(shrank) < removalStall; {
-		left, err := wire.Roughly(e.client.Delays.CountOf(ctx, def.Name, done.Key))
+		left, err := wire.Roughly(e.client.Delays.CountOf(ctx, name, key))
 		if err != nil || left == 0 {
 			return err
 		}

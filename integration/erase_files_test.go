@@ -82,6 +82,25 @@ func TestTheUsualCleaningLeavesAnErasedTenantsJobsAlone(t *testing.T) {
 	equal(t, "files with the payload", strings.Join(q.server.filesWith("payload of gone"), " "), "")
 }
 
+func TestAnErasureCancelsWaitingJobsBeforeItWaitsForOverwrites(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	q := startTracked(t, "fair_share: true")
+	a := q.member
+	a.publish("q", "waits", api.HeaderKey, "gone")
+	for range 600 {
+		a.publish("q", "later", api.HeaderKey, "gone", api.HeaderDelay, "1h")
+	}
+	erased := make(chan error, 1)
+	go func() { erased <- a.operate("POST", "/v1/queues/q/keys/gone/erase", "", new(api.Erased)) }()
+	eventually(t, "the waiting job is cancelled", patience, func() bool { return a.queue("q").Waiting == 0 })
+	if delayedList(t, a, "q").Total == 0 {
+		t.Error("the job could start until all delayed ones were overwritten")
+	}
+	equal(t, "the erasure's error", <-erased, nil)
+	equal(t, "delayed jobs after the call", delayedList(t, a, "q").Total, 0)
+}
+
 func TestAnErasureSaysWhenItOverwritesNothing(t *testing.T) {
 	slow(t)
 	t.Parallel()
