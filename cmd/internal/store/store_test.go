@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,9 +165,9 @@ func TestARepairCostsOnlyWhatIsDamaged(t *testing.T) {
 }
 
 func TestStreamsThatMustNotBeRewritten(t *testing.T) {
-	for _, s := range []Stream{{Name: "S", Encrypted: true}, {Name: "S", Replicas: 3}} {
-		if _, err := s.Repair(&Damage{}); err == nil {
-			t.Errorf("%+v was repaired", s)
+	for _, s := range []Stream{{Name: "S", Encrypted: true}, {Name: "S", Replicas: 3}, {Name: "S"}} {
+		if _, err := s.Repair(&Damage{}); err == nil || !strings.Contains(err.Error(), "stream S") {
+			t.Errorf("%+v: got %v", s, err)
 		}
 	}
 }

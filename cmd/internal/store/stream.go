@@ -110,6 +110,8 @@ func (s *Stream) Repairable() error {
 	switch {
 	case s.Encrypted:
 		return fmt.Errorf("store: stream %s is encrypted, so its records cannot be checked: restore it from a backup", s.Name)
+	case s.Replicas == 0:
+		return fmt.Errorf("store: the settings of stream %s in meta.inf cannot be read: rebuild it from a replica, or restore it from a backup", s.Name)
 	case s.Replicas > 1:
 		return fmt.Errorf("store: stream %s has %d replicas: rebuild this one from the others, which loses nothing", s.Name, s.Replicas)
 	}
