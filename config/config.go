@@ -54,17 +54,17 @@ type NATS struct {
 	Prefix string `yaml:"prefix" as:"prefix" default:"fl"`
 	// The JetStream domain that stores the queues, for agents behind a leaf node. Absent: that of the server at url.
 	Domain string `yaml:"domain" as:"domain"`
-	// Path of a credentials file.
+	// Path of a credentials file, or env:NAME for a variable with its content.
 	Creds string `yaml:"creds" as:"path"`
-	// Path of an NKey seed file.
+	// Path of an NKey seed file, or env:NAME for a variable with its content.
 	NKey string `yaml:"nkey" as:"path"`
 	// The user's name. Needs password_file.
 	User string `yaml:"user" as:"user"`
-	// Path of a file that holds the user's password.
+	// Path of a file that holds the user's password, or env:NAME for a variable with its content.
 	PasswordFile string `yaml:"password_file" as:"path"`
-	// Path of a file that holds a token.
+	// Path of a file that holds a token, or env:NAME for a variable with its content.
 	TokenFile string `yaml:"token_file" as:"path"`
-	// PEM files of the TLS connection.
+	// PEM files of the TLS connection: each is a path, or env:NAME for a variable with its content.
 	TLS *TLS `yaml:"tls"` // nil: as the URL's scheme says, with the system's roots
 }
 

@@ -1,4 +1,5 @@
 // Package credentials is how an agent signs in to NATS: with a file of credentials, an nkey, a password, a token or a certificate.
+// Each comes from a file, or from an environment variable if the setting is env:NAME.
 //
 // # Guarantees
 //

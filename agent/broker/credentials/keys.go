@@ -10,7 +10,6 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/internal/textfile"
 )
 
 // The options of nats.go that take paths read the files byte for byte, and fail on a byte order mark. These take the decoded text.
@@ -55,8 +54,8 @@ func certificates(t *config.TLS) (opts []nats.Option) {
 }
 
 func readKeyPair(certPath, keyPath string) (tls.Certificate, error) {
-	cert, certErr := textfile.Read(certPath)
-	key, keyErr := textfile.Read(keyPath)
+	cert, certErr := readPEM(certPath)
+	key, keyErr := readPEM(keyPath)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
@@ -64,7 +63,7 @@ func readKeyPair(certPath, keyPath string) (tls.Certificate, error) {
 }
 
 func readRoots(path string) (*x509.CertPool, error) {
-	text, err := textfile.Read(path)
+	text, err := readPEM(path)
 	if err != nil {
 		return nil, err
 	}

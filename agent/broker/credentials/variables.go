@@ -1,0 +1,31 @@
+package credentials
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/fairlead/fairlead/internal/textfile"
+)
+
+// variablePrefix marks a setting that names an environment variable in place of a file, as in env:NATS_CREDS. The configuration then
+// holds only the name, so printing it cannot reveal the secret.
+const variablePrefix = "env:"
+
+// readVariable returns the value of an environment variable, without the white space around it.
+func readVariable(name string) (string, error) {
+	value := strings.TrimSpace(os.Getenv(name))
+	if value == "" {
+		return "", fmt.Errorf("the environment variable %q is not set, or is empty", name)
+	}
+	return value, nil
+}
+
+// readPEM reads a certificate or a key from a file or an environment variable.
+func readPEM(path string) ([]byte, error) {
+	if name, ok := strings.CutPrefix(path, variablePrefix); ok {
+		text, err := readVariable(name)
+		return []byte(text), err
+	}
+	return textfile.Read(path)
+}
