@@ -123,6 +123,10 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		f.key, f.kind = "", kinds["level name"]
 		d.list(v, at, f, reflect.ValueOf(&d.queue.LevelNames).Elem())
 		d.queue.Levels = max(len(d.queue.LevelNames), 1)
+	case f.key == "app_cancel" && isScalar && strings.EqualFold(v.Value, "single"):
+		if d.queue != nil { // otherwise the queue has a problem already
+			d.queue.AppCancelSingle = true
+		}
 	case f.key == "url" && isScalar && into.Kind() == reflect.Slice:
 		for one := range strings.SplitSeq(v.Value, ",") {
 			v.Value = strings.TrimSpace(one)
@@ -211,6 +215,9 @@ func (d *decoder) mapping(v value, at string, f field, into reflect.Value) {
 	}
 	if q, ok := into.Addr().Interface().(*Queue); ok {
 		d.queue = q
+		if p, ok := given[storedCancelSingle]; ok && d.lookup == nil {
+			q.AppCancelSingle = p.value.Value == "true"
+		}
 	}
 	for _, f := range f.fields {
 		here, part := join(at, f.key), into.FieldByIndex(f.Index)

@@ -157,6 +157,9 @@ func (f field) scalarSchema() object {
 		}
 		return object{"enum": all}
 	}
+	if f.kind == kinds["cancel"] {
+		return object{"enum": []any{true, false, "single"}}
+	}
 	o := object{"type": "string"}
 	switch f.kind.form {
 	case boolForm:

@@ -22,8 +22,16 @@ var ErrDefinition = errors.New("config: not a usable queue definition")
 // value, times as text with units, sizes in bytes. Equal definitions give
 // equal bytes.
 func (q Queue) MarshalJSON() ([]byte, error) {
-	return json.Marshal(root.at("queues").stored(reflect.ValueOf(q)))
+	data, err := json.Marshal(root.at("queues").stored(reflect.ValueOf(q)))
+	if err == nil && q.AppCancelSingle {
+		data = fmt.Appendf(bytes.TrimSuffix(data, []byte("}")), ",%q:true}", storedCancelSingle)
+	}
+	return data, err
 }
+
+// storedCancelSingle is the key under which app_cancel: single is stored. Older agents would refuse the whole definition if app_cancel
+// were not a boolean. They skip an unknown key, and so let apps cancel nothing.
+const storedCancelSingle = "app_cancel_single"
 
 // stored returns what encoding/json makes the stored form of.
 func (f field) stored(v reflect.Value) any {

@@ -49,6 +49,7 @@ const (
 // kinds are found by the tag `as` of a field, or else by its Go type.
 var kinds = map[string]*kind{
 	"bool":             {wants: "true or false", form: boolForm, read: reader(parse.Bool)},
+	"cancel":           {wants: "true, false or single", read: reader(parse.Bool)}, // the decoder reads single itself
 	"int":              {wants: "a whole number", form: intForm, read: readInt},
 	"int64":            {wants: "a whole number", form: intForm, read: readInt},
 	"uint32":           {wants: "a whole number", form: intForm, read: readInt},

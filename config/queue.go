@@ -55,8 +55,10 @@ type Queue struct {
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
 	// Keeps ended jobs with their attempts and output, but not their payload. A time is short for {max_age: TIME}. Absent: off.
 	History *History `yaml:"history"`
-	// Lets apps cancel single jobs on their own socket. Default: false.
-	AppCancel bool `yaml:"app_cancel"`
+	// What apps may remove through their own socket. single: one job at a time, of any tenant. true: that, and all waiting jobs of all tenants in one purge. Default: false.
+	AppCancel bool `yaml:"app_cancel" as:"cancel"`
+	// AppCancelSingle is true if the file says app_cancel: single. AppCancel is false then.
+	AppCancelSingle bool
 	// After this time from its publish, a job no longer starts, not even for a retry. 0s: no limit.
 	TTL time.Duration `yaml:"ttl" default:"0s" range:"0s 87600h"`
 	// How long the queue recognises duplicates by their id.

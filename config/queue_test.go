@@ -56,6 +56,7 @@ var changes = []struct {
 	{"Timeout", func(q *Queue) { q.Timeout = time.Second }},
 	{"History", func(q *Queue) { q.History = &History{MaxAge: time.Hour, MaxJobs: 1} }},
 	{"AppCancel", func(q *Queue) { q.AppCancel = true }},
+	{"AppCancelSingle", func(q *Queue) { q.AppCancelSingle = true }},
 	{"TTL", func(q *Queue) { q.TTL = time.Second }},
 	{"DedupWindow", func(q *Queue) { q.DedupWindow = time.Second }},
 	{"Compress", func(q *Queue) { q.Compress = &Compress{Algorithm: "gzip"} }},

@@ -451,7 +451,7 @@ paths:
       operationId: purgeJobs
       tags: [jobs]
       x-fairlead-sockets: [app, admin]
-      summary: "Remove the waiting messages of a queue; on the app socket only with app_cancel"
+      summary: "Remove the waiting messages of a queue; on the app socket only with app_cancel: true"
       parameters:
         - {$ref: "#/components/parameters/PurgeMax"}
         - {$ref: "#/components/parameters/PurgeUntil"}
@@ -882,7 +882,7 @@ components:
     UnknownToken: {description: "this was never a token, or the agent does not have its queue", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown]}}}}}}}}
     UnknownHandle: {description: "there is no such queue, no delayed message has this handle, or its time has come", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_handle]}}}}}}}}
     UnknownJob: {description: "there is no such queue or job, or the job has ended and is not in the history", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, unknown_job]}}}}}}}}
-    NoAppCancel: {description: "the queue does not say app_cancel, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
+    NoAppCancel: {description: "the queue's app_cancel does not allow this, or the peer may not publish", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [forbidden]}}}}}}}}
     Replaced: {description: "a newer version of the id has replaced the dead letter, which stays", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [replaced]}}}}}}}}
     UnknownDead: {description: "there is no such queue or dead letter", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [unknown_queue, not_found]}}}}}}}}
     NoDashboard: {description: "the agent has no dashboard", headers: {Fairlead-State: {$ref: "#/components/headers/State"}}, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody", properties: {error: {properties: {code: {enum: [not_found]}}}}}}}}

@@ -143,15 +143,18 @@ func (x *exchange) findJobs(payload bool, find func(ctx context.Context, guest b
 
 // mayCancel refuses an app unless the queue lets apps cancel, and this one may publish.
 func (x *exchange) mayCancel() error {
-	if x.Face == App && !x.queue.AppCancel {
-		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: set app_cancel: true on it, or use the admin socket", x.queue.Name)
+	if x.Face == App && !x.queue.AppCancel && !x.queue.AppCancelSingle {
+		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: set app_cancel: single on it (app_cancel: true also allows a purge), or use the admin socket", x.queue.Name)
 	}
 	return x.mayPublish()
 }
 
-// purgeJobs is purge for whoever could cancel each of the jobs.
+// purgeJobs is purge for an app that may publish, if the queue says app_cancel: true.
 func (x *exchange) purgeJobs() (any, error) {
-	if err := x.mayCancel(); err != nil {
+	if x.Face == App && !x.queue.AppCancel {
+		return nil, refuse(api.CodeForbidden, "apps may not purge queue %s: set app_cancel: true on it, or use the admin socket", x.queue.Name)
+	}
+	if err := x.mayPublish(); err != nil {
 		return nil, err
 	}
 	return x.purge()
