@@ -68,16 +68,26 @@ func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues 
 }
 
 // Check looks whether an agent with this file could work, and changes nothing. Problems are sentences, and so are warnings:
-// an old server, or another definition in force than the file's. The error wraps [ErrBroker] when NATS cannot be reached at all.
+// an old server, or another definition in force than the file's. An identity that may only set up is checked for that, with a warning.
+// The error wraps [ErrBroker] when NATS cannot be reached at all.
 func Check(ctx context.Context, cfg *config.Config) (problems, warnings []string, err error) {
 	client, err := connectOnce(ctx, cfg, hclog.NewNullLogger())
 	if err != nil {
 		return nil, nil, err
 	}
 	defer client.Close()
-	client.Streams.Follows, client.Streams.Coordination = !cfg.Coordination.Lead, cfg.Coordination
-	problems = client.CheckAccess(ctx, cfg.Queues)
-	warnings = slices.Concat([]string{client.OldServer()}, tooLarge(client.MaxPayload(), cfg), inForce(ctx, client, cfg.Queues))
+	client.Streams.Coordination = cfg.Coordination
+	warnings = append([]string{client.OldServer()}, tooLarge(client.MaxPayload(), cfg)...)
+	if client.Streams.SetupOnly(ctx) {
+		var safeguards []string
+		problems, safeguards = client.Streams.CheckSetup(ctx, cfg.Queues)
+		warnings = append(warnings, safeguards...)
+		warnings = append(warnings, `this identity is for "fairlead setup", and was checked only for that: an agent cannot run with it`)
+	} else {
+		client.Streams.Follows = !cfg.Coordination.Lead
+		problems = client.CheckAccess(ctx, cfg.Queues)
+		warnings = append(warnings, inForce(ctx, client, cfg.Queues)...)
+	}
 	return problems, slices.DeleteFunc(warnings, empty), nil
 }
 

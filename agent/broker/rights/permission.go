@@ -67,18 +67,35 @@ func InDomain(list []Permission, domain names.Domain) (all []Permission) {
 // themselves, which need those of [OfAgent] too.
 func OfSetup(n names.Names, queues []config.Queue) []Permission {
 	list := []Permission{Info().permission("validate --connect")}
-	for _, group := range groups(n, queues) {
-		list = append(list, Permission{Subject: "$JS.API.STREAM.INFO." + group.Stream, For: group.Owner + ": look at the stream"},
-			Permission{Subject: "$JS.API.STREAM.CREATE." + group.Stream, For: group.Owner + ": make the stream"},
-			Permission{Subject: "$JS.API.STREAM.UPDATE." + group.Stream, For: group.Owner + ": bring the stream to its definition"},
-			Permission{Subject: "$JS.API.STREAM.PURGE." + group.Stream, For: group.Owner + ": create the stream without erasing what NATS has on disk"})
+	for _, group := range SetupGroups(n, queues) {
 		for _, r := range group.List {
-			if r.Setup {
-				list = append(list, r.permission(group.Owner))
-			}
+			list = append(list, r.permission(group.Owner))
 		}
 	}
 	return append(list, inbox(n).permission("NATS"))
+}
+
+// SetupGroups lists the requests that setting up these queues sends, stream by stream, including the look at each stream.
+func SetupGroups(n names.Names, queues []config.Queue) []Group {
+	all := groups(n, queues)
+	for i, group := range all {
+		purge := Call("STREAM.PURGE", group.Stream, "create the stream without erasing what NATS has on disk")
+		purge.Body, purge.Safeguard = badPurge, true
+		list := []Right{
+			Call("STREAM.INFO", group.Stream, "look at the stream"),
+			Call("STREAM.CREATE", group.Stream, "make the stream"),
+			Call("STREAM.UPDATE", group.Stream, "bring the stream to its definition"),
+			purge,
+		}
+		for _, r := range group.List {
+			if r.Setup {
+				r.Safeguard = r.Subject == "$JS.API.STREAM.MSG.GET."+group.Stream
+				list = append(list, r)
+			}
+		}
+		all[i].List = list
+	}
+	return all
 }
 
 func (r Right) permission(owner string) Permission {

@@ -20,6 +20,7 @@ type Right struct {
 	Silent    bool // nobody answers there
 	Leading   bool // only an agent that can lead queues needs it
 	Setup     bool // setting up needs it too
+	Safeguard bool // setting up works without it, but may then erase a stream that NATS has not loaded
 }
 
 // Group lists the requests that an agent sends about one stream.

@@ -70,6 +70,11 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	if len(problems) > 0 {
 		return problems // without the rights, JetStream cannot be asked more
 	}
+	return s.checkFit(ctx, queues)
+}
+
+// checkFit checks that the streams of these queues are in the right domain, and that the account has room for them.
+func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string {
 	if err := s.CheckDomains(ctx, queues); err != nil {
 		return strings.Split(strings.ReplaceAll(err.Error(), "broker: ", ""), "\n")
 	}
@@ -77,7 +82,7 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	for _, q := range queues {
 		plans = append(plans, s.plans(q)...)
 	}
-	return append(problems, s.forecast(ctx, plans)...)
+	return s.forecast(ctx, plans)
 }
 
 func (s *Streams) checkJetStream(ctx context.Context) string {

@@ -1,0 +1,48 @@
+package streams
+
+import (
+	"context"
+	"errors"
+
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// SetupOnly reports whether this identity is meant for setup alone: it may create the bucket, and the server refuses it every use of
+// the bucket. An agent's identity that lacks only some rights does not count. It changes nothing.
+func (s *Streams) SetupOnly(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, wire.AnswerWait)
+	defer cancel()
+	bucket := rights.OfBucket(s.names, false)
+	for _, r := range bucket.List {
+		if !errors.As(s.tryRight(ctx, r), new(*wire.NotPermittedError)) {
+			return false
+		}
+	}
+	return s.tryRight(ctx, rights.Call("STREAM.CREATE", bucket.Stream, "")) == nil
+}
+
+// CheckSetup is [Streams.Check] for an identity that only sets the queues up. A missing right that setup can do without is a warning.
+// It changes nothing.
+func (s *Streams) CheckSetup(ctx context.Context, queues []config.Queue) (problems, warnings []string) {
+	if problem := s.checkJetStream(ctx); problem != "" {
+		return []string{problem}, nil
+	}
+	for _, group := range rights.SetupGroups(s.names, queues) {
+		var needed, safeguards []rights.Right
+		for _, r := range group.List {
+			if r.Safeguard {
+				safeguards = append(safeguards, r)
+			} else {
+				needed = append(needed, r)
+			}
+		}
+		problems = append(problems, s.tries(ctx, group.Owner, needed)...)
+		warnings = append(warnings, s.tries(ctx, group.Owner, safeguards)...)
+	}
+	if len(problems) > 0 {
+		return problems, warnings
+	}
+	return s.checkFit(ctx, queues), warnings
+}
