@@ -27,7 +27,6 @@ func (e engine) DashboardLink() (*api.DashboardLink, error) {
 	return &api.DashboardLink{URL: e.dashboard.Link()}, nil
 }
 
-func (e engine) Ready() error                  { return e.ready() }
 func (e engine) Book() delivery.Stats          { return e.book.Stats() }
 func (e engine) Samples() []overview.Sample    { return e.overviews.Samples() }
 func (e engine) Definitions() []config.Queue   { return e.group.Definitions() }

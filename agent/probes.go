@@ -40,6 +40,9 @@ func probes(started <-chan struct{}, ready func() error, metrics http.Handler) h
 	})
 }
 
+// Ready returns nil if the agent is ready, by the rule of /readyz, and otherwise the reason. It does not block.
+func (a *Agent) Ready() error { return a.ready() }
+
 // ready returns why the agent is not ready, which /readyz answers, or nil.
 func (a *Agent) ready() error {
 	switch {

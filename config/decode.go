@@ -51,6 +51,7 @@ type decoder struct {
 	lookup             func(string) (string, bool) // nil: a stored definition, without variables, and maybe with keys of newer versions
 	exists             func(path string) bool      // nil: the file system is not asked
 	dev                bool                        // for LoadDev
+	privateDir         string                      // for LoadPrivate
 	queue              *Queue                      // the one that is being read; nil while its levels are not known
 	budget             int                         // how many values may still come; only with aliases are there more than the file has bytes
 	problems, warnings []Problem

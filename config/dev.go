@@ -12,7 +12,7 @@ import (
 // sockets and the agent's id are those of [Dev]; what the file says of them is not
 // read, so their variables and secrets need not exist.
 func LoadDev(path, dir string) (*Config, []Problem, error) {
-	c, warnings, err := load(path, true)
+	c, warnings, err := load(path, func(d *decoder) { d.dev = true })
 	if err != nil {
 		return nil, warnings, err
 	}

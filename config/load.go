@@ -35,16 +35,18 @@ const maxFile = 1 << 20
 //
 // Load blocks as long as the file system does.
 func Load(path string) (*Config, []Problem, error) {
-	return load(path, false)
+	return load(path, func(*decoder) {})
 }
 
-func load(path string, dev bool) (*Config, []Problem, error) {
+// load reads a file with a decoder that adjust has prepared.
+func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 	data, err := readFile(path)
 	if err != nil {
 		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "cannot be read: " + err.Error()}}, err}
 	}
 	d := newDecoder(path, len(data), os.LookupEnv)
-	d.exists, d.dev = exists, dev
+	d.exists = exists
+	adjust(d)
 	c, warnings, err := d.parse(data)
 	if err == nil && c.Agent.ID == "" {
 		c.Agent.ID, c.Agent.MadeUp = randomID(), true

@@ -16,6 +16,9 @@ func (d *decoder) validate(c *Config) {
 	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
 	}
+	if d.privateDir != "" {
+		d.listenPrivately(&c.Listen)
+	}
 	d.checkListen(&c.Listen)
 	d.checkNames("queues", len(c.Queues), func(i int) string { return c.Queues[i].Name })
 	d.checkNames("capsules", len(c.Capsules), func(i int) string { return c.Capsules[i].Name })
@@ -60,7 +63,7 @@ func (d *decoder) checkListen(l *Listen) {
 	same := filepath.Clean(l.Socket) == filepath.Clean(l.AdminSocket)
 	d.check(same && d.isSet(admin), admin, "socket and admin_socket are the same path: write two")
 	d.check(same && !d.isSet(admin), socket, "is the path of the default admin_socket: write that too, or another name here")
-	d.check(l.ProbesHTTP != "" && l.ProbesHTTP == l.DashboardHTTP, d.first("listen.dashboard_http", "listen.probes_http"),
+	d.check(l.ProbesHTTP != "" && l.ProbesHTTP != AnyLoopbackPort && l.ProbesHTTP == l.DashboardHTTP, d.first("listen.dashboard_http", "listen.probes_http"),
 		"probes_http and dashboard_http are the same address: write two")
 }
 

@@ -50,6 +50,7 @@ type instance interface {
 	RefusedReload(err error)
 	Done() <-chan struct{}
 	Err() error
+	Ready() error
 	DashboardURL() string
 }
 

@@ -47,7 +47,7 @@ type trial struct {
 func trialDashboard() string {
 	l, err := net.Listen("tcp", config.DefaultDashboardHTTP)
 	if err != nil {
-		return "127.0.0.1:0"
+		return config.AnyLoopbackPort
 	}
 	_ = l.Close()
 	return config.DefaultDashboardHTTP
@@ -55,11 +55,6 @@ func trialDashboard() string {
 
 // runDev runs an agent on an embedded server until a signal, and leaves nothing behind.
 func (a *app) runDev(ctx context.Context, t trial) error {
-	if t.listen != "" {
-		if _, _, err := net.SplitHostPort(t.listen); err != nil {
-			return usagef("--listen %s: %w: write HOST:PORT, for instance 127.0.0.1:4222", quote(t.listen), err)
-		}
-	}
 	dir, remove, err := a.trialFolder()
 	if err != nil {
 		return err

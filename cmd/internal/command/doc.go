@@ -6,7 +6,8 @@
 //
 // # Guarantees
 //
-//   - Exit codes: 0 done or drained, 1 failure, 2 usage, 69 no agent or no broker, 78 bad configuration.
+//   - Exit codes: 0 done or drained, 1 failure, 2 usage, 69 no agent or no broker, 78 bad configuration. "run -- COMMAND" exits with
+//     the code of its command.
 //   - stdout carries data only. Errors go to stderr and begin with "fairlead: ". Tables have a JSON form, -o json.
 //   - No escape sequence is written to what is not a terminal, none with NO_COLOR set, and none that came in a message:
 //     control characters of keys and payloads are shown escaped.

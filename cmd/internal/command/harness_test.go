@@ -208,6 +208,8 @@ func (a *fakeAgent) Stop(context.Context) error {
 	return nil
 }
 
+func (a *fakeAgent) Ready() error { return nil }
+
 func (a *fakeAgent) RefusedReload(error) {}
 
 func (a *fakeAgent) Reload(cfg *config.Config) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"runtime"
@@ -25,8 +26,8 @@ const stopTimeout = 10 * time.Second
 
 func (a *app) runCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "run --config FILE | --dev [--config FILE]",
-		Short: "Run the agent",
+		Use:   "run (--config FILE | --dev [--config FILE]) [-- COMMAND [ARGUMENT...]]",
+		Short: "Run the agent, alone or together with your app",
 		Long: `Run the agent until SIGTERM or SIGINT. It then drains: it takes no more work, and apps may settle what they hold for
 drain_timeout. A second signal stops it at once. SIGHUP reloads the file.
 
@@ -38,44 +39,84 @@ a socket path. It ends when its terminal is closed, too. Its dashboard is at htt
 that is taken; the start says which.
 
 With --dev and --config it serves the queues and capsules of a production file in the same way. It never connects to the
-file's NATS server, and ignores its listen section, agent.id and replicas.`,
+file's NATS server, and ignores its listen section, agent.id and replicas.
+
+With a COMMAND it starts that once the agent is ready, with FAIRLEAD_SOCKET and FAIRLEAD_ADMIN_SOCKET set. SIGTERM and SIGINT
+reach the command and stop new deliveries. Publishing and settling work until the command has exited, and the exit code is
+the command's. Unless the file says otherwise, the sockets are in a private folder and no fixed port is taken.`,
 		Example: `  fairlead run --dev
   fairlead run --dev --listen 127.0.0.1:4222     # and let NATS clients in
   fairlead run --dev --no-dashboard              # and open no port at all
   fairlead run --dev --config fairlead.yaml      # a production file on the embedded server
   fairlead run --config fairlead.yaml
-  fairlead run --config fairlead.yaml --no-setup`,
-		Args: cobra.NoArgs,
+  fairlead run --config fairlead.yaml --no-setup
+  fairlead run --config fairlead.yaml -- gunicorn shop.wsgi
+  fairlead run --dev -- pytest`,
+		Args: commandAfterDash,
 	}
-	path := command.Flags().String("config", "", "the file")
-	dev := command.Flags().Bool("dev", false, "a trial run on an embedded server, in a temporary folder")
-	noSetup := command.Flags().Bool("no-setup", false, "make no streams and no bucket: \"fairlead setup\" did")
-	listen := command.Flags().String("listen", "", "with --dev: HOST:PORT for NATS clients")
-	noDashboard := command.Flags().Bool("no-dashboard", false, "with --dev: no dashboard")
+	f := runFlags{readyTimeout: 30 * time.Second}
+	command.Flags().StringVar(&f.path, "config", "", "the file")
+	command.Flags().BoolVar(&f.dev, "dev", false, "a trial run on an embedded server, in a temporary folder")
+	command.Flags().BoolVar(&f.noSetup, "no-setup", false, "make no streams and no bucket: \"fairlead setup\" did")
+	command.Flags().StringVar(&f.listen, "listen", "", "with --dev: HOST:PORT for NATS clients")
+	command.Flags().BoolVar(&f.noDashboard, "no-dashboard", false, "with --dev: no dashboard")
+	addSpanFlag(command, &f.readyTimeout, "ready-timeout", time.Millisecond, "with a COMMAND: how long the agent may take to become ready")
 	command.MarkFlagsMutuallyExclusive("no-setup", "dev")
-	command.RunE = func(command *cobra.Command, _ []string) error {
-		switch {
-		case *dev:
-			t := trial{file: *path, listen: *listen}
-			if !*noDashboard {
-				t.dashboard = trialDashboard()
-			}
-			return a.runDev(command.Context(), t)
-		case *listen != "":
-			return usagef("--listen goes with --dev; in a file it is nats.embedded.listen")
-		case *noDashboard:
-			return usagef(`--no-dashboard goes with --dev; in a file it is listen.dashboard_http: ""`)
-		case *path == "":
-			return usagef("say which file: --config FILE; or try it without one: --dev")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		if command.Flags().Changed("ready-timeout") && len(args) == 0 {
+			return usagef("--ready-timeout goes with a COMMAND after --")
 		}
-		cfg, err := a.loadConfig(*path)
-		if err != nil {
+		if err := f.check(); err != nil {
 			return err
 		}
-		r := runner{app: a, cfg: cfg, path: *path, load: config.Load, log: a.logger(cfg.Log), noSetup: *noSetup}
-		return r.run(command.Context())
+		if len(args) > 0 {
+			return a.runWithCommand(command.Context(), f, args)
+		}
+		return a.runAlone(command.Context(), f)
 	}
 	return command
+}
+
+// runFlags are the flags of run.
+type runFlags struct {
+	path, listen              string
+	dev, noSetup, noDashboard bool
+	readyTimeout              time.Duration
+}
+
+// check returns a usage error for flags that do not go together.
+func (f runFlags) check() error {
+	switch {
+	case f.dev && f.listen != "":
+		if _, _, err := net.SplitHostPort(f.listen); err != nil {
+			return usagef("--listen %s: %w: write HOST:PORT, for instance 127.0.0.1:4222", quote(f.listen), err)
+		}
+	case f.dev:
+	case f.listen != "":
+		return usagef("--listen goes with --dev; in a file it is nats.embedded.listen")
+	case f.noDashboard:
+		return usagef(`--no-dashboard goes with --dev; in a file it is listen.dashboard_http: ""`)
+	case f.path == "":
+		return usagef("say which file: --config FILE; or try it without one: --dev")
+	}
+	return nil
+}
+
+// runAlone runs an agent without a command, until a signal.
+func (a *app) runAlone(ctx context.Context, f runFlags) error {
+	if f.dev {
+		t := trial{file: f.path, listen: f.listen}
+		if !f.noDashboard {
+			t.dashboard = trialDashboard()
+		}
+		return a.runDev(ctx, t)
+	}
+	cfg, err := a.loadConfig(f.path)
+	if err != nil {
+		return err
+	}
+	r := runner{app: a, cfg: cfg, path: f.path, load: config.Load, log: a.logger(cfg.Log), noSetup: f.noSetup}
+	return r.run(ctx)
 }
 
 // logger logs to stderr as the file says.
@@ -107,6 +148,7 @@ type runner struct {
 	log     hclog.Logger
 	noSetup bool
 	ready   func(instance) error // called once it runs; may be nil
+	command *appCommand          // the app that runs with the agent; nil if there is none
 
 	notify      *systemd.Notifier // nil: nobody wants to know
 	reloadLater bool              // a reload was asked for before it ran
@@ -118,7 +160,8 @@ func (r *runner) run(ctx context.Context) error {
 	defer paceCollector()()
 	signals, unsubscribe := r.app.subscribe()
 	defer unsubscribe()
-	signal.Ignore(syscall.SIGPIPE) // who reads the log may be gone before the agent is drained
+	// Who reads the log may be gone before the agent is drained. The signal is caught because a command would inherit an ignored one.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	tracer, err := tracing.FromEnvironment(ctx, tracing.Process{
 		Lookup: r.app.lookup, Logger: r.log.Named("tracing"), Version: thisBuild().Version, Agent: r.cfg.Agent.ID,
 	})
@@ -134,12 +177,20 @@ func (r *runner) run(ctx context.Context) error {
 	}
 	defer r.notify.Close()
 	running := r.app.agents.new(r.cfg, agent.Options{Logger: r.log, Version: thisBuild().Version, NoSetup: r.noSetup, CreateQueues: r.path == "", Tracer: tracer})
-	signalled, err := r.start(ctx, running, signals)
+	if r.command != nil {
+		return r.serveCommand(ctx, running, signals)
+	}
+	return r.serveAlone(ctx, running, signals)
+}
+
+// serveAlone starts the agent, and runs it until a signal.
+func (r *runner) serveAlone(ctx context.Context, running instance, signals <-chan os.Signal) error {
+	stopSignal, err := r.start(ctx, running.Start, signals)
 	switch {
-	case signalled && err != nil:
+	case stopSignal != nil && err != nil:
 		r.stop(running)
 		return nil // nothing was taken yet, so there is nothing to drain
-	case signalled:
+	case stopSignal != nil:
 		return r.drain(running, signals)
 	case err == nil && r.ready != nil:
 		err = r.ready(running)
@@ -148,13 +199,7 @@ func (r *runner) run(ctx context.Context) error {
 		r.stop(running)
 		return err
 	}
-	r.notify.Ready(r.serving())
-	watch, unwatch := context.WithCancel(context.WithoutCancel(ctx)) // also while it drains
-	defer unwatch()
-	go r.notify.Watch(watch, r.answers)
-	if r.reloadLater {
-		r.reload(running)
-	}
+	defer r.beginService(ctx, running)()
 	for {
 		select {
 		case <-running.Done():
@@ -172,24 +217,36 @@ func (r *runner) run(ctx context.Context) error {
 	}
 }
 
-// start waits for the agent to be ready. signalled is true when it was asked to end before that; it may have become ready
-// all the same.
-func (r *runner) start(ctx context.Context, running instance, signals <-chan os.Signal) (signalled bool, err error) {
+// beginService tells the service manager that the agent runs, and feeds its watchdog until unwatch. It also makes up for a reload
+// that was asked for during the start.
+func (r *runner) beginService(ctx context.Context, running instance) (unwatch func()) {
+	r.notify.Ready(r.serving())
+	watch, unwatch := context.WithCancel(context.WithoutCancel(ctx)) // also while it drains
+	go r.notify.Watch(watch, r.answers)
+	if r.reloadLater {
+		r.reload(running)
+	}
+	return unwatch
+}
+
+// start calls begin, which returns when the agent is ready. stopSignal is not nil when it was asked to end before that; it may have
+// become ready all the same.
+func (r *runner) start(ctx context.Context, begin func(context.Context) error, signals <-chan os.Signal) (stopSignal os.Signal, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	started := make(chan error, 1)
-	go func() { started <- running.Start(ctx) }()
+	go func() { started <- begin(ctx) }()
 	for {
 		select {
 		case err := <-started:
-			return false, err
+			return nil, err
 		case s := <-signals:
 			if r.asksToReload(s) {
 				r.reloadLater = true // the file may have changed since it was read
 				continue
 			}
 			cancel()
-			return true, <-started
+			return s, <-started
 		}
 	}
 }

@@ -1,0 +1,204 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fairlead/fairlead/cmd/internal/child"
+	"github.com/fairlead/fairlead/config"
+)
+
+// The exit codes of shells for a command that cannot be run.
+const (
+	exitCannotRun = 126
+	exitNotFound  = 127
+)
+
+const (
+	// readyPoll is how often a starting agent is asked whether it is ready.
+	readyPoll = 10 * time.Millisecond
+	// exitGrace is how long the agent waits, after the command has exited, for the jobs that the command held. In that time it sees
+	// the command's sessions end, and treats their jobs as it does those of any worker that died.
+	exitGrace = 2 * time.Second
+)
+
+// appCommand is the COMMAND of "run -- COMMAND".
+type appCommand struct {
+	path         string
+	args         []string // beginning with its name, as typed
+	readyTimeout time.Duration
+}
+
+// commandAfterDash accepts no arguments, or a command after --.
+func commandAfterDash(command *cobra.Command, args []string) error {
+	switch dash := command.ArgsLenAtDash(); {
+	case len(args) > 0 && dash != 0:
+		return fmt.Errorf("%s: a command goes after --", quote(args[0]))
+	case len(args) == 0 && dash == 0:
+		return errors.New("say what to run after --")
+	}
+	return nil
+}
+
+// runWithCommand runs an agent and an app, until the app exits.
+func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) error {
+	path, err := exec.LookPath(args[0])
+	if err != nil {
+		return cannotRun(err)
+	}
+	dir, remove, err := a.trialFolder()
+	if err != nil {
+		return err
+	}
+	defer remove()
+	load := func(path string) (*config.Config, []config.Problem, error) { return config.LoadPrivate(path, dir) }
+	if f.dev {
+		t := trial{file: f.path, listen: f.listen}
+		if !f.noDashboard {
+			t.dashboard = config.AnyLoopbackPort
+		}
+		load = t.loader(dir)
+	}
+	cfg, err := a.loadWith(load, f.path)
+	if err != nil {
+		return err
+	}
+	onTerminal := isTerminal(a.errs)
+	r := runner{
+		app: a, cfg: cfg, path: f.path, load: load, log: a.logger(cfg.Log), noSetup: f.noSetup,
+		hungUp:  func() bool { return onTerminal && !isTerminal(a.errs) },
+		command: &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
+	}
+	if f.dev { // its log shows only warnings, and other terminals have no other way to find it
+		r.ready = func(running instance) error {
+			a.complainf("dev agent: FAIRLEAD_SOCKET=%s", socketAddress(cfg.Listen.Socket))
+			if url := running.DashboardURL(); url != "" {
+				a.complainf("dashboard: %s", url)
+			}
+			return nil
+		}
+	}
+	return r.run(ctx)
+}
+
+// cannotRun gives an error in starting the command the exit code that a shell would.
+func cannotRun(err error) error {
+	code := exitCannotRun
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+		code = exitNotFound
+	}
+	return &exitError{code: code, err: fmt.Errorf("the command cannot be run: %w", err)}
+}
+
+// serveCommand starts the agent and then the command, and stops the agent when the command has exited.
+func (r *runner) serveCommand(ctx context.Context, running instance, signals <-chan os.Signal) error {
+	defer r.stop(running)
+	stopSignal, err := r.start(ctx, func(ctx context.Context) error { return r.startUntilReady(ctx, running) }, signals)
+	if s, ok := stopSignal.(syscall.Signal); ok {
+		return &exitError{code: child.SignalCode(s), err: fmt.Errorf("the command was not started: interrupted by a signal: %s", s)}
+	}
+	if err == nil && r.ready != nil {
+		err = r.ready(running)
+	}
+	if err != nil {
+		return err
+	}
+	process, err := child.Start(r.command.path, r.command.args, commandEnvironment(r.cfg.Listen))
+	if err != nil {
+		return cannotRun(fmt.Errorf("%s: %w", quote(r.command.path), err))
+	}
+	defer r.beginService(ctx, running)()
+	failure := r.awaitExit(running, process, signals)
+	if failure == nil {
+		grace, cancel := context.WithTimeout(context.Background(), exitGrace)
+		defer cancel()
+		_ = running.Drain(grace) // stopping gives back what is left
+	}
+	if code := process.ExitCode(); code != 0 {
+		return &exitError{code: code, err: errReported}
+	}
+	return failure // a platform must not take the agent's death for a clean end
+}
+
+// startUntilReady starts the agent, and waits until it is ready by the rule of /readyz. Start alone returns also without NATS, when the
+// command's first publish would fail.
+func (r *runner) startUntilReady(ctx context.Context, running instance) error {
+	if err := running.Start(ctx); err != nil {
+		return err
+	}
+	timeout := time.After(r.command.readyTimeout)
+	for {
+		reason := running.Ready()
+		if reason == nil {
+			return nil
+		}
+		select {
+		case <-time.After(readyPoll):
+		case <-timeout:
+			return unavailable(fmt.Errorf("the command was not started: the agent is not ready after %s (--ready-timeout): %w", r.command.readyTimeout, reason))
+		case <-running.Done():
+			return running.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// awaitExit returns when the command has exited. No signal stops the agent before that, because the command may still publish and
+// settle. The error is why the agent died in the meantime, if it did.
+func (r *runner) awaitExit(running instance, process *child.Process, signals <-chan os.Signal) (failure error) {
+	var drains sync.WaitGroup
+	defer drains.Wait()
+	draining, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	drain := sync.OnceFunc(func() {
+		r.notify.Stopping("draining: waiting for the command to exit", r.cfg.Agent.DrainTimeout+2*stopTimeout)
+		drains.Go(func() { _ = running.Drain(draining) })
+	})
+	died := running.Done()
+	for {
+		select {
+		case <-process.Done():
+			return failure
+		case <-died:
+			died, failure = nil, running.Err()
+			r.log.Error("the agent cannot go on, so the command gets SIGTERM", "error", failure)
+			process.Terminate()
+			r.stop(running)
+		case s := <-signals:
+			if !r.asksToReload(s) {
+				drain()
+				process.Relay(s.(syscall.Signal))
+			} else if failure == nil {
+				r.reload(running)
+			}
+		}
+	}
+}
+
+// commandEnvironment is this process's environment, with the agent's sockets in place of any that it names.
+func commandEnvironment(l config.Listen) []string {
+	const app, admin = "FAIRLEAD_SOCKET=", "FAIRLEAD_ADMIN_SOCKET="
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, app) || strings.HasPrefix(v, admin) })
+	return append(env, app+socketAddress(l.Socket), admin+socketAddress(l.AdminSocket))
+}
+
+// socketAddress names a socket so that a command still finds it after changing its directory, unless that makes the path too long.
+func socketAddress(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil && len(absolute) <= maxSocketPath {
+		return "unix://" + absolute
+	}
+	return path
+}
