@@ -100,6 +100,8 @@ strict priority levels, inside each a fair share between tenants.`,
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),
 		a.backupCommand(), a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
 	)
+	root.AddCommand(a.initCommand())
+	acceptTenantFlag(root)
 	groupCommands(root)
 	a.noteStart(root.Commands())
 	return root

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/fairlead/fairlead/internal/parse"
 )
@@ -113,6 +114,24 @@ func addKeyFlag(command *cobra.Command) (key func() *string) {
 		}
 		return nil
 	}
+}
+
+// acceptTenantFlag makes --tenant another name of --key, in command and in all commands under it that have --key.
+func acceptTenantFlag(command *cobra.Command) {
+	for _, child := range command.Commands() {
+		acceptTenantFlag(child)
+	}
+	key := command.Flags().Lookup("key")
+	if key == nil {
+		return
+	}
+	key.Usage += " (also --tenant)"
+	command.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "tenant" {
+			return "key"
+		}
+		return pflag.NormalizedName(name)
+	})
 }
 
 // addKindFlag adds --kind. It refuses an empty one, which is likely an unset variable and would select every kind.

@@ -11,7 +11,7 @@ var groups = []struct {
 	title    string
 	commands []string
 }{
-	{"Run an agent:", []string{"run", "demo"}},
+	{"Run an agent:", []string{"init", "run", "demo"}},
 	{"Publish and work:", []string{"publish", "work", "pull"}},
 	{"Inspect queues and jobs:", []string{"status", "top", "dashboard", "queues", "peek", "job", "jobs"}},
 	{"Manage queues and jobs:", []string{"pause", "resume", "weight", "cancel", "purge", "dead", "delayed"}},

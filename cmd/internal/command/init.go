@@ -1,0 +1,56 @@
+package command
+
+import (
+	_ "embed" // for the starter file
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+)
+
+// starterConfig is the file that init writes.
+//
+//go:embed starter.yaml
+var starterConfig string
+
+func (a *app) initCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "init [--config FILE]",
+		Short: "Write a configuration file with the recommended settings",
+		Long: `Write a short, commented configuration file: one queue with a fair share, three priority levels, a history and a default plan.
+It never overwrites a file.`,
+		Example: `  fairlead init
+  fairlead init --config config/fairlead.yaml`,
+		Args: cobra.NoArgs,
+	}
+	path := command.Flags().String("config", "fairlead.yaml", "the file to write")
+	command.RunE = func(*cobra.Command, []string) error {
+		if *path == "" {
+			return usagef("say which file: --config FILE")
+		}
+		if err := createFile(*path, starterConfig); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(a.out, "wrote %s; try it with: %s run --dev --config %s\n", *path, selfName(), shellQuote(*path))
+		return err
+	}
+	return command
+}
+
+// createFile writes a new file whole, or leaves none.
+func createFile(path, text string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s exists already, and was not changed: name another file with --config", path)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(text)
+	if err = errors.Join(err, file.Close()); err != nil {
+		_ = os.Remove(path)
+	}
+	return err
+}
