@@ -1,7 +1,7 @@
 # The agent's file. Who signs in, and where the password lies, comes from compose.yaml, so that setup can use it too.
 agent: {id: "${AGENT_ID:-orders}"}
 nats:
-  url: nats://nats:4222
+  url: ${NATS_URL:-nats://nats:4222}
   user: ${NATS_USER}
   password_file: /run/secrets/nats_password
 listen:
@@ -12,3 +12,4 @@ queues:
   - name: orders              # the app's CAPSULE in compose.yaml
     priority_levels: [high, medium, low]
     fair_share: true
+    storage: {replicas: "${REPLICAS:-1}"}   # compose.cluster.yaml sets 3
