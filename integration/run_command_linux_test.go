@@ -244,6 +244,7 @@ func TestRunCommandWaitsForNATS(t *testing.T) {
 	}
 	interrupted.signal(syscall.SIGTERM)
 	equal(t, "exit code after a signal", interrupted.wait(patience), 143)
+	wantText(t, interrupted.errs.String(), "the command was not started")
 	equal(t, "what the apps printed without NATS", patient.out.String()+interrupted.out.String(), "")
 	server.start()
 	patient.agent()
