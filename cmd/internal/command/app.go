@@ -50,6 +50,7 @@ type instance interface {
 	RefusedReload(err error)
 	Done() <-chan struct{}
 	Err() error
+	Ready() error
 	DashboardURL() string
 }
 
@@ -99,6 +100,8 @@ strict priority levels, inside each a fair share between tenants.`,
 		a.drainCommand(), a.healthCommand(), a.waitCommand(),
 		a.backupCommand(), a.storeCommand(), a.benchCommand(), a.schemaCommand(), a.versionCommand(), a.completionCommand(),
 	)
+	root.AddCommand(a.initCommand())
+	acceptTenantFlag(root)
 	groupCommands(root)
 	a.noteStart(root.Commands())
 	return root
