@@ -204,11 +204,14 @@ class Tasks(Crew):
         else:
             result = settlement(message, None)
         while message.revoked_reason and offloads.running():  # the job still runs: it keeps its slot, and may be abandoned
+            offloads.write_off()
             try:
                 await asyncio.sleep(THREAD_POLL)
             except asyncio.CancelledError:
                 if self._ended:
                     break
+        if offloads.running():
+            self._loop.call_later(offload.HUNG, offloads.write_off)
         self._finish(result)
 
 

@@ -22,6 +22,42 @@ async def handle(message):
     await asyncio.to_thread(time.sleep, 600 if message.data else 0)
 """
 
+COUNTS_THREADS = """
+import asyncio, os, threading
+from fairlead_client import Worker, run
+
+os.cpu_count = os.process_cpu_count = lambda: 1  # so asyncio has five threads
+threads, stop, full, ended = set(), threading.Event(), threading.Barrier(5), []
+
+def call():
+    threads.add(threading.current_thread())
+    full.wait()
+
+async def handle(message):
+    await asyncio.gather(*[asyncio.to_thread(call) for _ in range(5)])
+    ended.append(message)
+    if len(ended) == 20:
+        stop.set()
+
+run(Worker("q", handle, concurrency=20), stop=stop)
+print(len(threads))
+"""
+
+LEAVES_THREADS_BEHIND = """
+import asyncio, os, threading
+from fairlead_client import offload, work
+
+os.cpu_count = os.process_cpu_count = lambda: 1
+offload.HUNG = 0.01
+
+@work("q", concurrency=1)
+async def handle(message):
+    started, loop = asyncio.Event(), asyncio.get_running_loop()
+    call = loop.run_in_executor(None, lambda: (loop.call_soon_threadsafe(started.set), threading.Event().wait()))
+    await started.wait()
+    call.cancel()
+"""
+
 STUCK = """
 import asyncio, sys, time
 from fairlead_client import Worker, run
@@ -111,6 +147,16 @@ class TestStuck(unittest.TestCase):
         self.assert_works()
         script.send_signal(signal.SIGTERM)
         self.assertEqual(script.wait(PATIENCE), 0)
+
+    def test_all_jobs_share_asyncios_limit_on_threads(self):
+        for _ in range(20):
+            fl.publish("q")
+        self.assertEqual(self.start(COUNTS_THREADS, stdout=subprocess.PIPE).communicate(timeout=PATIENCE)[0], b"5\n")
+
+    def test_threads_that_ended_jobs_left_hanging_are_replaced(self):
+        self.start(LEAVES_THREADS_BEHIND)
+        for _ in range(7):
+            self.assert_works()
 
     def test_a_cancel_ends_a_stuck_task_or_process(self):
         for kind in ("task", "pool"):
