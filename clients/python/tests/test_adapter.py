@@ -92,6 +92,20 @@ class TestQueues(unittest.TestCase):
             Queues(None, "").publish("q", b"", kind="é" * 100 + ".send")
         self.assertEqual(agent.waiting[0].kind, "é" * 61 + ".send")
 
+    def test_a_long_name_becomes_a_prefix_and_a_hash(self):
+        for name, key in [
+            ("a" * 128, "a" * 128),
+            ("あ" * 14 + "ab", "あ" * 14 + "ab"),
+            ("." * 42, "." * 42),
+            ("a" * 129, "a" * 64 + "-c12cb024a2e5551cca0e08fce8f1c5e3"),
+            ("a" * 130, "a" * 64 + "-1e3c4f4750c8c29bbfa9ced317788176"),
+            ("あ" * 20, "あ" * 7 + "-083f10c7b88d27dbcc5d3aa649ac179f"),
+            ("." * 43, "." * 21 + "-ccdd8b01ec84d763e8e50f9ff245fc94"),
+            ("~😀" * 9, "~😀" * 4 + "~-9379d171bb931b005bb36df0f79eb7b1"),
+        ]:
+            with self.subTest(name), FakeAgent():
+                self.assertEqual(Queues(None, "").publish("q", b"", key=name).key, key)
+
     def test_only_a_worker_that_declares_its_slots_sends_them(self):
         pull, sent = Exchange.pull, []
 

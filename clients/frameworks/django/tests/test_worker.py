@@ -79,6 +79,12 @@ class TestOrder(Case):
         orphans = self.finished(tasks.parent.enqueue()).return_value
         self.assertEqual(job("default", id=orphans[0]).key, "")
 
+    def test_a_long_name_gets_a_key_that_children_inherit(self):
+        self.agent()
+        self.worker()
+        result = self.finished(tasks.parent.enqueue(account="株式会社" * 5))
+        self.assertEqual({job("default", id=one).key for one in (result.id, result.return_value[0])}, {"株式会社株式会-9c133edfa1a065df41b7d731bf94a3b4"})
+
     def test_a_request_can_name_its_tenant(self):
         self.agent()
         with acting_for(42):

@@ -13,6 +13,7 @@ from ..connection import configured, queue_path, shared
 from ..errors import FairleadError
 from ..publishing import Published, publish
 from ..values import MAX_KIND, Payload
+from .tenants import agent_key
 
 MAX_NAME = 48
 REFRESH = 60.0  # seconds for which a queue's levels are remembered
@@ -98,16 +99,19 @@ class Queues:
             _known[place] = time.monotonic(), known  # the status needs the queue's leader, and a publish does not
             return known
 
-    def waiting(self, theirs: str) -> int:
-        """Return how many jobs wait in a queue."""
-        return int(self._status(self.name(theirs))["waiting"])
+    def waiting(self, theirs: str, *, create: bool = True) -> int:
+        """Return how many jobs wait in a queue. ``create`` lets a dev agent create it."""
+        return int(self._status(self.name(theirs), create)["waiting"])
 
-    def publish(self, theirs: str, data: Payload, *, kind: str = "", level: Callable[[Queue], int] | None = None, **options: Any) -> Published:
+    def publish(
+        self, theirs: str, data: Payload, *, key: str = "", kind: str = "", level: Callable[[Queue], int] | None = None, **options: Any
+    ) -> Published:
         """Publish a task, with any options of :func:`publish`.
 
-        ``level`` picks its level, which is then clamped; without it the task has the queue's default. A long ``kind`` keeps its end.
+        ``level`` picks its level, which is then clamped; without it the task has the queue's default. A long ``kind`` keeps its end,
+        and a long ``key`` is shortened by :func:`agent_key`.
         """
-        options.update(kind=kind.encode()[-MAX_KIND:].decode(errors="ignore"), socket=self._socket)
+        options.update(key=agent_key(key), kind=kind.encode()[-MAX_KIND:].decode(errors="ignore"), socket=self._socket)
 
         def send(queue: Queue | None) -> Published:
             return publish(self.name(theirs), data, priority=queue.clamp(level(queue)) if queue and level else None, **options)
@@ -131,12 +135,12 @@ class Queues:
         _known[self._place(theirs)] = time.monotonic(), queue
         return queue
 
-    def _status(self, name: str) -> Any:
+    def _status(self, name: str, create: bool = True) -> Any:
         pool, path = shared(self._socket), queue_path(name)
         try:
             return json.loads(pool.call("GET", f"{path}?keys=0"))
         except FairleadError as error:
-            if error.code != "unknown_queue":
+            if error.code != "unknown_queue" or not create:
                 raise
         pool.call("POST", f"{path}/batch")  # a dev agent creates a queue for an empty batch, but not for a read
         return json.loads(pool.call("GET", f"{path}?keys=0"))

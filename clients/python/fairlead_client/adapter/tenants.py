@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import inspect
 import math
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -16,11 +18,17 @@ from ..values import text
 Picker = Callable[[str, Sequence[Any], Mapping[str, Any]], object]
 """The app's callable. It takes a task's name, args and kwargs, and returns a key, a key and a weight, or None."""
 
+MAX_KEY = 128  # encoded bytes that the agent accepts
+KEY_PREFIX = 64  # encoded bytes that a longer name keeps
+KEY_DIGITS = 32  # of its hash
+
+_PLAIN = re.compile(b"[A-Za-z0-9_-]+")
+
 
 class Tenant(NamedTuple):
     """A task's tenant. Deliveries have no weight, so an adapter also keeps it in the payload, and :func:`read` takes it back."""
 
-    key: str = ""  #: "" is no tenant
+    key: str = ""  #: its name, of any length; "" is no tenant
     weight: float | None = None
 
 
@@ -43,6 +51,22 @@ def read(value: object, source: str = "the tenant") -> Tenant:
     if isinstance(weight, bool) or not isinstance(weight, (Real, Decimal)) or not 0 < float(weight) < math.inf:
         raise ValueError(f"{source} has the weight {weight!r}: use a number above 0")
     return Tenant(name, float(weight))
+
+
+def agent_key(name: str) -> str:
+    """Return the key of a tenant's jobs: its name, or the start of a long name and a hash of all of it. Every adapter must use this rule."""
+    if _encoded_size(name) <= MAX_KEY:
+        return name
+    prefix = name[:KEY_PREFIX]
+    while _encoded_size(prefix) > KEY_PREFIX:
+        prefix = prefix[:-1]
+    return f"{prefix}-{hashlib.sha256(name.encode()).hexdigest()[:KEY_DIGITS]}"
+
+
+def _encoded_size(name: str) -> int:
+    """Measure a key as the agent does, which writes every byte that is not plain as three."""
+    data = name.encode()
+    return len(data) + 2 * len(_PLAIN.sub(b"", data))
 
 
 def choose(picker: Picker | None, name: str, args: Sequence[Any], kwargs: Mapping[str, Any], named: object = None) -> Tenant:
