@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestMain(m *testing.M) {
@@ -44,18 +46,28 @@ func TestCelery(t *testing.T) {
 	}
 	for _, file := range files {
 		module := strings.TrimSuffix(filepath.Base(file), ".py")
-		t.Run(module, func(t *testing.T) {
-			t.Parallel()
-			cmd := exec.CommandContext(t.Context(), python, "-m", "unittest", "-v", module)
-			cmd.Dir, cmd.Env, cmd.SysProcAttr = "tests", env, &syscall.SysProcAttr{Setpgid: true}
-			out, err := cmd.CombinedOutput()
-			if cmd.Process != nil {
-				_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // whatever a crashed test has left
-			}
-			if err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-			t.Logf("%s", out)
-		})
+		t.Run(module, func(t *testing.T) { unittest(t, python, env, module) })
 	}
+	t.Run("oldest Celery", func(t *testing.T) {
+		longtest.Only(t)
+		oldest := filepath.Join(filepath.Dir(python), "../envs/oldest/bin/python")
+		unittest(t, oldest, env, "test_pools.Prefork", "test_scheduling.Publishing",
+			"test_faults.Crashes.test_a_warm_shutdown_waits_for_a_child_to_confirm_its_task")
+	})
+}
+
+// unittest runs Python's tests with these names, in parallel with other calls.
+func unittest(t *testing.T, python string, env []string, names ...string) {
+	t.Helper()
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), python, append([]string{"-m", "unittest", "-v"}, names...)...)
+	cmd.Dir, cmd.Env, cmd.SysProcAttr = "tests", env, &syscall.SysProcAttr{Setpgid: true}
+	out, err := cmd.CombinedOutput()
+	if cmd.Process != nil {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // whatever a crashed test has left
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Logf("%s", out)
 }

@@ -1,5 +1,5 @@
 // Package celery has the tests of the Python client's Celery transport, which run real workers against the real agent.
 //
-// They need a Python with Celery, gevent and redis-py in FRAMEWORKS_PYTHON, and redis-server beside it or on the PATH:
-// .ci/frameworks installs them and prints that path.
+// They need a Python with Celery, its extensions, gevent and redis-py in FRAMEWORKS_PYTHON, and redis-server beside it or on the PATH:
+// .ci/frameworks installs them and prints that path. It also installs the oldest supported Celery, on which a few tests run again.
 package celery

@@ -164,10 +164,8 @@ class Engine:
             if self._stalled:
                 time.sleep(TICK)
                 continue
-            lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
-            path = f"/v1/capsules/{quote(self._capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait=30s&session={session}{lease}"
             try:
-                body = self._pulls.call("POST", path, headers=self._settings.pull_headers())
+                body = self._ask(free, session)
             except FairleadError as refused:
                 if self._stop.is_set():
                     return
@@ -181,6 +179,20 @@ class Engine:
                 self._note_limit()
                 if body:
                     self._take(body)
+
+    def _ask(self, free: int, session: str) -> bytes:
+        """Return the jobs of the first preferred capsule that has some. If none has, wait for jobs of the worker's own."""
+        lease = f"&lease={spelled(self._lease)}" if self._lease is not None else ""
+
+        def pull(capsule: str, wait: str) -> bytes:
+            path = f"/v1/capsules/{quote(capsule, safe='')}/pull?max={min(free, MAX_PULL)}&wait={wait}&session={session}{lease}"
+            return self._pulls.call("POST", path, headers=self._settings.pull_headers())
+
+        for capsule in self._settings.preferred:
+            if (body := pull(capsule, "0s")) or self._stop.is_set():
+                return body
+        # A preferred capsule with a higher consumer_priority makes the worker's own stand by, so it must be asked again soon.
+        return pull(self._capsule, "2s" if self._settings.preferred else "30s")
 
     def _note_limit(self) -> None:
         """Warn, once, that the capsule keeps handlers of this worker idle."""

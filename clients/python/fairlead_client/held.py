@@ -24,6 +24,7 @@ class Settings(NamedTuple):
     flush: float
     declare_slots: bool = False  #: tell the agent the concurrency, which a capsule without one of its own then follows
     process: str = ""  #: names the handlers' process, whose sessions crash together
+    preferred: tuple[str, ...] = ()  #: capsules that are asked in this order, without waiting, before each pull from ``capsule``
 
     def pull_headers(self) -> dict[str, str]:
         return {"Accept": FRAMES, "Fairlead-Slots": str(self.concurrency)} if self.declare_slots else {"Accept": FRAMES}

@@ -6,8 +6,10 @@ import signal
 import time
 from pathlib import Path
 
-from celery import Celery, Task, shared_task
+import extensions
+from celery import Celery, Task, shared_task, signals
 from celery.exceptions import Ignore, Reject
+from celery.worker import strategy
 from celery.worker.control import control_command
 from celery.worker.request import Request
 from kombu import Queue
@@ -26,6 +28,8 @@ def make(settings):
     app.conf.update({"fairlead_tenant": "shop.tenant_of", **settings})
     if settings.get("everyone"):
         app.conf.task_queues = [Queue("celery"), Broadcast("everyone")]
+    if extension := settings.get("extension"):
+        getattr(extensions, extension)(app)
     return app
 
 
@@ -39,8 +43,9 @@ def wait_for(gate):
         time.sleep(0.02)
 
 
-def run(task, label, seconds=0, gate=None, then=None, retries=0, child=None, account=None):
-    note(label, "start", redelivered=task.request.delivery_info["redelivered"])
+def run(task, label, seconds=0, gate=None, then=None, retries=0, child=None, account=None, padding=None):
+    tenant, plan = task.request.get("tenant"), task.request.get("tenant_plan")
+    note(label, "start", redelivered=bool(task.request.delivery_info.get("redelivered")), tenant=tenant, plan=plan)
     time.sleep(seconds)
     wait_for(gate)
     if task.request.retries < retries:
@@ -67,6 +72,12 @@ def add(x, y, account=None):
 @shared_task(name="total")
 def total(numbers):
     return sum(numbers)
+
+
+@shared_task(name="inline")
+def inline(child, account=None):
+    """Send a child from a task that runs eagerly inside this one."""
+    return early.apply(["inline"], {"child": child}).result
 
 
 @control_command()
@@ -97,6 +108,34 @@ class OwnTask(Task):
 
 
 own = shared_task(name="own", bind=True, base=OwnTask)(run)
+
+def delegate(task, app, consumer, **kwargs):
+    """A strategy that leaves a message to Celery's. It first acks one whose label says so."""
+    handle = strategy.default(task, app, consumer, **kwargs)
+
+    def received(message, body, ack, *args, **kwargs):
+        if message.payload[0] == ["acked"]:
+            message.ack()
+        handle(message, body, (lambda *_: None) if message.acknowledged else ack, *args, **kwargs)
+
+    return received
+
+
+def swallow(task, app, consumer, **kwargs):
+    """A strategy that announces each message, never uses the pool, and answers as the message's label says."""
+
+    def received(message, body, ack, reject, callbacks, **_):
+        request = Request(message, on_ack=ack, on_reject=reject, app=app, task=task, body=message.payload, decoded=True)
+        signals.task_received.send(sender=consumer, request=request)
+        [label] = request.args
+        note(label, "start")
+        {"request": request.acknowledge, "message": message.ack, "reject": request.reject}[label]()
+
+    return received
+
+
+delegated = shared_task(name="delegated", bind=True, Strategy="shop:delegate")(run)
+swallowed = shared_task(name="swallowed", bind=True, Strategy="shop:swallow")(run)
 
 if "SHOP_SETTINGS" in os.environ:
     app = make(json.loads(os.environ["SHOP_SETTINGS"]))

@@ -1,12 +1,15 @@
 """Remote control, events, and kombu without Celery."""
 
 import queue
+import secrets
 import socket
 import threading
+import uuid
 
 import kombu
 import shop
 from kombu.common import Broadcast
+from kombu.exceptions import OperationalError
 from world import PATIENCE, World, until
 
 
@@ -89,8 +92,44 @@ class Control(World):
         self.assertEqual(len({note["pid"] for note in self.notes("start")}), 2)
 
 
+class LargeMessages(World):
+    queues = {"celery": {"limits": {"max_payload": "1MiB"}}}  # as on a NATS server with its default settings
+
+    def revoked(self, worker):
+        [ids] = self.app.control.inspect([worker], timeout=PATIENCE).revoked().values()
+        return set(ids)
+
+    def test_a_new_worker_learns_50000_revoked_ids_and_starts_again_with_them(self):
+        ids = [str(uuid.uuid4()) for _ in range(50_000)]
+        flags = ["worker", "-P", "solo", "-l", "info", "--statedb"]
+        first = self.celery(*flags, self.folder / "first", "-n", "first@test").says(" ready.")
+        self.app.control.revoke(ids, reply=True, limit=1, timeout=PATIENCE)
+        self.assertEqual(self.revoked("first@test"), set(ids))
+        self.celery(*flags, self.folder / "second", "-n", "second@test", extension="patient_mingle").says(" ready.")
+        self.assertEqual(first.stop(), 0)
+        result = self.send("early", "revoked", {"task_id": ids[-1]})
+        self.assertEqual((self.ended(result).state, result.state, self.starts(0)), ("done", "REVOKED", []))
+        self.celery(*flags, self.folder / "first", "-n", "first@test").says(" ready.")
+
+    def test_inspect_shows_large_arguments(self):
+        self.worker("-P threads -c 4")
+        paddings = {secrets.token_urlsafe(450_000) for _ in range(4)}
+        for padding in paddings:
+            self.send("early", "large", gate="inspected", padding=padding)
+        self.starts(4)
+        [active] = self.app.control.inspect(limit=1, timeout=PATIENCE).active().values()
+        self.assertEqual({task["kwargs"]["padding"] for task in active}, paddings)
+        self.open("inspected")
+        self.drained()
+
+    def test_the_size_limit_of_a_task(self):
+        self.send("early", "fits", {"countdown": 600}, padding="x" * 760 * 1024)
+        with self.assertRaisesRegex(OperationalError, "payload_too_large"):
+            self.send("early", "does not fit", padding="x" * 768 * 1024)
+
+
 class Kombu(World):
-    queues = {"plain": {}, "brief": {}}
+    queues = {"plain": {}, "brief": {}, "counted": {}}
 
     def connect(self):
         return self.enterContext(kombu.Connection(self.app.conf.broker_url))
@@ -108,6 +147,16 @@ class Kombu(World):
         self.drained("plain")
         until("it is a dead letter", lambda: self.status("plain")["dead"] == 1)
         self.assertRaises(queue.Empty, simple.get_nowait)
+
+    def test_a_declaration_returns_the_count(self):
+        connection = self.connect()
+        for n in range(3):
+            connection.SimpleQueue("counted").put(n)
+        channel = connection.default_channel
+        self.assertEqual(channel.queue_declare("counted", passive=True).message_count, 3)
+        self.assertEqual(channel.queue_declare("counted", durable=True, auto_delete=False).message_count, 3)
+        self.assertEqual(kombu.Queue("counted")(channel).queue_declare().message_count, 3)
+        self.assertEqual([channel.queue_declare(name).message_count for name in ("unknown", "x" * 60, None)], [0, 0, 0])
 
     def test_closing_returns_what_is_not_acked_and_expiration_is_a_ttl(self):
         with kombu.Connection(self.app.conf.broker_url) as connection:

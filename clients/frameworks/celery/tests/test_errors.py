@@ -8,7 +8,8 @@ from world import PATIENCE, World
 
 
 class Errors(World):
-    queues = {"celery": {}, "tiny": {"limits": {"max_messages": 1}}, "unfair": {"fair_share": False}}
+    queues = {"celery": {}, "tiny": {"limits": {"max_messages": 1}}, "unfair": {"fair_share": False}, "single": {"single_active_consumer": True}}
+    capsules = [{"name": "both", "queues": ["unfair", "celery"]}]
 
     def test_a_publisher_is_told(self):
         self.send("early", "fills it", {"queue": "tiny"})
@@ -60,6 +61,20 @@ class Errors(World):
         ]:
             self.assertRegex(self.last_error(self.ended(task)), text)
         self.assertEqual([self.app.send_task("add", [n, 1]).get(PATIENCE) for n in range(3)], [1, 2, 3])
+
+    def test_a_worker_warns_of_settings_that_have_no_effect(self):
+        options = {"global_keyprefix": "staging:", "visibility_timeout": 60, "max_retries": 3, "queue_order_strategy": "random"}
+        queues = {"celery": {"queue_arguments": {"x-message-ttl": 1000}}}
+        said = self.worker("-P solo", broker_transport_options=options, task_queues=queues, task_queue_max_priority=9).said()
+        self.assertIn("broker_transport_options have no effect on Fairlead: global_keyprefix, visibility_timeout\n", said)
+        self.assertRegex(said, "global_keyprefix does not separate apps.*queue_names")
+        self.assertRegex(said, "queue_order_strategy'] is 'random'.*take turns")
+        self.assertRegex(said, "arguments of queue celery have no effect on Fairlead: x-message-ttl\\.")
+        self.assertRegex(said, "queue celery has x-max-priority.*priority_order")
+        for queues, text in [("celery,single", "queue single has a single active consumer.*order: strict"), ("celery,unfair", "capsule both")]:
+            said = self.worker(f"-P solo -Q {queues}", broker_transport_options={"queue_order_strategy": "priority"}).said()
+            self.assertRegex(said, f"queue_order_strategy is ignored: {text}")
+            self.assertNotIn("no effect", said)
 
     def test_the_long_url_needs_no_import(self):
         url = f"fairlead_client.celery:Transport+fairlead://{self.socket}"

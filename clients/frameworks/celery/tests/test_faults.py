@@ -2,6 +2,7 @@
 
 import os
 import signal
+import time
 from collections import Counter
 
 import fairlead_client
@@ -60,6 +61,23 @@ class Crashes(World):
             self.drained()
             self.assertEqual([len(self.notes("start", f"{label} {pool}")) for label in ("early", "errback")], [1, 1])
             self.assertEqual(worker.stop(), 0)  # a killed worker could still take the next pool's job
+
+    def test_a_warm_shutdown_waits_for_a_child_to_confirm_its_task(self):
+        worker = self.worker("-c 1")
+        self.ended(self.send("early", "first"))
+        child = self.notes("start")[0]["pid"]
+        os.kill(child, signal.SIGSTOP)
+        try:
+            result = self.send("early", "unconfirmed")
+            worker.says(f"[{result.id}] received")
+            self.app.control.ping(limit=1, timeout=PATIENCE)  # the loop has given it to the pool
+            worker.process.terminate()
+            worker.says("Warm shutdown")
+            self.app.control.broadcast("ping")  # wakes the loop, which then ends
+            time.sleep(1)  # the child is slow
+        finally:
+            os.kill(child, signal.SIGCONT)
+        self.assertEqual((worker.wait(), self.ended(result).state, self.starts()), (0, "done", ["first", "unconfirmed"]))
 
     def test_a_last_attempt_that_times_out_before_it_starts_is_a_failure(self):
         worker = self.worker("-P threads -c 1 -Q once")

@@ -69,6 +69,10 @@ class EveryPool:
             self.assertEqual(self.ended(self.send("early", "p", account="acme", child={"args": ["c"], **child}).get(PATIENCE)).key, key)
         self.assertEqual(self.ended(self.send("early", "nobody's", child={"args": ["c"]}).get(PATIENCE)).key, "")
 
+    def test_the_child_of_an_eager_task_inherits_the_tenant(self):
+        child = self.app.send_task("inline", [{"args": ["c"]}], {"account": "acme"}).get(PATIENCE)
+        self.assertEqual(self.ended(child).key, "acme")
+
     def test_a_failure_is_a_dead_letter_with_its_traceback(self):
         for task in ("early", "late", "own"):
             result = self.send(task, task, then="boom")

@@ -1,11 +1,13 @@
 """Who runs next: tenants, priorities, queues and times."""
 
 import threading
+import types
 from datetime import datetime, timedelta, timezone
 
 import fairlead_client
 import shop
-from kombu import Exchange, Queue
+from celery import Celery
+from kombu import Exchange, Queue, binding
 from world import PATIENCE, World, until
 
 
@@ -14,6 +16,7 @@ class Order(World):
         "celery": {},
         "a": {},
         "b": {},
+        "c": {},
         "timed": {"fair_share": {"by": "time"}},
         "levels": {"priority_levels": 3},
         "planned": {"plans": {"default": {"in_flight": 1}, "premium": {"in_flight": 3}}},
@@ -46,6 +49,24 @@ class Order(World):
         self.worker("-P solo -Q a,b")
         self.assertIn("b", self.starts(31)[:2])
         self.drained("a")
+
+    def test_the_queue_order_strategy_is_strict(self):
+        for strategy, pool, order in [("priority", "solo", "bca"), ("priority", "prefork", "cab"), ("sorted", "threads", "abc")]:
+            with self.subTest(strategy=strategy, pool=pool):
+                (self.folder / "notes").write_text("")
+                for queue in "abc" * 10:
+                    self.send("early", queue, {"queue": queue})
+                flags = f"-P {pool} -c 1 -Q {','.join(order if strategy == 'priority' else 'cba')}"
+                worker = self.worker(flags, broker_transport_options={"queue_order_strategy": strategy})
+                self.assertEqual(self.starts(30), [queue for queue in order for _ in range(10)])
+
+                self.send("early", "gated", {"queue": order[-1]}, gate=pool)
+                self.starts(1, "gated")
+                for queue in reversed(order * 2):
+                    self.send("early", queue, {"queue": queue})
+                self.open(pool)
+                self.assertEqual(self.starts(37)[31:], [queue for queue in order for _ in range(2)])
+                worker.stop()
 
     def test_concurrency_needs_no_capsule(self):
         for n in range(40):
@@ -131,6 +152,23 @@ class Publishing(World):
         ]:
             self.assertEqual(self.jobs(self.send("early", "x", options, account=account))[0].key, key)
 
+    def test_a_long_name_gets_a_key_and_tasks_still_see_the_name(self):
+        name, key = "株式会社" * 5, "株式会社株式会-9c133edfa1a065df41b7d731bf94a3b4"
+        self.worker("-P solo")
+        parent = self.send("early", "parent", account=name, retries=1, child={"args": ["child"]})
+        child = parent.get(PATIENCE)
+        self.assertEqual(self.ended(child).key, key)
+        until("the history has both tries", lambda: [job.key for job in self.jobs(parent)] == [key, key])
+        self.assertEqual([note["tenant"] for note in self.notes("start") if note["label"] in ("parent", "child")], [name] * 3)
+
+    def test_djangos_settings_name_the_callable_with_and_without_a_namespace(self):
+        for namespace, url in [("CELERY", "CELERY_BROKER_URL"), (None, "BROKER_URL")]:
+            with self.subTest(namespace):
+                app = Celery(set_as_current=False)
+                settings = {url: self.app.conf.broker_url, "CELERY_FAIRLEAD_TENANT": "shop.tenant_of"}
+                app.config_from_object(types.SimpleNamespace(**settings), namespace=namespace)
+                self.assertEqual(self.jobs(app.send_task("add", [1, 2], {"account": "acme"}))[0].key, "acme")
+
     def test_each_app_has_its_own_callable_in_any_thread(self):
         results = []
         for name in ("one", "two"):
@@ -153,3 +191,19 @@ class Publishing(World):
         self.assertEqual(len(self.jobs(result, "feeds")), 1)
         with self.assertRaisesRegex(fairlead_client.FairleadError, "no queue is bound.*'web.x'.*task_queues"):
             app.send_task("add", [1, 2], exchange="tasks", routing_key="web.x")
+
+    def test_a_queue_with_a_list_of_bindings_gets_only_its_own_tasks(self):
+        tasks = Exchange("tasks", "topic")
+        default, feed, named = ({}, "celery"), ({"routing_key": "feed.import"}, "feeds"), ({"queue": "feeds"}, "feeds")
+        routed = {"queue": "feeds", "routing_key": "news.import"}, "feeds"
+        for first in (default, feed, named, routed):  # Celery declares the queue of an app's first task itself
+            settings = {
+                "task_default_exchange": "tasks", "task_default_exchange_type": "topic", "task_default_routing_key": "task.default",
+                "task_queues": [Queue("celery"), Queue("feeds", [binding(tasks, "feed.#"), binding(tasks, "news.#")])],
+            }  # fmt: skip
+            app = shop.make(self.config(**settings))
+            with app.connection_for_write() as connection:
+                for options, queue in (first, default, feed, named, routed):
+                    with self.subTest(first=first, options=options):
+                        result = app.send_task("add", [1, 2], connection=connection, **options)
+                        self.assertEqual([name for name in ("celery", "feeds") for _ in self.jobs(result, name)], [queue])

@@ -62,6 +62,7 @@ class Program:
 
 class World(unittest.TestCase):
     queues = {"celery": {}}  # what each has besides QUEUE
+    capsules = []
     settings = {}
     running = None  # a worker that serves all tests of the class
     maxDiff = None
@@ -79,6 +80,7 @@ class World(unittest.TestCase):
             "nats": {"embedded": {"store_dir": str(cls.folder / "store")}},
             "listen": {"socket": cls.socket, "probes_http": "", "dashboard_http": ""},
             "queues": [{"name": name, **QUEUE, **more} for name, more in cls.queues.items()],
+            **({"capsules": cls.capsules} if cls.capsules else {}),
         }
         (cls.folder / "fairlead.yaml").write_text(json.dumps(config))
         cls.start_agent()

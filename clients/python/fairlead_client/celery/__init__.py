@@ -5,7 +5,7 @@
 >>> app.conf.fairlead_tenant = lambda name, args, kwargs: kwargs.get("account")
 
 A task goes out through ``transport`` and ``outgoing``. It comes back through a ``feed``, which holds its job, and the worker's ``step``,
-whose ``attempt`` settles that job when the task ends. Events and remote control use ``listeners``.
+whose ``attempt`` settles that job when the task ends. Events and remote control use ``listeners``, and ``parts`` if they are large.
 """
 
 # mypy: disable-error-code="import", allow-subclassing-any

@@ -11,6 +11,9 @@ never reached the pool                     snooze: no attempt is used
 =========================================  ==========================================================
 
 Whatever becomes a dead letter here also gets a final state in the result backend.
+
+Until its request is given to the pool, the message's ack or reject settles the job. That is all that is ever seen of a task whose own
+``Strategy`` runs it in another way, as those of celery-batches do.
 """
 
 # mypy: disable-error-code="import", allow-subclassing-any
@@ -23,7 +26,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Callable
 
-from billiard.einfo import ExceptionInfo, ExceptionWithTraceback
+from billiard import einfo
+from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.backends.base import DisabledBackend
 from celery.exceptions import Ignore, Reject, Retry, TaskRevokedError, TimeLimitExceeded, WorkerLostError
@@ -35,29 +39,35 @@ from kombu.utils.encoding import safe_repr
 from ..failure import MAX_REASON, MAX_SUMMARY, cut
 from .errors import Unavailable
 from .feed import Job
+from .startup import has_own_strategy
 from .tenants import acting_for
 
 log = logging.getLogger("fairlead_client")
 
-HOOKS = ("execute_using_pool", "on_accepted", "on_success", "on_failure", "on_timeout", "reject")
+HOOKS = ("execute_using_pool", "on_accepted", "on_success", "on_failure", "on_timeout", "acknowledge", "reject")
 """The methods of a request that are wrapped. That is done on the instance, because apps have request classes of their own."""
+
+_WRAPPER: Any = getattr(einfo, "ExceptionWithTraceback", ())  # billiard 3, which Celery 5.2 uses, does not wrap exceptions
 
 
 class Attempt:
     """One delivery of a task. Its methods run where the pool calls back: in the worker's loop, or in the task's thread or greenlet."""
 
-    def __init__(self, job: Job, request: Any, pool: Any, forget: Callable[[Attempt], None]) -> None:
+    def __init__(self, job: Job, request: Any, pool: Any, claim: Callable[[], object], forget: Callable[[Attempt], None]) -> None:
         self.submitted = False  #: the pool has it, so it may have begun
         self.started = False  #: the pool has confirmed that
+        self.opaque = has_own_strategy(request.task)  #: it may run although it is not submitted
         self._job = job
         self._request = request
         self._pool = pool
+        self._claim = claim
         self._forget = forget
         self._requeued = False
         self._killed = False  # at the queue's timeout
         for name in HOOKS:
             setattr(request, name, partial(getattr(self, f"_{name}"), getattr(request, name)))
         job.on_revoked = self._interrupt
+        job.on_answered = self._release
 
     def is_of(self, job: Job) -> bool:
         """Report whether another delivery is of the same job."""
@@ -68,12 +78,14 @@ class Attempt:
         if self.submitted:
             self._end(WorkerLostError("the worker stopped before the task ended"), stored=False)
         else:
+            self._claim()
             self._job.give_back("its worker stopped")
             self._forget(self)
 
     # ---- the request's methods ----
 
     def _execute_using_pool(self, execute: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        self._claim()
         if not self._may_start():
             state.task_ready(self._request)
             self._release()
@@ -111,7 +123,7 @@ class Attempt:
         self._end(None)
 
     def _on_failure(self, on_failure: Callable[..., Any], info: Any, *args: Any, **kwargs: Any) -> None:
-        problem = info.exception.exc if isinstance(info.exception, ExceptionWithTraceback) else info.exception
+        problem = info.exception.exc if isinstance(info.exception, _WRAPPER) else info.exception
         try:
             if not self._killed:
                 with acting_for(self._request.message.headers):
@@ -127,6 +139,11 @@ class Attempt:
         finally:
             if not soft:
                 self._end(TimeLimitExceeded(timeout))
+
+    def _acknowledge(self, acknowledge: Callable[[], Any]) -> None:
+        acknowledge()
+        if not self.submitted:  # this ack frees a slot, but Celery leaves it to a loop that may be asleep
+            self._job.feed.wake()
 
     def _reject(self, reject: Callable[..., Any], requeue: bool = False) -> None:
         if not self._request.acknowledged:
@@ -156,6 +173,10 @@ class Attempt:
     def _interrupt(self) -> None:
         """Stop a running task whose job the agent has revoked, if the pool can."""
         request, reason = self._request, self._job.message.revoked_reason
+        if self.opaque and not self.submitted and reason == "timeout":  # its ack may never come, as after a crash of its batch
+            self._claim()
+            self._job.settle("nack", reason="it was not acked before the timeout")
+            self._forget(self)
         if not self.started or self._job.settled:
             return
         with suppress(NotImplementedError), acting_for(request.message.headers):

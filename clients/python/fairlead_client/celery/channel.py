@@ -10,19 +10,19 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import Any, Callable, Protocol
 
-from kombu.common import maybe_declare
 from kombu.transport import virtual
 
 from ..errors import FairleadError
 from ..failure import MAX_REASON, cut
 from ..lookup import purge
-from ..topics import broadcast
-from .envelope import Envelope, read_envelope, write_envelope
+from . import parts
+from .envelope import Envelope, read_envelope
 from .errors import BrokerError, translate, translated
 from .feed import Demand, Feed, Job
 from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
 from .outgoing import sending, stop_declaring, store
+from .routes import Routes, destination
 from .tenants import TENANT, Call
 
 log = logging.getLogger("fairlead_client")
@@ -56,6 +56,7 @@ class Channel(virtual.Channel):
         super().__init__(connection, **kwargs)
         self.owner: Owner | None = None
         self.options = connection.options
+        self._routes = Routes(self)
         self._prefetch = 0
         self._queues_by_tag: dict[str, str] = {}
         self._callbacks: dict[str, tuple[Callable[[Any], object], bool]] = {}  # of stored queues, with no_ack
@@ -66,10 +67,11 @@ class Channel(virtual.Channel):
     # ---- publishing ----
 
     def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **_: Any) -> None:
-        self._inplace_augment_message(message, exchange, routing_key)
         call = sending(message)
         if call is not None:
             stop_declaring(call.app)
+            exchange, routing_key = destination(call, exchange, routing_key)
+        self._inplace_augment_message(message, exchange, routing_key)
         try:
             if exchange:
                 self._route(message, exchange, routing_key, call)
@@ -83,11 +85,11 @@ class Channel(virtual.Channel):
 
     def _route(self, message: Envelope, exchange: str, routing_key: str, call: Call | None) -> None:
         if call is not None:
-            self._declare_routes(call.app)
+            self._routes.declare(call.app)
         kind = self.typeof(exchange).type
         if is_broadcast(exchange, kind):
             for topic in topics_of(exchange, kind, routing_key):
-                broadcast(topic, write_envelope(message), content_type="application/json", socket=self.options.socket)
+                parts.send(topic, message, self.options.socket)
             return
         queues = self._lookup(exchange, routing_key)
         if call is not None and not queues:
@@ -96,20 +98,25 @@ class Channel(virtual.Channel):
         for queue in queues:
             store(self.options, queue, message, call)
 
-    def _declare_routes(self, app: Any) -> None:
-        """Learn the app's bindings, which Celery expects the broker to remember."""
-        for queue in list(app.amqp.queues.values()):
-            fanout = queue.exchange is not None and queue.exchange.type == "fanout"
-            maybe_declare(queue.exchange if fanout else queue, self)
-
     # ---- queues ----
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **kwargs: Any) -> Any:
         declared = super().queue_declare(queue, passive, **kwargs)
-        if not passive or declared.queue in self.connection.listeners:
+        if declared.queue in self.connection.listeners or self._routes.declaring:
             return declared
         with translated():
-            return declared._replace(message_count=self.options.queues.waiting(declared.queue))
+            return declared._replace(message_count=self.options.queues.waiting(declared.queue) if passive else self._count(declared.queue))
+
+    def _count(self, queue: str) -> int:
+        """Count without failing. Publishers declare queues too, and the queues of events and remote control are not the agent's."""
+        try:
+            return int(self.options.queues.waiting(queue, create=False))
+        except ValueError:  # no queue of the agent can have this name
+            return 0
+        except FairleadError as error:
+            if error.code != "unknown_queue":
+                log.warning("queue %s is declared with a count of 0, because its jobs could not be counted: %s", queue, error)
+            return 0
 
     def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "", arguments: Any = None, **kwargs: Any) -> None:
         super().queue_bind(queue, exchange, routing_key, arguments, **kwargs)
@@ -199,7 +206,7 @@ class Channel(virtual.Channel):
         if queues and self.owner is not None:
             demand = self.owner.demand(queues)
         elif queues:
-            demand = Demand(self.options.queues.capsule(queues), self._prefetch or PREFETCH, False)
+            demand = self.options.demand(queues, self._prefetch or PREFETCH, helper=False)
         if self._feed is None or self._feed.demand != demand:
             self.stop_feed()
             if demand is not None:
@@ -258,8 +265,12 @@ class Channel(virtual.Channel):
 
     # ---- settling ----
 
+    def job(self, delivery_tag: str) -> Job | None:
+        """Return the job of a message that is not acked, rejected or claimed. A broadcast has none."""
+        return self._unacked.get(delivery_tag, (None,))[0]
+
     def claim(self, delivery_tag: str) -> Job | None:
-        """Take over a message's job: acks and rejects of that message no longer settle it. A broadcast has none."""
+        """Take over a message's job: acks and rejects of that message no longer settle it."""
         return self._unacked.pop(delivery_tag, (None,))[0]
 
     def basic_ack(self, delivery_tag: str, multiple: bool = False) -> None:
@@ -284,6 +295,8 @@ class Channel(virtual.Channel):
 
     def _settle(self, delivery_tag: str, result: str, **fields: object) -> None:
         if job := self.claim(delivery_tag):
+            if job.on_answered is not None:
+                job.on_answered()
             job.settle(result, **fields)
             if self.owner is None:
                 job.feed.flush()

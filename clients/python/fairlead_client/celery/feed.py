@@ -28,6 +28,7 @@ class Demand(NamedTuple):
     capsule: str
     slots: int
     helper: bool  #: extend leases in a helper process, because user code may hold this one's GIL
+    preferred: tuple[str, ...] = ()  #: capsules that are emptied first, in this order
 
 
 class Job:
@@ -38,6 +39,7 @@ class Job:
         self.message = message
         self._received = received
         self.on_revoked: Callable[[], object] | None = None  #: called by the consumer's thread
+        self.on_answered: Callable[[], object] | None = None  #: called when the consumer settles it by acking or rejecting its message
 
     @property
     def settled(self) -> bool:
@@ -68,7 +70,7 @@ class Feed(Crew):
         self._stop = threading.Event()
         # No task is ever abandoned: Celery's pool decides what becomes of one that does not end.
         settings = Settings(demand.capsule, demand.slots, None, configured(socket), math.inf, engine.HANG_UP, engine.FLUSH, declare_slots=True)
-        self._driver = Driver(settings, self, self._stop, helper=demand.helper)
+        self._driver = Driver(settings._replace(preferred=demand.preferred), self, self._stop, helper=demand.helper)
         self._thread = threading.Thread(target=self._run, name=f"fairlead-{demand.capsule}", daemon=True)
         self._thread.start()
 
@@ -89,8 +91,12 @@ class Feed(Crew):
 
     def settle(self, settlement: Settlement) -> None:
         if job := self.jobs.pop(settlement["token"], None):
-            job.on_revoked = None
+            job.on_revoked = job.on_answered = None
             self._finish(settlement)
+
+    def wake(self) -> None:
+        """Make the consumer's loop run the calls that other threads have left for it."""
+        self._inbox.post(lambda: True)
 
     def _run(self) -> None:
         try:

@@ -9,7 +9,10 @@ from contextlib import suppress
 from typing import Callable
 
 Errand = Callable[[], object]
-"""It returns something true if it has delivered a message."""
+"""It returns something true if it has delivered a message, or PROGRESS."""
+
+PROGRESS = object()
+"""A part of a message has arrived, so a wait for a delivery starts again."""
 
 
 class Inbox:
@@ -40,7 +43,10 @@ class Inbox:
         end = None if timeout is None else time.monotonic() + timeout
         while True:
             while self._errands:
-                if self._errands.popleft()():
+                outcome = self._errands.popleft()()
+                if outcome is PROGRESS:
+                    end = None if timeout is None else time.monotonic() + timeout
+                elif outcome:
                     return
             if not self._wait(None if end is None else max(end - time.monotonic(), 0)):
                 raise socket.timeout()

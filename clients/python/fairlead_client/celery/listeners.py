@@ -13,9 +13,10 @@ from celery._state import _get_active_apps
 from celery.events.event import EVENT_EXCHANGE_NAME
 
 from ..errors import FairleadError
-from ..topics import subscribe
+from ..topics import Broadcast, subscribe
 from .envelope import Envelope, read_envelope
-from .inbox import Inbox
+from .inbox import PROGRESS, Inbox
+from .parts import PART_TYPE, Assembler
 
 log = logging.getLogger("fairlead_client")
 
@@ -50,6 +51,7 @@ class Listener:
 
     def __init__(self, topic: str, socket: str | None) -> None:
         self._subscription = subscribe(topic, socket=socket)
+        self._assembler = Assembler(topic)
         self._room = threading.Semaphore(BACKLOG)
         self._started = False
         self._closed = False
@@ -69,17 +71,17 @@ class Listener:
         try:
             for broadcast in self._subscription:
                 self._room.acquire()
-                inbox.post(partial(self._offer, broadcast.data, deliver))
+                inbox.post(partial(self._offer, broadcast, deliver))
         except FairleadError as error:
             log.error("topic %s is no longer heard: %s", self._subscription.topic, error)
 
-    def _offer(self, data: bytes, deliver: Callable[[Envelope], object]) -> object:
+    def _offer(self, broadcast: Broadcast, deliver: Callable[[Envelope], object]) -> object:
         self._room.release()
         if self._closed:
             return False
         try:
-            envelope = read_envelope(data)
+            envelope = self._assembler.add(broadcast.data) if broadcast.content_type == PART_TYPE else read_envelope(broadcast.data)
         except ValueError as problem:
             log.warning("topic %s: a message is ignored: %s", self._subscription.topic, problem)
             return False
-        return deliver(envelope)
+        return PROGRESS if envelope is None else deliver(envelope)

@@ -4,6 +4,8 @@
 
 from __future__ import annotations
 
+import json
+from contextlib import suppress
 from typing import Any
 from urllib.parse import unquote
 
@@ -11,9 +13,13 @@ from celery.backends.rpc import RPCBackend
 from celery.exceptions import ImproperlyConfigured
 
 from ..adapter.queues import Queues
+from ..connection import shared
+from ..errors import FairleadError
+from .feed import Demand
 
 DRIVER = "fairlead"
 PRIORITY_ORDERS = ("redis", "rabbitmq")
+ORDER_STRATEGIES = ("round_robin", "priority", "sorted")  # those of kombu's Redis transport
 
 
 class Options:
@@ -27,10 +33,41 @@ class Options:
                 f"broker_transport_options['priority_order'] is {order!r}: use 'redis' (0 runs first) or 'rabbitmq' (0 runs last)"
             )
         self.zero_first: bool = order == "redis"
+        self.order_strategy = client.transport_options.get("queue_order_strategy") or ORDER_STRATEGIES[0]
+        self.strict: bool = self.order_strategy in ORDER_STRATEGIES[1:]  #: a queue waits while an earlier one has jobs
+        self._obstacles: dict[frozenset[str], str] = {}
         try:
             self.queues = Queues(client.transport_options.get("queue_names"), "broker_transport_options['queue_names']", self.socket)
         except ValueError as problem:
             raise ImproperlyConfigured(str(problem)) from None
+
+    def demand(self, names: list[str], slots: int, *, helper: bool) -> Demand:
+        """Return what a consumer of these queues pulls.
+
+        The agent serves a list of queues in turns. For a strict order, the consumer first asks for each queue but the last by itself.
+        """
+        capsules = [self.queues.capsule([name]) for name in (sorted(names) if self.order_strategy == "sorted" else names)]
+        preferred = tuple(dict.fromkeys(capsules))[:-1] if self.strict else ()
+        with suppress(FairleadError):  # the feed waits for the agent, and reports a missing queue
+            if preferred and self.order_obstacle(names):
+                preferred = ()
+        return Demand(self.queues.capsule(names), slots, helper, preferred)
+
+    def order_obstacle(self, names: list[str]) -> str:
+        """Return why these queues must not be pulled one by one, or "" if they may. The agent is asked once."""
+        queues = frozenset(map(self.queues.name, names))
+        if len(queues) > 1 and queues not in self._obstacles:
+            self._obstacles[queues] = self._find_obstacle(names, queues)
+        return self._obstacles.get(queues, "")
+
+    def _find_obstacle(self, names: list[str], queues: frozenset[str]) -> str:
+        for capsule in json.loads(shared(self.socket).call("GET", "/v1/status"))["capsules"]:
+            if not capsule["name"].startswith("queues:") and queues == {queue["name"] for queue in capsule["queues"]}:
+                return f"capsule {capsule['name']} in the agent's file has exactly these queues, so its order and its limits apply"
+        for queue in map(self.queues.get, names):
+            if queue.definition.get("single_active_consumer"):  # two capsules would compete for its lease
+                return f"queue {queue.name} has a single active consumer, so the agent's file needs a capsule of these queues with order: strict"
+        return ""
 
 
 def _socket(client: Any) -> str | None:

@@ -17,7 +17,7 @@ from ..adapter.queues import Queue
 from ..adapter.tenants import read
 from .envelope import MAX_DELAY, Envelope, due, own_body, write_envelope
 from .options import DRIVER, Options, check_backend
-from .tenants import PLAN, TENANT, Call, assign, parent_headers
+from .tenants import PLAN, TENANT, Call, assign, parent
 
 _not_declaring: WeakSet[Any] = WeakSet()
 
@@ -33,7 +33,7 @@ def sending(envelope: Envelope) -> Call | None:
         if frame.f_code.co_name == "send_task":
             given = frame.f_locals
             if isinstance(given.get("self"), Celery) and given.get("task_id") == task_id:
-                return Call(given["self"], given["name"], given["args"] or (), given["kwargs"] or {})
+                return Call(given["self"], given["name"], given["args"] or (), given["kwargs"] or {}, given.get("options") or {})
         frame = frame.f_back
     return None
 
@@ -67,7 +67,7 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
         tenant = read(headers.get(TENANT, group), "the header 'tenant'")
     job: dict[str, Any] = {"key": tenant.key, "weight": tenant.weight}
     if plan := headers.get(PLAN):
-        inherited = call is not None and parent_headers(call.app).get(PLAN) == plan
+        inherited = call is not None and parent().get(PLAN) == plan
         if not inherited or plan in (options.queues.get(queue).definition.get("plans") or ()):  # each queue has its own plans
             job["plan"] = plan
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 import logging
 import time
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from celery import bootsteps, signals
@@ -14,11 +15,12 @@ from celery.exceptions import ImproperlyConfigured, WorkerShutdown
 from celery.platforms import EX_FAILURE
 
 from ..errors import FairleadError
+from . import startup
 from .attempt import Attempt
 from .envelope import MAX_DELAY, due
 from .errors import Unavailable, translated
 from .feed import Demand, Job
-from .options import check_backend
+from .options import Options, check_backend
 from .tenants import picker
 from .transport import Transport
 
@@ -66,7 +68,7 @@ class Step(bootsteps.StartStopStep):
         if self._channel is not None:
             self._channel.stop_feed()
         for attempt in list(self._attempts):
-            if not attempt.submitted:
+            if not attempt.submitted and not attempt.opaque:  # an opaque one may be running, and is acked when it ends
                 attempt.abandon()
 
     def shutdown(self, consumer: Any) -> None:
@@ -80,13 +82,15 @@ class Step(bootsteps.StartStopStep):
 
     def _check_setup(self) -> None:
         app = self._consumer.app
-        names = [queue.name for queue in self._consumer.task_consumer.queues if queue.name not in self._channel.connection.listeners]
+        stored = [queue for queue in self._consumer.task_consumer.queues if queue.name not in self._channel.connection.listeners]
+        names, given = [queue.name for queue in stored], self._channel.connection.client.transport_options
         try:
             has_tenants = picker(app) is not None
             if isinstance(app.connection_for_write().transport, Transport):
                 check_backend(app)
             with translated():
                 queues = self._channel.options.queues.check(names)
+                of_options = list(startup.of_options(given, self._channel.options, names))
         except Unavailable:
             raise  # Celery connects again
         except (FairleadError, ImproperlyConfigured, ValueError) as problem:
@@ -97,13 +101,8 @@ class Step(bootsteps.StartStopStep):
         for queue in queues:
             if has_tenants and not queue.definition["fair_share"]["enabled"]:
                 log.warning("queue %s serves tenants in order of arrival: set fair_share: true for it in the agent's file", queue.name)
-        limited = sorted(name for name, task in app.tasks.items() if task.rate_limit)
-        if limited and not self._consumer.disable_rate_limits:
-            log.warning(
-                "a task that waits for its rate_limit occupies a slot, so other tenants wait too (%s): "
-                "use limits.rate or a plan's rate in the agent's file instead",
-                ", ".join(limited),
-            )
+        for warning in (*of_options, *startup.of_arguments(given, stored), *startup.of_tasks(self._consumer, self._slots())):
+            log.warning("%s", warning)
 
     # ---- the channel's owner ----
 
@@ -122,12 +121,16 @@ class Step(bootsteps.StartStopStep):
     def demand(self, queues: list[str]) -> Demand | None:
         if self._stopping:
             return None
+        options: Options = self._channel.options
+        return options.demand(queues, self._slots(), helper=not self._forks())
+
+    def _slots(self) -> int:
         pool, autoscaler = self._consumer.pool, self._consumer.controller.autoscaler
         if autoscaler is not None:
             slots = autoscaler.max_concurrency  # it grows the pool for tasks that have arrived
         else:
             slots = pool.limit if pool.is_green else pool.num_processes  # gevent counts only its busy greenlets
-        return Demand(self._channel.options.queues.capsule(queues), max(slots, 1), helper=not self._forks())
+        return max(int(slots), 1)
 
     def _forks(self) -> bool:
         """Report whether tasks run in child processes."""
@@ -152,8 +155,9 @@ class Step(bootsteps.StartStopStep):
         return ""
 
     def _on_received(self, request: Any, **_: Any) -> None:
-        if job := self._channel.claim(request.message.delivery_tag):
-            self._attempts.add(Attempt(job, request, self._consumer.pool, self._attempts.discard))
+        tag = request.message.delivery_tag
+        if job := self._channel.job(tag):
+            self._attempts.add(Attempt(job, request, self._consumer.pool, partial(self._channel.claim, tag), self._attempts.discard))
 
     # ---- stopping ----
 
@@ -167,6 +171,8 @@ class Step(bootsteps.StartStopStep):
         consumer = self._consumer
         self._on_shutting_down()
         self.stop(consumer)
+        if consumer.hub is not None and not consumer.hub.readers and consumer.pool.active and self._unconfirmed():
+            consumer.pool.register_with_event_loop(consumer.hub)  # Celery 5.2 has already reset the loop
         end = time.monotonic() + ACCEPT_WAIT
         while consumer.hub is not None and consumer.pool.active and self._unconfirmed() and time.monotonic() < end:
             with suppress(WorkerShutdown):

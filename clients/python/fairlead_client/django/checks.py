@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from django.apps import apps
+from django.conf import settings
 from django.core import checks
 
 from ..adapter.queues import Queue
@@ -25,6 +26,9 @@ def check_settings(backend: Backend) -> Iterator[checks.CheckMessage]:
     if not apps.is_installed("fairlead_client.django"):
         hint = "Add 'fairlead_client.django' to INSTALLED_APPS."
         yield checks.Warning(f"TASKS[{backend.alias!r}] has no command fairlead_worker.", hint=hint, id="fairlead.W001")
+    for key in sorted(set(settings.TASKS.get(backend.alias, ())) - {"BACKEND", "QUEUES", "OPTIONS"}):
+        hint = "Set 'on_commit' in OPTIONS instead." if key == "ENQUEUE_ON_COMMIT" else "Use BACKEND, QUEUES and OPTIONS."
+        yield checks.Warning(f"TASKS[{backend.alias!r}][{key!r}] has no effect.", hint=hint, id="fairlead.W005")
 
 
 def check_deployment(backend: Backend) -> Iterator[checks.CheckMessage]:
