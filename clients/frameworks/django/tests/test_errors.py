@@ -41,6 +41,12 @@ class TestSettings(Case):
         with override_settings(TASKS=backend(tenant=3, on_commit=7), INSTALLED_APPS=[]):
             self.assertEqual(sorted(check for check, _ in problems()), ["fairlead.E001", "fairlead.E001", "fairlead.W001"])
 
+    def test_a_key_of_another_backend_is_not_ignored(self):
+        with override_settings(TASKS={"default": {**backend()["default"], "ENQUEUE_ON_COMMIT": True}}):
+            ((check, text),) = problems()
+        self.assertEqual(check, "fairlead.W005")
+        self.assertRegex(text, "ENQUEUE_ON_COMMIT.*no effect.*on_commit")
+
     def test_only_the_deployment_check_asks_the_agent(self):
         self.assertEqual([check for check, _ in problems(deploy=True)], ["fairlead.W002"])
         self.agent(default="priority_levels: 1", mail=None)

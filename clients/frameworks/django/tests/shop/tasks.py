@@ -34,7 +34,8 @@ def wait_at(gate):
 @receiver([task_started, task_finished])
 def note_signal(signal, sender, task_result, **_):
     errors = [error.exception_class_path for error in task_result.errors]
-    note("signals", [task_result.id, "started" if signal is task_started else "finished", task_result.status, sender.__name__, errors])
+    backend = getattr(sender, "__name__", None)  # django-tasks-db sends an instance
+    note("signals", [task_result.id, "started" if signal is task_started else "finished", task_result.status, backend, errors])
     if task_result.kwargs.get("break_receivers"):
         raise RuntimeError("a broken receiver")
 
