@@ -8,15 +8,25 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any
 
-from .errors import FairleadError
+from .errors import FairleadError, seconds
 from .lookup import ENDED
-from .messages import Message
+from .messages import Message, moment
 
 STATES = ENDED | {"delayed", "waiting", "running", "retrying"}
 
 
 def _now() -> str:
     return datetime.now(timezone.utc).isoformat()
+
+
+def is_delayed(headers: Mapping[str, str]) -> bool:
+    """Report whether a publish with these headers is due in the future."""
+    try:
+        if "fairlead-at" in headers:
+            return moment(headers["fairlead-at"]) > datetime.now(timezone.utc)
+        return seconds(headers.get("fairlead-delay", 0)) > 0
+    except (TypeError, ValueError):  # the fake does not wait, so it accepts any text here
+        return True
 
 
 @dataclass
@@ -30,6 +40,7 @@ class Record:
     progress: Any = None
     output: Any = None
     output_dropped: bool = False
+    delayed: bool = False
 
     def started(self) -> None:
         self.state = "running"
@@ -67,9 +78,10 @@ class History:
         ]
         return found[::-1] if "id" in query else found
 
-    def holder(self, queue: str, key: str, id: str) -> Record | None:
-        """Return the job of which a new one with this id would be a duplicate."""
+    def holder(self, queue: str, key: str, id: str, delayed: bool | None = None) -> Record | None:
+        """Return the job of which a new one with this id would be a duplicate. ``delayed`` looks only at jobs with or without a delay."""
         found = self.find(queue, {"id": id, "key": key}) if id else []
+        found = [record for record in found if delayed in (None, record.delayed)]
         return found[0] if found and found[0].state not in ("cancelled", "purged") else None
 
     def view(self, record: Record, *, payload: bool = False) -> dict[str, Any]:

@@ -128,7 +128,7 @@ def wait(
 
 
 def cancel(queue: str, seq: int | None = None, *, id: Name | None = None, key: Name | None = None, socket: str | None = None) -> bool:
-    """Cancel one job, and return whether there was one to cancel. The queue needs ``app_cancel: true``.
+    """Cancel one job, and return whether there was one to cancel. The queue needs ``app_cancel``.
 
     An ``id`` without a ``key`` means the job that has no key.
     """

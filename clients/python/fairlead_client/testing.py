@@ -26,7 +26,7 @@ from urllib.parse import unquote
 
 from .errors import Duration, FairleadError, seconds
 from .failure import TRACEBACK
-from .fake_jobs import History
+from .fake_jobs import History, is_delayed
 from .fake_server import Exchange, Server, written
 from .lookup import ENDED
 from .messages import MAX_COST, AsyncMessage, Message
@@ -209,13 +209,14 @@ class FakeAgent:
             raise FairleadError("bad_request", f"kind {kind!r}: use at most {MAX_KIND} bytes", status=400)
         if dedup not in ("window", "unfinished", "none"):
             raise FairleadError("bad_request", f"dedup {dedup!r}: use window, unfinished or none", status=400)
-        prefix = "fairlead-header-"
+        prefix, delayed = "fairlead-header-", is_delayed(headers)
+        covers_both = "fairlead-dedup" in headers or "fairlead-replace" in headers
         with self.changed:
-            earlier = self._history.holder(queue, key, id)
+            earlier = self._history.holder(queue, key, id, None if covers_both else delayed)
             blocks = earlier and (dedup == "window" or dedup == "unfinished" and earlier.state not in ENDED)
             if earlier and blocks and "fairlead-replace" not in headers:
                 return {"queue": queue, "priority": level, "key": key, "seq": earlier.message.seq, "duplicate": True}
-            if earlier and earlier.state == "waiting":
+            if earlier and earlier.state == "waiting" and "fairlead-replace" in headers:
                 self._withdraw(earlier.message, "replaced")
             seq = next(self._numbers)
             made = message(
@@ -231,7 +232,8 @@ class FakeAgent:
                 content_type=headers.get("content-type", ""),
                 headers={name[len(prefix) :]: value for name, value in headers.items() if name.startswith(prefix)},
             )
-            self._history.of(made).timeout = timeout
+            record = self._history.of(made)
+            record.timeout, record.delayed = timeout, delayed
             self.waiting.append(made)
             self.changed.notify_all()
         return {"queue": queue, "priority": made.priority, "key": made.key, "seq": seq, "duplicate": False}

@@ -24,6 +24,13 @@ class TestKinds(unittest.TestCase):
                 agent.work(Worker("q", lambda _: None))
                 self.assertEqual([unfinished.duplicate, publish("q", id="a", dedup=dedup).duplicate], want)
 
+    def test_a_delayed_job_shares_its_id_unless_dedup_is_given(self):
+        with FakeAgent() as agent:
+            forms = [{}, {"delay": "1h"}, {"at": "2999-01-01T00:00:00.123456789Z"}, {"dedup": "none"}]
+            self.assertEqual([publish("q", id="a", **form).duplicate for form in forms], [False, False, True, False])
+            self.assertEqual(len(agent.waiting), 3)
+            self.assertEqual([publish("q", id="b", **form).duplicate for form in ({}, {"delay": "1h", "dedup": "window"})], [False, True])
+
     def test_bad_options_are_refused(self):
         with FakeAgent():
             for name, value in (("dedup", "always"), ("kind", "k" * 129)):
