@@ -132,7 +132,7 @@ func jobQuery(q api.JobQuery) string {
 	return query.Encode()
 }
 
-// CancelJob cancels one job through the app socket, which the queue must allow with app_cancel: true. A waiting job is removed, and
+// CancelJob cancels one job through the app socket, which the queue must allow with app_cancel. A waiting job is removed, and
 // the context of a running one ends. Here an ID without a Key means the job that has no key. Operators use Cancel.
 func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
 	if err := ref.check(); err != nil {

@@ -235,7 +235,7 @@ export function jobs(queue: string, options?: LookupOptions & Pick<PublishOption
 /** Resolves with a job once it has ended, or as it is after `timeout`: check `ended`. A restart of the agent does not end the wait. */
 export function wait(queue: string, ref: JobRef, options?: CallOptions & { timeout?: Duration; signal?: AbortSignal }): Promise<Job>;
 
-/** Cancels one job, and resolves with whether there was one. The queue needs `app_cancel: true`. An id without a key means the job without one. */
+/** Cancels one job, and resolves with whether there was one. The queue needs `app_cancel`. An id without a key means the job without one. */
 export function cancel(queue: string, ref: JobRef, options?: CallOptions): Promise<boolean>;
 
 /** Removes a queue's waiting jobs, and resolves with how many. Delayed and running ones stay. The queue needs `app_cancel: true`. */
