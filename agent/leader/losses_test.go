@@ -127,13 +127,15 @@ func TestPurgesWaitUntilReturnedJobsAreListed(t *testing.T) {
 
 func TestADeletedJobIsNoSignOfDamage(t *testing.T) {
 	s := newScene(t, 1)
-	s.store(1, "p1.k1") // it stays, so that the stream's first message does not change
+	s.store(1, "p0.k1")
 	s.failOver()
+	s.hold(s.agents[0], 1, queue.Nack) // it stays, so that the stream's first message does not change
 	l := s.agents[0].member.lead
 	for range 100 {
 		s.srv.store("p0.k1")
 	}
 	s.lose(50, 50) // before anybody has read it
+	s.run(100 * ms)
 	s.agents[0].member.Settle(s.hold(s.agents[0], 99, queue.Ack), func([]queue.Status) {})
 	s.until("the job is counted", func() bool {
 		l.miscount = 0
