@@ -27,6 +27,7 @@ func (s *natsServer) blocks(stream string) []string {
 // flipBit changes one bit of a file: at the last place that has a text, or without one in the middle.
 func flipBit(t *testing.T, file, text string) {
 	t.Helper()
+	injected(t, "damaged", "store")
 	content, err := os.ReadFile(file)
 	at := len(content) / 2
 	if text != "" {
@@ -147,6 +148,14 @@ func (q *damagedQueue) accountsForAll(ran map[uint64]bool) (lost int) {
 	return lost
 }
 
+func loseBlock(t *testing.T, file string) {
+	t.Helper()
+	injected(t, "damaged", "store")
+	if err := os.Truncate(file, 0); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestALostBlockIsReported(t *testing.T) {
 	t.Parallel()
 	for block, name := range []string{"first", "middle", "last"} {
@@ -157,11 +166,7 @@ func TestALostBlockIsReported(t *testing.T) {
 			t.Parallel()
 			q := startDamaged(t, startNATS(t), "")
 			q.fill()
-			q.offline(func() {
-				if err := os.Truncate(q.server.blocks("FL_Q_q")[block], 0); err != nil {
-					t.Fatal(err)
-				}
-			})
+			q.offline(func() { loseBlock(t, q.server.blocks("FL_Q_q")[block]) })
 			lost := q.accountsForAll(map[uint64]bool{})
 			eventually(t, "the log has the count", patience, func() bool { return strings.Contains(q.agent.errs.String(), fmt.Sprint("jobs=", lost)) })
 			q.offline(func() {})
@@ -248,11 +253,7 @@ func TestJobsThatOnlyAnotherReplicaHasAreNotPurged(t *testing.T) {
 		})
 	}
 	c.awaitHealthy()
-	damaged.restart(func() {
-		if err := os.Truncate(damaged.blocks("FL_Q_q")[1], 0); err != nil {
-			t.Fatal(err)
-		}
-	})
+	damaged.restart(func() { loseBlock(t, damaged.blocks("FL_Q_q")[1]) })
 	c.awaitHealthy()
 	lead(damaged)
 	q.agent = startAgent(t, q.settings)

@@ -53,6 +53,8 @@ var matrix = []row{
 		[]string{"TestTheJournalsAreDeletedUnderneath", "TestTheBucketIsDeleted", "TestTheStreamIsDeletedUnderneath", "TestTheDeadLetterStreamIsDeletedUnderneath"}, ""},
 	{"store-full", "the server's store is full", "S5, told", []string{"store full"}, "",
 		[]string{"TestTheStoreIsFull"}, ""},
+	{"store-damaged", "a block of the server's store is lost, or has a flipped bit", "S5, told", []string{"damaged"}, "",
+		[]string{"TestALostBlockIsReported", "TestADamagedRecordCostsOneJob", "TestADamagedCompressedBlockIsNamedAndRepaired", "TestADamagedDelayedJobHoldsUpNoOther", "TestADamagedJournalIsNamedAndRepaired", "TestJobsThatOnlyAnotherReplicaHasAreNotPurged"}, ""},
 	{"never-settles", "an app that never settles", "S7 S8", nil, "",
 		[]string{"TestAHangingHandlerEndsInTheDeadLetters", "TestLimitsOverAgents"}, ""},
 	{"malformed", "malformed requests, silent connections", "S8", nil, "",
