@@ -39,9 +39,9 @@ func (s *stream) runEvents(first uint64, err error) (ran []uint64) {
 		}
 		s.ack(got)
 		if question, open := s.q.Sources().Ask(s.q.Known()); open && err != nil {
-			s.q.Sources().Unanswered(&question)
+			s.q.Sources().Answer(&question, sources.Reply{})
 		} else if open {
-			s.q.Sources().Answer(&question, first)
+			s.q.Sources().Answer(&question, sources.Reply{First: first, HasOlder: first > 1})
 		}
 	}
 	return ran
