@@ -82,7 +82,10 @@ func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string 
 	for _, q := range queues {
 		plans = append(plans, s.plans(q)...)
 	}
-	return s.forecast(ctx, plans)
+	if problems := s.forecast(ctx, plans); len(problems) > 0 {
+		return problems
+	}
+	return nil
 }
 
 func (s *Streams) checkJetStream(ctx context.Context) string {
