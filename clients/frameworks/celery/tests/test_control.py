@@ -102,7 +102,8 @@ class LargeMessages(World):
     def test_a_new_worker_learns_50000_revoked_ids_and_starts_again_with_them(self):
         ids = [str(uuid.uuid4()) for _ in range(50_000)]
         flags = ["worker", "-P", "solo", "-l", "info", "--statedb"]
-        first = self.celery(*flags, self.folder / "first", "-n", "first@test").says(" ready.")
+        # With a result backend, Celery would store a state for each id, which takes minutes on a busy machine.
+        first = self.celery(*flags, self.folder / "first", "-n", "first@test", result_backend="disabled").says(" ready.")
         self.app.control.revoke(ids, reply=True, limit=1, timeout=PATIENCE)
         self.assertEqual(self.revoked("first@test"), set(ids))
         self.celery(*flags, self.folder / "second", "-n", "second@test", extension="patient_mingle").says(" ready.")
