@@ -136,6 +136,17 @@ func TestDelayedVersions(t *testing.T) {
 	}
 }
 
+// A due job takes longer to enter the queue than this wait lasts, so later versions are kept before the first one has entered.
+func TestVersionsWithAVeryShortLongestWaitAreDelivered(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.mover()
+	until(t, "three versions wait in the queue", func() bool {
+		r.newest("edit", time.Hour, 20*time.Millisecond)
+		return r.left() >= 3
+	})
+}
+
 // Each version asks for an hour, so only the longest wait lets one through.
 func TestVersionsThatNeverStopAreDeliveredAfterEachLongestWait(t *testing.T) {
 	t.Parallel()

@@ -93,7 +93,7 @@ const (
 func (op *Op) Size() int {
 	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot) + seqBytes*len(op.Seqs) + op.isolationSize()
 	if n := op.Newest; n != nil {
-		size += 2*fixedBytes + textSize(n.Line, n.Handle, n.Kept, n.Kind)
+		size += 2*fixedBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind)
 	}
 	if d := op.Delayed; d != nil {
 		size += fixedBytes + textSize(d.Line, d.ID, d.Why, d.Kind)

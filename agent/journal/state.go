@@ -71,6 +71,9 @@ type Newest struct {
 	Handle string    `json:"handle,omitempty"` // of one that is delayed, or was
 	Since  time.Time `json:"since"`            // when the first one was published that it stands for
 	Kept   string    `json:"kept,omitempty"`   // the Name of the last one that was not replaced, because its time was over
+	// KeptBefore has the handles of earlier versions that were kept while they were delayed, separated by spaces. They may not have
+	// entered the queue yet. Older agents ignore it.
+	KeptBefore string `json:"kept_before,omitempty"`
 	// Freed is set when a job was withdrawn that JetStream does not know by the id: a delayed version, or a retried dead letter.
 	// Finished messages up to this sequence no longer hold the id. Older agents ignore it.
 	Freed uint64 `json:"freed,omitempty"`

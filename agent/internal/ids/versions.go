@@ -2,6 +2,7 @@ package ids
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,8 @@ const (
 	concurrent = SweepPatience / 2
 	// turnsAhead is by how much an earlier leader's clock may have been ahead. No agent has written a later turn.
 	turnsAhead = 365 * 24 * time.Hour
+	// mostKeptBefore bounds [journal.Newest.KeptBefore].
+	mostKeptBefore = 8
 )
 
 // Replacement is a version: a message that is to replace the jobs of its id that wait.
@@ -81,7 +84,7 @@ func (r *Registry) version(job *Job, below uint64) {
 	}
 	had := r.state.Newest[key]
 	switch {
-	case m.Name() == had.Kept:
+	case m.Name() == had.Kept || m.Handle != "" && strings.Contains(had.KeptBefore, m.Handle):
 		r.markStale(m.Seq)
 		return
 	case m.Name() == had.Name():
@@ -95,7 +98,8 @@ func (r *Registry) version(job *Job, below uint64) {
 		return
 	}
 	m.Turn, m.Kept = max(m.Turn, had.Turn+1), had.Kept // of two that were published at once, the second one is newer
-	if !job.Retried {                                  // a dead letter is older than whatever waits
+	m.KeptBefore = had.KeptBefore
+	if !job.Retried { // a dead letter is older than whatever waits
 		m.Sweep = &journal.Sweep{Below: below, Within: v.Within}
 	} else if had.Sweep != nil {
 		m.Sweep, m.Published = had.Sweep, had.Published
@@ -105,13 +109,33 @@ func (r *Registry) version(job *Job, below uint64) {
 	case !r.pending(&had):
 		r.markStale(had.Seq)
 	case spared(old, had.Since, v.Since, v.Within):
-		m.Kept = had.Name()
+		m.Kept, m.KeptBefore = had.Name(), r.keptBefore(&had, v.Since)
 		r.markStale(had.Seq)
 	default:
 		r.replace(old)
 		m.Since = waitingSince(&m, had.Since, v.Within)
 	}
 	r.set(key, m)
+}
+
+// keptBefore adds the last kept version to the earlier ones, because another one takes its place. A due job needs a quarter of a second
+// or more to enter the queue. Without the list, no version would get there if the longest wait is shorter than that.
+func (r *Registry) keptBefore(n *journal.Newest, now time.Time) string {
+	handles := slices.DeleteFunc(append(strings.Fields(n.KeptBefore), n.Kept), func(handle string) bool {
+		due, wasDelayed := names.ParseHandle(handle)
+		return !wasDelayed || now.Sub(due) > delayed.Memory
+	})
+	if len(handles) > mostKeptBefore { // those that are about to enter must stay, or none would ever make it
+		over := slices.IndexFunc(handles, func(handle string) bool {
+			d := r.delayed.Get(handle)
+			return d.Seq != 0 || d.Why != ""
+		})
+		if over < 0 {
+			over = mostKeptBefore
+		}
+		handles = slices.Delete(handles, over, over+1)
+	}
+	return strings.Join(handles, " ")
 }
 
 func jobOf(n *journal.Newest, id string) *Job {
