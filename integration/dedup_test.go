@@ -20,14 +20,14 @@ func (a *agent) cancelID(id string) {
 	}
 }
 
-func TestAnIDMeansTheSameWhetherItsJobIsDelayed(t *testing.T) {
+func TestAnExplicitWindowCoversJobsWithAndWithoutADelay(t *testing.T) {
 	t.Parallel()
 	s := settings{nats: startNATS(t).url, yaml: idQueue}
 	a, b := startAgent(t, s), startAgent(t, s)
 	for i, delays := range [][2]string{{"1h", "0s"}, {"0s", "1h"}, {"1h", "1h"}} {
 		id := fmt.Sprint("id", i)
 		publish := func(at *agent, which int) api.Published {
-			return at.publish("jobs", "x", "Fairlead-Id", id, "Fairlead-Key", "acme", "Fairlead-Delay", delays[which])
+			return at.publish("jobs", "x", "Fairlead-Id", id, "Fairlead-Key", "acme", "Fairlead-Delay", delays[which], "Fairlead-Dedup", "window")
 		}
 		for round := range 3 {
 			first, second := publish(a, round%2), publish(b, 1-round%2)
@@ -39,7 +39,7 @@ func TestAnIDMeansTheSameWhetherItsJobIsDelayed(t *testing.T) {
 	}
 	a.publish("jobs", "soon", "Fairlead-Id", "ran", "Fairlead-Delay", "50ms")
 	equal(t, "what runs", data(a.app("jobs").take(1, 10))[0], "soon")
-	equal(t, "a duplicate of a delayed job that is done", b.publish("jobs", "again", "Fairlead-Id", "ran").Duplicate, true)
+	equal(t, "a duplicate of a delayed job that is done", b.publish("jobs", "again", "Fairlead-Id", "ran", "Fairlead-Dedup", "window").Duplicate, true)
 	var expired api.JobList
 	a.get("/v1/queues/jobs/jobs?state=expired", &expired)
 	equal(t, "jobs that wait or have expired", int(a.queue("jobs").Waiting)+len(expired.Jobs), 0)

@@ -91,13 +91,15 @@ func TestAnErasureCancelsWaitingJobsBeforeItWaitsForOverwrites(t *testing.T) {
 	for range 600 {
 		a.publish("q", "later", api.HeaderKey, "gone", api.HeaderDelay, "1h")
 	}
-	erased := make(chan error, 1)
+	erased := make(chan *api.Error, 1)
 	go func() { erased <- a.operate("POST", "/v1/queues/q/keys/gone/erase", "", new(api.Erased)) }()
 	eventually(t, "the waiting job is cancelled", patience, func() bool { return a.queue("q").Waiting == 0 })
 	if delayedList(t, a, "q").Total == 0 {
 		t.Error("the job could start until all delayed ones were overwritten")
 	}
-	equal(t, "the erasure's error", <-erased, nil)
+	if err := <-erased; err != nil {
+		t.Fatal(err)
+	}
 	equal(t, "delayed jobs after the call", delayedList(t, a, "q").Total, 0)
 }
 

@@ -164,6 +164,8 @@ authorization: {users: [
 		"$JS.API.INFO",                    // validate alone asks for it
 		"$JS.API.STREAM.INFO.FL_J_QUEUE",  // validate looks at it, and an agent when somebody has deleted it
 		"$JS.API.STREAM.PURGE.FL_J_QUEUE", // minutes later, when the journal has grown
+		"$JS.API.STREAM.INFO.EVENTS",      // when NATS copies a source's messages again
+		"$JS.API.STREAM.MSG.GET.EVENTS",   // the same
 		"$JS.FC.KV_fairlead.>",            // when the server asks for it, with much in the bucket
 		"$JS.FC.*.*.KV_fairlead.>",        // the same, on a server with js_ack_fc_v2
 	} {

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,7 +59,7 @@ func TestAQueueWithUnfinishedJobsIsNotCreatedAgainUnasked(t *testing.T) {
 			t.Errorf("%s: exit code %d: %s%s", args[0], code, stdout, stderr)
 		}
 	}
-	if _, err := server.accountClient().Stream(t.Context(), "FL_Q_q"); err != jetstream.ErrStreamNotFound {
+	if _, err := server.accountClient().Stream(t.Context(), "FL_Q_q"); !errors.Is(err, jetstream.ErrStreamNotFound) {
 		t.Fatalf("looking for the stream: %v", err)
 	}
 

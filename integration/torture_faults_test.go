@@ -249,6 +249,7 @@ func (r *torture) restoreQueue() {
 		saved = operator.backup(stream)
 		operator.request("$JS.API.STREAM.DELETE."+stream, nil)
 	})
+	r.agents[0].must("setup", "--config", r.agents[0].dir+"/fairlead.yaml", "--recreate", "plain")
 	id := fmt.Sprint("between-", r.random.Uint32())
 	r.insist("a job on the new stream", func(ctx context.Context) error {
 		_, err := r.clients[0].Publish(ctx, "plain", client.Message{ID: id, Data: []byte(id + " quick")})
