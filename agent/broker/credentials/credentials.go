@@ -97,7 +97,7 @@ func keyOf(t *config.TLS) string {
 
 // readSecret reads a file that is fit to keep a secret in; white space around it is not part of it.
 func readSecret(path string) (string, error) {
-	if name, ok := strings.CutPrefix(path, variablePrefix); ok {
+	if name, ok := variableOf(path); ok {
 		return readVariable(name)
 	}
 	info, err := os.Stat(path)

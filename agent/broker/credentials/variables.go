@@ -23,9 +23,17 @@ func readVariable(name string) (string, error) {
 
 // readPEM reads a certificate or a key from a file or an environment variable.
 func readPEM(path string) ([]byte, error) {
-	if name, ok := strings.CutPrefix(path, variablePrefix); ok {
+	if name, ok := variableOf(path); ok {
 		text, err := readVariable(name)
 		return []byte(text), err
 	}
 	return textfile.Read(path)
+}
+
+// variableOf returns the environment variable that a setting names. A file of that name wins, because released versions read it.
+func variableOf(setting string) (name string, ok bool) {
+	if _, err := os.Stat(setting); err == nil {
+		return "", false
+	}
+	return strings.CutPrefix(setting, variablePrefix)
 }
