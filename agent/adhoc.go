@@ -58,7 +58,7 @@ func (a *Agent) addAdHocLocked(queues []string) *capsule.Capsule {
 			c.Advise(queue, s.advice)
 			s.advising.Unlock()
 			if def, ok := a.applied.Load(queue); ok {
-				a.leases.define(*def.(*config.Queue), part)
+				a.leases.Define(*def.(*config.Queue), part)
 				c.Define(*def.(*config.Queue))
 			}
 		}
@@ -75,7 +75,7 @@ func (a *Agent) removeAdHocLocked(name string) bool {
 	}
 	a.roster.Store(r.WithoutAdHoc(name, a.settings().Capsules))
 	a.group.RemoveCapsule(name)
-	a.leases.forget(name)
+	a.leases.Forget(name)
 	a.forgetBackOff(name)
 	return true
 }

@@ -78,7 +78,7 @@ func TestAdHocCapsulesAreBoundedAndGoAway(t *testing.T) {
 			t.Error("one that was just used is gone")
 		}
 		waitUntil(t, "all are gone", func() bool { e.removeUnusedAdHoc(0); return len(e.Status().Capsules) == 7 })
-		if rivals, _ := e.group.Rivals("q0", "q0"); len(rivals) > 0 || e.leases.find(combination(3), "q0") != nil {
+		if rivals, _ := e.group.Rivals("q0", "q0"); len(rivals) > 0 || e.leases.Find(combination(3), "q0") != nil {
 			t.Errorf("the lease still has candidates: %v", rivals)
 		}
 		if _, err := e.Publish(t.Context(), "q0", broker.Publication{}); err != nil {

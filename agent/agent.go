@@ -22,6 +22,9 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/agentwide"
+	"github.com/fairlead/fairlead/agent/internal/candidacy"
+	"github.com/fairlead/fairlead/agent/internal/durability"
+	"github.com/fairlead/fairlead/agent/internal/legacy"
 	"github.com/fairlead/fairlead/agent/internal/problems"
 	"github.com/fairlead/fairlead/agent/internal/roster"
 	"github.com/fairlead/fairlead/agent/loop"
@@ -74,7 +77,8 @@ type Agent struct {
 	app      *socket.Server
 	admin    *socket.Server
 	defs     *definer
-	leases   *candidates
+	leases   *candidacy.Set
+	storage  *durability.Monitor
 	roster   atomic.Pointer[roster.Roster[*seat]] // never nil; replaced under reloading
 
 	balance   agentwide.Balance   // shared by the seats
@@ -95,7 +99,6 @@ type Agent struct {
 	serving    chan struct{} // closed when the sockets answer
 	applied    sync.Map      // queue name -> *config.Queue that the capsules follow; never changed
 	sources    sync.Map      // queue name -> []string, what is wrong with its sources
-	storage    sync.Map      // queue name -> broker.Storage, as its stream was last seen
 	unread     sync.Map      // queue name -> string, why this agent, as its leader, cannot read its schedules
 	drainBegan chan struct{} // closed when nothing more is taken
 	drained    chan struct{} // closed when the drain is over
@@ -185,7 +188,11 @@ func (a *Agent) start(ctx context.Context) error {
 	a.client.Streams.Fixed, a.client.Streams.Follows = a.o.NoSetup, !cfg.Coordination.Lead
 	a.client.Streams.RecreateAll = a.o.CreateQueues // in development there may be no file to run setup with
 	a.client.Streams.ExpectEvents(cfg)
-	a.leases = newCandidates(a)
+	a.storage = durability.NewMonitor(a.client.Storage)
+	a.leases = candidacy.NewSet(candidacy.Options{
+		Agent: cfg.Agent.ID, Bucket: a.client.Bucket(), Group: a.group, Logger: a.log.Named("lease"),
+		TTL: func() time.Duration { return a.settings().Coordination.LeaseTTL }, Capsule: a.capsule, Revoke: a.book.Revoke,
+	})
 	a.defs = &definer{a: a, ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1), effective: map[string]string{}}
 	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
 	a.controls.FollowPlans(a.replan)
@@ -196,8 +203,8 @@ func (a *Agent) start(ctx context.Context) error {
 		a.control(q.Name) // it had no seat when the store told of it
 	}
 	a.group.Notify(a.groupChanged)
-	a.defs.takeover = newTakeover(a)
-	a.loops.Go(a.defs.takeover.run)
+	a.defs.takeover = legacy.NewTakeover(takeoverHost{a}, a.client.Legacy(), a.log)
+	a.loops.Go(func() { a.defs.takeover.Run(a.background) })
 	a.loops.Go(a.defs.run)
 	a.watchScheduleProgress()
 	a.moveDue(cfg.Queues)
@@ -236,7 +243,7 @@ func (a *Agent) settings() *config.Config { return a.cfg.Load() }
 // groupChanged is called from the group's goroutine, when somebody came or went, or other definitions are in force.
 func (a *Agent) groupChanged(queues []string) {
 	a.reviewBackOff()
-	a.leases.peersChanged()
+	a.leases.PeersChanged()
 	if len(queues) > 0 {
 		loop.Signal(a.defs.changed)
 	}
@@ -334,7 +341,7 @@ func (a *Agent) shutDown(ctx context.Context) error {
 	errs = append(errs, a.giveBack(ctx)) // what was on its way at the first look
 	a.book.Close()
 	if a.client != nil { // else Start has come no further than to the addresses
-		if left := errors.Join(a.leases.stop(ctx), a.group.Stop(ctx)); a.client.Connected() {
+		if left := errors.Join(a.leases.Stop(ctx), a.group.Stop(ctx)); a.client.Connected() {
 			errs = append(errs, left)
 		}
 		for _, s := range a.roster.Load().Seats() { // order does not matter: the seats are independent

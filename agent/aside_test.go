@@ -34,7 +34,7 @@ func TestASlowHandlerOutlivesItsQueuesLease(t *testing.T) {
 		if len(slow) != 1 || slow[0].Fence == 0 {
 			t.Fatalf("pulled %+v", slow)
 		}
-		lease := a.leases.find("primary", "orders")
+		lease := a.leases.Find("primary", "orders")
 
 		reload := func(single bool) {
 			t.Helper()
@@ -51,7 +51,7 @@ func TestASlowHandlerOutlivesItsQueuesLease(t *testing.T) {
 			})
 		}
 		reload(false)
-		if a.leases.find("primary", "orders") != nil {
+		if a.leases.Find("primary", "orders") != nil {
 			t.Error("the capsule stands for a lease that the queue does not have")
 		}
 		other := pull(20 * time.Second).Deliveries
@@ -63,8 +63,7 @@ func TestASlowHandlerOutlivesItsQueuesLease(t *testing.T) {
 			t.Errorf("settled: %+v, %v", results, err)
 		}
 		eventually(t, "the lease is released", func() bool {
-			fence, _ := lease.runner.Held()
-			return fence == 0
+			return lease.Status().Fence == 0
 		})
 
 		// And again: a new tenure, with a higher fence.

@@ -2,13 +2,11 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/bucket"
-	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/leadercall"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -18,12 +16,12 @@ import (
 
 func (e engine) Pause(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	said, err := e.controls.Set(ctx, controls.Pause(queue, key), 0)
-	return &api.Paused{Queue: queue, Key: key, Paused: true, Said: said}, controlError(err)
+	return &api.Paused{Queue: queue, Key: key, Paused: true, Said: said}, apierror.Control(err)
 }
 
 func (e engine) Resume(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	if err := e.controls.Unset(ctx, controls.Pause(queue, key)); err != nil {
-		return nil, controlError(err)
+		return nil, apierror.Control(err)
 	}
 	done := &api.Paused{Queue: queue, Key: key}
 	if answer, err := e.askAbout(ctx, queue, leader.Tenant{Key: key, Unsnooze: true}); err != nil { // the pause is over all the same
@@ -69,7 +67,7 @@ func (e engine) SetWeight(ctx context.Context, queue, key string, w fairshare.We
 		err = e.controls.Unset(ctx, record)
 	}
 	if err != nil {
-		return nil, controlError(err)
+		return nil, apierror.Control(err)
 	}
 	return e.Weight(ctx, queue, key)
 }
@@ -83,43 +81,13 @@ func (e engine) Purge(ctx context.Context, queue string, key *string, most int, 
 	}
 	if err != nil {
 		log.Warn("a purge did not finish", "error", err)
-		return nil, purgeError(err, done.Removed)
+		return nil, apierror.Purge(err, done.Removed)
 	}
 	log.Info("purged")
 	if lost.Load() && done.Removed == 0 {
 		return nil, leadercall.ErrCountUnknown
 	}
 	return &api.Purged{Queue: queue, Key: key, Removed: done.Removed, Until: done.Until, More: most > 0 && done.Removed >= most}, nil
-}
-
-// controlError translates why something could not be set.
-func controlError(err error) error {
-	switch {
-	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the change may have been stored; repeating the call is safe"}
-	case errors.Is(err, controls.ErrNoRoom):
-		return bucketFull(err.Error())
-	case errors.Is(err, wire.ErrQueueFull):
-		return bucketFull("the coordination bucket is full")
-	case errors.Is(err, bucket.ErrUnusable):
-		return &api.Error{Code: api.CodeBroker, Message: "the change cannot be stored in the coordination bucket (" + err.Error() + "): if this continues, " + wire.MissingAdvice}
-	}
-	return brokerError(err)
-}
-
-func bucketFull(why string) error {
-	return &api.Error{Code: api.CodeBroker, Reason: "bucket_full", Message: why + ": raise coordination.max_bytes, or unset plans and weights that are not needed"}
-}
-
-// purgeError translates why a purge ended early.
-func purgeError(err error, removed int) error {
-	var e *api.Error
-	if errors.Is(err, wire.ErrOutcomeUnknown) {
-		e = &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time; try again"}
-	} else if !errors.As(brokerError(err), &e) {
-		return err
-	}
-	return &api.Error{Code: e.Code, Message: fmt.Sprintf("%s (%d jobs were removed before the error)", e.Message, removed)}
 }
 
 // withoutEffect warns of what is set for keys that the queue does not tell apart.

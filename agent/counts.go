@@ -27,7 +27,7 @@ func (a *Agent) queueStatus(ctx context.Context, def config.Queue, keys int) (*a
 		return nil, err
 	}
 	q := counts.Status(def, answer.Numbers, delayed)
-	q.Leader, q.Advice = answer.Leader, adviceOn(def, q)
+	q.Leader, q.Advice = answer.Leader, counts.Advice(def, q)
 	for _, k := range answer.Numbers.Busiest {
 		q.Busiest = append(q.Busiest, a.keyStat(def, k))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/delivery"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/overview"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -48,7 +49,7 @@ func (e engine) Oldest(ctx context.Context, queue, key string) (float64, error) 
 
 func (e engine) Latest(ctx context.Context, queue string, most int) ([]api.DeadLetter, error) {
 	list, err := e.client.Dead.Latest(ctx, queue, most)
-	return list, brokerError(err)
+	return list, apierror.Broker(err)
 }
 
 // Overview implements socket.Agent. It has no dead letters: those are for operators, see the admin socket.

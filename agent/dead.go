@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/repair"
 )
 
@@ -14,8 +15,8 @@ import (
 func (e engine) repairs(queue string) *repair.Service {
 	def, _ := e.group.Definition(queue)
 	return &repair.Service{
-		Broker: e.client, Queue: def, BrokerError: brokerError,
-		PublishError: func(err error) error { return publishError(queue, err) },
+		Broker: e.client, Queue: def, BrokerError: apierror.Broker,
+		PublishError: func(err error) error { return apierror.Publish(queue, err) },
 		Stored:       func(r broker.Receipt) { e.stored(queue, r, nil) },
 	}
 }
@@ -47,7 +48,7 @@ func (e engine) DropDead(ctx context.Context, queue string, seq uint64) error {
 func (e engine) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, error) {
 	n, err := e.client.Dead.Purge(ctx, queue)
 	if err != nil {
-		return nil, brokerError(err)
+		return nil, apierror.Broker(err)
 	}
 	e.log.Info("the dead letters of a queue were purged", "queue", queue, "messages", n)
 	return &api.DeadPurged{Purged: n}, nil
@@ -56,7 +57,7 @@ func (e engine) PurgeDead(ctx context.Context, queue string) (*api.DeadPurged, e
 func (e engine) PurgeDeadOf(ctx context.Context, queue, key string) (*api.DeadPurged, error) {
 	n, err := e.client.Dead.PurgeOf(ctx, queue, key)
 	if err != nil {
-		return nil, brokerError(err)
+		return nil, apierror.Broker(err)
 	}
 	e.log.Info("the dead letters of a tenant were purged", "queue", queue, "key", key, "messages", n)
 	return &api.DeadPurged{Purged: n}, nil

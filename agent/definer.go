@@ -11,6 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/legacy"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
@@ -19,7 +20,7 @@ import (
 // tries again until NATS does what the definitions say. One goroutine, so that a newer definition never loses to an older.
 type definer struct {
 	a         *Agent
-	takeover  *takeover
+	takeover  *legacy.Takeover
 	ready     chan struct{}       // closed when every queue was put into effect once
 	changed   chan struct{}       // written when other definitions are in force, read by run
 	reachable chan struct{}       // written when NATS is there (again), read by until
@@ -68,7 +69,7 @@ func (d *definer) lookAtStreams() {
 		if slices.Contains(pending, def.Name) {
 			_ = d.a.client.Streams.Ensure(ctx, def) // the warning stays
 		}
-		d.a.reviewStorage(ctx, def)
+		d.a.storage.Review(ctx, def)
 	}
 }
 
@@ -153,14 +154,14 @@ func (d *definer) define(ctx context.Context) error {
 		delete(d.effective, def.Name) // a stream that could not be changed may have been
 		err := d.a.client.Streams.Ensure(ctx, def)
 		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a stream with old settings can be led too
-			d.takeover.guard(def.Name)
+			d.takeover.Guard(def.Name)
 			d.a.seat(def.Name).Post(func(m *leader.Member) {
 				if err == nil {
 					m.Define(def)
 				}
 				m.Hold(starting, "")
 			})
-			d.a.lookAtStorage(ctx, def.Name)
+			d.a.storage.Inspect(ctx, def.Name)
 		}
 		if err != nil {
 			errs = append(errs, err)
@@ -178,7 +179,7 @@ func (a *Agent) defineReaders(def config.Queue) {
 	a.reloading.Lock()
 	defer a.reloading.Unlock()
 	for cc, c := range a.readers(def.Name) {
-		a.leases.define(def, *cc)
+		a.leases.Define(def, *cc)
 		c.Define(def)
 	}
 	a.applied.Store(def.Name, new(def))

@@ -2,11 +2,9 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/leadercall"
 	"github.com/fairlead/fairlead/config"
 )
@@ -30,7 +28,7 @@ func (a *Agent) moveDue(queues []config.Queue) {
 func (e engine) Delayed(ctx context.Context, queue string, most int) (*api.DelayedList, error) {
 	def, _ := e.group.Definition(queue)
 	list, err := e.client.Delays.List(ctx, def, most)
-	return list, delayError(queue, err)
+	return list, apierror.Delayed(queue, err)
 }
 
 func (e engine) CancelDelayed(ctx context.Context, queue, handle string) error {
@@ -43,22 +41,5 @@ func (e engine) CancelDelayed(ctx context.Context, queue, handle string) error {
 	if err == nil && !cancelled {
 		return &api.Error{Code: api.CodeUnknownHandle, Message: "queue " + queue + " has no delayed job with this handle: the job has already entered the queue, or was cancelled; fairlead delayed list " + queue + " shows the remaining delayed jobs"}
 	}
-	return delayError(queue, err)
-}
-
-// delayError translates the broker's errors of calls about delayed messages.
-func delayError(queue string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the job may have been cancelled; cancel it again to be sure"}
-	case errors.Is(err, wire.ErrStreamMissing):
-		return noDelays(queue)
-	}
-	return brokerError(err)
-}
-
-func noDelays(queue string) error {
-	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s has no stream for delayed jobs: %s", queue, wire.MissingAdvice)}
+	return apierror.Delayed(queue, err)
 }

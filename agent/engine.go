@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/capsule"
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/internal/adhoc"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -44,7 +45,7 @@ func (e engine) begin(queue string, p *broker.Publication) (def *config.Queue, e
 	}
 	return def, func(r broker.Receipt, err error) (broker.Receipt, error) {
 		e.stored(queue, r, err)
-		err = publishError(queue, err)
+		err = apierror.Publish(queue, err)
 		span(r, err)
 		e.numbers.Published(queue, r, err)
 		return r, err
@@ -75,7 +76,7 @@ func (e engine) Pull(ctx context.Context, name string, r capsule.Request) ([]*br
 		case stopped:
 			return nil, c, nil
 		case err != nil && ctx.Err() == nil:
-			err = brokerError(err)
+			err = apierror.Broker(err)
 		}
 		return messages, c, err
 	}

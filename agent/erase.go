@@ -9,6 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/leadercall"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
@@ -37,35 +38,35 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	def, _ := e.followed(name)
 	done := &api.Erased{Queue: name, Key: key}
 	if err := e.eraseSchedules(ctx, done); err != nil { // first, so that no tick adds a job afterwards
-		return nil, unfinishedErase(err)
+		return nil, apierror.PartialErase(err)
 	}
 	counting, lost := leadercall.TrackLostAnswers(ctx)
 	overwriting, err := e.eraseDelayed(counting, def, done)
 	if err != nil {
-		return nil, unfinishedErase(err)
+		return nil, apierror.PartialErase(err)
 	}
 	cancelled, err := e.purge(counting, name, leader.Purge{Key: &key, Cancel: true})
 	if err != nil {
-		return nil, unfinishedErase(err)
+		return nil, apierror.PartialErase(err)
 	}
 	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &cancelled.Until})
 	if err == nil && answer.GoneIn == 0 {
 		err = &api.Error{Code: api.CodeBroker, Message: "a job of the tenant cannot be moved to the dead letters: fairlead status says why"}
 	}
 	if err != nil {
-		return nil, unfinishedErase(err)
+		return nil, apierror.PartialErase(err)
 	}
 	done.Waiting, done.Running = done.Waiting+cancelled.Removed, cancelled.Running
 	done.NotOverwritten = done.NotOverwritten || !answer.Overwrites
 	if err := e.eraseDead(ctx, def, done); err != nil {
-		return nil, unfinishedErase(err)
+		return nil, apierror.PartialErase(err)
 	}
 	if err := e.awaitOverwrites(ctx, name, key, overwriting); err != nil {
-		return nil, unfinishedErase(err)
+		return nil, apierror.PartialErase(err)
 	}
 	for _, record := range []string{controls.Plan(name, key), controls.Weight(name, key), controls.Pause(name, &key)} {
 		if err := e.controls.Unset(ctx, record); err != nil {
-			return nil, unfinishedErase(controlError(err))
+			return nil, apierror.PartialErase(apierror.Control(err))
 		}
 	}
 	stays := max(answer.GoneIn, e.eventsStay(ctx))
@@ -127,12 +128,4 @@ func (e engine) eraseDead(ctx context.Context, def config.Queue, done *api.Erase
 	done.Dead += purged
 	done.NotOverwritten = done.NotOverwritten || purged > 0
 	return err
-}
-
-func unfinishedErase(err error) error {
-	var e *api.Error
-	if !errors.As(brokerError(err), &e) {
-		return err
-	}
-	return &api.Error{Code: e.Code, Message: e.Message + "; the tenant is only partly erased: erase it again"}
 }

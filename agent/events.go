@@ -2,14 +2,12 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
-	"github.com/fairlead/fairlead/agent/broker/streams"
-	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/events"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
@@ -46,7 +44,7 @@ func (e engine) Emit(ctx context.Context, p broker.Publication, subscribers []co
 		return broker.Receipt{}, err
 	}
 	receipt, err := e.client.Emit(ctx, p, subscribers)
-	return receipt, emitError(err)
+	return receipt, apierror.Emit(err)
 }
 
 // awaitSubscriptions waits until the streams of some queues are set up for a topic. An event that was stored earlier would not reach them.
@@ -69,21 +67,6 @@ func (a *Agent) awaitsSubscription(queue, topic string) bool {
 	}
 	def, _ := a.group.Definition(queue)
 	return def.SubscribesTo(topic)
-}
-
-// emitError translates the broker's errors for those who emit.
-func emitError(err error) error {
-	switch {
-	case errors.Is(err, wire.ErrTooLarge):
-		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
-	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time, so the event may have been stored; emitting it again is safe if the event has a Fairlead-Id"}
-	case errors.Is(err, streams.ErrNoEventStream), errors.Is(err, streams.ErrNotChanged):
-		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
-	case errors.Is(err, wire.ErrNobody):
-		return &api.Error{Code: api.CodeBroker, Message: "the event stream is unavailable, so the event was not stored: try again, and if this continues, run fairlead validate --connect"}
-	}
-	return brokerError(err)
 }
 
 // ensureEvents sets the event stream up for a file that has the section events. Other files get it with their first subscriber or event.

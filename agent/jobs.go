@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/finder"
 	"github.com/fairlead/fairlead/agent/internal/leadercall"
 	"github.com/fairlead/fairlead/agent/leader"
@@ -42,7 +43,7 @@ func (e engine) Cancel(ctx context.Context, queue string, r api.CancelRequest) (
 	}
 	log.Info("cancelled", "waiting", done.Waiting, "running", done.Running)
 	if err != nil {
-		return nil, purgeError(err, done.Waiting+done.Running)
+		return nil, apierror.Purge(err, done.Waiting+done.Running)
 	}
 	if lost.Load() && done.Waiting+done.Running == 0 {
 		return nil, leadercall.ErrCountUnknown
@@ -69,4 +70,10 @@ func (e engine) cancelByReading(ctx context.Context, queue string, r api.CancelR
 		done.Until = answer.Until
 	}
 	return done, err
+}
+
+func (e engine) Content(ctx context.Context, job *api.Job) (*api.Content, error) {
+	def, _ := e.followed(job.Queue)
+	c, err := e.client.Content(ctx, &def, job)
+	return c, apierror.Broker(err)
 }

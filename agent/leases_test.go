@@ -40,21 +40,21 @@ func TestCandidateThatWasMadeAnewWantsTheLease(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := startAgent(t, func(c *config.Config) { c.Queues[0].SingleActiveConsumer = true })
 		wants := func() bool {
-			one := a.leases.find("primary", "orders")
-			return one != nil && one.runner.Status().Wanted
+			one := a.leases.Find("primary", "orders")
+			return one != nil && one.Status().Wanted
 		}
 		if wants() {
 			t.Fatal("the lease is wanted without an app")
 		}
-		a.leases.want("primary", "orders", true)
+		a.leases.Want("primary", "orders", true)
 		eventually(t, "the lease is wanted", wants)
 		def, _ := a.group.Definition("orders")
 		for _, single := range []bool{false, true} {
 			def.SingleActiveConsumer = single
-			a.leases.define(def, a.settings().Capsules[0])
+			a.leases.Define(def, a.settings().Capsules[0])
 		}
 		eventually(t, "the lease is wanted again", wants)
-		a.leases.want("primary", "orders", false)
+		a.leases.Want("primary", "orders", false)
 		eventually(t, "the lease is not wanted any more", func() bool { return !wants() })
 	})
 }

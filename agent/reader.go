@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/config"
 )
@@ -20,7 +21,7 @@ func (e engine) Status() *api.AgentStatus {
 		UptimeSeconds: time.Since(a.started).Seconds(),
 		Broker:        a.client.Connection(), Capsules: []api.CapsuleStatus{}, Peers: []api.Peer{}, Warnings: a.warnings(),
 	}
-	s.Durability = a.durability()
+	s.Durability = a.storage.Report(a.group.Definitions(), a.settings().NATS.Embedded)
 	s.Problems = a.allProblems()
 	s.Warnings = append(s.Warnings, problemWarnings(s.Problems)...)
 	a.describeSubscriptions(s)
@@ -95,7 +96,7 @@ func (e engine) Queue(ctx context.Context, name string, keys int) (*api.QueueSta
 	def, _ := e.followed(name)
 	q, err := e.queueStatus(ctx, def, keys)
 	if err != nil {
-		return nil, brokerError(err)
+		return nil, apierror.Broker(err)
 	}
 	set := e.controls.Queue(name)
 	q.Definition, q.Limits, q.Paused, q.Controls = def, limits(def), set.Paused != nil, set
@@ -121,5 +122,5 @@ func limits(def config.Queue) map[string]any {
 func (e engine) Peek(ctx context.Context, queue string, most int, priority *int, key *string) (*api.PeekList, error) {
 	def, _ := e.group.Definition(queue)
 	found, err := e.peek(ctx, def, leader.Peek{Max: most, Level: priority, Key: key, Sure: true})
-	return &api.PeekList{Messages: found}, brokerError(err)
+	return &api.PeekList{Messages: found}, apierror.Broker(err)
 }

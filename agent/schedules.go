@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
-	"github.com/fairlead/fairlead/agent/broker/streams"
-	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/recurring"
 	"github.com/fairlead/fairlead/agent/internal/timetable"
 	"github.com/fairlead/fairlead/config"
@@ -27,7 +25,7 @@ func (e engine) SetSchedule(ctx context.Context, def *config.Queue, s recurring.
 	}
 	stored, err := e.client.Schedules(def.Name).Put(ctx, def, s)
 	if err != nil {
-		return nil, scheduleError(def, err)
+		return nil, apierror.Schedule(def, err)
 	}
 	return new(showSchedule(def, stored, api.ScheduleFromAPI)), nil
 }
@@ -40,7 +38,7 @@ func (e engine) Schedule(ctx context.Context, def *config.Queue, ref timetable.R
 	} else {
 		var err error
 		if s, err = e.client.Schedules(def.Name).Get(ctx, ref); s == nil {
-			return nil, cmp.Or(scheduleError(def, err), unknownSchedule(def, ref))
+			return nil, cmp.Or(apierror.Schedule(def, err), unknownSchedule(def, ref))
 		}
 		from = api.ScheduleFromAPI
 	}
@@ -53,7 +51,7 @@ func (e engine) Schedule(ctx context.Context, def *config.Queue, ref timetable.R
 func (e engine) DeleteSchedule(ctx context.Context, def *config.Queue, ref timetable.Ref) error {
 	found, err := e.client.Schedules(def.Name).Delete(ctx, ref)
 	if found || err != nil {
-		return scheduleError(def, err)
+		return apierror.Schedule(def, err)
 	}
 	return cmp.Or(notInFile(def, ref.Name), unknownSchedule(def, ref))
 }
@@ -66,7 +64,7 @@ func (e engine) ListSchedules(ctx context.Context, def *config.Queue, q api.Sche
 	store, most := e.client.Schedules(def.Name), cmp.Or(q.Max, defaultSchedulesPage)
 	refs, err := store.Refs(ctx, q.Key, after.Ref, most+1) // one more shows whether there is a next page
 	if err != nil {
-		return nil, scheduleError(def, err)
+		return nil, apierror.Schedule(def, err)
 	}
 	places, file := []schedulePlace{}, map[timetable.Ref]*recurring.Schedule{}
 	for _, ref := range refs {
@@ -84,7 +82,7 @@ func (e engine) ListSchedules(ctx context.Context, def *config.Queue, q api.Sche
 	}
 	stored, err := store.Describe(ctx, refs[:min(len(refs), most)])
 	if err != nil {
-		return nil, scheduleError(def, err)
+		return nil, apierror.Schedule(def, err)
 	}
 	for _, place := range places {
 		s := file[place.Ref]
@@ -130,7 +128,7 @@ func parseScheduleCursor(cursor string) (schedulePlace, error) {
 func (e engine) eraseSchedules(ctx context.Context, done *api.Erased) (err error) {
 	done.Schedules, err = e.client.Schedules(done.Queue).Erase(ctx, done.Key)
 	done.NotOverwritten = done.NotOverwritten || done.Schedules > 0 // each tick has left an earlier copy in the stream's files
-	return scheduleError(&config.Queue{Name: done.Queue}, err)
+	return apierror.Schedule(&config.Queue{Name: done.Queue}, err)
 }
 
 // showSchedule describes a schedule without its payload.
@@ -173,25 +171,4 @@ func unknownSchedule(def *config.Queue, ref timetable.Ref) error {
 		whose = fmt.Sprintf("for tenant %q", ref.Key)
 	}
 	return &api.Error{Code: api.CodeUnknownSchedule, Message: fmt.Sprintf("queue %s has no schedule %q %s", def.Name, ref.Name, whose)}
-}
-
-// scheduleError translates the errors of a [recurring.Store].
-func scheduleError(def *config.Queue, err error) error {
-	switch {
-	case errors.Is(err, recurring.ErrTooMany):
-		return &api.Error{Code: api.CodeQueueFull, Reason: "max_schedules_per_key", Message: fmt.Sprintf(
-			"this tenant already has the maximum of %d schedules in queue %s: delete one, or raise limits.max_schedules_per_key", def.Limits.MaxSchedulesPerKey, def.Name)}
-	case errors.Is(err, wire.ErrQueueFull):
-		return &api.Error{Code: api.CodeQueueFull, Reason: "schedule_bytes", Message: fmt.Sprintf(
-			"the stream of schedules of queue %s is full: delete some schedules, or raise storage.schedule_bytes", def.Name)}
-	case errors.Is(err, wire.ErrTooLarge):
-		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
-	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the schedule may have been changed; repeating the call is safe"}
-	case errors.Is(err, wire.ErrConflict):
-		return &api.Error{Code: api.CodeOverloaded, Message: "too many calls are changing this tenant's schedules at once: try again"}
-	case errors.Is(err, recurring.ErrStreamLost), errors.Is(err, streams.ErrNoScheduleStream):
-		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
-	}
-	return brokerError(err)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
-	"github.com/fairlead/fairlead/leases"
 )
 
 // seat is this agent's part in a queue.
@@ -120,10 +119,10 @@ func (a *Agent) newCapsule(cc config.Capsule, seatOf func(queue string) *seat) *
 		Logger:  a.log.Named("capsule").With("capsule", name),
 		Demand:  func(on bool) { a.group.SetDemand(name, on) },
 		Failing: func(on bool) { a.group.SetFailing(name, on) },
-		Want:    func(queue string, want bool) { a.leases.want(name, queue, want) },
+		Want:    func(queue string, want bool) { a.leases.Want(name, queue, want) },
 		Idle: func(queue string) {
-			if one := a.leases.find(name, queue); one != nil {
-				one.runner.Tell((*leases.Machine).Idle)
+			if one := a.leases.Find(name, queue); one != nil {
+				one.Idle()
 			}
 		},
 		Taken: func(queue string, n int) {

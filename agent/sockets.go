@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/fairlead/fairlead/agent/dashboard"
+	"github.com/fairlead/fairlead/agent/internal/probes"
 	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/agent/tcp"
 	"github.com/fairlead/fairlead/config"
@@ -42,7 +43,7 @@ func (a *Agent) listen() (err error) {
 		return err
 	}
 	if probe != nil { // answered from now on: an agent that waits for NATS at its start is alive, and not ready
-		a.probes = tcp.Serve(probe, probes(a.serving, a.ready, a.numbers.Handler()), probeBounds, a.log.Named("probes"), "the server for probes and metrics has stopped")
+		a.probes = tcp.Serve(probe, probes.Handler(a.serving, a.Ready, a.numbers.Handler()), probes.Bounds, a.log.Named("probes"), "the server for probes and metrics has stopped")
 	}
 	a.dashboardListener, err = a.open(l.DashboardHTTP, config.DefaultDashboardHTTP, tcp.Setting{Name: "listen.dashboard_http", Without: "the dashboard"})
 	return err
@@ -91,4 +92,30 @@ func (a *Agent) serve() {
 	a.app.Start()
 	a.admin.Start()
 	a.log.Info("ready", "agent", a.settings().Agent.ID, "version", a.o.Version, "socket", a.settings().Listen.Socket)
+}
+
+// Ready returns nil if the agent is ready, by the rule of /readyz, and otherwise the reason. It does not block.
+func (a *Agent) Ready() error {
+	switch {
+	case !closed(a.serving):
+		return errors.New("the agent is starting")
+	case closed(a.drainBegan):
+		return errors.New("the agent is draining before it shuts down, and delivers no more jobs")
+	case !a.settings().Readiness.Broker: // does not change while the agent runs
+		return nil
+	case !a.client.Connected():
+		return errors.New("NATS cannot be reached (set readiness.broker: false to report ready even without NATS)")
+	case !closed(a.defs.ready):
+		return errors.New("the queues are not set up in NATS yet; see the warnings in fairlead status")
+	}
+	return a.client.Bucket().Blind()
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }

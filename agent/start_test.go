@@ -193,7 +193,7 @@ func TestASetupIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = a.Stop(context.Background()) }()
-	if err := a.ready(); err == nil {
+	if err := a.Ready(); err == nil {
 		t.Error("ready")
 	}
 	for _, want := range []string{"queue mails is not set up: run fairlead setup", "queue orders: its limits and storage settings have changed since the last setup"} {
@@ -206,10 +206,10 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := Setup(context.Background(), &outside, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); a.ready() != nil || len(a.warnings()) > 0; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); a.Ready() != nil || len(a.warnings()) > 0; time.Sleep(10 * time.Millisecond) {
 		_ = a.client.Streams.Ensure(context.Background(), cfg.Queues[0]) // which it does by itself every few seconds
 		if time.Now().After(end) {
-			t.Fatalf("after the setup: %v, warnings %q", a.ready(), a.warnings())
+			t.Fatalf("after the setup: %v, warnings %q", a.Ready(), a.warnings())
 		}
 	}
 

@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/controls"
+	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 )
@@ -19,7 +20,7 @@ func (a *Agent) askAbout(ctx context.Context, name string, t leader.Tenant) (*le
 	answer, err := a.askLeader(ctx, name, leader.Do{Tenant: &t}.Optional())
 	switch {
 	case err != nil:
-		return nil, brokerError(err)
+		return nil, apierror.Broker(err)
 	case answer.Tenant == nil:
 		return nil, errLeaderKnowsNoTenants
 	}
@@ -46,7 +47,7 @@ func (e engine) Plan(ctx context.Context, name, key string) (*api.KeyPlan, error
 	}
 	answer, err := e.askLeader(ctx, name, leader.Do{Plan: &key, Unassigned: true}) // it knows which one a publisher has named
 	if err != nil {
-		return nil, brokerError(err)
+		return nil, apierror.Broker(err)
 	}
 	p.Plan, p.From = answer.Plan, answer.PlanFrom
 	return p, nil
@@ -60,7 +61,7 @@ func (e engine) SetPlan(ctx context.Context, name, key, plan string) (*api.KeyPl
 		err = e.controls.Unset(ctx, controls.Plan(name, key))
 	}
 	if err != nil {
-		return nil, controlError(err)
+		return nil, apierror.Control(err)
 	}
 	e.log.Info("the plan of a key was set", "queue", name, "key", key, "plan", plan)
 	return e.Plan(ctx, name, key)
@@ -73,11 +74,11 @@ func (e engine) Tenant(ctx context.Context, name, key string) (*api.Tenant, erro
 	var reads errgroup.Group
 	reads.Go(func() (err error) {
 		t.Delayed, err = wire.Roughly(e.client.Delays.CountOf(ctx, name, key))
-		return brokerError(err)
+		return apierror.Broker(err)
 	})
 	reads.Go(func() (err error) {
 		t.Dead, err = wire.Roughly(e.client.Dead.CountOf(ctx, name, key))
-		return brokerError(err)
+		return apierror.Broker(err)
 	})
 	reads.Go(func() error {
 		answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key})

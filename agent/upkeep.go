@@ -70,7 +70,7 @@ func (a *Agent) auditQueue(def config.Queue) bool {
 	a.bar(def.Name, sharedPrefix, shared)
 	changed := len(a.client.Streams.Audit(a.background, def)) > 0
 	if changed {
-		a.lookAtStorage(a.background, def.Name) // it may have lost replicas
+		a.storage.Inspect(a.background, def.Name) // it may have lost replicas
 	}
 	return changed || shared != nil
 }
@@ -165,4 +165,20 @@ func (d *definer) prepare(ctx context.Context, defs []config.Queue) error {
 	d.a.client.Streams.Expect(defs)
 	d.reviewBlindness()
 	return d.ensureBucket(ctx)
+}
+
+// takeoverHost is the agent as a [legacy.Host].
+type takeoverHost struct{ *Agent }
+
+func (h takeoverHost) Definitions() []config.Queue         { return h.group.Definitions() }
+func (h takeoverHost) Coordination() config.Coordination   { return h.settings().Coordination }
+func (h takeoverHost) Connected() bool                     { return h.client.Connected() }
+func (h takeoverHost) Bar(queue, reason string, err error) { h.bar(queue, reason, err) }
+
+func (h takeoverHost) EnsureStreams(ctx context.Context, def config.Queue) error {
+	err := h.client.Streams.Ensure(ctx, def)
+	if errors.Is(err, streams.ErrNotChanged) {
+		return nil // the audit warns of it
+	}
+	return err
 }

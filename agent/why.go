@@ -20,8 +20,8 @@ func (a *Agent) capsuleQueues(cc config.Capsule, st capsule.Status) []api.Capsul
 			Name: queue, Paused: set.Paused != nil, PausedKeys: len(set.PausedKeys), Leader: at.Leader, BacksOff: backOffFor != "", BackOffFor: backOffFor,
 		}
 		var lease leases.Status
-		if one := a.leases.find(cc.Name, queue); one != nil {
-			lease = one.runner.Status()
+		if one := a.leases.Find(cc.Name, queue); one != nil {
+			lease = one.Status()
 			showLease(&q, lease)
 		}
 		_, defined := a.applied.Load(queue)

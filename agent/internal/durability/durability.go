@@ -1,46 +1,58 @@
-package agent
+package durability
 
 import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/config"
 )
 
-// lookAtStorage notes how a queue's stream is stored. The stream counts rather than the definition, because an operator may have made
-// or changed it. After a failure nothing is claimed until reviewStorage succeeds.
-func (a *Agent) lookAtStorage(ctx context.Context, queue string) {
-	found, err := a.client.Storage(ctx, queue)
+// Monitor remembers how each queue's stream was stored when it was last inspected. It is safe for several goroutines.
+type Monitor struct {
+	inspect func(ctx context.Context, queue string) (broker.Storage, error)
+	seen    sync.Map // queue name -> broker.Storage
+}
+
+// NewMonitor returns a monitor that inspects streams with a function such as [broker.Client.Storage].
+func NewMonitor(inspect func(ctx context.Context, queue string) (broker.Storage, error)) *Monitor {
+	return &Monitor{inspect: inspect}
+}
+
+// Inspect reads how a queue's stream is stored. After a failure, the queue is left out of reports until an inspection succeeds.
+func (m *Monitor) Inspect(ctx context.Context, queue string) {
+	found, err := m.inspect(ctx, queue)
 	if err != nil {
-		a.storage.Delete(queue) // the users of a stream report that it cannot be reached
+		m.seen.Delete(queue) // the parts that use the stream report that it cannot be reached
 		return
 	}
-	a.storage.Store(queue, found)
+	m.seen.Store(queue, found)
 }
 
-// reviewStorage looks again only where a change is due, so a fleet whose streams are as defined sends no requests for it.
-func (a *Agent) reviewStorage(ctx context.Context, def config.Queue) {
-	found, known := a.storageOf(def.Name)
+// Review inspects a stream again only if it is unknown or differs from its definition. A healthy fleet therefore sends no requests.
+func (m *Monitor) Review(ctx context.Context, def config.Queue) {
+	found, known := m.storageOf(def.Name)
 	if !known || found.Replicas > 0 && found.Replicas != max(def.Storage.Replicas, 1) {
-		a.lookAtStorage(ctx, def.Name)
+		m.Inspect(ctx, def.Name)
 	}
 }
 
-func (a *Agent) storageOf(queue string) (broker.Storage, bool) {
-	found, _ := a.storage.Load(queue)
+func (m *Monitor) storageOf(queue string) (broker.Storage, bool) {
+	found, _ := m.seen.Load(queue)
 	storage, known := found.(broker.Storage)
 	return storage, known
 }
 
-// durability groups the queues by what a power cut can lose of them. It leaves out those whose streams this agent has not seen.
-func (a *Agent) durability() []api.Durability {
+// Report groups queues by what a power cut can lose. It leaves out the queues whose streams are unknown. For an external server,
+// embedded is nil.
+func (m *Monitor) Report(queues []config.Queue, embedded *config.Embedded) []api.Durability {
 	var groups []api.Durability
 	var kinds []broker.Storage // of each group
-	for _, def := range a.group.Definitions() {
-		storage, _ := a.storageOf(def.Name)
+	for _, def := range queues {
+		storage, _ := m.storageOf(def.Name)
 		if storage.Replicas == 0 {
 			continue
 		}
@@ -48,7 +60,7 @@ func (a *Agent) durability() []api.Durability {
 		if i < 0 {
 			i = len(kinds)
 			kinds = append(kinds, storage)
-			groups = append(groups, durabilityOf(storage, a.settings().NATS.Embedded))
+			groups = append(groups, durabilityOf(storage, embedded))
 		}
 		groups[i].Queues = append(groups[i].Queues, def.Name)
 	}

@@ -1,4 +1,4 @@
-package agent
+package counts
 
 import (
 	"testing"
@@ -23,7 +23,7 @@ func TestFairShareIsAdvisedOnlyWhereItHelps(t *testing.T) {
 		"few jobs":                 {config.Queue{}, 9, 2, 2, false},
 		"a burst":                  {config.Queue{}, 10, 2, 1.9, false},
 	} {
-		got := adviceOn(c.def, &api.QueueStatus{Runnable: c.runnable, KeysTotal: c.tenants, OldestRunnableSeconds: c.seconds})
+		got := Advice(c.def, &api.QueueStatus{Runnable: c.runnable, KeysTotal: c.tenants, OldestRunnableSeconds: c.seconds})
 		if (got != "") != c.want {
 			t.Errorf("%s: the advice is %q", name, got)
 		}

@@ -1,4 +1,4 @@
-package agent
+package counts
 
 import (
 	"fmt"
@@ -7,15 +7,15 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Tenants queue behind each other once so many jobs could start, and the oldest has waited for so long. Less is a passing burst.
+// Advice is given once this many jobs could start and the oldest has waited this long. A smaller backlog is only a burst.
 const (
 	adviceJobs    = 10
 	adviceSeconds = 2
 )
 
-// adviceOn suggests a fair share for a queue without one whose tenants queue behind each other; "" if they do not. It is no warning,
-// because warnings raise an alert, and the order of arrival can be intended.
-func adviceOn(def config.Queue, q *api.QueueStatus) string {
+// Advice suggests fair_share when tenants wait behind each other in a queue without it, and otherwise returns "". The advice is not
+// a warning, because warnings raise an alert and the order of arrival may be intended.
+func Advice(def config.Queue, q *api.QueueStatus) string {
 	if def.FairShare.Enabled || def.SingleActiveConsumer {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package agent
+package probes
 
 import (
 	"bufio"
@@ -28,7 +28,7 @@ func serveProbes(t *testing.T, ready func() error, metrics http.HandlerFunc) str
 	}
 	started := make(chan struct{})
 	close(started)
-	s := tcp.Serve(l, probes(started, ready, metrics), probeBounds, hclog.NewNullLogger(), "")
+	s := tcp.Serve(l, Handler(started, ready, metrics), Bounds, hclog.NewNullLogger(), "")
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -103,7 +103,7 @@ func TestProbes(t *testing.T) {
 func TestProbesBeforeTheStart(t *testing.T) {
 	for path, want := range map[string]int{"/livez": 200, "/metrics": 503} {
 		w := httptest.NewRecorder()
-		probes(make(chan struct{}), nil, nil).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+		Handler(make(chan struct{}), nil, nil).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		if w.Code != want {
 			t.Errorf("%s: status %d, want %d", path, w.Code, want)
 		}
@@ -168,7 +168,7 @@ func TestProbesAreBounded(t *testing.T) {
 			return err == nil && answer.StatusCode == 200
 		}
 		refused := 0
-		for range probeBounds.Connections + 8 {
+		for range Bounds.Connections + 8 {
 			if c := dial(); !alive(c) {
 				refused++
 			}

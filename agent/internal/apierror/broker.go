@@ -1,0 +1,47 @@
+package apierror
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/counters"
+	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// Broker translates the errors that any call can meet. An [api.Error] is returned unchanged.
+func Broker(err error) error {
+	var e *api.Error
+	var refused *wire.RefusedError
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &e):
+		return err
+	case errors.Is(err, names.ErrInvalidKey):
+		return &api.Error{Code: api.CodeInvalidKey, Message: err.Error()}
+	case errors.Is(err, wire.ErrStreamMissing), errors.Is(err, wire.ErrSubscriptionLimit), errors.As(err, new(*wire.NotPermittedError)):
+		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
+	case errors.As(err, &refused):
+		return refusal(refused)
+	}
+	return &api.Error{Code: api.CodeBroker, Message: "NATS cannot be reached now; try again in a moment (" + err.Error() + ")"}
+}
+
+// refusal translates a write that JetStream refused. The code is not queue_full, because a full store affects all queues and is not
+// a limit of this one.
+func refusal(r *wire.RefusedError) error {
+	why := fmt.Sprintf("%s, JetStream error %d", r.Description, r.Code)
+	if errors.Is(r, wire.ErrStoreFull) {
+		return &api.Error{
+			Code: api.CodeBroker, Reason: counters.StoreFull,
+			Message: "JetStream's store is full (" + why + "), and nothing was stored: publish again later, or give JetStream more storage (raise max_file_store of the server, or the account's limit)",
+		}
+	}
+	return &api.Error{Code: api.CodeBroker, Message: "JetStream refused to store this (" + why + "); nothing was stored: see the log of the NATS server, and try again"}
+}
+
+func tooLargeForServer(err error) error {
+	return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
+}

@@ -1,0 +1,82 @@
+package apierror
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/broker/delays"
+	"github.com/fairlead/fairlead/agent/broker/streams"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// Publish translates the broker's errors for publishers.
+func Publish(queue string, err error) error {
+	full, isFull := errors.AsType[*wire.FullError](err)
+	switch {
+	case err == nil:
+		return nil
+	case isFull && full.Reason == delays.LimitPerKey:
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+			"this tenant has reached its limit of delayed jobs in queue %s (%s): publish again when some of those jobs are due, or raise the limit", queue, full.Reason)}
+	case isFull && errors.As(err, new(*delays.FullError)):
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
+			"the stream of delayed jobs of queue %s has no room for this job (%s): publish it again later, or raise that stream's limit", queue, full.Reason)}
+	case isFull:
+		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fullMessage(queue, full.Reason)}
+	case errors.Is(err, wire.ErrTooLarge):
+		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server (if the server is embedded, raise the queue's limits.max_payload)"}
+	case errors.Is(err, wire.ErrOutcomeUnknown):
+		return &api.Error{Code: api.CodeOutcomeUnknown, Message: `NATS did not answer in time: the job may have been stored; publishing it again is safe if the job has a Fairlead-Id and its Fairlead-Dedup is not "none"`}
+	case errors.Is(err, delays.ErrUnsupported):
+		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
+	case errors.Is(err, delays.ErrNoStream):
+		return nobodyStores("delayed jobs", queue)
+	case errors.Is(err, wire.ErrNobody):
+		return nobodyStores("jobs", queue)
+	}
+	return Broker(err)
+}
+
+// nobodyStores is the error for a publish that no server accepts. It lists the possible causes, because asking NATS for the real one
+// would delay every refused publisher.
+func nobodyStores(what, queue string) error {
+	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is reachable, but the stream for the %s of queue %s is unavailable. "+
+		"The stream has no leader at the moment, or the stream does not exist, or JetStream is not enabled. Try again, and if this continues, run fairlead validate --connect", what, queue)}
+}
+
+func fullMessage(queue, reason string) string {
+	if reason == "lower_than_all" {
+		return fmt.Sprintf("queue %s is full (%s), and every waiting job has a higher priority than this one: publish it again later, or with a higher priority", queue, reason)
+	}
+	if reason == "max_bytes" {
+		return fmt.Sprintf("queue %s has no room for this job (%s): publish again later; if the job is larger than the whole limit, raise the limit", queue, reason)
+	}
+	return fmt.Sprintf("queue %s is full (%s): publish again later, or raise the limit", queue, reason)
+}
+
+// Emit translates the errors of emitting an event.
+func Emit(err error) error {
+	switch {
+	case errors.Is(err, wire.ErrTooLarge):
+		return tooLargeForServer(err)
+	case errors.Is(err, wire.ErrOutcomeUnknown):
+		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time, so the event may have been stored; emitting it again is safe if the event has a Fairlead-Id"}
+	case errors.Is(err, streams.ErrNoEventStream), errors.Is(err, streams.ErrNotChanged):
+		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
+	case errors.Is(err, wire.ErrNobody):
+		return &api.Error{Code: api.CodeBroker, Message: "the event stream is unavailable, so the event was not stored: try again, and if this continues, run fairlead validate --connect"}
+	}
+	return Broker(err)
+}
+
+// Broadcast translates the errors of a broadcast.
+func Broadcast(err error) error {
+	switch {
+	case errors.Is(err, wire.ErrTooLarge):
+		return tooLargeForServer(err)
+	case errors.Is(err, wire.ErrOutcomeUnknown):
+		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: subscribers may have received the broadcast"}
+	}
+	return Broker(err)
+}

@@ -1,0 +1,10 @@
+// Package durability tells operators what a power cut can lose of each queue.
+//
+// # Guarantees
+//
+//   - A report describes the stream and not the queue's definition, because an operator may have created or changed the stream.
+//
+// # Non-guarantees
+//
+//   - An agent cannot see the sync_interval of an external server, so that risk is reported as unknown.
+package durability

@@ -1,0 +1,44 @@
+package probes
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/tcp"
+)
+
+// Bounds limit the clients of the address, which needs no sign-in.
+var Bounds = tcp.Bounds{Connections: 64, HeaderBytes: 8 << 10, Request: 5 * time.Second, Answer: 30 * time.Second, Idle: 15 * time.Second}
+
+// Handler serves /livez, /readyz and /metrics. The agent closes started when its metrics can be read. The function ready returns why
+// the agent is not ready, or nil.
+func Handler(started <-chan struct{}, ready func() error, metrics http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		say := func(status int, line string) {
+			w.Header().Set("Cache-Control", "no-store")
+			http.Error(w, line, status) // which is how the library writes a line of text
+		}
+		switch {
+		case r.Method != http.MethodGet && r.Method != http.MethodHead:
+			w.Header().Set("Allow", "GET, HEAD")
+			say(http.StatusMethodNotAllowed, "this address is read-only: use GET or HEAD")
+		case r.URL.Path == "/livez":
+			say(http.StatusOK, "ok")
+		case r.URL.Path == "/readyz":
+			if err := ready(); err != nil {
+				say(http.StatusServiceUnavailable, "not ready: "+err.Error())
+				return
+			}
+			say(http.StatusOK, "ok")
+		case r.URL.Path == "/metrics":
+			select {
+			case <-started:
+				metrics.ServeHTTP(w, r)
+			default:
+				say(http.StatusServiceUnavailable, "the agent is starting")
+			}
+		default:
+			say(http.StatusNotFound, "this address serves /livez, /readyz and /metrics")
+		}
+	})
+}
