@@ -17,7 +17,7 @@ type Config struct {
 	NATS NATS `yaml:"nats" required:"'nats: {url: nats://HOST:4222}', or 'nats: {embedded: {store_dir: ./data}}' for a server inside the agent"`
 	// The agent's sockets and addresses.
 	Listen Listen `yaml:"listen"`
-	// How agents find each other. Use the same values in all agents that share a bucket.
+	// Agents find each other through a NATS bucket. Agents that share a bucket need the same `coordination` settings.
 	Coordination Coordination `yaml:"coordination"`
 	// The agent's log.
 	Log Log `yaml:"log"`
@@ -29,7 +29,7 @@ type Config struct {
 	Events *Events `yaml:"events"`
 	// The queues that this agent serves or publishes to.
 	Queues []Queue `yaml:"queues" items:"1 1000 queues" required:"at least one queue, such as 'queues: [{name: orders}]'"`
-	// Lists of queues that apps pull from. If no capsule lists a queue, that queue gets a default capsule with the same name.
+	// A capsule is a list of queues that apps pull from. If no capsule lists a queue, that queue gets a default capsule with the same name.
 	Capsules []Capsule `yaml:"capsules" items:"0 1000 capsules"`
 }
 

@@ -41,7 +41,7 @@ func TestTheBinaryHasTheSameReference(t *testing.T) {
 func TestRowsOfTheReference(t *testing.T) {
 	page := string(referencePage(comments))
 	for _, row := range []string{
-		"## `queues`\n\nThe queues that this agent serves or publishes to. Required. A list of queues: 1 to 1000 items.\n",
+		"## `queues`\n\nThe queues that this agent serves or publishes to. Required. List 1 to 1000 queues.\n",
 		"| `agent.drain_timeout` | duration | `30s` | 0s to 24h | live | How long running jobs have to finish after the stop signal. With 0s, they return to the queue at once. |",
 		"| `listen.mode` | permission bits in octal | `\"0660\"` |  |  | The file mode of the app socket. |",
 		"| **`queues[].fair_share.key_from`** | mapping |  |  |  | Where to read the tenant from if a job is published without a key. |",

@@ -50,9 +50,9 @@ func changesLive(path string) bool {
 func referencePage(meanings map[string]string) []byte {
 	b := []byte(`# Configuration reference
 
-This page lists every setting. For examples, see the [configuration guide](configuration.md). <!-- make docs writes this page -->
+For examples, see the [configuration guide](configuration.md). <!-- make docs writes this page -->
 
-- SIGHUP makes the agent apply settings marked *live*, and add new queues and capsules. Any other change needs a restart, including removing a queue, a capsule or a capsule's queue.
+- On SIGHUP, the agent applies settings marked *live*, and adds new queues and capsules. Other changes need a restart, such as deleting a queue or capsule, or removing a queue from a capsule.
 - In paths, ` + "`[]`" + ` means any list item, and ` + "`*`" + ` means a name that you choose.
 `)
 	root.visit(func(f field) {
@@ -72,7 +72,7 @@ This page lists every setting. For examples, see the [configuration guide](confi
 				b = append(b, " Required."...)
 			}
 			if bounds != "" {
-				b = fmt.Appendf(b, " A %s: %s.", kind, bounds)
+				b = fmt.Appendf(b, " List %s.", strings.Replace(bounds, "items", path, 1))
 			}
 			b = append(b, "\n\n| key | type | default | range | live | meaning |\n| --- | --- | --- | --- | --- | --- |\n"...)
 			return
