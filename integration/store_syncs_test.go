@@ -6,7 +6,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -14,6 +16,11 @@ import (
 // startSlowDisk runs a server that syncs after every write, and whose syncs take 7 ms. It answers a burst of publishes only after
 // all of their syncs.
 func startSlowDisk(t *testing.T, settings ...string) *natsServer {
+	t.Helper()
+	return startDiskWithSyncsOf(t, 7*time.Millisecond, settings...)
+}
+
+func startDiskWithSyncsOf(t *testing.T, sync time.Duration, settings ...string) *natsServer {
 	t.Helper()
 	if out, err := exec.Command("strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
 		unavailable(t, fmt.Sprintf("strace does not work here: %v %s", err, out))
@@ -23,7 +30,7 @@ func startSlowDisk(t *testing.T, settings ...string) *natsServer {
 		t.Fatal(err)
 	}
 	s := &natsServer{t: t, port: freePort(t), dir: folder(t), binary: "strace", flags: []string{
-		"-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync", "-e", "inject=fsync:delay_enter=7000", natsBinary, "-c", file,
+		"-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync", "-e", fmt.Sprint("inject=fsync:delay_enter=", sync.Microseconds()), natsBinary, "-c", file,
 	}} // with -D the server is the child, so that it ends with the test
 	s.url = fmt.Sprintf("nats://127.0.0.1:%d", s.port)
 	s.start()
@@ -52,5 +59,36 @@ func TestEveryLineOfABatchIsConfirmedByASlowDisk(t *testing.T) {
 			equal(t, "the outcomes", fmt.Sprint(outcomes), fmt.Sprint(map[string]int{"confirmed": x.duplicates + x.lines}))
 			eventually(t, "each job is stored once", patience, func() bool { return q.leader.queue("q").Waiting == uint64(1+x.lines) })
 		})
+	}
+}
+
+// Together, the agents could give the server more syncs than it can do within their timeouts.
+func TestEightAgentsShareTheSyncsOfASlowDisk(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	const agents, lines = 8, 2000
+	server := startDiskWithSyncsOf(t, 20*time.Millisecond)
+	var fleet []*agent
+	for i := range agents {
+		fleet = append(fleet, startAgent(t, settings{id: fmt.Sprint("agent-", i), nats: server.url, yaml: "queues: [{name: q}]\n"}))
+	}
+	var next uint64
+	for _, round := range []string{"first", "second"} { // the agents know nothing of the disk before the first round
+		var batches sync.WaitGroup
+		for i, a := range fleet {
+			batches.Go(func() {
+				results := a.batchText("q", namedLines(numbered(lines, fmt.Sprint(round, "-", i, "-")), oneKey, 1))
+				if codes := codesOf(results); len(codes) > 0 || len(results) != lines {
+					t.Errorf("agent %d gave %d answers in the %s round, with the errors %v", i, len(results), round, codes)
+				}
+			})
+		}
+		batches.Wait()
+		stored := server.storedJobs(next)
+		equal(t, "the jobs of the "+round+" round", len(sequencesOf(t, stored)), agents*lines)
+		alone := len(stored) - groupedOf(stored)
+		t.Logf("%d of %d jobs of the %s round had a sync of their own", alone, len(stored), round)
+		equal(t, "at most a tenth of the jobs had a sync of their own", alone <= len(stored)/10, true)
+		next = stored[len(stored)-1].seq + 1
 	}
 }

@@ -13,6 +13,9 @@
 //	refused        of anything else             go again one by one, and get their own answers
 //	unanswered                                  go again one by one; their ids keep them from being stored twice
 //
+// Agents share the server's disk. Until the first measurement, and with a server that syncs, a writer therefore keeps only a few single
+// writes under way. It allows more only while their answers come quickly.
+//
 // # Guarantees
 //
 //   - Each write is answered exactly once, and stored at most once.
@@ -26,4 +29,5 @@
 //   - A server that runs out of room in the middle of a group keeps the first part unsynced, and says nothing. The outcome of all these
 //     writes is unknown. It adds the rest if it restarts before there was room to abandon the group.
 //   - A write of the sample waits up to 5 ms for the others.
+//   - Each busy agent can have about four syncs waiting at the server. If those of all agents take over 2 s, groups time out.
 package groupcommit

@@ -21,6 +21,8 @@ const (
 	leastSingles = 16
 	// burstTime bounds the syncs that they could take together.
 	burstTime = wire.AnswerWait / 4
+	// slowAnswer is the wait from which a server counts as crowded, usually by the writes of other agents.
+	slowAnswer = wire.AnswerWait / 4
 )
 
 // Disk is what a measurement has found out about a stream. The zero value gets no groups.
@@ -47,11 +49,14 @@ func SyncOf(stored []time.Time, size int) time.Duration {
 	return least
 }
 
-// pace decides how many writes go together. Its zero value sends each one at once.
+// pace decides how many writes go together. Its zero value knows nothing of the disk, and makes no groups.
 type pace struct {
 	Disk
+	known    bool // a measurement has succeeded
 	clean    int  // about how many writes in a row were stored; a group has at most half as many
 	unstored int  // how many in a row stored nothing
+	found    int  // how many writes of an unanswered group in a row were found to be stored
+	quick    int  // how many single writes in a row were answered within slowAnswer
 	resting  bool // the store was full, and the next group could break off: there is none until the next measurement
 }
 
@@ -60,8 +65,11 @@ func (p *pace) measured(d Disk) {
 	if p.Sync == 0 {
 		p.clean = 2 * groupWrites
 	}
-	p.Disk, p.resting = d, false
+	p.Disk, p.known, p.resting = d, true, false
 }
+
+// fast reports whether the server is known not to wait for its disk. Writes to such a server are neither grouped nor bounded.
+func (p *pace) fast() bool { return p.known && p.Sync == 0 }
 
 // smallest returns the size from which a group is faster than its writes one by one. Sync must not be 0.
 func (p *pace) smallest() int { return int(groupCost/p.Sync) + groupSyncs + 1 }
@@ -74,23 +82,45 @@ func (p *pace) largest() int {
 	return p.clean / 2
 }
 
-// singles returns how many writes may be under way one by one. Those that come meanwhile gather for a group. The bound also keeps a
-// refused group from coming back as a burst that a slow disk cannot answer in time. It grows during a run of duplicates, which need no sync.
-func (p *pace) singles() int {
-	if p.largest() < p.smallest() {
-		return max(p.smallest(), leastSingles, min(p.unstored, int(burstTime/p.Sync)))
+// singles returns how many single writes may be under way once next is sent. Writes that come meanwhile gather for a group. The bound
+// also keeps a refused group from coming back as a burst that a slow disk cannot answer in time. The server must not be fast.
+//
+// The bound grows during a run of duplicates, which need no sync. Otherwise it grows only while answers are quick. The single writes of
+// a few agents could otherwise keep the server so busy that every group times out, and is repeated as more single writes.
+func (p *pace) singles(next *write) int {
+	switch {
+	case !p.known:
+		return busy + p.quick
+	case p.largest() >= p.smallest() && next.doubt == nil:
+		return p.smallest()
 	}
-	return p.smallest()
+	duplicates := p.unstored
+	if next.doubt != nil {
+		duplicates = p.found
+	}
+	return max(p.smallest(), min(p.smallest()+p.quick, leastSingles), min(duplicates, int(burstTime/p.Sync)))
+}
+
+// answered notes how long a single write waited for its answer.
+func (p *pace) answered(wait time.Duration) {
+	if p.quick++; wait > slowAnswer {
+		p.quick = 0
+	}
 }
 
 // stored notes that writes were stored as new messages.
-func (p *pace) stored(writes int) { p.clean, p.unstored = min(p.clean+writes, 2*groupWrites), 0 }
+func (p *pace) stored(writes int) {
+	p.clean, p.unstored, p.found = min(p.clean+writes, 2*groupWrites), 0, 0
+}
+
+// recovered notes that a write of an unanswered group had been stored. It is no sign that the next group would hold a duplicate.
+func (p *pace) recovered() { p.found, p.clean = p.found+1, min(p.clean+1, 2*groupWrites) }
 
 // halve notes that there is a duplicate among so many writes.
 func (p *pace) halve(writes int) { p.clean = writes }
 
 // avoid notes that a group has failed, and a smaller one would too.
-func (p *pace) avoid() { p.clean = 0 }
+func (p *pace) avoid() { p.clean, p.found, p.quick = 0, 0, 0 }
 
 // spared notes a write that stored nothing, and would have spoiled a group.
 func (p *pace) spared() { p.clean, p.unstored = 0, p.unstored+1 }

@@ -126,6 +126,13 @@ func (s *server) Store(m *nats.Msg, _ time.Duration, done func(wire.PubAck, erro
 		ack.Sequence = s.add(m)
 		s.flush()
 	}
+	switch wait := s.free.Sub(s.now); {
+	case wait > 3*wire.AnswerWait: // all tries have timed out
+		s.After(3*wire.AnswerWait, func() { done(wire.PubAck{}, wire.ErrOutcomeUnknown) })
+		return
+	case wait > wire.AnswerWait && err == nil: // a later try is answered
+		ack.Duplicate, ack.Repeated = true, true
+	}
 	s.answer(func() { done(ack, err) })
 }
 
@@ -156,7 +163,7 @@ func (s *server) WriteGroup(id string, list []*nats.Msg, done func(uint64, error
 		s.add(m)
 	}
 	s.flush()
-	if last := uint64(len(s.stored)); s.random.Float64() >= s.silence {
+	if last := uint64(len(s.stored)); s.random.Float64() >= s.silence && s.free.Sub(s.now) <= wire.AnswerWait {
 		s.answer(func() { done(last, nil) })
 	} else {
 		silent()

@@ -75,7 +75,7 @@ func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 func (w *Writer) passes() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.pace.Sync > 0 || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busy && w.gauge.wanted(w.stream.Now()) {
+	if !w.pace.fast() || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busy && w.gauge.wanted(w.stream.Now()) {
 		return false
 	}
 	w.singles++
@@ -114,9 +114,12 @@ func (w *Writer) nextLocked() func() {
 			list := w.takeLocked(n)
 			w.group = true
 			return func() { w.sendGroup(list) }
-		case pays, w.singles >= w.pace.singles(): // the server is busy, so the group may as well grow
+		case pays: // the server is busy, so the group may as well grow
 			return nil
 		}
+	}
+	if !w.pace.fast() && w.singles >= w.pace.singles(w.waiting[0]) {
+		return nil
 	}
 	x := w.takeLocked(1)[0]
 	w.singles++
@@ -148,22 +151,29 @@ func (w *Writer) takeLocked(n int) []*write {
 
 // sendSingle sends a write by itself. also, unless nil, is told the sequence of a new message, or 0.
 func (w *Writer) sendSingle(x *write, also func(seq uint64)) {
+	sent := w.stream.Now()
 	answered := func(ack wire.PubAck, err error) {
 		fresh := err == nil && !ack.Duplicate
 		var unsent []*write
 		x.answer(ack, err) // first, so that a publisher who must wait for room is in line before more is sent
 		w.change(func() {
 			w.singles--
-			if fresh {
+			if !w.pace.fast() {
+				w.pace.answered(w.stream.Now().Sub(sent))
+			}
+			switch {
+			case err == nil && x.doubt != nil && ack.Duplicate:
+				w.pace.recovered()
+			case fresh, err == nil && ack.Repeated:
 				w.pace.stored(1)
-			} else {
+			default:
 				w.pace.spared()
 			}
 			if errors.Is(err, wire.ErrStoreFull) {
 				w.pace.resting = true
 				w.gauge.postpone(w.stream.Now())
 			}
-			if errors.Is(err, wire.ErrOutcomeUnknown) && w.pace.Sync > 0 { // else each would wait as long again, a few at a time
+			if errors.Is(err, wire.ErrOutcomeUnknown) && !w.pace.fast() { // else each would wait as long again, a few at a time
 				unsent = w.takeLocked(len(w.waiting))
 			}
 		})

@@ -44,7 +44,15 @@ func message(subject, id string, size int) *nats.Msg {
 }
 
 // publish sends the messages from first up to end. As a batch does, it begins with at most 64 under way, and widens that to width.
-func (p *publisher) publish(first, end, width int) (outcomes []*outcome) {
+func (p *publisher) publish(first, end, width int) []*outcome {
+	outcomes := p.start(first, end, width)
+	p.run()
+	return *outcomes
+}
+
+// start begins what publish does. The outcomes are complete once the server has run.
+func (p *publisher) start(first, end, width int) *[]*outcome {
+	var outcomes []*outcome
 	open, room := 0, min(width, 64)
 	var more func()
 	more = func() {
@@ -57,7 +65,7 @@ func (p *publisher) publish(first, end, width int) (outcomes []*outcome) {
 				o.ack, o.err, o.after = ack, err, p.now.Sub(began)
 				o.staged = p.stages(o.id)
 				open--
-				if err == nil && !ack.Duplicate && o.after < wire.AnswerWait/4 {
+				if err == nil && !ack.Duplicate && (o.after < wire.AnswerWait/4 || ack.Count > 0) {
 					room = min(room+1, width)
 				}
 				p.After(0, more)
@@ -65,8 +73,7 @@ func (p *publisher) publish(first, end, width int) (outcomes []*outcome) {
 		}
 	}
 	more()
-	p.run()
-	return outcomes
+	return &outcomes
 }
 
 // judge holds outcomes against the package's guarantees.
