@@ -229,7 +229,7 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, names []string) (an
 	_, known := a.sessions[session]
 	a.mu.Unlock()
 	if session != "" && !known {
-		return nil, &api.Error{Code: api.CodeUnknownSession, Message: "open one with GET /v1/session"}
+		return nil, &api.Error{Code: api.CodeUnknownSession, Message: "there is no such session: open a new session with GET /v1/session"}
 	}
 	var settlements []api.Settlement
 	if err := json.NewDecoder(r.Body).Decode(&settlements); err != nil && !errors.Is(err, io.EOF) {

@@ -37,11 +37,11 @@ func (m *Message) declare(cost, timeout string) *api.Error {
 	var err error
 	m.Cost, err = parse.Int(cmp.Or(cost, "1"))
 	if err != nil || m.Cost < 0 || m.Cost > api.MaxCost {
-		return badRequest(fmt.Errorf("cost %q: use a whole number from 0 to %d", cost, api.MaxCost))
+		return badRequest(fmt.Errorf("the cost %q is not valid: use a whole number from 0 to %d", cost, api.MaxCost))
 	}
 	m.timeout, err = parse.Duration(cmp.Or(timeout, "0s"))
 	if err != nil || m.timeout < 0 {
-		return badRequest(fmt.Errorf("timeout %q: use a duration such as 30s", timeout))
+		return badRequest(fmt.Errorf("the timeout %q is not valid: use a duration with a unit, such as 10m", timeout))
 	}
 	return nil
 }
@@ -51,11 +51,11 @@ func (m *Message) identify(kind, dedup string) *api.Error {
 	m.Kind, m.dedup = strings.TrimSpace(kind), api.Dedup(strings.ToLower(dedup))
 	switch {
 	case len(m.Kind) > api.MaxKind:
-		return &api.Error{Code: api.CodeInvalidHeader, Message: fmt.Sprintf("kind has %d bytes, but the limit is %d", len(m.Kind), api.MaxKind)}
+		return &api.Error{Code: api.CodeInvalidHeader, Message: fmt.Sprintf("the job's kind has %d bytes, but the limit is %d", len(m.Kind), api.MaxKind)}
 	case !slices.Contains([]api.Dedup{"", api.DedupWindow, api.DedupUnfinished, api.DedupNone}, m.dedup):
-		return badRequest(fmt.Errorf("dedup %q: use window, unfinished or none", dedup))
+		return badRequest(fmt.Errorf(`the dedup option %q is not valid: use "window", "unfinished" or "none"`, dedup))
 	case m.dedup == api.DedupUnfinished && m.ID == "":
-		return badRequest(errors.New("dedup unfinished needs an id"))
+		return badRequest(errors.New(`a job with dedup set to "unfinished" needs an id: add an id`))
 	}
 	return nil
 }
@@ -209,11 +209,11 @@ func (q *queue) job(_ http.ResponseWriter, r *http.Request, names []string) (any
 func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	query := r.URL.Query()
 	if state := api.JobState(query.Get("state")); state != "" && !state.Valid() {
-		return nil, badRequest(fmt.Errorf("state %q: use one of %v", state, api.JobStates()))
+		return nil, badRequest(fmt.Errorf("state=%q is not a job state: use one of %v", state, api.JobStates()))
 	}
 	from, err := strconv.Atoi(cmp.Or(query.Get("after"), "0"))
 	if err != nil || from < 0 {
-		return nil, badRequest(errors.New("after is not a cursor: pass the next of the page before"))
+		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
 	}
 	found := q.find(r, func(j api.Job) bool {
 		return allows(query, "id", j.ID) && allows(query, "key", j.Key) && allows(query, "state", string(j.State)) && allows(query, "kind", j.Kind)

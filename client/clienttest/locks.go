@@ -14,7 +14,7 @@ import (
 func (m *Message) readLock(h http.Header) *api.Error {
 	name, err := url.PathUnescape(h.Get(api.HeaderLock))
 	if err != nil {
-		return badRequest(errors.New("the lock is not percent-encoded"))
+		return badRequest(errors.New("the lock's name is not percent-encoded: write each % sign as %25"))
 	}
 	text := h.Get(api.HeaderLockLimit)
 	if text == "" {
@@ -31,11 +31,11 @@ func (m *Message) readLock(h http.Header) *api.Error {
 func (m *Message) setLock(name string, limit int) *api.Error {
 	switch {
 	case len(name) > api.MaxLock:
-		return badRequest(fmt.Errorf("the lock has %d bytes, and the limit is %d", len(name), api.MaxLock))
+		return badRequest(fmt.Errorf("the lock's name has %d bytes, but the limit is %d", len(name), api.MaxLock))
 	case limit < 0 || limit > api.MaxLockLimit:
 		return badLockLimit(strconv.Itoa(limit))
 	case name == "" && limit != 0:
-		return badRequest(errors.New("a lock limit needs a lock"))
+		return badRequest(errors.New("a lock limit needs a lock: add a lock, or remove the limit"))
 	}
 	m.Lock = name
 	if limit > 1 {
@@ -45,5 +45,5 @@ func (m *Message) setLock(name string, limit int) *api.Error {
 }
 
 func badLockLimit(text string) *api.Error {
-	return badRequest(fmt.Errorf("lock limit %q: use a whole number from 1 to %d", text, api.MaxLockLimit))
+	return badRequest(fmt.Errorf("the lock limit %q is not valid: use a whole number from 1 to %d", text, api.MaxLockLimit))
 }

@@ -55,7 +55,7 @@ func (q *queue) weight(_ http.ResponseWriter, r *http.Request, names []string) (
 	}
 	if r.Method == http.MethodPut {
 		if err := json.NewDecoder(r.Body).Decode(&body); err != nil || body.Weight <= 0 || body.Weight > 1000 {
-			return nil, &api.Error{Code: api.CodeInvalidWeight, Message: "use a number above 0, at most 1000"}
+			return nil, &api.Error{Code: api.CodeInvalidWeight, Message: "the weight is not valid: use a number above 0 and at most 1000"}
 		}
 	}
 	out := api.KeyWeight{Queue: q.name(), Key: names[1], Weight: 1, From: api.WeightMessages}

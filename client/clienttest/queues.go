@@ -56,7 +56,7 @@ func (a *Agent) findQueue(name string) (*queue, *api.Error) {
 			return q, nil
 		}
 	}
-	return nil, &api.Error{Code: api.CodeUnknownQueue, Message: "no queue is called " + strconv.Quote(name)}
+	return nil, &api.Error{Code: api.CodeUnknownQueue, Message: "there is no queue " + strconv.Quote(name)}
 }
 
 // capsule is the queues that a pull takes from, in strict order or in turns.
@@ -78,7 +78,7 @@ func (a *Agent) findCapsule(name string) (capsule, *api.Error) {
 	for _, one := range names {
 		q, fault := a.findQueue(strings.TrimSpace(one))
 		if fault != nil && !declared && !listed {
-			fault = &api.Error{Code: api.CodeUnknownCapsule, Message: "no capsule is called " + strconv.Quote(name)}
+			fault = &api.Error{Code: api.CodeUnknownCapsule, Message: "there is no capsule " + strconv.Quote(name)}
 		}
 		if fault != nil {
 			return c, fault

@@ -45,7 +45,7 @@ func (q *queue) setSchedule(_ http.ResponseWriter, r *http.Request, names []stri
 	case take(api.HeaderID)+take(api.HeaderDelay)+take(api.HeaderAt)+take(api.HeaderReplace) != "":
 		return nil, badRequest(errors.New("a schedule cannot have an id, a delay, a time or replace"))
 	case len(data) > api.MaxSchedulePayload:
-		return nil, &api.Error{Code: api.CodePayloadTooLarge, Message: "the payload of a schedule may have 16 KiB"}
+		return nil, &api.Error{Code: api.CodePayloadTooLarge, Message: "the payload of a schedule is limited to 16 KiB"}
 	}
 	for name, values := range r.Header {
 		if strings.HasPrefix(name, "Fairlead-") || name == "Content-Type" {

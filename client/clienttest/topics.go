@@ -20,7 +20,7 @@ func (a *Agent) broadcast(w http.ResponseWriter, r *http.Request, names []string
 		return nil, badRequest(err)
 	}
 	if len(data) > api.MaxBroadcast {
-		return nil, &api.Error{Code: api.CodePayloadTooLarge, Message: "a broadcast may have 1 MiB"}
+		return nil, &api.Error{Code: api.CodePayloadTooLarge, Message: "a broadcast is limited to 1 MiB"}
 	}
 	line := api.TopicLine{ContentType: r.Header.Get("Content-Type")}
 	line.Data, line.DataBase64 = api.Text(data)

@@ -114,12 +114,12 @@ class FakeAgent {
     const { 'fairlead-priority': level = `${(this.levels.length - 1) >> 1}`, 'fairlead-key': key = '', 'fairlead-id': id = '' } = headers;
     const own = Object.entries(headers).filter(([name]) => name.startsWith('fairlead-header-') || /^trace(parent|state)$/.test(name));
     const { 'fairlead-cost': cost = 1, 'fairlead-timeout': timeout = this.timeout } = headers;
-    if (!/^\d+$/.test(cost) || cost > MAX_COST) throw refusal(`cost ${cost}: use a whole number from 0 to ${MAX_COST}`);
-    if (!(milliseconds(timeout) >= 0)) throw refusal(`timeout ${timeout}: use a duration such as 30s`);
+    if (!/^\d+$/.test(cost) || cost > MAX_COST) throw refusal(`the cost ${cost} is not valid: use a whole number from 0 to ${MAX_COST}`);
+    if (!(milliseconds(timeout) >= 0)) throw refusal(`the timeout ${timeout} is not valid: use a duration with a unit, such as 10m`);
     const { 'fairlead-kind': kind = '', 'fairlead-dedup': dedup = 'window' } = headers;
-    if (Buffer.byteLength(kind) > MAX_KIND) throw refusal(`kind has ${Buffer.byteLength(kind)} bytes, and ${MAX_KIND} is the most`, 'invalid_header');
-    if (!['window', 'unfinished', 'none'].includes(dedup)) throw refusal(`dedup ${dedup}: use window, unfinished or none`);
-    if (dedup === 'unfinished' && !id) throw refusal('dedup unfinished needs an id');
+    if (Buffer.byteLength(kind) > MAX_KIND) throw refusal(`the job's kind has ${Buffer.byteLength(kind)} bytes, but the limit is ${MAX_KIND}`, 'invalid_header');
+    if (!['window', 'unfinished', 'none'].includes(dedup)) throw refusal(`the dedup option ${dedup} is not valid: use "window", "unfinished" or "none"`);
+    if (dedup === 'unfinished' && !id) throw refusal('a job with dedup set to "unfinished" needs an id: add an id');
     const stored = message(data, {
       ...readLock(headers),
       ...(kind && { kind }), queue, id, key: decodeURIComponent(key), priority: levelOf(level, this.levels), cost: Number(cost), maxAttempts: this.maxAttempts,

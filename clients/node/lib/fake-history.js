@@ -39,7 +39,7 @@ class History {
    * @type {(queue: string, query: Query) => Entry[]}
    */
   find(queue, { seq, id, key, kind, state }) {
-    if (state && !STATES.includes(state)) throw new FairleadError('bad_request', `state ${state}: use one of ${STATES.join(', ')}`, { status: 400 });
+    if (state && !STATES.includes(state)) throw new FairleadError('bad_request', `state=${state} is not a job state: use one of ${STATES.join(', ')}`, { status: 400 });
     /** @type {(wanted: unknown, value: unknown) => boolean} */
     const allows = (wanted, value) => wanted === undefined || `${wanted}` === `${value}`;
     const found = [...this.#entries.values()].filter(({ message, state: now }) => (

@@ -16,11 +16,11 @@ const refusal = (text) => new FairleadError('bad_request', text, { status: 400 }
 function readLock({ 'fairlead-lock': encoded = '', 'fairlead-lock-limit': limit }) {
   const lock = decodeURIComponent(encoded);
   const lockLimit = Number(limit ?? 1);
-  if (Buffer.byteLength(lock) > MAX_LOCK) throw refusal(`the lock has ${Buffer.byteLength(lock)} bytes, and the limit is ${MAX_LOCK}`);
+  if (Buffer.byteLength(lock) > MAX_LOCK) throw refusal(`the lock's name has ${Buffer.byteLength(lock)} bytes, but the limit is ${MAX_LOCK}`);
   if (!Number.isInteger(lockLimit) || lockLimit < 1 || lockLimit > MAX_LOCK_LIMIT) {
-    throw refusal(`lock limit ${limit}: use a whole number from 1 to ${MAX_LOCK_LIMIT}`);
+    throw refusal(`the lock limit ${limit} is not valid: use a whole number from 1 to ${MAX_LOCK_LIMIT}`);
   }
-  if (!lock && limit !== undefined) throw refusal('a lock limit needs a lock');
+  if (!lock && limit !== undefined) throw refusal('a lock limit needs a lock: add a lock, or remove the limit');
   return lock ? { lock, lockLimit } : {};
 }
 

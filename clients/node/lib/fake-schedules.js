@@ -40,7 +40,7 @@ class FakeSchedules {
     }
     if (!shown.cron === !shown.every) throw new FairleadError('bad_request', 'give either cron or every', { status: 400 });
     if (REFUSED.some((option) => options[`fairlead-${option}`])) throw new FairleadError('bad_request', `a schedule cannot have ${REFUSED.join(', ')}`, { status: 400 });
-    if (data.length > MAX_PAYLOAD) throw new FairleadError('payload_too_large', `the payload of a schedule may have ${MAX_PAYLOAD} bytes`, { status: 413 });
+    if (data.length > MAX_PAYLOAD) throw new FairleadError('payload_too_large', `the payload of a schedule is limited to ${MAX_PAYLOAD} bytes`, { status: 413 });
     readLock(headers);
     this.#stored.set([queue, shown.key, name].join('\0'), { shown, data });
     return shown;

@@ -35,11 +35,13 @@ def read_lock(headers: Mapping[str, str]) -> tuple[str, int]:
     """Return the lock of a publish and its limit. Raise FairleadError where an agent would."""
     lock, limit = unquote(headers.get("fairlead-lock", "")), headers.get("fairlead-lock-limit", "1")
     if len(lock.encode()) > MAX_LOCK:
-        raise FairleadError("bad_request", f"the lock has {len(lock.encode())} bytes, and the limit is {MAX_LOCK}", status=400)
+        raise FairleadError("bad_request", f"the lock's name has {len(lock.encode())} bytes, but the limit is {MAX_LOCK}", status=400)
     if not limit.isdecimal() or not 1 <= int(limit) <= MAX_LOCK_LIMIT:
-        raise FairleadError("bad_request", f"lock limit {limit!r}: use a whole number from 1 to {MAX_LOCK_LIMIT}", status=400)
+        raise FairleadError(
+            "bad_request", f"the lock limit {limit!r} is not valid: use a whole number from 1 to {MAX_LOCK_LIMIT}", status=400
+        )
     if not lock and "fairlead-lock-limit" in headers:
-        raise FairleadError("bad_request", "a lock limit needs a lock", status=400)
+        raise FairleadError("bad_request", "a lock limit needs a lock: add a lock, or remove the limit", status=400)
     return lock, int(limit)
 
 
@@ -83,7 +85,9 @@ class History:
     def find(self, queue: str, query: Mapping[str, Any]) -> list[Record]:
         """Return the jobs with the query's seq, id, key, kind and state: newest first if it has an id."""
         if query.get("state", "done") not in STATES:
-            raise FairleadError("bad_request", f"state {query['state']!r}: use one of {', '.join(sorted(STATES))}", status=400)
+            raise FairleadError(
+                "bad_request", f"state={query['state']!r} is not a job state: use one of {', '.join(sorted(STATES))}", status=400
+            )
         wanted = {"queue": queue, **{name: str(query[name]) for name in ("seq", "id", "key", "kind") if name in query}}
         found = [
             record

@@ -34,7 +34,7 @@ class Schedules:
         if any(f"fairlead-{option}" in options for option in _REFUSED):
             raise FairleadError("bad_request", f"a schedule cannot have {', '.join(_REFUSED)}", status=400)
         if len(data) > MAX_PAYLOAD:
-            raise FairleadError("payload_too_large", f"the payload of a schedule may have {MAX_PAYLOAD} bytes", status=413)
+            raise FairleadError("payload_too_large", f"the payload of a schedule is limited to {MAX_PAYLOAD} bytes", status=413)
         read_lock(headers)
         shown = {"queue": queue, "name": name, "key": key, "kind": options.get("fairlead-kind", ""), "options": options, **own}
         self._stored[queue, key, name] = shown, data

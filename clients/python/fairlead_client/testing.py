@@ -210,16 +210,16 @@ class FakeAgent:
         key, id = unquote(headers.get("fairlead-key", "")), headers.get("fairlead-id", "")
         cost = headers.get("fairlead-cost", "1")
         if not cost.isdecimal() or int(cost) > MAX_COST:
-            raise FairleadError("bad_request", f"cost {cost!r}: use a whole number from 0 to {MAX_COST}", status=400)
+            raise FairleadError("bad_request", f"the cost {cost!r} is not valid: use a whole number from 0 to {MAX_COST}", status=400)
         try:
             timeout = seconds(headers.get("fairlead-timeout", self.timeout))
         except ValueError as problem:
-            raise FairleadError("bad_request", f"timeout: {problem}", status=400) from None
+            raise FairleadError("bad_request", f"the timeout is not valid: {problem}", status=400) from None
         kind, dedup = headers.get("fairlead-kind", ""), headers.get("fairlead-dedup", "window")
         if len(kind.encode()) > MAX_KIND:
-            raise FairleadError("bad_request", f"kind {kind!r}: use at most {MAX_KIND} bytes", status=400)
+            raise FairleadError("bad_request", f"the job's kind {kind!r} is not valid: use at most {MAX_KIND} bytes", status=400)
         if dedup not in ("window", "unfinished", "none"):
-            raise FairleadError("bad_request", f"dedup {dedup!r}: use window, unfinished or none", status=400)
+            raise FairleadError("bad_request", f'the dedup option {dedup!r} is not valid: use "window", "unfinished" or "none"', status=400)
         lock, lock_limit = read_lock(headers)
         prefix, delayed = "fairlead-header-", is_delayed(headers)
         covers_both = "fairlead-dedup" in headers or "fairlead-replace" in headers

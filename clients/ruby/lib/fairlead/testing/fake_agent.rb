@@ -119,7 +119,7 @@ module Fairlead
         when "window" then in_window(earlier)
         when "unfinished" then earlier.reject(&:ended?).last
         when "none" then nil
-        else raise Error.new("bad_request", "dedup #{fields[:dedup].inspect}: use window, unfinished or none", status: 400)
+        else raise Error.new("bad_request", "the dedup option #{fields[:dedup].inspect} is not valid: use window, unfinished or none", status: 400)
         end
       end
 
@@ -149,7 +149,7 @@ module Fairlead
         number = Integer(text || 1, exception: false)
         return number if number&.between?(0, Report::MAX_COST)
 
-        raise Error.new("bad_request", "cost #{text}: use a whole number from 0 to #{Report::MAX_COST}", status: 400)
+        raise Error.new("bad_request", "the cost #{text} is not valid: use a whole number from 0 to #{Report::MAX_COST}", status: 400)
       end
 
       def work_once(worker)

@@ -8,10 +8,10 @@ module Fairlead
         # Returns the lock of a draft as members of a Message, or raises Error.
         def read(draft)
           lock, limit = draft.fields.values_at(:lock, :lock_limit)
-          refuse("a lock limit needs a lock") if limit && !lock
+          refuse("a lock limit needs a lock: add a lock, or remove the limit") if limit && !lock
           return {} unless lock
 
-          refuse("the lock has #{lock.bytesize} bytes, and the limit is #{Draft::MAX_LOCK}") if lock.bytesize > Draft::MAX_LOCK
+          refuse("the lock's name has #{lock.bytesize} bytes, but the limit is #{Draft::MAX_LOCK}") if lock.bytesize > Draft::MAX_LOCK
           { lock:, lock_limit: limit ? number(limit) : 1 }
         end
 
@@ -19,7 +19,9 @@ module Fairlead
 
         def number(text)
           limit = Integer(text, 10, exception: false)
-          limit&.between?(1, Draft::MAX_LOCK_LIMIT) ? limit : refuse("lock limit #{text}: use a whole number from 1 to #{Draft::MAX_LOCK_LIMIT}")
+          return limit if limit&.between?(1, Draft::MAX_LOCK_LIMIT)
+
+          refuse("the lock limit #{text} is not valid: use a whole number from 1 to #{Draft::MAX_LOCK_LIMIT}")
         end
 
         def refuse(detail) = raise(Error.new("bad_request", detail, status: 400))

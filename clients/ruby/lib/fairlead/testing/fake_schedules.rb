@@ -36,7 +36,7 @@ module Fairlead
         raise Error.new("bad_request", "a schedule cannot have #{REFUSED.join(", ")}", status: 400) if draft.fields.slice(*REFUSED).any?
         return if draft.data.bytesize <= MAX_PAYLOAD
 
-        raise Error.new("payload_too_large", "the payload of a schedule may have #{MAX_PAYLOAD} bytes", status: 413)
+        raise Error.new("payload_too_large", "the payload of a schedule is limited to #{MAX_PAYLOAD} bytes", status: 413)
       end
     end
   end
