@@ -196,7 +196,7 @@ func TestASetupIsMissing(t *testing.T) {
 	if err := a.ready(); err == nil {
 		t.Error("ready")
 	}
-	for _, want := range []string{"queue mails is not set up: run fairlead setup", "queue orders: its limits and storage settings have changed since the last setup"} {
+	for _, want := range []string{"queue mails is not set up: run fairlead setup", "queue orders: the queue's limits or storage settings have changed since the last setup"} {
 		if all := strings.Join(a.warnings(), "\n"); !strings.Contains(all, want) {
 			t.Errorf("warnings: %q, want %q", all, want)
 		}

@@ -229,7 +229,7 @@ func (d *decoder) mapping(v value, at string, f field, into reflect.Value) {
 			d.read(p.value, here, f, part)
 		}
 		want := f.Tag.Get("required")
-		d.check(want != "" && (!d.dev || here != "nats") && !d.isSet(here), here, "is missing: write %s", strings.ReplaceAll(want, "'", "`"))
+		d.check(want != "" && (!d.dev || here != "nats") && !d.isSet(here), here, "this setting is missing: write %s", strings.ReplaceAll(want, "'", "`"))
 		if f.key == "priority_levels" && !d.sound(here) {
 			d.queue = nil // its levels are not known
 		}

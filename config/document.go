@@ -115,7 +115,7 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 			return place(n, len(lines[n-1])-len(rest)+1), "a tab cannot indent YAML: use spaces"
 		}
 	}
-	message, content := "is not YAML: "+m[2], lines[line-1]
+	message, content := "the file is not YAML: "+m[2], lines[line-1]
 	if before, _, ok := strings.Cut(content, "${"); ok && strings.ContainsAny(before, "{[") {
 		message += " (inside {…} and […], put \"${VAR}\" in quotes)"
 	} else {

@@ -34,7 +34,7 @@ var topicPartForm = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 // CheckTopic returns an error that says why a text cannot be the topic of an event, or nil.
 func CheckTopic(topic string) error {
 	if strings.ContainsAny(topic, "*>") {
-		return errors.New("has a wildcard: * and > are allowed only in a queue's \"subscribe\" setting")
+		return errors.New("the topic has a wildcard: * and > are allowed only in a queue's \"subscribe\" setting")
 	}
 	return checkPattern(topic)
 }
@@ -44,9 +44,9 @@ func checkPattern(pattern string) error {
 	parts := strings.Split(pattern, ".")
 	switch {
 	case len(pattern) > MaxTopicBytes:
-		return fmt.Errorf("is too long: the topic has %d bytes, but the limit is %d", len(pattern), MaxTopicBytes)
+		return fmt.Errorf("the topic has %d bytes, but the limit is %d", len(pattern), MaxTopicBytes)
 	case len(parts) > MaxTopicParts:
-		return fmt.Errorf("is too long: the topic has %d parts, but the limit is %d", len(parts), MaxTopicParts)
+		return fmt.Errorf("the topic has %d parts, but the limit is %d", len(parts), MaxTopicParts)
 	}
 	for i, part := range parts {
 		switch {
@@ -56,7 +56,7 @@ func checkPattern(pattern string) error {
 		case strings.ContainsAny(part, "*>"):
 			return errors.New("the pattern mixes a wildcard with other characters: \"*\" or \">\" must be a whole part, as in orders.*")
 		default:
-			return errors.New("is not valid: write words separated by dots, such as orders.created; a word can contain A-Z a-z 0-9 _ -")
+			return errors.New("the topic is not valid: write words separated by dots, such as orders.created; a word can contain A-Z a-z 0-9 _ -")
 		}
 	}
 	return nil
@@ -108,7 +108,7 @@ func (d *decoder) checkSubscribe(at string, q *Queue) {
 	d.check(q.SubscriptionBytes() > maxSubscriptionBytes, list, "the list has too many patterns that end with >: use fewer, wider patterns")
 	d.check(q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key",
 		"this limit cannot be combined with subscribe, because one tenant that reaches the limit would block the events of all tenants: use max_messages instead")
-	d.warn(q.Limits.Overflow == OverflowRing, at+".limits.overflow", "the value is ring, but no jobs are dropped to make room for events: events wait until the queue has room")
+	d.warn(q.Limits.Overflow == OverflowRing, at+".limits.overflow", "the value \"ring\" does not apply to events: a full queue drops no jobs for an event, so the event waits until the queue has room")
 	d.warn(q.FairShare.KeyFrom != nil, at+".fair_share.key_from", "this setting does not apply to events: set the tenant's key when you emit each event")
 }
 

@@ -72,7 +72,7 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 		d.warn(true, at, "~ is taken literally here: write the full path (the agent expands only a leading ~/, and needs HOME to be set)")
 	case !f.is("socket") && d.exists != nil && d.exists(path):
 		// Earlier versions took ~ literally. Their store must not be left behind.
-		d.warn(true, at, "./%s exists, so it is used instead of the path in your home folder: move it to the home folder, or start the path with ./", path)
+		d.warn(true, at, "./%s exists in the current folder, so the agent does not expand ~ to your home folder: move the data to your home folder, or start the path with ./", path)
 	default:
 		return filepath.Join(home, path[len("~/"):])
 	}
@@ -90,7 +90,7 @@ func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) stri
 		other, twice := taken[expanded]
 		switch {
 		case err != nil:
-			odd = "is taken literally: " + err.Error()
+			odd = "this key is taken literally, because its variable cannot be expanded: " + err.Error()
 		case expanded == "":
 			odd = "the variable is empty, so the key is taken literally: write ${VAR:-default}"
 		case twice:
@@ -139,7 +139,7 @@ func (d *decoder) warnOfOpenResults(c *Config) {
 		}
 		restricted := len(capsule.AllowUIDs)+len(capsule.AllowGIDs) > 0
 		allMayPull := len(l.AllowUIDs)+len(l.AllowGIDs) > 0 && within(l.AllowUIDs, capsule.AllowUIDs) && within(l.AllowGIDs, capsule.AllowGIDs)
-		d.warn(restricted && !allMayPull, index("capsules", i)+setting, "this setting does not protect results: every user who can connect may publish, "+
-			"and publishers can read the outputs and errors of jobs; set listen.publish_uids or listen.publish_gids")
+		d.warn(restricted && !allMayPull, index("capsules", i)+setting, "this setting does not protect results. Every user who can connect may publish, "+
+			"and publishers can read the outputs and errors of jobs. Set listen.publish_uids or listen.publish_gids")
 	}
 }

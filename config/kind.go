@@ -72,7 +72,7 @@ var kinds = map[string]*kind{
 	"domain":     {wants: "a JetStream domain", form: regexp.MustCompile(`^[^\s.*>]{1,255}$`), rule: "write the server's domain, without spaces, dots or wildcards"},
 	"prefix":     {wants: "a prefix", form: regexp.MustCompile(`^[a-z][a-z0-9_-]{0,15}$`), rule: "write a letter and up to 15 of a-z 0-9 _ -, in lower case"},
 	"path":       {wants: "a path"},
-	"folder":     {wants: "a path", check: refuse(`^$`, "is empty: write a path")},
+	"folder":     {wants: "a path", check: refuse(`^$`, "the value is empty: write a path")},
 	"socket":     {wants: "a path", check: checkSocket},
 	"address":    {wants: "host:port", check: checkAddress},
 	"server":     {wants: "a NATS address", check: checkServer},
@@ -122,7 +122,7 @@ func (f field) value(v value, q *Queue) (any, error) {
 	case errors.Is(err, parse.ErrSyntax):
 		return nil, fmt.Errorf("expected %s, not %s", k.wants, v.describe())
 	case errors.Is(err, parse.ErrRange), err == nil && x != SyncAlways && f.outside(reflect.ValueOf(x)):
-		return x, fmt.Errorf("is %s, and must %s", shorten(strings.TrimSpace(v.Value)), f.must())
+		return x, fmt.Errorf("the value is %s, and must %s", shorten(strings.TrimSpace(v.Value)), f.must())
 	}
 	return x, err
 }
@@ -179,17 +179,17 @@ func refuse(pairs ...string) func(string) error {
 var (
 	// checkHeader refuses names that publishers cannot give to an application header.
 	checkHeader = refuse(
-		`(?i)^fairlead-header-.`, "has the prefix Fairlead-Header-: write the name without it",
-		`(?i)^(content-(type|encoding)$|nats-|fairlead-)`, "is not a valid name for an application header: write another, such as X-Tenant")
+		`(?i)^fairlead-header-.`, "the name has the prefix Fairlead-Header-: remove the prefix",
+		`(?i)^(content-(type|encoding)$|nats-|fairlead-)`, "the value is not a valid name for an application header: write another name, such as X-Tenant")
 	checkSubject = refuse(
-		`^$|[ \t]`, "is not a subject: write tokens with dots between, such as events.*.created",
+		`^$|[ \t]`, "the value is not a subject: write words separated by dots, such as events.*.created",
 		`(^|\.)(\.|$)`, "the subject has an empty token: remove the extra dot",
 		`>\.`, `the wildcard ">" is not at the end of the subject: use ">" only as the last token`,
 		`[^.][*>]|[*>][^.]`, `the subject mixes a wildcard with other characters: "*" or ">" must be a whole token`)
 	checkPath = refuse(
-		`^$`, "is empty: write a path",
-		`^@`, "is an abstract socket, which has no owner and no mode: write a path",
-		`/$`, "names a folder: write the path of the socket file in it")
+		`^$`, "the value is empty: write a path",
+		`^@`, "the value is an abstract socket, which has no owner and no file permissions: write a file path",
+		`/$`, "the path names a folder: add the name of the socket file")
 )
 
 func checkSocket(path string) error {
@@ -202,7 +202,7 @@ func checkSocket(path string) error {
 
 func checkAddress(s string) error {
 	if on, isSwitch := readSwitch(s); isSwitch && !on {
-		return errors.New(`is not host:port: write "" to switch it off`)
+		return errors.New(`the value is not host:port: write "" to switch the listener off`)
 	}
 	if port, err := strconv.ParseUint(s, 10, 16); err == nil {
 		return fmt.Errorf("the address is a port without a host: write 127.0.0.1:%d, or :%[1]d for all interfaces", port)

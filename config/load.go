@@ -42,7 +42,7 @@ func Load(path string) (*Config, []Problem, error) {
 func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 	data, err := readFile(path)
 	if err != nil {
-		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "cannot be read: " + err.Error()}}, err}
+		return nil, nil, &Invalid{[]Problem{{path, 1, 1, "", "the file cannot be read: " + err.Error()}}, err}
 	}
 	d := newDecoder(path, len(data), os.LookupEnv)
 	d.exists = exists

@@ -255,8 +255,8 @@ capsules: [{name: c, queues: [q, r, s, t]}]
 		"f.yaml:4:51: queues[1].fair_share.weights: weights have no effect while fair_share is off",
 		"f.yaml:5:37: queues[2].dead_letters.evicted: this setting has no effect without limits.overflow: ring",
 		"f.yaml:6:53: queues[3].ack_wait: the value is 5s, which is below coordination.lease_ttl (10s): if a single active consumer fails, its jobs still wait for the lease to expire",
-		"f.yaml:7:44: queues[4].limits.max_messages_per_key: this limit blocks a whole source while one tenant is at the limit: use max_messages instead",
-		"f.yaml:7:106: queues[4].sources[1].subject: \"a.*.b\" and \"a.>\" of sources[0] can match the same message, so one message would become two jobs",
+		"f.yaml:7:44: queues[4].limits.max_messages_per_key: when one tenant reaches this limit, the queue stops copying from that source for all tenants: use max_messages instead",
+		"f.yaml:7:106: queues[4].sources[1].subject: this subject (\"a.*.b\") and the subject \"a.>\" of sources[0] can match the same message, so one message would become two jobs",
 	}
 	diff(t, got, want)
 }
@@ -293,10 +293,10 @@ func TestLoad(t *testing.T) {
 
 	missing := filepath.Join(dir, "none.yaml")
 	_, _, err = Load(missing)
-	if !errors.Is(err, fs.ErrNotExist) || err.Error() != "config: "+missing+":1:1: cannot be read: no such file or directory" {
+	if !errors.Is(err, fs.ErrNotExist) || err.Error() != "config: "+missing+":1:1: the file cannot be read: no such file or directory" {
 		t.Errorf("missing file: %v", err)
 	}
-	if _, _, err = Load(dir); err == nil || err.Error() != "config: "+dir+":1:1: cannot be read: this path is a folder: give the path of the configuration file" {
+	if _, _, err = Load(dir); err == nil || err.Error() != "config: "+dir+":1:1: the file cannot be read: this path is a folder: give the path of the configuration file" {
 		t.Errorf("folder: %v", err)
 	}
 	if _, _, err = Load(write("big.yaml", minimal+strings.Repeat("#\n", 1<<19))); err == nil || !strings.Contains(err.Error(), "is larger than the limit of 1MiB") {

@@ -187,7 +187,7 @@ func TestQueueJSONIsChecked(t *testing.T) {
 		{`{"name":"q","ack_wait":5}`, "ack_wait: a duration needs a unit"},
 		{`{"name":"q","priority_levels":2,"default_priority":2}`, "default_priority: the value is 2, but the queue has no such level"},
 		{`{"name":"a.b"}`, `name: "a.b" is not a name`},
-		{`{"revision":3}`, "name: is missing"},
+		{`{"revision":3}`, "name: this setting is missing"},
 		{`{"name":"q","name":"r"}`, "name: this key appears twice"},
 		{`{"name":"q","limits":` + strings.Repeat("[", 1000) + strings.Repeat("]", 1000) + `}`, "limits: expected a mapping, not a list"},
 	} {

@@ -118,10 +118,10 @@ func readLevel(s string, q *Queue) (any, error) {
 	if len(q.LevelNames) > 0 {
 		choices = oneOf(q.LevelNames)
 	} else if q.Levels == 1 {
-		choices = "0, or give it more priority_levels"
+		choices = "0, or give the queue more priority_levels"
 	}
 	if errors.Is(err, parse.ErrRange) {
 		return nil, fmt.Errorf("the value is %s, but the queue has no such level: write %s", shorten(s), choices)
 	}
-	return nil, fmt.Errorf("the queue has no level %q: %swrite %s", shorten(s), parse.Cause(err), choices)
+	return nil, fmt.Errorf("the queue has no level %q%s: write %s", shorten(s), parse.Detail(err), choices)
 }

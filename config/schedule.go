@@ -44,7 +44,7 @@ func (s Schedule) Times() (*cron.SpecSchedule, error) {
 	}
 	times, ok := parsed.(*cron.SpecSchedule)
 	if !ok { // @every and the like
-		return nil, fmt.Errorf("%s has no times", s.Cron)
+		return nil, fmt.Errorf("%s does not name fixed times", s.Cron)
 	}
 	times.Location = zone
 	return times, nil

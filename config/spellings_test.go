@@ -88,7 +88,7 @@ func TestResultsOpenToEveryPublisherAreAWarning(t *testing.T) {
 func TestRefusalsNameTheCause(t *testing.T) {
 	const schedule = "schedules:\n      - name: s\n        "
 	for setting, want := range map[string]string{
-		"ttl: 1h\n    retry:\n      jitter: 0\n    limits:\n      in_flight: 3\n     rate: 1/s\n    revision: 1": "f:9:6: is not YAML: did not find expected key: check the indentation",
+		"ttl: 1h\n    retry:\n      jitter: 0\n    limits:\n      in_flight: 3\n     rate: 1/s\n    revision: 1": "f:9:6: the file is not YAML: did not find expected key: check the indentation",
 
 		"ttl: 1h\n   revision: 1\nlog: {}": "f:5:4:",
 		"ttl: 1h\n     revision: 1":        "indentation",

@@ -42,8 +42,8 @@ func (d *decoder) checkNATS(n *NATS) {
 		"this section has no server: write `url: nats://HOST:4222`, or `embedded: {store_dir: ./data}` for a server inside the agent")
 	web := strings.Count(" "+strings.Join(n.URLs, " "), " ws")
 	d.check(web > 0 && web < len(n.URLs), "nats.url", "the list mixes ws:// or wss:// with other schemes: use one kind")
-	d.check((n.User == "") != (n.PasswordFile == ""), d.first("nats.user", "nats.password_file"), "user and password_file need each other: set both or neither")
-	d.check(n.TLS != nil && (n.TLS.Cert == "") != (n.TLS.Key == ""), "nats.tls", "cert and key need each other: set both or neither")
+	d.check((n.User == "") != (n.PasswordFile == ""), d.first("nats.user", "nats.password_file"), "only one of user and password_file is set: set both or neither")
+	d.check(n.TLS != nil && (n.TLS.Cert == "") != (n.TLS.Key == ""), "nats.tls", "only one of cert and key is set: set both or neither")
 	d.check(inside && !remote && n.Domain != "", "nats.domain", "this setting does not apply to an embedded server: remove it")
 	ways := slices.DeleteFunc([]string{"creds", "nkey", "user", "token_file", "tls"}, func(way string) bool { return !d.isSet("nats." + way) })
 	for i, way := range ways {
@@ -58,7 +58,7 @@ func (d *decoder) checkListen(l *Listen) {
 	if !d.isSet(admin) {
 		l.AdminSocket = filepath.Join(filepath.Dir(l.Socket), "admin.sock")
 		if err := checkSocket(l.AdminSocket); err != nil && d.sound(socket) {
-			d.problem(admin, "the default is admin.sock in the folder of listen.socket: %v", err)
+			d.problem(admin, "the default path, admin.sock in the folder of listen.socket, cannot be used: %v", err)
 		}
 	}
 	same := filepath.Clean(l.Socket) == filepath.Clean(l.AdminSocket)
@@ -87,19 +87,19 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	}
 	l, limits := q.Limits, at+".limits"
 	d.check(l.Overflow == OverflowRing && l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey == 0 && d.sound(limits+".max_messages", limits+".max_bytes", limits+".max_messages_per_key"),
-		limits+".overflow", "the value is ring, but the queue has no size limit: set max_messages, max_bytes or max_messages_per_key")
+		limits+".overflow", "the value is \"ring\", but the queue has no size limit: set max_messages, max_bytes or max_messages_per_key")
 	if l.Overflow == OverflowNone {
-		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is none, but the queue has limits: write reject or ring, or remove the limits")
+		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is \"none\", but the queue has limits: write \"reject\" or \"ring\", or remove the limits")
 		q.Limits.Overflow = OverflowReject // the same without limits, and every version can read it
 	}
 	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "the value is %s, but a job that large would not fit into max_bytes (%s)", formatSize(l.MaxPayload), formatSize(l.MaxBytes))
 	// What a ring drops is taken as a worker would take it, which is not possible where workers take one at a time.
 	for i, set := range []bool{q.SingleActiveConsumer, q.OrderedKeys, q.ConcurrencyPerKey > 0} {
 		name := []string{"single_active_consumer", "ordered_keys", "concurrency_per_key"}[i]
-		d.check(set && l.Overflow == OverflowRing, limits+".overflow", "the value is ring, which cannot be combined with %s: write reject, or remove %s", name, name)
+		d.check(set && l.Overflow == OverflowRing, limits+".overflow", "the value is \"ring\", which cannot be combined with %s: write \"reject\", or remove %s", name, name)
 	}
 	d.warn(l.Overflow == OverflowRing && l.MaxMessagesPerKey > 0 && !q.FairShare.Enabled, limits+".max_messages_per_key",
-		"this limit refuses new jobs although overflow is ring: to drop the tenant's oldest job instead, turn on fair_share")
+		"without fair_share, this limit refuses new jobs even though overflow is \"ring\": to drop the tenant's oldest job instead, turn on fair_share")
 	d.checkIsolation(at, q)
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
@@ -149,23 +149,23 @@ func (d *decoder) checkSources(at string, q *Queue) {
 			meet := s.Stream == other.Stream && s.Subject != "" && other.Subject != "" && SubjectsMeet(s.Subject, other.Subject)
 			d.check(meet && s.Subject == other.Subject, here+".subject", "this value is the same as in sources[%d]: remove one of the two", j)
 			d.warn(meet && s.Subject != other.Subject, here+".subject",
-				"%q and %q of sources[%d] can match the same message, so one message would become two jobs", shorten(s.Subject), shorten(other.Subject), j)
+				"this subject (%q) and the subject %q of sources[%d] can match the same message, so one message would become two jobs", shorten(s.Subject), shorten(other.Subject), j)
 		}
 		stars := strings.Count(s.Subject, "*")
 		whole, part, key := wildcardForm.MatchString(s.Key), templateForm.FindString(s.Key), here+".key"
 		switch {
 		case !d.sound(here + ".subject"):
 		case whole:
-			d.check(s.Wildcard() < 1 || s.Wildcard() > stars, key, "%s refers to a * in the subject, but the number of * wildcards in %q is %d", s.Key, shorten(s.Subject), stars)
+			d.check(s.Wildcard() < 1 || s.Wildcard() > stars, key, "%s refers to a wildcard that does not exist: the number of * wildcards in the subject %q is %d", s.Key, shorten(s.Subject), stars)
 		case part != "":
 			d.check(part != s.Key, key, "the key mixes %s with other text: a template must be the whole key, such as {{wildcard(1)}}", shorten(part))
-			d.check(part == s.Key, key, "has an unknown template: write {{wildcard(1)}}")
+			d.check(part == s.Key, key, "the key has an unknown template: write {{wildcard(1)}}")
 		default:
 			err := checkKey(s.Key)
 			d.check(err != nil, key, "%v", err)
 		}
 	}
-	d.warn(len(q.Sources) > 0 && q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key", "this limit blocks a whole source while one tenant is at the limit: use max_messages instead")
+	d.warn(len(q.Sources) > 0 && q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key", "when one tenant reaches this limit, the queue stops copying from that source for all tenants: use max_messages instead")
 }
 
 // SubjectsMeet reports whether some subject matches both of these, which may
@@ -249,7 +249,7 @@ func (d *decoder) checkCapsules(c *Config) {
 		}
 		read[name] = true
 		if same := slices.IndexFunc(written, func(other Capsule) bool { return other.Name == name }); same >= 0 {
-			d.check(true, index("capsules", same)+".queues", "queue %s is in no capsule, and cannot get a default capsule because this capsule already uses the queue's name: add %s to this capsule or to another capsule", name, name)
+			d.check(true, index("capsules", same)+".queues", "queue %s is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name: add %s to this capsule or to another capsule", name, name)
 			continue
 		}
 		c.Capsules = append(c.Capsules, NewCapsule(name, name))

@@ -176,7 +176,7 @@ func TestARestoreRefusesBeforeItChangesAnything(t *testing.T) {
 	}
 	refuse("is running: stop all agents", dir, "--replace")
 	a.kill() // its heartbeat stays
-	refuse("FL_Q_q; use --replace", dir)
+	refuse("FL_Q_q): use --replace", dir)
 	wantRefusal(t, "nats.prefix fl", "backup", "restore", dir, "--replace", "--config", configFor(t, settings{nats: s.nats, yaml: "coordination: {bucket: other}\nqueues: [{name: q}]"}))
 	wantRefusal(t, "already holds a backup", "backup", "create", dir, "--config", a.file())
 	wantRefusal(t, "is not empty", "backup", "create", a.dir, "--config", a.file())

@@ -110,7 +110,7 @@ func TestDeadRetrySkipsReplacedVersions(t *testing.T) {
 		q.startLeader()
 		stdout, stderr, _ := command(t, a, "dead", "retry", "q", "--all")
 		equal(t, "the summary", stdout, `{"retried":1,"failed":2}`+"\n")
-		equal(t, "the reasons", strings.Count(stderr, "has replaced this job"), 2)
+		equal(t, "the reasons", strings.Count(stderr, "has replaced the failed job"), 2)
 		equal(t, "the jobs", a.states(""), "newest:waiting while-running:dead when-dead:dead")
 
 		newer := a.submit("newest", api.HeaderReplace, "true")

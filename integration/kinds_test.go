@@ -21,7 +21,7 @@ func TestAKindStaysWithItsJob(t *testing.T) {
 {"data":"x","id":"a","dedup":"always"}
 {"data":"x","dedup":"unfinished"}`))
 		equal(t, "retries with the task's id are stored", results[0].Seq > 0 && results[1].Delayed != "" && !results[0].Duplicate && !results[1].Duplicate, true)
-		for i, says := range []string{"the limit is 128", `set the dedup option to "window", "unfinished" or "none"`, "needs an id"} {
+		for i, says := range []string{"the limit is 128", `is not valid: use "window", "unfinished" or "none"`, "needs an id"} {
 			wantText(t, results[i+2].Error.Message, says)
 		}
 		var peeked api.PeekList

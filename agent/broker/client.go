@@ -123,7 +123,7 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 	nc, err := dial()
 	if err != nil {
 		c.stopServer()
-		return nil, fmt.Errorf("broker: connect: %w", err)
+		return nil, fmt.Errorf("the agent cannot connect to NATS: %w", err)
 	}
 	if err := c.init(nc, o); err != nil {
 		nc.Close()

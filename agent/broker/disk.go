@@ -13,7 +13,7 @@ import (
 )
 
 // errNoTime ends a measurement of messages whose times cannot be had, mostly because they were finished and removed.
-var errNoTime = errors.New("broker: the disk's sync time cannot be measured, because a sampled message's timestamp is unavailable")
+var errNoTime = errors.New("the agent cannot measure the disk's sync time, because NATS did not report when a message was stored")
 
 // queueStream is a queue's stream as a [groupcommit.Writer] needs it.
 type queueStream struct {

@@ -22,7 +22,7 @@ const (
 )
 
 // errOwnWithdrawn answers a publish whose first try may have been stored and withdrawn since. To store it again would undo that.
-var errOwnWithdrawn = fmt.Errorf("%w: a job with this id was just removed, and it may have been the job that you are publishing", wire.ErrOutcomeUnknown)
+var errOwnWithdrawn = fmt.Errorf("%w: your job may have been stored and then cancelled or purged, so the agent did not store the job again", wire.ErrOutcomeUnknown)
 
 // resolveDuplicate handles a message that JetStream has not stored, because an earlier one had its id.
 //

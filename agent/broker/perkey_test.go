@@ -37,7 +37,7 @@ func TestALowerLimitPerKeyDropsNothing(t *testing.T) {
 			if got, _ := r.Streams.Pending(); len(got) != 1 || got[0] != "orders" {
 				t.Errorf("pending: %q", got)
 			}
-			if _, got := r.Streams.Pending(); len(got) != 1 || !strings.Contains(got[0], "cannot be lowered to 8 yet, and is 30 for now, because a tenant has 20") {
+			if _, got := r.Streams.Pending(); len(got) != 1 || !strings.Contains(got[0], "cannot be lowered to 8 yet. The limit is 30 for now, because a tenant has 20") {
 				t.Errorf("warnings: %q", got)
 			}
 			q.Limits.MaxMessagesPerKey = 7

@@ -104,7 +104,7 @@ func (s *standingRequests) askFor(list []*standingRequest) error {
 	for i, err := range s.c.readUnseen(s.queue, holders, standings) {
 		list[i].standing = standings[i]
 		if err != nil {
-			list[i].err = fmt.Errorf("%w: a job with this id was published before, and that job cannot be read: %w", wire.ErrOutcomeUnknown, err)
+			list[i].err = fmt.Errorf("%w: a job with this id was published before, and the agent cannot read that job (%w)", wire.ErrOutcomeUnknown, err)
 		}
 	}
 	return nil

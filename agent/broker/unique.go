@@ -15,7 +15,7 @@ import (
 )
 
 // ErrIDHeld says that a dead letter was not retried, because it was published with [api.DedupUnfinished] and a newer job has its id.
-var ErrIDHeld = errors.New("broker: an unfinished job already has this id")
+var ErrIDHeld = errors.New("an unfinished job already has this id")
 
 // RetryDead is [deadletters.Letters.Retry] under the rule of the dead letter's id.
 func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.Letter, level *int) (Receipt, error) {

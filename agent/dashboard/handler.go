@@ -57,7 +57,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		header.Set("Allow", "GET, HEAD")
-		http.Error(w, "this is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
+		http.Error(w, "this page is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
 		return
 	case r.URL.Path == "/overview":
 		o, err := h.Overviews.Overview(r.Context())

@@ -89,7 +89,7 @@ func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 func (h *handler) find(ctx context.Context, query url.Values) (*api.JobList, error) {
 	queue := query.Get("queue")
 	if _, known := h.Jobs.Definition(queue); !known {
-		return nil, badRequest("queue=%.64q is not a queue of this agent", queue)
+		return nil, badRequest("this agent has no queue %.64q", queue)
 	}
 	select {
 	case h.lookups <- struct{}{}:
@@ -102,7 +102,7 @@ func (h *handler) find(ctx context.Context, query url.Values) (*api.JobList, err
 	}
 	q := api.JobQuery{ID: query.Get("id"), Kind: query.Get("kind"), State: api.JobState(query.Get("state")), After: query.Get("after"), Max: jobsPerPage}
 	if q.State != "" && !q.State.Valid() {
-		return nil, badRequest("state=%.64q is not a state of a job: use one of %v", q.State, api.JobStates())
+		return nil, badRequest("state=%.64q is not a job state: use one of %v", q.State, api.JobStates())
 	}
 	if query.Has("key") {
 		q.Key = new(query.Get("key"))
@@ -117,7 +117,7 @@ func (h *handler) find(ctx context.Context, query url.Values) (*api.JobList, err
 func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobList, error) {
 	seq, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
-		return nil, badRequest("seq=%.64q is not a sequence", number)
+		return nil, badRequest("seq=%.64q is not a sequence number", number)
 	}
 	job, err := h.Jobs.Job(ctx, queue, seq, 0)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeUnknownJob {

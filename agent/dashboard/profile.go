@@ -39,10 +39,10 @@ func (h *handler) profile(w http.ResponseWriter, r *http.Request) {
 func (h *handler) findProfile(ctx context.Context, queue, key string) (*profile, error) {
 	def, known := h.Profiles.Definition(queue)
 	if !known {
-		return nil, badRequest("queue=%.64q is not a queue of this agent", queue)
+		return nil, badRequest("this agent has no queue %.64q", queue)
 	}
 	if _, err := names.EncodeKey(key); err != nil {
-		return nil, badRequest("key=%.64q cannot be a tenant: %v", key, err)
+		return nil, badRequest("%.64q cannot be a tenant's key (%v)", key, err)
 	}
 	select {
 	case h.lookups <- struct{}{}:

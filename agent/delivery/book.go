@@ -121,7 +121,7 @@ func (b *Book) WaitIdle(ctx context.Context) error {
 	case <-idle:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("delivery: %d jobs are still in flight: %w", b.InFlight(), ctx.Err())
+		return fmt.Errorf("%d jobs are still in flight: %w", b.InFlight(), ctx.Err())
 	}
 }
 

@@ -52,7 +52,7 @@ func Read(list []api.Settlement) ([]Settlement, error) {
 	for i := range list {
 		s, err := read(&list[i])
 		if err != nil {
-			return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("settlement %d: %v; none of the settlements in this list was applied", i, err)}
+			return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("no settlement in the list was applied, because settlement %d is not valid: %v", i, err)}
 		}
 		all = append(all, s)
 	}
@@ -67,7 +67,7 @@ func read(a *api.Settlement) (Settlement, error) {
 	switch a.Result {
 	case api.Ack, api.Nack, api.Reject, api.Snooze, api.Extend:
 	default:
-		return s, fmt.Errorf("result %.32q: set the result field to ack, nack, reject, snooze or extend", a.Result)
+		return s, fmt.Errorf("the result %.32q is not valid: use ack, nack, reject, snooze or extend", a.Result)
 	}
 	if a.Delay != "" {
 		if a.Result != api.Nack && a.Result != api.Snooze {
@@ -75,7 +75,7 @@ func read(a *api.Settlement) (Settlement, error) {
 		}
 		d, err := parse.Duration(a.Delay)
 		if err != nil || d < 0 || d > MaxDelay {
-			return s, fmt.Errorf("delay %.32q: %suse a duration such as 5s; the delay must be between 0s and %v", a.Delay, parse.Cause(err), MaxDelay)
+			return s, fmt.Errorf("the delay %.32q is not valid%s: use a duration such as 5s, between 0s and %v", a.Delay, parse.Detail(err), MaxDelay)
 		}
 		s.delay = d
 	}
@@ -85,7 +85,7 @@ func read(a *api.Settlement) (Settlement, error) {
 		}
 		d, err := parse.Duration(a.Lease)
 		if err != nil || d < MinLease || d > MaxLease {
-			return s, fmt.Errorf("lease %.32q: %suse a duration such as 60s; the lease field must be between %v and %v", a.Lease, parse.Cause(err), MinLease, MaxLease)
+			return s, fmt.Errorf("the lease %.32q is not valid%s: use a duration such as 60s, between %v and %v", a.Lease, parse.Detail(err), MinLease, MaxLease)
 		}
 		s.lease = d
 	}
@@ -111,7 +111,7 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 	case strings.EqualFold(a.Scope, api.ScopeQueue):
 		s.wholeKey, s.wholeQueue = true, true
 	case !strings.EqualFold(a.Scope, api.ScopeJob):
-		return fmt.Errorf(`scope %.32q: use "job" to snooze only this job, "key" to snooze its whole tenant, or "queue" to snooze all tenants`, a.Scope)
+		return fmt.Errorf(`the scope %.32q is not valid: use "job" to snooze only this job, "key" to snooze its whole tenant, or "queue" to snooze all tenants`, a.Scope)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (s *Settlement) readReport(a *api.Settlement) (err error) {
 	case a.Result == api.Extend:
 		return errors.New("the cost field is not allowed if the result is \"extend\": remove the field")
 	case *a.Cost < 0 || *a.Cost > api.MaxCost:
-		return fmt.Errorf("cost %d: use a whole number from 0 to %d", *a.Cost, api.MaxCost)
+		return fmt.Errorf("the cost %d is not valid: use a whole number from 0 to %d", *a.Cost, api.MaxCost)
 	}
 	s.cost = a.Cost
 	if a.OutputDropped && (a.Result != api.Ack || a.Output != "") {
@@ -148,7 +148,7 @@ func readJSON(name string, value api.JSON, result, goesWith api.Result) (api.JSO
 	case result != goesWith:
 		return "", fmt.Errorf("the %s field is allowed only if the result is %q, but the result is %q: remove the field", name, goesWith, result)
 	case !utf8.ValidString(string(value)) || !json.Valid([]byte(value)):
-		return "", fmt.Errorf(`%s is not JSON in UTF-8: send a value such as {"done":3}, and put text in quotes`, name)
+		return "", fmt.Errorf(`the %s field is not JSON in UTF-8: send a value such as {"done":3}, and put text in quotes`, name)
 	}
 	return value, nil
 }

@@ -46,7 +46,7 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 	d := &definition{record: revision, setBy: "an unknown agent"}
 	var r definitionRecord
 	if err := json.Unmarshal(value, &r); err != nil {
-		d.problem = "its record is not readable"
+		d.problem = "the stored definition is not readable"
 		return d
 	}
 	d.stamp, d.setBy = stamp{r.Revision, r.Hash}, cmp.Or(r.SetBy, d.setBy)
@@ -55,7 +55,7 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 		return d
 	}
 	if len(r.Definition) == 0 {
-		d.problem = "its record has no definition"
+		d.problem = "the stored record has no definition"
 		return d
 	}
 	if err := json.Unmarshal(r.Definition, &d.queue); err != nil {
@@ -67,9 +67,9 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 	case len(unknown) > 0:
 		d.problem = "unknown settings: " + list(unknown)
 	case d.queue.Name != queue:
-		d.problem = fmt.Sprintf("it is for a queue named %q", d.queue.Name)
+		d.problem = fmt.Sprintf("the stored definition is for a queue named %q", d.queue.Name)
 	case d.queue.Revision != r.Revision:
-		d.problem = "its record has two different revisions"
+		d.problem = "the stored definition has two different revisions"
 	default:
 		d.hash = d.queue.Hash()
 	}

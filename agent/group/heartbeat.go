@@ -157,7 +157,7 @@ func (g *Group) ownRecordLocked(e bucket.Entry) {
 		// later does, and the later born of the two gives way, so that not both do.
 		if g.duplicate == nil {
 			g.duplicate = fmt.Errorf("%w: an agent with the id %q is already running; "+
-				"give this agent a different agent.id, or stop the other one", ErrDuplicateAgent, g.cfg.Agent)
+				"give this agent a different agent.id, or stop the other agent", ErrDuplicateAgent, g.cfg.Agent)
 			g.answerStart()
 			g.cfg.Duplicate(g.duplicate)
 		}

@@ -22,7 +22,7 @@ const (
 	// partBytes bounds a part, so that heartbeats do not wait long behind one.
 	partBytes = 128 << 10
 	// partsMissing is the problem of a definition until its parts are there.
-	partsMissing = "parts of it are missing from the bucket"
+	partsMissing = "parts of the definition are missing from the bucket"
 )
 
 // parts names the records that hold a definition.

@@ -36,7 +36,7 @@ func (g *Group) differencesLocked() (all []string) {
 		soon := slices.ContainsFunc(replacements, func(r replacement) bool { return r.queue.Name == o.Name })
 		switch {
 		case d.problem != "":
-			say("this version cannot use the definition in force, %s (%s): this agent uses its own configuration until you change the other "+
+			say("this version cannot use the definition in force, %s (%s). This agent uses its own configuration until you change the other "+
 				"agent's configuration or this agent's version", d, d.problem)
 		case !d.same(o.stamp) && !soon: // a lone agent's edit is in force in a moment
 			say("this agent follows %s: its own configuration (revision %d) differs in: %s; to apply this agent's configuration, raise the queue's revision above %d",
@@ -88,7 +88,7 @@ func Compare(q config.Queue, record []byte) string {
 		return inForce
 	}
 	if d.problem != "" {
-		return fmt.Sprintf("%s, and this version cannot use it (%s): an agent with this file uses the file's definition", inForce, d.problem)
+		return fmt.Sprintf("%s, and this version of Fairlead cannot use that definition (%s). An agent that loads this file uses the file's definition instead", inForce, d.problem)
 	}
 	differ := fmt.Sprintf("%s; the file, revision %d, differs in: %s", inForce, q.Revision, list(differences(q, d.queue)))
 	if q.Revision > d.stamp.Revision {

@@ -23,7 +23,7 @@ func TestCompare(t *testing.T) {
 		"older":    {record(func(q *config.Queue) { q.Revision, q.StarvationGuard = 1, 7 }), []string{"revision 1 set by a1", "revision 2, differs in: starvation_guard", "as soon as an agent loads the file"}},
 		"equal":    {record(func(q *config.Queue) { q.StarvationGuard = 5 }), []string{"differs in: starvation_guard", "when no running agent has", "above 2"}},
 		"newer":    {record(func(q *config.Queue) { q.Revision = 7 }), []string{"revision 7 set by a1", "differs in: revision", "above 7"}},
-		"unusable": {[]byte("{"), []string{"cannot use it", "an unknown agent"}},
+		"unusable": {[]byte("{"), []string{"cannot use that definition", "an unknown agent"}},
 	} {
 		got := Compare(q, row.record)
 		if row.want == nil && got != "" || row.want != nil && !strings.HasPrefix(got, "queue orders: another definition is in force") {

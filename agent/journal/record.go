@@ -14,7 +14,7 @@ import (
 const Version = 1
 
 // ErrVersion says that a newer version wrote a record. An agent that cannot read the journal must not lead.
-var ErrVersion = errors.New("journal: a newer version of Fairlead writes this journal")
+var ErrVersion = errors.New("a newer version of Fairlead writes the queue's journal")
 
 // Writing names one writing of one record, also where it is sent twice: a run of an agent, and its count.
 type Writing struct {
@@ -360,7 +360,7 @@ func Decode(data []byte) (*Record, error) {
 		Features []string `json:"features"`
 	}
 	if err := json.Unmarshal(data, &j); err != nil {
-		return nil, fmt.Errorf("journal: a record cannot be read: %w", err)
+		return nil, fmt.Errorf("a record in the queue's journal cannot be read: %w", err)
 	}
 	features, err := readFeatures(j.V, j.Features)
 	if err != nil {

@@ -180,13 +180,13 @@ func decodeState(parts [][]byte) (*State, error) {
 	var j snapshot
 	s := NewState()
 	if err := j.read(parts, s.Back); err != nil {
-		return nil, fmt.Errorf("journal: a snapshot cannot be read: %w", err)
+		return nil, fmt.Errorf("a snapshot in the queue's journal cannot be read: %w", err)
 	}
 	if j.Version > Version {
-		return nil, fmt.Errorf("%w: a snapshot has version %d", ErrVersion, j.Version)
+		return nil, fmt.Errorf("%w, and this agent cannot read its snapshot (format version %d): upgrade this agent", ErrVersion, j.Version)
 	}
 	if !plausible(j.Floor, j.Finished) {
-		return nil, errors.New("journal: a snapshot is damaged: it lists more finished jobs than a stream can hold")
+		return nil, errors.New("a snapshot in the queue's journal is damaged: the snapshot lists more finished jobs than a stream can hold")
 	}
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {

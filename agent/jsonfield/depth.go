@@ -9,7 +9,7 @@ import (
 const MaxDepth = 10_000
 
 // ErrTooDeep says that a text exceeds MaxDepth. It was not searched.
-var ErrTooDeep = fmt.Errorf("jsonfield: the JSON is nested deeper than %d levels", MaxDepth)
+var ErrTooDeep = fmt.Errorf("the JSON is nested deeper than %d levels", MaxDepth)
 
 // Deeper reports whether a text begins with an array or object that is nested more than limit levels deep. It does not validate the
 // text, and needs constant memory.

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrTooLong says that the field's value has more bytes than were allowed.
-var ErrTooLong = errors.New("jsonfield: the value is too long")
+var ErrTooLong = errors.New("the value is too long")
 
 // Find returns the string, number or boolean at a path, as text: a string without its quotes and escapes, a number as it is
 // written. It is "" when there is no such field, or when that is null, an object, an array or the empty string, and when

@@ -61,7 +61,7 @@ func (m *Member) beatAnswered(a *Answer) {
 	}
 	m.reports.planless = !a.Plans
 	if !a.Modern {
-		m.reports.notice = "its leader " + a.Leader + " is an older agent: new features are off until that agent is upgraded"
+		m.reports.notice = "the queue's leader, " + a.Leader + ", is an older agent: new features are off until that agent is upgraded"
 	}
 	if a.Pulse != nil {
 		m.pulse = *a.Pulse

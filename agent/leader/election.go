@@ -143,7 +143,7 @@ func (m *Member) campaign(asked time.Time) {
 
 // missJournal makes a journal again that was deleted together with its leader. The first one is made with the queue's other streams.
 func (m *Member) missJournal() {
-	const missing = "the queue's journal does not exist: restore it, or run fairlead setup"
+	const missing = "the queue's journal does not exist: restore the journal from a backup, or run fairlead setup"
 	if m.term == 0 || m.failures.lasted(leading, m.w.Now()) < restoreBeats*m.o.Beat {
 		m.failures.note(leading, missing, m.w.Now())
 		return
@@ -181,7 +181,7 @@ func (m *Member) stand(head wal.Head) {
 		switch {
 		case l.stopped():
 		case err != nil:
-			l.stop("cannot subscribe to requests: " + err.Error())
+			l.stop("the agent cannot subscribe to the requests of other agents: " + err.Error())
 		default:
 			l.begin()
 		}

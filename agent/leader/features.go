@@ -35,7 +35,7 @@ func (l *leader) inheritFeatures(head wal.Head) {
 func (l *leader) negotiate(now time.Time) {
 	older, notice := l.fleet.lacking(journal.FeatureIsolation), ""
 	if older > 0 {
-		notice = fmt.Sprintf("the journal feature %q waits for older agents (%d) to be upgraded: until then, tenants' snoozes, spent "+
+		notice = fmt.Sprintf("the journal feature %q is off, because some agents (%d) run an older version. Until you upgrade those agents, tenants' snoozes, spent "+
 			"budgets and crash counts are lost when the leader changes", journal.FeatureIsolation, older)
 	}
 	if notice != "" && l.fleet.notice == "" {

@@ -118,7 +118,7 @@ func (l *leader) resign(done func()) {
 		l.fleet.needed, l.fleet.locksNeeded = time.Time{}, time.Time{} // the last record requires only what is needed now
 		l.log.Seal()
 		l.commit(func() { l.tracked().Drain(func() { l.end(resigned) }) })
-		l.w.After(l.m.o.Patience, func() { l.stop("its last record was not confirmed") })
+		l.w.After(l.m.o.Patience, func() { l.stop("NATS did not confirm this agent's last journal record") })
 	}
 }
 

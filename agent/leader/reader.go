@@ -247,7 +247,7 @@ func (l *leader) look() {
 			l.stop("the queue's stream does not exist")
 		case err != nil || l.m.breaks(ruleSweep):
 		case ends.Last < known && !l.m.breaks(ruleCut):
-			l.stop("the server has lost the end of the queue's stream")
+			l.stop("the NATS server has lost the end of the queue's stream")
 		case l.unheard > l.q.Known() && !l.noticed: // notices that only lag reveal a gap by themselves
 			l.unheard = 0
 			l.list()

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoAnswer says that nobody leads the queue at the moment, or that the leader did not answer in time.
-var ErrNoAnswer = errors.New("leader: no answer from the queue's leader")
+var ErrNoAnswer = errors.New("the queue's leader did not answer")
 
 // Seat is a [Member] for several goroutines. Functions that it or the member is given are called on the member's goroutine, and must not
 // block.

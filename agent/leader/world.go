@@ -14,7 +14,7 @@ import (
 // What a World reports. Any other error means that the outcome is unknown.
 var (
 	// ErrNobody says that nobody leads: the request reached no one.
-	ErrNobody = errors.New("leader: nobody leads the queue")
+	ErrNobody = errors.New("the queue has no leader")
 	// ErrRefused says that a record was not written because another one stands where it should, or may do so.
 	ErrRefused = wal.ErrRefused
 	// ErrBusy says that a record was not written, and can be sent again as it is.
@@ -30,9 +30,9 @@ var (
 	// ErrNoStream says that the queue's stream or its journal does not exist.
 	ErrNoStream = wal.ErrNoStream
 	// ErrReplica says that a replica has answered for a stream without a leader. It may lack messages that were confirmed.
-	ErrReplica = errors.New("leader: the stream's servers have not elected a leader")
+	ErrReplica = errors.New("the stream's servers have not elected a leader")
 	// ErrUnanswered says that NATS neither confirmed a dead letter nor refused it.
-	ErrUnanswered = errors.New("leader: NATS did not answer")
+	ErrUnanswered = errors.New("NATS did not answer")
 )
 
 // World is everything outside of a member: the time, the network, JetStream. Its methods return at once. Each calls done once,

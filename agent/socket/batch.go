@@ -220,7 +220,7 @@ func (b *batch) readLine(ctx context.Context, l *line, in *bufio.Reader) error {
 		case !goesOn:
 			l.text = bytes.TrimSpace(bytes.Join(append(pieces, piece), nil))
 		case !b.bodies.TryAcquire(int64(len(piece))):
-			l.err = overloaded("too many large requests at the same time: publish this job again")
+			l.err = overloaded("the agent is handling too many large requests at the same time: publish this job again")
 		default:
 			pieces = append(pieces, bytes.Clone(piece))
 			l.held += int64(len(piece))

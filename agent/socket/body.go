@@ -42,7 +42,7 @@ func (x *exchange) body(limit int64, tooLarge func() *api.Error) ([]byte, error)
 		case int64(b.Len()) > limit:
 			return nil, tooLarge()
 		case !x.bodies.TryAcquire(n):
-			return nil, overloaded("too many large requests at the same time: try again")
+			return nil, overloaded("the agent is handling too many large requests at the same time: try again")
 		}
 		x.held += n
 		if errors.Is(err, io.EOF) {
@@ -65,7 +65,7 @@ func (x *exchange) release() {
 // says nothing, and some clients always send one.
 func (x *exchange) noBody() error {
 	refusal := func() *api.Error {
-		return badRequest("this call takes no body: use its path and query parameters")
+		return badRequest("this call takes no body: pass the values in the path and the query parameters")
 	}
 	text, err := x.body(4<<10, refusal)
 	if err == nil && len(bytes.TrimSpace(text)) > 0 && decode(text, &struct{}{}) != nil {
@@ -135,7 +135,7 @@ func decode(text []byte, into any) error {
 	var kind *json.UnmarshalTypeError
 	switch {
 	case err == nil && len(bytes.TrimSpace(text[d.InputOffset():])) > 0:
-		return errors.New("extra data follows its end")
+		return errors.New("extra data follows the JSON value")
 	case err == nil:
 		return nil
 	case errors.As(err, &kind) && kind.Field != "":
@@ -143,9 +143,9 @@ func decode(text []byte, into any) error {
 	case errors.As(err, &kind):
 		return fmt.Errorf("a JSON %.32s is not expected here", kind.Value)
 	case errors.Is(err, io.EOF):
-		return errors.New("it is empty")
+		return errors.New("the JSON is empty")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("it ends too early")
+		return errors.New("the JSON ends too early")
 	}
 	return fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
 }

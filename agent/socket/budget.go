@@ -41,7 +41,7 @@ func (b *budget) take(ctx context.Context, bytes int64) (int64, *api.Error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetPatience)
 	defer cancel()
 	if b.Acquire(ctx, bytes) != nil {
-		return 0, overloaded("too many large requests at the same time: try again")
+		return 0, overloaded("the agent is handling too many large requests at the same time: try again")
 	}
 	return bytes, nil
 }

@@ -88,7 +88,7 @@ func (x *exchange) readSlots(t *take) error {
 	case len(values) > 1:
 		return badRequest("%s is given %d times: give it once", api.HeaderSlots, len(values))
 	case err != nil || slots < 1 || slots > api.MaxSlots:
-		return badRequest("%s %.32q: %suse a number from 1 to %d", api.HeaderSlots, values[0], parse.Cause(err), api.MaxSlots)
+		return badRequest("the header %s cannot be %.32q%s: use a number from 1 to %d", api.HeaderSlots, values[0], parse.Detail(err), api.MaxSlots)
 	case t.session == nil:
 		return badRequest("the header %s needs a session: add the session parameter when you pull, or leave the header out", api.HeaderSlots)
 	}

@@ -133,7 +133,7 @@ func (s *Server) admit(inner net.Conn) *conn {
 	} else if s.Connections() >= s.limits.connections && !s.closeIdle(s.conns, s.limits.reclaim) {
 		c.refusal = &api.Error{
 			Code:    api.CodeOverloaded,
-			Message: "too many connections to this agent: close some connections, or use keep-alive and pull several jobs at a time",
+			Message: "there are too many connections to this agent: close some connections, or use keep-alive and pull several jobs at a time",
 		}
 	}
 	s.mu.Lock()

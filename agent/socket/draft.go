@@ -113,9 +113,9 @@ func (d *draft) header(name, value string) error {
 	_, twice := d.Headers[name]
 	switch {
 	case !httpguts.ValidHeaderFieldName(name):
-		return invalidHeader("header name %.64q: use letters, digits and -", name)
+		return invalidHeader("header name %.64q is not valid: use only letters, digits and hyphens", name)
 	case slices.Contains(reserved, name), strings.HasPrefix(name, "nats-"), strings.HasPrefix(name, "fairlead-"):
-		return invalidHeader("header name %.64q is reserved: use another one", name)
+		return invalidHeader("header name %.64q is reserved: use another name", name)
 	case twice:
 		return invalidHeader("header %.64q is given twice, with different capitalisation", name)
 	case d.bytes > maxHeaderBytes, len(d.Headers) >= maxHeaders:
@@ -150,7 +150,7 @@ func (d *draft) readHeaders(h http.Header) error {
 			err = d.readLock(value)
 		case name == "fairlead-key":
 			if value, err = url.PathUnescape(value); err != nil {
-				return refuse(api.CodeInvalidKey, "the key is not percent-encoded: write a %% as %%25")
+				return refuse(api.CodeInvalidKey, "the key is not percent-encoded: write each %% sign as %%25")
 			}
 			err = d.set(name, value)
 		default:
@@ -172,18 +172,18 @@ func (d *draft) schedule(now time.Time) error {
 		return badRequest("the job has both a delay and a time to run at: give only one of them")
 	case d.delay != "":
 		if wait, err = parse.Duration(d.delay); err != nil || wait < 0 || wait > maxDelay {
-			return badRequest("delay %.32q: %suse a duration with a unit, such as 30s; the delay must be between 0s and 8760h (a year)", d.delay, parse.Cause(err))
+			return badRequest("the delay %.32q is not valid%s: use a duration with a unit, such as 30s; the delay must be between 0s and 8760h (a year)", d.delay, parse.Detail(err))
 		}
 		d.At = now.Add(wait)
 	case d.at != "":
 		if d.At, err = parse.Time(d.at); err != nil || d.At.After(now.Add(maxDelay)) {
-			return badRequest("time %.64q: %suse the RFC 3339 format, such as 2026-11-29T12:00:00Z; the time must be at most one year from now", d.at, parse.Cause(err))
+			return badRequest("the time %.64q is not valid%s: use the RFC 3339 format, such as 2026-11-29T12:00:00Z; the time must be at most one year from now", d.at, parse.Detail(err))
 		}
 		wait = d.At.Sub(now)
 	}
 	if d.ttl != "" {
 		if d.TTL, err = parse.Duration(d.ttl); err != nil || d.TTL <= 0 || d.TTL > maxTTL {
-			return badRequest("TTL %.32q: %suse a duration with a unit, such as 30s; the TTL must be above 0s and at most 87600h (ten years)", d.ttl, parse.Cause(err))
+			return badRequest("the TTL %.32q is not valid%s: use a duration with a unit, such as 30s; the TTL must be above 0s and at most 87600h (ten years)", d.ttl, parse.Detail(err))
 		}
 	}
 	if d.Replace && d.ID == "" {
@@ -227,7 +227,7 @@ func (d *draft) findKey(request http.Header) (err error) {
 // checkKey returns an error if a key cannot be stored.
 func checkKey(key string) error {
 	if _, err := names.EncodeKey(key); err != nil {
-		return refuse(api.CodeInvalidKey, "%s", strings.TrimPrefix(err.Error(), "broker: "))
+		return refuse(api.CodeInvalidKey, "%v", err)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (p *packedBody) Read(b []byte) (n int, err error) {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, err
 	}
-	return n, fmt.Errorf("Content-Encoding says %s, but the body is not valid in that format: %s", p.encoding, err.Error())
+	return n, fmt.Errorf("the Content-Encoding header says %s, but the body is not valid in that format: %s", p.encoding, err.Error())
 }
 
 // readEncoding deals with the Content-Encoding of a publish. A payload that arrives compressed is stored so.

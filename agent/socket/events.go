@@ -29,7 +29,7 @@ func (x *exchange) emit() (any, error) {
 	}
 	topic := x.names[0]
 	if err := config.CheckTopic(topic); err != nil {
-		return nil, badRequest("topic %.64q %v", topic, err)
+		return nil, badRequest("%v (got %.64q)", err, topic)
 	}
 	subscribers := x.Events.Subscribers(topic)
 	x.queue = strictest(subscribers)

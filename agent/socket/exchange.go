@@ -74,7 +74,7 @@ func (x *exchange) recoverPanic() {
 		panic(v)
 	}
 	x.Logger.Error("a request failed because of a bug", "method", x.r.Method, "path", x.r.URL.Path, "panic", v)
-	x.fail(&api.Error{Code: api.CodeInternal, Message: "the agent has a bug; its log has the details"})
+	x.fail(&api.Error{Code: api.CodeInternal, Message: "the request failed because of a bug in the agent; see the agent's log for details"})
 }
 
 // conn returns the request's connection.
@@ -142,12 +142,12 @@ func (x *exchange) apiError(err error) *api.Error {
 		return e
 	case x.r.Context().Err() != nil && x.base.Err() == nil:
 		// The client is gone, or has closed its half of the connection, which looks the same: who still listens is told.
-		return badRequest("your client closed the connection during the call: keep it open until the response arrives")
+		return badRequest("your client closed the connection during the call: keep the connection open until the response arrives")
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return overloaded("the agent is stopping, or did not get an answer in time; try again")
+		return overloaded("the request timed out inside the agent, or the agent is stopping; try again")
 	}
 	x.Logger.Error("a request failed", "method", x.r.Method, "path", x.r.URL.Path, "error", err)
-	return &api.Error{Code: api.CodeInternal, Message: "the agent failed to answer this request; its log has the details"}
+	return &api.Error{Code: api.CodeInternal, Message: "the agent failed to answer this request; see the agent's log for details"}
 }
 
 func refuse(code api.Code, format string, args ...any) *api.Error {

@@ -16,7 +16,7 @@ func wideHint(line []byte) string {
 	if bytes.IndexByte(line[:min(len(line), start)], 0) < 0 {
 		return ""
 	}
-	return "it looks like UTF-16 without a byte order mark: save the file as UTF-8"
+	return "the text looks like UTF-16 without a byte order mark: save the file as UTF-8"
 }
 
 // lineHint adds the usual cause to an error of the JSON decoder.
@@ -37,7 +37,7 @@ func lineHint(line []byte, err error) string {
 		return said + ": check for a missing value, or a comma before a closing bracket"
 	case met("#/"):
 		return said + ": JSON has no comments"
-	case !bytes.HasPrefix(line, []byte("{")), !bytes.HasSuffix(line, []byte("}")), strings.Contains(said, "follows its end"):
+	case !bytes.HasPrefix(line, []byte("{")), !bytes.HasSuffix(line, []byte("}")), strings.Contains(said, "follows the JSON value"):
 		return said + `: write one whole job on each line, such as {"data":"text"}, and end the line with a line feed, not a comma`
 	}
 	return said

@@ -73,9 +73,9 @@ func (x *exchange) jobs() (any, error) {
 	switch {
 	case q.State != "" && !q.State.Valid():
 		states := strings.ReplaceAll(strings.Trim(fmt.Sprint(api.JobStates()), "[]"), " ", ", ")
-		return nil, badRequest("state=%.64q is not a state of a job: use one of %s", x.query.Get("state"), states)
+		return nil, badRequest("state=%.64q is not a job state: use one of %s", x.query.Get("state"), states)
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
-		return nil, badRequest("the wait parameter needs an id and cannot be combined with a state: the call always waits until the jobs with that id have ended")
+		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter: give an id and no state to wait until the jobs with that id have ended")
 	}
 	return x.findJobs(q.Payload, func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
 }
@@ -175,7 +175,7 @@ func (x *exchange) cancelJob() (any, error) {
 		return nil, err
 	}
 	if (body.ID == "") == (body.Seq == 0) || body.Seq > 0 && body.Key != "" {
-		return nil, badRequest("name one job: %s", hint)
+		return nil, badRequest("the request must name one job: %s", hint)
 	}
 	r := api.CancelRequest{ID: string(body.ID), Seq: body.Seq}
 	if r.ID != "" {

@@ -122,7 +122,7 @@ func scalar(field string, raw json.RawMessage) (text string, err error) {
 		return string(plain), nil
 	}
 	if text, err = parse.Key(raw); err != nil {
-		return "", badRequest("%.64s: use a number or a string", field)
+		return "", badRequest("the value of %.64s must be a number or a string", field)
 	}
 	return text, nil
 }
@@ -144,7 +144,7 @@ func (d *draft) readData(m *lineMembers) (err error) {
 	switch {
 	case len(m.Data) == 0 || string(m.Data) == "null":
 		if m.DataBase64 == nil {
-			return badRequest(`data is missing: for an empty payload, send "data":""`)
+			return badRequest(`the data field is missing: for an empty payload, send "data":""`)
 		}
 		if d.Data, err = decodeBase64(*m.DataBase64); err != nil {
 			return badRequest("data_base64 is not standard base64: %.100s", err.Error())

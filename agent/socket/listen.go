@@ -38,20 +38,20 @@ type Listener struct {
 // The errors are ErrAlreadyRunning, ErrNotASocket, ErrPathTooLong, and those of the file system, wrapped with the path.
 func Listen(path string, mode fs.FileMode) (*Listener, error) {
 	if len(path) > maxPath {
-		return nil, fmt.Errorf("%w: %s", ErrPathTooLong, path)
+		return nil, fmt.Errorf("%w (%s)", ErrPathTooLong, path)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
-		return nil, fmt.Errorf("socket: the folder cannot be created: %w: create the folder and give this user access, or use another path", err)
+		return nil, fmt.Errorf("the socket's folder cannot be created (%w): create the folder and give this user access, or use another path", err)
 	}
 	lock, err := lockFile(path + ".lock")
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, path)
+		return nil, fmt.Errorf("%w (%s)", err, path)
 	}
 	l := &Listener{path: path, lock: lock}
 	l.close = sync.OnceValue(l.remove)
 	if err := l.listen(mode); err != nil {
 		l.unlock()
-		return nil, fmt.Errorf("%w: %s", err, path)
+		return nil, fmt.Errorf("%w (%s)", err, path)
 	}
 	return l, nil
 }
@@ -105,7 +105,7 @@ func clearStale(path string) error {
 	// Only a refused connection proves that nobody listens. A full backlog, or a socket that we may not connect to,
 	// proves that somebody may.
 	if !errors.Is(err, unix.ECONNREFUSED) {
-		return fmt.Errorf("%w: %w", ErrAlreadyRunning, err)
+		return fmt.Errorf("%w (%w)", ErrAlreadyRunning, err)
 	}
 	return os.Remove(path)
 }
@@ -128,7 +128,7 @@ func lockFile(path string) (*os.File, error) {
 			return nil, ErrAlreadyRunning
 		}
 		if err != nil {
-			return nil, fmt.Errorf("lock: %w", err)
+			return nil, fmt.Errorf("the socket's lock file cannot be locked: %w", err)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (p *parameters) flag(name string) bool {
 	}
 	on, err := strconv.ParseBool(p.Get(name))
 	if p.wrong == nil && err != nil {
-		p.wrong = badRequest("%s=%.64q: use true or false", name, p.Get(name))
+		p.wrong = badRequest("the parameter %s=%.64q is not valid: use true or false", name, p.Get(name))
 	}
 	return on
 }
@@ -76,7 +76,7 @@ func bounded[T int64 | time.Duration](p *parameters, name string, read func(stri
 	}
 	v, err := read(text)
 	if p.wrong == nil && (err != nil || v < lowest || v > highest) {
-		p.wrong = badRequest("%s=%.64q: %suse %s from %v to %v", name, text, parse.Cause(err), kind, lowest, highest)
+		p.wrong = badRequest("the parameter %s=%.64q is not valid%s: use %s from %v to %v", name, text, parse.Detail(err), kind, lowest, highest)
 	}
 	return v
 }

@@ -12,7 +12,7 @@ import (
 func credentials(c net.Conn) (p peer) {
 	socket, ok := c.(syscall.Conn)
 	if !ok {
-		return peer{err: errors.New("it is not a Unix socket")}
+		return peer{err: errors.New("the connection does not use a Unix socket")}
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {

@@ -149,14 +149,14 @@ func (x *exchange) find() (*route, error) {
 	}
 	switch {
 	case elsewhere && x.Face == App:
-		return nil, refuse(api.CodeNotFound, "this is a call for operators: use the admin socket")
+		return nil, refuse(api.CodeNotFound, "this call is for operators: use the admin socket")
 	case elsewhere:
-		return nil, refuse(api.CodeNotFound, "this is a call for apps: use the app socket")
+		return nil, refuse(api.CodeNotFound, "this call is for apps: use the app socket")
 	case len(other) > 0:
 		x.w.Header()["Allow"] = []string{strings.Join(other, ", ")}
-		return nil, refuse(api.CodeMethodNotAllowed, "use %s here, not %.32s", strings.Join(other, " or "), x.r.Method)
+		return nil, refuse(api.CodeMethodNotAllowed, "this path does not accept the method %.32s: use %s", x.r.Method, strings.Join(other, " or "))
 	}
-	return nil, refuse(api.CodeNotFound, "no such call: %.128s; all calls begin with /v1/, and docs/protocol.md lists them", x.r.URL.Path)
+	return nil, refuse(api.CodeNotFound, "the API has no such call (%.128s): all paths begin with /v1/, and docs/protocol.md lists them", x.r.URL.Path)
 }
 
 // match compares a path's parts with the route's, and returns the names that its {} stand for.

@@ -70,7 +70,7 @@ func (x *exchange) scheduleRef() (timetable.Ref, error) {
 		return ref, err
 	}
 	if _, err := names.EncodeKey(ref.Name); err != nil || checkText("name", ref.Name, names.MaxEncodedKey) != nil || strings.TrimSpace(ref.Name) != ref.Name {
-		return ref, badRequest("schedule name %.64q: use up to %d bytes, with no control characters and no leading or trailing "+
+		return ref, badRequest("the schedule name %.64q is not valid: use up to %d bytes, with no control characters and no leading or trailing "+
 			"spaces; each byte other than A-Z a-z 0-9 _ - counts as 3 bytes", ref.Name, names.MaxEncodedKey)
 	}
 	return ref, checkKey(ref.Key)
@@ -146,7 +146,7 @@ type timing struct {
 func takeTiming(h http.Header) (t timing, err error) {
 	for _, name := range notForSchedules {
 		if strings.Join(h.Values(name), "") != "" {
-			return t, badRequest("a schedule cannot have %s: a schedule publishes each job without a delay, and generates the job's id; remove the header", name)
+			return t, badRequest("a schedule cannot have the header %s: remove the header. A schedule publishes each job without a delay, and generates the job's id", name)
 		}
 	}
 	take := func(name string) string {
@@ -179,7 +179,7 @@ func (t timing) times(ref timetable.Ref) (none timetable.Times, err error) {
 	}
 	every, err := parse.Duration(t.every)
 	if err != nil || every < leastEvery || every > maxDelay {
-		return none, badRequest("interval %.32q: %suse a duration with a unit, such as 10m; the \"every\" option must be between 1s and 8760h (a year)", t.every, parse.Cause(err))
+		return none, badRequest("the interval %.32q is not valid%s: use a duration with a unit, such as 10m; the \"every\" option must be between 1s and 8760h (a year)", t.every, parse.Detail(err))
 	}
 	return timetable.Spread(every, ref), nil
 }
@@ -187,7 +187,7 @@ func (t timing) times(ref timetable.Ref) (none timetable.Times, err error) {
 func (t timing) cronTimes() (none timetable.Times, err error) {
 	times := timetable.Times{Cron: strings.Join(strings.Fields(t.cron), " "), Timezone: t.timezone}
 	if _, err := (config.Schedule{Cron: "@daily", Timezone: t.timezone}).Times(); err != nil || t.timezone == "Local" {
-		return none, badRequest("%.64q is not a time zone: use one such as Europe/Berlin, or UTC", t.timezone)
+		return none, badRequest("%.64q is not a time zone: use a name such as Europe/Berlin, or UTC", t.timezone)
 	}
 	if err := checkText("cron", times.Cron, maxCron); err != nil {
 		return none, err
@@ -196,7 +196,7 @@ func (t timing) cronTimes() (none timetable.Times, err error) {
 		return none, badRequest("the cron expression %.64q is an interval: use %s instead", t.cron, api.HeaderEvery)
 	}
 	if _, err := (config.Schedule{Cron: times.Cron}).Times(); err != nil {
-		return none, badRequest(`cron %.64q: %.200s; use five fields, such as "0 8 * * 1"`, t.cron, err.Error())
+		return none, badRequest(`the cron expression %.64q is not valid (%.200s): use five fields, such as "0 8 * * 1"`, t.cron, err.Error())
 	}
 	if times.Next(time.Now()).IsZero() {
 		return none, badRequest("the cron expression %.64q matches no time within the next five years", t.cron)

@@ -59,7 +59,7 @@ func decodeSettlements(text []byte) ([]api.Settlement, error) {
 			continue
 		}
 		if list[i].Cost, err = headers.ParseCost(cost); err != nil {
-			return nil, badRequest("settlement %d: %v; none of the settlements in this list was applied", i, err)
+			return nil, badRequest("no settlement in the list was applied, because settlement %d is not valid: %v", i, err)
 		}
 	}
 	return list, nil
@@ -113,11 +113,11 @@ func (x *exchange) carryOut(list []delivery.Settlement) []api.SettleResult {
 // whyNot has the messages for settlements that were not carried out.
 var whyNot = map[api.Status]string{
 	api.StatusUnknown:        "the token is invalid, or its queue is not configured at this agent: use an agent that has the queue",
-	api.StatusAlreadySettled: "it was settled before",
+	api.StatusAlreadySettled: "this delivery was settled before",
 	api.StatusCancelled:      "the job was cancelled: stop working on it",
 	api.StatusExpired:        "the job's lease expired or the job timed out, so the job returns to its queue: extend the lease before it expires, or use a longer lease or timeout",
 	api.StatusLeaseLost:      "another agent is the queue's single active consumer now, and has taken over the job",
-	api.StatusUnavailable:    "the queue's leader has not confirmed the settlement yet: send it again",
+	api.StatusUnavailable:    "the queue's leader has not confirmed the settlement yet: send the settlement again",
 }
 
 // verb returns the handler of one settlement in the path, for shells.

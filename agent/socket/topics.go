@@ -60,7 +60,7 @@ func (x *exchange) broadcast() (any, error) {
 func (x *exchange) readBroadcast() (b topics.Broadcast, err error) {
 	for name := range x.r.Header { // which of several mistakes is told first does not matter
 		if strings.HasPrefix(name, "Fairlead-") {
-			return b, invalidHeader("header %.64q is not allowed on a broadcast, which has only a payload and a Content-Type: leave it out", name)
+			return b, invalidHeader("header %.64q is not allowed on a broadcast, which has only a payload and a Content-Type: remove the header", name)
 		}
 	}
 	b.ContentType = x.r.Header.Get("Content-Type")

@@ -22,10 +22,10 @@ func parsePlan(q *config.Queue, name string) (string, error) {
 	plans := slices.Sorted(maps.Keys(q.Plans))
 	i, err := parse.Name(name, plans)
 	if len(plans) == 0 {
-		return "", badRequest(`plan %.64q: queue %s has no plans: define the plan in the queue's "plans" setting, or leave the plan out`, name, q.Name)
+		return "", badRequest(`the plan %.64q cannot be used, because queue %s has no plans: define the plan in the queue's "plans" setting, or leave the plan out`, name, q.Name)
 	}
 	if err != nil {
-		return "", badRequest("plan %.64q: %suse one of the plans of queue %s: %s", name, parse.Cause(err), q.Name, strings.Join(plans, ", "))
+		return "", badRequest("the plan %.64q is not valid%s: use one of the plans of queue %s (%s)", name, parse.Detail(err), q.Name, strings.Join(plans, ", "))
 	}
 	return plans[i], nil
 }
@@ -33,7 +33,7 @@ func parsePlan(q *config.Queue, name string) (string, error) {
 func parseWeight(text string) (fairshare.Weight, error) {
 	w, err := parse.Weight(text)
 	if err != nil {
-		return 0, refuse(api.CodeInvalidWeight, "weight %.32q: %suse a number above 0 and at most 1000, with at most three decimals, such as 2.5", text, parse.Cause(err))
+		return 0, refuse(api.CodeInvalidWeight, "the weight %.32q is not valid%s: use a number above 0 and at most 1000, with at most three decimals, such as 2.5", text, parse.Detail(err))
 	}
 	return w, nil
 }
@@ -48,10 +48,10 @@ func parseLevel(q *config.Queue, text string) (*int, error) {
 	case errors.Is(err, parse.ErrRange):
 		return nil, refuse(api.CodePriority, "priority %.32q: queue %s has the levels 0 (the highest) to %d", text, q.Name, q.Levels-1)
 	case err != nil && len(q.LevelNames) == 0:
-		return nil, badRequest("priority %.32q: %squeue %s has no named levels: use a number from 0 (the highest) to %d", text, parse.Cause(err), q.Name, q.Levels-1)
+		return nil, badRequest("the priority %.32q is not valid%s: queue %s has no named levels, so use a number from 0 (the highest) to %d", text, parse.Detail(err), q.Name, q.Levels-1)
 	case err != nil:
 		names := strings.Join(q.LevelNames, ", ")
-		return nil, badRequest("priority %.32q: %suse a number from 0 (the highest) to %d, or a level name of queue %s: %s", text, parse.Cause(err), q.Levels-1, q.Name, names)
+		return nil, badRequest("the priority %.32q is not valid%s: use a number from 0 (the highest) to %d, or a level name of queue %s (%s)", text, parse.Detail(err), q.Levels-1, q.Name, names)
 	}
 	return &n, nil
 }
@@ -61,7 +61,7 @@ func parseReplace(text string) (replace bool, within time.Duration, err error) {
 		return replace, 0, nil
 	}
 	if within, err = parse.Duration(text); err != nil || within <= 0 {
-		return false, 0, badRequest("replace %.32q: %sset the replace option to true, or to a duration such as 5m that limits the job's total wait", text, parse.Cause(err))
+		return false, 0, badRequest("the replace option %.32q is not valid%s: use true, or a duration such as 5m. The duration limits how long repeated replacements can postpone the job", text, parse.Detail(err))
 	}
 	return true, within, nil
 }
@@ -73,7 +73,7 @@ func parseCompress(text string) (bool, error) {
 	}
 	on, err := parse.Bool(text)
 	if err != nil {
-		return false, badRequest("compression %.32q: only %s is supported", text, payload.Encoding)
+		return false, badRequest("the compression %.32q is not valid: only %s is supported", text, payload.Encoding)
 	}
 	return on, nil
 }

@@ -83,7 +83,7 @@ func (s *waitStream) read(in io.Reader) {
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		s.answer(&api.JobWait{}, nil, badRequest("a line has more than %d bytes: the rest of the request is not read", maxWaitLine))
+		s.answer(&api.JobWait{}, nil, badRequest("a line has more than %d bytes, so the agent does not read the rest of the request", maxWaitLine))
 	} else if lines.Err() != nil {
 		s.end()
 	}
@@ -103,11 +103,11 @@ func (s *waitStream) begin(w *api.JobWait) error {
 	wait, err := parse.Duration(cmp.Or(w.Wait, "0s"))
 	switch {
 	case err != nil || wait < 0 || wait > maxWait:
-		return badRequest("wait %.32q: %suse a duration such as 30s; the wait field can be at most %v", w.Wait, parse.Cause(err), maxWait)
+		return badRequest("the wait field %.32q is not valid%s: use a duration such as 30s, and at most %v", w.Wait, parse.Detail(err), maxWait)
 	case (w.ID == "") == (w.Seq == 0) || w.Seq > 0 && w.Key != nil:
-		return badRequest(`name one job: by "seq", or by "id" and "key"`)
+		return badRequest(`the line must name one job: give "seq", or give "id" and "key"`)
 	case cancel != nil:
-		return badRequest("ref %d is in use by a wait that has not ended: give each wait a different ref", w.Ref)
+		return badRequest("an earlier line with ref %d is still waiting for its job: give each line a different ref", w.Ref)
 	}
 	if err := checkFilter(&w.ID, w.Key); err != nil {
 		return err

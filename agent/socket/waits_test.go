@@ -72,7 +72,7 @@ func TestManyWaitsShareAConnection(t *testing.T) {
 		}
 	}
 	ask(`{"ref":2,"seq":3,"wait":"1m"}`, 2, `"state":"done"`)
-	ask(`{"ref":1,"seq":3}`, 1, "in use by a wait that has not ended")
+	ask(`{"ref":1,"seq":3}`, 1, "ref 1 is still waiting for its job")
 	ask(`{"ref":3,"id":"nobody"}`, 3, `"status":404`)
 	ask(`{"ref":4,"seq":1,"id":"a"}`, 4, "name one job")
 	ask(`{"ref":5,"seq":1,"wait":"6m"}`, 5, "at most 5m")

@@ -20,11 +20,11 @@ func Listen(address string, of Setting) (net.Listener, error) {
 	case err == nil:
 		return l, nil
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf(`%w: %s (is another agent running on this host? Set %s to another address, or to "" to run without %s)`, ErrInUse, address, of.Name, of.Without)
+		return nil, fmt.Errorf(`%w: %s. Another agent may be running on this host. Set %s to another address, or to "" to run without %s`, ErrInUse, address, of.Name, of.Without)
 	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("tcp: %w: ports below 1024 need extra privileges; set %s to another address", err, of.Name)
+		return nil, fmt.Errorf("ports below 1024 need extra privileges (%w): set %s to another address", err, of.Name)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return nil, fmt.Errorf("tcp: %w: this host does not have the address; set %s to :PORT to listen on all interfaces", err, of.Name)
+		return nil, fmt.Errorf("the agent cannot listen on an IP address that does not belong to this machine (%w). To listen on all interfaces, set %s to :PORT", err, of.Name)
 	}
-	return nil, fmt.Errorf("tcp: %w: see %s", err, of.Name)
+	return nil, fmt.Errorf("the agent cannot listen on the address in %s: %w", of.Name, err)
 }

@@ -24,3 +24,12 @@ func Cause(err error) string {
 	}
 	return err.Error() + "; "
 }
+
+// Detail returns the same text as [Cause], but in parentheses and after a
+// space, for callers that put it after "is not valid".
+func Detail(err error) string {
+	if Cause(err) == "" {
+		return ""
+	}
+	return " (" + err.Error() + ")"
+}

@@ -19,7 +19,7 @@ func (b *Bucket) Blind() error {
 	case errors.Is(b.failure, jetstream.ErrBucketNotFound):
 		return nil
 	case atConsumerLimit(b.failure), b.failure != nil && (!b.everLoaded || time.Since(b.failingSince) > blindAfter):
-		return fmt.Errorf("bucket %s cannot be watched, so pauses and weights are unknown: %w", b.name, b.failure)
+		return fmt.Errorf("the agent cannot watch the coordination bucket %s, so it does not know the current pauses and weights: %w", b.name, b.failure)
 	case !b.everLoaded:
 		return ErrLoading
 	}

@@ -221,7 +221,7 @@ func (b *Bucket) watch() error {
 		case u, ok := <-w.Updates():
 			switch {
 			case !ok:
-				return errors.New("the watch has ended")
+				return errors.New("NATS stopped sending the bucket's changes")
 			case u == nil:
 				b.complete(snapshot, watched)
 				snapshot = nil
@@ -342,7 +342,7 @@ func (b *Bucket) write(ctx context.Context, key string, value []byte, h nats.Hea
 	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { b.w.Write(m, done) })
 	if errors.Is(err, wire.ErrNobody) {
 		b.reopen() // by itself the watch would notice only when it has heard nothing for long
-		err = fmt.Errorf("%w: no NATS server accepts writes to %s: the bucket was deleted, or has no leader: %w", ErrUnusable, b.name, err)
+		err = fmt.Errorf("%w: no NATS server accepts writes to %s, because the bucket was deleted or has no leader (%w)", ErrUnusable, b.name, err)
 	}
 	if err == nil {
 		if ack.Sequence <= before { // another bucket has its name by now, and the watch waits for the old one

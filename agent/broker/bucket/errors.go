@@ -11,5 +11,5 @@ var (
 	ErrConflict = wire.ErrConflict
 	// ErrUnusable says that the coordination bucket is not usable: it is missing, or was made by someone else. Messages are
 	// still delivered.
-	ErrUnusable = errors.New("broker: coordination bucket is not usable")
+	ErrUnusable = errors.New("the coordination bucket is not usable")
 )

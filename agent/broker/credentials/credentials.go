@@ -18,7 +18,7 @@ import (
 
 // ErrFile says that a file that the agent signs in with cannot be used: it is not there, it does not hold what it should, or it is secret and
 // others than its owner and group can get at it. No connection was made.
-var ErrFile = errors.New("broker: a credentials file cannot be used")
+var ErrFile = errors.New("a credentials file cannot be used")
 
 // forbiddenBits are the mode bits that no file with a secret may have. Groups may read: that is how Kubernetes gives a pod that
 // does not run as root its secrets.
@@ -37,7 +37,7 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 		}
 		var err error
 		if secrets[f.setting], err = readSecret(f.path); err != nil {
-			return nil, fmt.Errorf("%w: %s: %w", ErrFile, f.setting, err)
+			return nil, fmt.Errorf("%w for %s: %w", ErrFile, f.setting, err)
 		}
 	}
 	if cfg.Creds != "" {
@@ -46,7 +46,7 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 	if cfg.NKey != "" {
 		opt, err := withSeed(secrets["nats.nkey"])
 		if err != nil {
-			return nil, fmt.Errorf("%w: nats.nkey: %s does not contain a user's seed", ErrFile, cfg.NKey)
+			return nil, fmt.Errorf("%w for nats.nkey: %s does not contain the NKey seed of a NATS user", ErrFile, cfg.NKey)
 		}
 		opts = append(opts, opt)
 	}
@@ -66,7 +66,7 @@ func Options(cfg config.NATS) ([]nats.Option, error) {
 	}
 	for _, opt := range opts {
 		if err := opt(new(nats.Options)); err != nil { // those of certificates read their files
-			return nil, fmt.Errorf("%w: nats.tls: %w", ErrFile, err)
+			return nil, fmt.Errorf("%w for nats.tls: %w", ErrFile, err)
 		}
 	}
 	return opts, nil
@@ -107,7 +107,7 @@ func readSecret(path string) (string, error) {
 	case !info.Mode().IsRegular():
 		return "", fmt.Errorf("%s is not a regular file", path)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&forbiddenBits != 0:
-		return "", fmt.Errorf("%s has mode %04o, so other users can access it: run chmod 0400 (in a pod: defaultMode 0400 on the secret's volume, or 0440 with fsGroup)", path, info.Mode().Perm())
+		return "", fmt.Errorf("%s has mode %04o, so other users can access it: run chmod 0400 on the file. In Kubernetes, set defaultMode 0400 on the secret's volume, or 0440 if the pod has an fsGroup", path, info.Mode().Perm())
 	}
 	b, err := textfile.Read(path)
 	if err != nil {

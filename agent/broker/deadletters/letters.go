@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNotFound says that a queue has no dead letter of this sequence: it was tried again, purged, grew too old, or never was there.
-var ErrNotFound = errors.New("broker: no such dead letter")
+var ErrNotFound = errors.New("there is no such dead letter")
 
 // Letters are the dead letters of an agent's queues. Its exported fields do not change. It is safe for several goroutines.
 type Letters struct {
@@ -116,7 +116,7 @@ func (l *Letters) list(ctx context.Context, queue string, from jetstream.Consume
 func (l *Letters) Get(ctx context.Context, queue string, seq uint64) (*Letter, error) {
 	d, err := l.first(ctx, queue, wire.Look{Seq: 1, Filter: l.Names.DeadPrefix(queue) + "*.*." + strconv.FormatUint(seq, 10)})
 	if err == nil && d == nil {
-		err = fmt.Errorf("%w: %d in %s", ErrNotFound, seq, queue)
+		err = fmt.Errorf("%w (sequence %d in queue %s)", ErrNotFound, seq, queue)
 	}
 	if err != nil {
 		return nil, err

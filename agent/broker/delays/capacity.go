@@ -70,7 +70,7 @@ type FullError struct {
 
 // Error implements error.
 func (e *FullError) Error() string {
-	return "broker: the stream of delayed jobs cannot store this job: " + e.Limit
+	return "the stream of delayed jobs cannot store this job because of the limit " + e.Limit
 }
 
 // Unwrap makes errors.Is true for [wire.ErrQueueFull].

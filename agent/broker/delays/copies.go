@@ -22,9 +22,9 @@ const mark = "=delayed:"
 
 var (
 	// errEarly means that a message is due by the server's clock, but not by this agent's.
-	errEarly = errors.New("broker: a delayed job is not due yet")
+	errEarly = errors.New("a delayed job is not due yet")
 	// errOldLeader means that another agent has taken over, which moves the messages by itself.
-	errOldLeader = fmt.Errorf("%w: an older agent leads the queue", wire.ErrUnavailable)
+	errOldLeader = fmt.Errorf("%w: the queue's leader runs an older version of Fairlead", wire.ErrUnavailable)
 )
 
 // transfer is one message on its way into the queue.

@@ -203,7 +203,7 @@ func (m *mover) settle(def config.Queue, batch []transfer) (full bool, err error
 	for i := range batch {
 		if t := &batch[i]; m.tooLarge(def, t) {
 			m.large[t.Handle], t.err = true, nil
-			m.Warn("a delayed message is larger than its queue or the server takes; it waits", "queue", m.queue, "bytes", t.size)
+			m.Warn("a delayed message is larger than its queue or the server takes; the job stays delayed until you raise the limit or cancel the job", "queue", m.queue, "bytes", t.size)
 		} else if t.original == nil && errors.Is(t.err, wire.ErrUnreadable) {
 			m.unreadable[t.Handle], m.stalled.why, t.err = t.err, t.err, nil
 		} else if limit := new(wire.FullError); errors.Is(t.err, errNoRoom) || errors.As(t.err, &limit) && limit.Reason == wire.FullBytes {

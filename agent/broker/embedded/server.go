@@ -48,12 +48,12 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 	if cfg.Listen != "" {
 		free, err := net.Listen("tcp", cfg.Listen) // the server itself would log that the address is taken, and go on
 		if err != nil {
-			return nil, fmt.Errorf("broker: embedded listen address %q: %w", cfg.Listen, err)
+			return nil, fmt.Errorf("the embedded NATS server cannot listen on %q: %w", cfg.Listen, err)
 		}
 		free.Close()
 		host, port, _ := net.SplitHostPort(cfg.Listen)
 		if opts.Port, err = strconv.Atoi(port); err != nil {
-			return nil, fmt.Errorf("broker: embedded listen address %q: the port must be a number", cfg.Listen)
+			return nil, fmt.Errorf("the embedded NATS server cannot listen on %q: the port must be a number", cfg.Listen)
 		}
 		if opts.Port == 0 {
 			opts.Port = server.RANDOM_PORT
@@ -67,14 +67,14 @@ func Start(cfg config.Embedded, maxPayload int64, log hclog.Logger) (*Server, er
 	ns, err := server.NewServer(opts)
 	if err != nil {
 		lock.Close()
-		return nil, fmt.Errorf("broker: embedded server: %w", err)
+		return nil, fmt.Errorf("the embedded NATS server cannot start: %w", err)
 	}
 	ns.SetLoggerV2(serverLog{log}, false, false, false)
 	s := &Server{ns: ns, lock: lock}
 	ns.Start()
 	if !ns.ReadyForConnections(30 * time.Second) {
 		s.Stop()
-		return nil, errors.New("broker: embedded server did not start within 30s; see its log lines for the reason, such as a damaged store")
+		return nil, errors.New("the embedded NATS server did not start within 30s: check the log for the reason, such as a damaged store")
 	}
 	return s, nil
 }
@@ -97,15 +97,15 @@ func (s *Server) Stop() {
 // lockStore makes the store folder and takes an advisory lock in it, which the kernel drops when the process ends.
 func lockStore(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return nil, fmt.Errorf("broker: embedded store: %w", err)
+		return nil, fmt.Errorf("the embedded NATS server cannot use its store_dir: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("broker: embedded store: %w", err)
+		return nil, fmt.Errorf("the embedded NATS server cannot use its store_dir: %w", err)
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("broker: embedded store %s is in use by another process; give this agent its own store_dir, or connect to that server with nats.url", dir)
+		return nil, fmt.Errorf("the embedded store %s is in use by another process: give this agent its own store_dir, or set nats.url to connect to the other process's NATS server", dir)
 	}
 	return f, nil
 }

@@ -25,7 +25,7 @@ func ParseKind(value string) (string, error) {
 	case len(kind) > api.MaxKind:
 		return "", fmt.Errorf("the job's kind has %d bytes, but the limit is %d", len(kind), api.MaxKind)
 	case !utf8.ValidString(kind):
-		return "", fmt.Errorf("kind %q is not valid UTF-8", kind)
+		return "", fmt.Errorf("the job's kind %q is not valid UTF-8", kind)
 	case strings.ContainsFunc(kind, unicode.IsControl):
 		return "", fmt.Errorf("the job's kind %q has a control character: remove that character", kind)
 	}
@@ -38,7 +38,7 @@ func ParseDedup(value string) (api.Dedup, error) {
 	case api.DedupWindow, api.DedupUnfinished, api.DedupNone:
 		return dedup, nil
 	default:
-		return api.DedupWindow, fmt.Errorf("dedup %.32q: set the dedup option to \"window\", \"unfinished\" or \"none\"", value)
+		return api.DedupWindow, fmt.Errorf("the dedup option %.32q is not valid: use \"window\", \"unfinished\" or \"none\"", value)
 	}
 }
 

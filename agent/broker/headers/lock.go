@@ -22,9 +22,9 @@ const (
 func CheckLock(name string) error {
 	switch {
 	case len(name) > api.MaxLock:
-		return fmt.Errorf("the lock has %d bytes, but the limit is %d: use a shorter name, or a hash of the name", len(name), api.MaxLock)
+		return fmt.Errorf("the lock's name has %d bytes, but the limit is %d: use a shorter name, or a hash of the name", len(name), api.MaxLock)
 	case !utf8.ValidString(name):
-		return errors.New("the lock is not valid UTF-8")
+		return errors.New("the lock's name is not valid UTF-8")
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func ParseLock(value string) (string, error) {
 	value = textproto.TrimString(value)
 	name, err := url.PathUnescape(value)
 	if err != nil {
-		name, err = value, errors.New("the lock is not percent-encoded: write a % as %25")
+		name, err = value, errors.New("the lock's name is not percent-encoded: write each % sign as %25")
 	} else {
 		err = CheckLock(name)
 	}
@@ -49,7 +49,7 @@ func ParseLock(value string) (string, error) {
 func ParseLockLimit(value string) (int, error) {
 	limit, err := strconv.Atoi(textproto.TrimString(value))
 	if err != nil || limit < 1 || limit > api.MaxLockLimit {
-		return 0, fmt.Errorf("lock limit %.32q: use a whole number from 1 to %d", value, api.MaxLockLimit)
+		return 0, fmt.Errorf("the lock limit %.32q is not valid: use a whole number from 1 to %d", value, api.MaxLockLimit)
 	}
 	if limit == 1 {
 		return 0, nil

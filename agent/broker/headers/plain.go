@@ -19,7 +19,7 @@ var ErrUnknown = errors.New("there is no such header: check its spelling")
 var (
 	errSocketOnly = errors.New("this header does not work when you publish directly to NATS: publish on the agent's socket")
 	errInSubject  = errors.New("this header is ignored, because the NATS subject sets the priority level and the tenant: publish to PREFIX.q.QUEUE.LEVEL.KEY")
-	errCompress   = errors.New("a direct publish to NATS is not compressed for you: compress the payload yourself, and set Content-Encoding: gzip")
+	errCompress   = errors.New("Fairlead does not compress jobs that you publish directly to NATS: compress the payload yourself, and set Content-Encoding: gzip")
 )
 
 // ParseLifetime reads the value of [Lifetime]. After an error it returns 0.
@@ -88,7 +88,7 @@ func Unheeded(name, value string) (err error) {
 		_, err = ParseKind(value)
 	case is(Lock):
 		if _, err = ParseLock(value); err != nil {
-			err = fmt.Errorf("%w; the first %d bytes are used unchanged", err, api.MaxLock)
+			err = fmt.Errorf("%w; the agent uses up to %d bytes of the header, as written, as the lock's name", err, api.MaxLock)
 		}
 	case is(LockLimit):
 		_, err = ParseLockLimit(value)

@@ -36,7 +36,7 @@ func ParseTimeout(value string) (time.Duration, error) {
 }
 
 func unusable(name, value string, cause error, want string) error {
-	return fmt.Errorf("%s %.32q: %suse %s", name, value, parse.Cause(cause), want)
+	return fmt.Errorf("the %s %.32q is not valid%s: use %s", name, value, parse.Detail(cause), want)
 }
 
 // DeclaredCost returns the cost that the publisher declared, or the default.

@@ -15,7 +15,7 @@ const MaxEncodedKey = 128
 const Unkeyed = "_"
 
 // ErrInvalidKey says that a key cannot be used: it is not valid UTF-8, or too long once encoded. Nothing was sent.
-var ErrInvalidKey = errors.New("broker: invalid key")
+var ErrInvalidKey = errors.New("invalid key")
 
 // escape turns the escapes of URLs into those of keys: % begins none, and . and ~ mean something to NATS, or may.
 var escape = strings.NewReplacer("%", "=", "+", "=20", ".", "=2E", "~", "=7E")
@@ -43,11 +43,11 @@ func EncodeKey(key string) (string, error) {
 		return "=5F", nil
 	}
 	if !utf8.ValidString(key) {
-		return "", fmt.Errorf("%w: not valid UTF-8", ErrInvalidKey)
+		return "", fmt.Errorf("%w: the tenant's key is not valid UTF-8", ErrInvalidKey)
 	}
 	token := escape.Replace(url.QueryEscape(key))
 	if len(token) > MaxEncodedKey {
-		return "", fmt.Errorf("%w: the encoded key has %d bytes, but the limit is %d; use a shorter key, or a hash of the key", ErrInvalidKey, len(token), MaxEncodedKey)
+		return "", fmt.Errorf("%w: the tenant's key has %d bytes after encoding, but the limit is %d; use a shorter key, or a hash of the key", ErrInvalidKey, len(token), MaxEncodedKey)
 	}
 	return token, nil
 }

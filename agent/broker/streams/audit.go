@@ -42,7 +42,7 @@ func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (proble
 		have := stream.CachedInfo().Config
 		found = append(found, have)
 		if want := p.fresh().Replicas; have.Replicas < want {
-			problems = append(problems, fmt.Sprintf("stream %s has %d of %d replicas: run fairlead setup", p.name, have.Replicas, want))
+			problems = append(problems, fmt.Sprintf("stream %s has only %d of %d replicas: run fairlead setup", p.name, have.Replicas, want))
 		}
 		safe, lossy := p.lossless(have)
 		if lossy == "" {
@@ -52,7 +52,7 @@ func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (proble
 		if s.Fixed {
 			problems = append(problems, problem+": "+remedy(have))
 		} else if _, err := withinAccount(s.wire.UpdateStream)(ctx, safe); err != nil {
-			problems = append(problems, fmt.Sprintf("%s, and cannot be changed: %v", problem, err))
+			problems = append(problems, fmt.Sprintf("%s, and the stream cannot be changed: %v", problem, err))
 		} else {
 			s.log.Warn("took back a stream setting that drops accepted data; use the queue's ttl and limits instead", "stream", p.name, "setting", lossy)
 		}

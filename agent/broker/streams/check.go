@@ -26,7 +26,7 @@ import (
 func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 	// Without these two there is no answer to anything else.
 	if err := s.trySubscribe(ctx, s.wire.NC.NewInbox()+".*"); err != nil {
-		return []string{"cannot receive responses from NATS: " + s.why(s.names.InboxPrefix()+".>", err)}
+		return []string{"the agent cannot receive responses from NATS: " + s.why(s.names.InboxPrefix()+".>", err)}
 	}
 	if problem := s.checkJetStream(ctx); problem != "" {
 		return []string{problem}
@@ -82,7 +82,7 @@ func (s *Streams) Check(ctx context.Context, queues []config.Queue) []string {
 // checkFit checks that the streams of these queues are in the right domain, and that the account has room for them.
 func (s *Streams) checkFit(ctx context.Context, queues []config.Queue) []string {
 	if err := s.CheckDomains(ctx, queues); err != nil {
-		return strings.Split(strings.ReplaceAll(err.Error(), "broker: ", ""), "\n")
+		return strings.Split(err.Error(), "\n")
 	}
 	plans := []plan{s.bucket(s.Coordination)}
 	for _, q := range queues {
@@ -105,7 +105,7 @@ func (s *Streams) checkJetStream(ctx context.Context) string {
 	refused := new(wire.APIError)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
-		return strings.TrimPrefix(wire.ErrNoJetStream.Error(), "broker: ")
+		return wire.ErrNoJetStream.Error()
 	case errors.As(err, &refused):
 		return "JetStream cannot be used by this account: " + refused.Description
 	case err != nil:
@@ -224,10 +224,10 @@ func (s *Streams) checkStream(ctx context.Context, group rights.Group, p plan) (
 
 // unavailable says what to check if a look at a stream shows that no server leads it, and returns "" otherwise.
 func unavailable(stream jetstream.Stream, err error) string {
-	const advice = "check that its servers run and have a leader"
+	const advice = "check that the stream's servers are running and have a leader"
 	switch {
 	case errors.Is(err, context.DeadlineExceeded): // the hub of a leaf node refuses a right by silence
-		return "no answer in time; " + advice + ", and that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
+		return "NATS did not answer in time; " + advice + ", and that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
 	case refusedWith(err, codeNotAvailable, codeStreamOffline):
 		return advice
 	case err == nil && stream.CachedInfo().Cluster != nil && stream.CachedInfo().Cluster.Leader == "":
@@ -249,7 +249,7 @@ func (s *Streams) checkQueue(ctx context.Context, q config.Queue) []string {
 			return s.wire.JS.StreamNameBySubject(ctx, s.names.Subjects(q.Name))
 		})
 		if err == nil && other != group.Stream { // an identity that may not ask need not be told
-			problems = append(problems, fmt.Sprintf("%s: stream %s already uses subjects of %s: choose another nats.prefix or name, or change that stream", group.Owner, other, s.names.Subjects(q.Name)))
+			problems = append(problems, fmt.Sprintf("%s: stream %s already uses subjects of %s: choose another nats.prefix or queue name, or change that stream's subjects", group.Owner, other, s.names.Subjects(q.Name)))
 		}
 	}
 	return append(problems, s.checkSources(ctx, q)...)

@@ -16,7 +16,7 @@ import (
 
 // ErrSharedPrefix reports that another JetStream domain has a queue of the same prefix and name. Subjects cross leaf nodes, so each
 // domain would store the other's jobs, and each leader answer the other's agents.
-var ErrSharedPrefix = errors.New("broker: another JetStream domain uses the same nats.prefix")
+var ErrSharedPrefix = errors.New("another JetStream domain uses the same nats.prefix")
 
 // echoWait is how long the answer of another domain may take.
 const echoWait = 300 * time.Millisecond

@@ -22,7 +22,7 @@ type change struct {
 func (s *Streams) forecast(ctx context.Context, plans []plan) (problems []string) {
 	a, err := s.account(ctx)
 	if err != nil {
-		return []string{"the limits of the account cannot be read: " + err.Error()}
+		return []string{"the limits of the NATS account cannot be read: " + err.Error()}
 	}
 	tiers := map[string][]change{}
 	for _, p := range plans {
@@ -73,7 +73,7 @@ func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) strin
 	}
 	if c.want.Replicas > 1 && (c.have == nil || c.have.Replicas < c.want.Replicas) {
 		if servers := s.servers(ctx, c.want); servers > 0 && servers < c.want.Replicas {
-			return fmt.Sprintf("%d replicas need one server each, but NATS has only %d: lower storage.replicas", c.want.Replicas, servers)
+			return fmt.Sprintf("%d replicas need one server each, but the number of NATS servers is %d: lower storage.replicas", c.want.Replicas, servers)
 		}
 	}
 	return ""
@@ -139,10 +139,10 @@ func (s *Streams) tooBig(ctx context.Context, a account, changes []change, stora
 	const advice = "lower limits.max_bytes and the sizes in the queue's storage section, or raise the storage limit in NATS"
 	left := a.allowance(*sample)
 	if added > left.free {
-		return fmt.Sprintf("the streams reserve %d more bytes of storage (%s), but the account has only %d left: %s", added, storage, left.free, advice)
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, storage, left.free, advice)
 	}
 	if refusedWith(s.tryReserve(ctx, *sample, added/left.copies), codeNoStorage, codeNoMemory) {
-		return fmt.Sprintf("the streams reserve %d more bytes of storage (%s), which the server does not have: %s", added, storage, advice)
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS server does not have that much: %s", added, storage, advice)
 	}
 	return ""
 }

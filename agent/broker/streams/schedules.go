@@ -26,7 +26,7 @@ func (s *Streams) schedules(q config.Queue) plan {
 }
 
 // ErrNoScheduleStream says that a queue has no stream for schedules, and that this agent may not create streams.
-var ErrNoScheduleStream = errors.New("broker: the stream for schedules does not exist, and this agent runs with --no-setup")
+var ErrNoScheduleStream = errors.New("the stream for schedules does not exist, and this agent runs with --no-setup")
 
 // EnsureSchedules creates the stream of a queue's schedules, or brings it to what the definition says. [Streams.Ensure] leaves it out,
 // so that a queue works with an identity that may not use it.

@@ -131,7 +131,7 @@ func (s *Streams) SourceProblems(ctx context.Context, q config.Queue) ([]string,
 		return nil, fmt.Errorf("%w (%s)", wire.ErrStreamMissing, s.names.Stream(q.Name))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("broker: sources of %s: %w", q.Name, wire.Translate(err))
+		return nil, fmt.Errorf("the sources of queue %s cannot be checked: %w", q.Name, wire.Translate(err))
 	}
 	info := stream.CachedInfo()
 	var problems []string

@@ -78,13 +78,13 @@ func (s *Streams) look(ctx context.Context, q config.Queue) error {
 	if err == nil {
 		why := ""
 		if _, different := s.queue(q).different(stream.CachedInfo().Config); different {
-			why = "its limits and storage settings have changed since the last setup: run fairlead setup again"
+			why = "the queue's limits or storage settings have changed since the last setup: run fairlead setup again"
 		}
 		s.note(q.Name, why)
 		_, err = s.wire.Stream(ctx, s.names.Journal(q.Name))
 	}
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		return fmt.Errorf("broker: queue %s is not set up: run fairlead setup as a NATS user that may create streams", q.Name)
+		return fmt.Errorf("queue %s is not set up: run fairlead setup as a NATS user that may create streams", q.Name)
 	} else if errors.Is(err, nats.ErrPermissionViolation) {
 		return nil // the agent works without, and warns of the missing right
 	}
@@ -165,23 +165,23 @@ func (s *Streams) findOrCreate(ctx context.Context, p plan) (jetstream.Stream, e
 func (s *Streams) ensure(ctx context.Context, p plan) error {
 	stream, err := s.findOrCreate(ctx, p)
 	if err != nil {
-		return fmt.Errorf("broker: stream %s: %w", p.name, err)
+		return fmt.Errorf("stream %s cannot be set up: %w", p.name, err)
 	}
 	have := stream.CachedInfo()
 	if have.Config.Retention != jetstream.LimitsPolicy {
-		return fmt.Errorf("broker: stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
+		return fmt.Errorf("stream %s exists with %s retention and was not created by Fairlead: rename the queue or remove the stream", p.name, have.Config.Retention)
 	}
 	want, _ := p.different(have.Config)
 	if p.adjust != nil {
 		if err := p.adjust(ctx, have, &want); err != nil {
-			return fmt.Errorf("broker: stream %s: %w", p.name, wire.Translate(err))
+			return fmt.Errorf("stream %s cannot be set up: %w", p.name, wire.Translate(err))
 		}
 	}
 	if reflect.DeepEqual(have.Config, want) {
 		return nil
 	}
 	if _, err := s.sized(ctx, p, want, have, withinAccount(s.wire.UpdateStream)); err != nil {
-		return fmt.Errorf("broker: stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
+		return fmt.Errorf("stream %s %w: %w", p.name, ErrNotChanged, wire.Making(err))
 	}
 	s.log.Info("updated a stream to match its definition", "stream", p.name)
 	return nil

@@ -190,7 +190,7 @@ func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info
 	said := fmt.Sprintf("queue %s does not get its events: ", q.Name)
 	source := subscriptionOf(&info.Config)
 	if !s.hasPatterns(source, q) {
-		return said + `the queue's stream does not have the topics of the "subscribe" setting; run fairlead setup, and upgrade any agent older than 0.5.0`
+		return said + `the queue's stream is not set up for the topics in the "subscribe" setting; run fairlead setup, and upgrade any agent older than 0.5.0`
 	}
 	end, err := s.eventsEnd(ctx)
 	switch {

@@ -28,12 +28,12 @@ func (s *Streams) checkSubscriptions(ctx context.Context, queues int) string {
 	for range needed - nc.NumSubscriptions() {
 		sub, err := nc.SubscribeSync(nc.NewInbox())
 		if err != nil {
-			return "cannot check the limit of subscriptions: " + err.Error()
+			return "the NATS limit of subscriptions cannot be checked: " + err.Error()
 		}
 		defer func() { _ = sub.Unsubscribe() }()
 	}
 	if err := nc.FlushWithContext(ctx); err != nil {
-		return "cannot check the limit of subscriptions: " + err.Error()
+		return "the NATS limit of subscriptions cannot be checked: " + err.Error()
 	}
 	if refused() {
 		return fmt.Sprintf("an agent with these queues needs %d subscriptions, but NATS allows fewer: raise %s", needed, wire.SubscriptionLimit)

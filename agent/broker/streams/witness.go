@@ -49,7 +49,7 @@ func (s *Streams) consultJournal(ctx context.Context, q config.Queue) (origin ui
 	if _, err := s.wire.Stream(ctx, s.names.Stream(q.Name)); err == nil {
 		return origin, nil // another agent has created it meanwhile, and the jobs are new
 	}
-	return 0, fmt.Errorf("NATS cannot find the stream. The queue's journal lists unfinished jobs, so the stream is not created again. "+
+	return 0, fmt.Errorf("NATS cannot find the stream. The queue's journal lists unfinished jobs, so Fairlead does not create an empty stream in its place. "+
 		"The server may have failed to load the stream: check the server's log, or restore a backup. "+
 		"To continue with any jobs that the server can still load, run %q", command)
 }

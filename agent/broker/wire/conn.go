@@ -44,7 +44,7 @@ func (c *Conn) Replace(nc *nats.Conn) error {
 		js, err = jetstream.NewWithDomain(nc, string(c.domain))
 	}
 	if err != nil {
-		return fmt.Errorf("broker: %w", err)
+		return fmt.Errorf("the JetStream client cannot be created: %w", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +53,7 @@ func (c *Conn) Replace(nc *nats.Conn) error {
 	}
 	for s := range c.subs {
 		if err := s.openLocked(nc); err != nil {
-			return fmt.Errorf("broker: %w", err)
+			return fmt.Errorf("a subscription cannot be renewed on the new NATS connection: %w", err)
 		}
 	}
 	next := &link{nc: nc, js: js}

@@ -24,7 +24,7 @@ func (w *Wire) Consume(ctx context.Context, stream string, l Look, most, bytes i
 	}
 	request := map[string]any{"stream_name": stream, "config": l.consumer(name)}
 	if err := w.API(ctx, AnswerWait, "CONSUMER.CREATE."+stream+"."+name, request, &made); err != nil {
-		return nil, fmt.Errorf("broker: reading from %s: %w", stream, err)
+		return nil, fmt.Errorf("stream %s cannot be read: %w", stream, err)
 	}
 	inbox := w.NC.NewInbox()
 	defer func() { _ = w.NC.PublishRequest("$JS.API.CONSUMER.DELETE."+stream+"."+name, inbox, nil) }() // else it expires
@@ -59,7 +59,7 @@ func collect(ctx context.Context, sub *nats.Subscription, most int) (list []*Sto
 		meta, notMessage := m.Metadata()
 		switch {
 		case notMessage != nil: // the status that ends the pull
-			err = fmt.Errorf("the consumer answered %s %s", m.Header.Get("Status"), m.Header.Get("Description"))
+			err = fmt.Errorf("the JetStream consumer answered with status %s %s", m.Header.Get("Status"), m.Header.Get("Description"))
 		case meta.Sequence.Consumer != uint64(len(list))+1:
 			err = errors.New("a message was lost between NATS and the agent")
 		default:

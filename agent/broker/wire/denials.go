@@ -29,9 +29,9 @@ type NotPermittedError struct {
 }
 
 // Error implements error.
-func (e *NotPermittedError) Error() string { return "broker: " + e.Sentence() }
+func (e *NotPermittedError) Error() string { return e.Sentence() }
 
-// Sentence is the error for people, without the package.
+// Sentence names the missing permission, and says how to grant it.
 func (e *NotPermittedError) Sentence() string {
 	words := map[rights.Direction]string{rights.Publish: "publish to", rights.Subscribe: "subscribe to"}
 	s := fmt.Sprintf("permissions violation: NATS does not let this identity %s %q", words[e.Direction], e.Subject)

@@ -8,33 +8,33 @@ import (
 )
 
 // MissingAdvice tells an operator what to do about a stream that NATS does not find.
-const MissingAdvice = "check the NATS server's log for a failure to load the stream, then run fairlead setup"
+const MissingAdvice = "check the NATS server's log to see whether the stream failed to load, then run fairlead setup"
 
 var (
 	// ErrUnavailable says that NATS or JetStream cannot be reached now. Nothing was stored.
-	ErrUnavailable = errors.New("broker: NATS is not reachable")
+	ErrUnavailable = errors.New("NATS is not reachable")
 	// ErrNobody says that NATS is there, and nobody answers what was asked: a stream is missing, or JetStream is not enabled.
 	// It wraps ErrUnavailable. Nothing was stored.
 	ErrNobody = fmt.Errorf("%w: no server responds", ErrUnavailable)
 	// ErrStoreFull says that JetStream has no room for what was to be stored, whatever the limits of the queue are: the limit of
 	// the server's store, or that of the account, is reached. Nothing was stored. See [RefusedError].
-	ErrStoreFull = errors.New("broker: JetStream's store is full")
+	ErrStoreFull = errors.New("JetStream's store is full")
 	// ErrNoJetStream says that NATS is there, and nobody makes streams: it has no JetStream for this account. It wraps
 	// ErrUnavailable.
 	ErrNoJetStream error = noJetStream{}
 	// ErrOutcomeUnknown says that a request was sent and not answered in time: it may have been carried out.
-	ErrOutcomeUnknown = errors.New("broker: no answer in time, the outcome is unknown")
+	ErrOutcomeUnknown = errors.New("no answer arrived in time, so the outcome is unknown")
 	// ErrQueueFull says that a limit of the queue refused a message. Nothing was stored. See [FullError] for which.
-	ErrQueueFull = errors.New("broker: queue is full")
+	ErrQueueFull = errors.New("the queue is full")
 	// ErrTooLarge says that a message is bigger than the server takes. Nothing was stored.
-	ErrTooLarge = errors.New("broker: the job is larger than the NATS server's max_payload")
+	ErrTooLarge = errors.New("the job is larger than the NATS server's max_payload")
 	// ErrClosed says that the client was closed.
-	ErrClosed = errors.New("broker: closed")
+	ErrClosed = errors.New("the agent has closed its connection to NATS")
 	// ErrConflict says that a record was not at the expected revision. Nothing was written.
-	ErrConflict = errors.New("broker: the record has changed")
+	ErrConflict = errors.New("the record has changed since it was read")
 	// ErrStreamMissing says that a queue's stream does not exist: it was deleted underneath, was never set up, or the server has
 	// failed to load it. A running agent does not make it again by itself: it does not know what the one who deleted it wanted.
-	ErrStreamMissing = errors.New("broker: the queue's stream does not exist; " + MissingAdvice)
+	ErrStreamMissing = errors.New("the queue's stream does not exist; " + MissingAdvice)
 )
 
 // Unanswered reports whether an error says only that NATS was silent or out of reach. It is false where NATS has answered: with a
@@ -56,7 +56,7 @@ type noJetStream struct{}
 
 // Error implements error.
 func (noJetStream) Error() string {
-	return "broker: JetStream is not enabled on this server or for this account: enable JetStream (nats-server -js), or use another account; if you connect through a leaf node, check nats.domain"
+	return "JetStream is not enabled on this server or for this account: enable JetStream (nats-server -js), or use another account; if you connect through a leaf node, check nats.domain"
 }
 
 // Unwrap makes errors.Is true for ErrUnavailable.
@@ -71,7 +71,7 @@ type RefusedError struct {
 
 // Error implements error.
 func (e *RefusedError) Error() string {
-	what := "broker: JetStream refused to store it"
+	what := "JetStream refused to store the message"
 	if e.full() {
 		what = ErrStoreFull.Error()
 	}

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrDuplicateInGroup says that a message of a group has the id of a stored message, or of another one in the group. Nothing was stored.
-var ErrDuplicateInGroup = errors.New("broker: the batch was not stored, because one of its messages is a duplicate")
+var ErrDuplicateInGroup = errors.New("the batch was not stored, because one of its messages is a duplicate")
 
 // FitsGroup reports whether the server takes a message with the headers of a group.
 func (w *Wire) FitsGroup(m *nats.Msg) bool { return int64(Size(m)+groupHeaders) <= w.MaxPayload() }

@@ -173,7 +173,7 @@ func (w *Wire) describe(ctx context.Context, limit time.Duration, stream, filter
 		Offset int    `json:"offset"`
 	}{filter, offset}, answer)
 	if err != nil {
-		return fmt.Errorf("broker: subjects of %s: %w", stream, err)
+		return fmt.Errorf("the subjects of stream %s cannot be listed: %w", stream, err)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (w *Wire) describe(ctx context.Context, limit time.Duration, stream, filter
 // fromReplica returns an error that wraps [ErrLeaderless] if no leader stands behind the description.
 func (i *StreamInfo) fromReplica(stream string) error {
 	if i.Cluster != nil && i.Cluster.Leader == "" {
-		return fmt.Errorf("broker: subjects of %s: %w", stream, ErrLeaderless)
+		return fmt.Errorf("the subjects of stream %s cannot be listed: %w", stream, ErrLeaderless)
 	}
 	return nil
 }

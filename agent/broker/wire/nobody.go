@@ -14,7 +14,7 @@ func (w *Wire) WhyNobody(stream string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), AnswerWait)
 	defer cancel()
 	if _, err := w.Stream(ctx, stream); errors.Is(err, jetstream.ErrStreamNotFound) {
-		return fmt.Errorf("broker: stream %s is missing: %s", stream, MissingAdvice)
+		return fmt.Errorf("stream %s is missing: %s", stream, MissingAdvice)
 	}
-	return fmt.Errorf("broker: stream %s is unavailable: no NATS server accepts its messages; check that its servers run and have a leader", stream)
+	return fmt.Errorf("stream %s is unavailable, because no NATS server accepts its messages: check that the stream's servers are running and have a leader", stream)
 }

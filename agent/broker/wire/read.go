@@ -51,7 +51,7 @@ func (w *Wire) Read(ctx context.Context, stream string, l Look) (*Stored, error)
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("broker: reading from %s: %w", stream, ErrUnreadable)
+	return nil, fmt.Errorf("stream %s cannot be read: %w", stream, ErrUnreadable)
 }
 
 // readOnce is Read without a second witness: nil may also mean that the server's store has failed.
@@ -87,10 +87,10 @@ func (w *Wire) readAtLeader(ctx context.Context, stream string, l Look) (*Stored
 		return nil, nil
 	}
 	if err == nil && r.Message == nil {
-		err = errors.New("the answer holds no message")
+		err = errors.New("the response from NATS contains no message")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("broker: reading from %s: %w", stream, err)
+		return nil, fmt.Errorf("stream %s cannot be read: %w", stream, err)
 	}
 	m := &Stored{Subject: r.Message.Subject, Seq: r.Message.Seq, Data: r.Message.Data, Time: r.Message.Time}
 	if len(r.Message.Header) > 0 {

@@ -43,7 +43,7 @@ func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	return err
 }
 
-var errSlowReads = fmt.Errorf("%w: nothing was removed, because checking the stream first took too long", ErrUnavailable)
+var errSlowReads = fmt.Errorf("%w: nothing was removed, because the check that precedes a removal took too long", ErrUnavailable)
 
 func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	if at, err := w.locate(ctx, stream); err != nil || at.remote {

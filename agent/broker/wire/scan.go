@@ -53,7 +53,7 @@ func (w *Wire) scanner(ctx context.Context, stream string, from jetstream.Consum
 		return nil, fmt.Errorf("%w (%s)", ErrStreamMissing, stream)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("broker: reading %s: %w", stream, Translate(err))
+		return nil, fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 	}
 	return consumer, nil
 }
@@ -71,7 +71,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 	for left := consumer.CachedInfo().NumPending; left > 0 && most > 0; {
 		batch, err := consumer.Fetch(min(int(left), most, scanPage), jetstream.FetchMaxWait(AnswerWait))
 		if err != nil {
-			return fmt.Errorf("broker: reading %s: %w", stream, Translate(err))
+			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
 		before := most
 		for m := range batch.Messages() {
@@ -80,7 +80,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 				continue
 			}
 			if delivered++; meta.Sequence.Consumer != delivered {
-				return fmt.Errorf("%w: a message of %s was lost between NATS and the agent", ErrUnavailable, stream)
+				return fmt.Errorf("%w: a message of stream %s was lost between NATS and the agent", ErrUnavailable, stream)
 			}
 			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
 			most--
@@ -89,7 +89,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 			}
 		}
 		if err := errors.Join(batch.Error(), ctx.Err()); err != nil {
-			return fmt.Errorf("broker: reading %s: %w", stream, Translate(err))
+			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
 		if most == before {
 			return fmt.Errorf("%w: NATS stopped sending messages before the end of stream %s", ErrUnavailable, stream)

@@ -12,7 +12,7 @@ import (
 const SubscriptionLimit = "max_subscriptions of the NATS server, account or user (subs in a JWT)"
 
 // ErrSubscriptionLimit says that NATS has refused a subscription because the connection has all that it may.
-var ErrSubscriptionLimit = errors.New("broker: NATS allows this agent no more subscriptions: raise " + SubscriptionLimit)
+var ErrSubscriptionLimit = errors.New("NATS allows this agent no more subscriptions: raise " + SubscriptionLimit)
 
 // refusalDelay is how long the connection's error callback may take to report a refusal that the client has read.
 const refusalDelay = 100 * time.Millisecond

@@ -72,7 +72,7 @@ func NewInDomain(nc *nats.Conn, domain names.Domain, wanted func(rights.Directio
 	w := &Wire{NC: conn, JS: JetStream{conn}, wanted: wanted, deleting: make(chan struct{}, deletesInFlight), overwriting: make(chan struct{}, 1)}
 	w.holds.until = map[string]time.Time{}
 	if w.Writes, err = newRequester(conn, publishesInFlight, AnswerWait); err != nil {
-		return nil, fmt.Errorf("broker: %w", err)
+		return nil, fmt.Errorf("the agent cannot subscribe to responses from NATS: %w", err)
 	}
 	return w, nil
 }

@@ -125,7 +125,7 @@ func (w *World) Trim(before uint64, done func(error)) {
 func (w *World) MakeJournal(done func(error)) {
 	w.background(done, func(ctx context.Context) error {
 		if w.Streams.Fixed {
-			return errors.New("this agent runs with --no-setup: run fairlead setup")
+			return errors.New("this agent may not create streams, because it runs with --no-setup: run fairlead setup")
 		}
 		return w.Streams.EnsureJournal(ctx, w.def())
 	})

@@ -194,7 +194,7 @@ type part[T any] struct {
 	said *T
 }
 
-var errPacket = errors.New("broker: the packet is truncated, or comes from another version of Fairlead")
+var errPacket = errors.New("a message from another agent is truncated, or comes from another version of Fairlead")
 
 // readPacket reads the parts of a packet. rows reads what is written field by field.
 func readPacket[T any](data []byte, rows func(*fields, *T)) (parts []part[T], err error) {

@@ -36,7 +36,7 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 			delay, err = headers.ParseDelay(name, values[0], m.Stored)
 			m.Delay = max(m.Delay, delay)
 		case strings.EqualFold(name, headers.LockLimit) && m.Lock == "":
-			err = errors.New("it needs a Fairlead-Lock header too")
+			err = errors.New("a lock limit needs a Fairlead-Lock header too")
 		case strings.EqualFold(name, headers.Plan):
 			m.Plan, err = planNamed(def, m.Plan)
 		}

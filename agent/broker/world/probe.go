@@ -15,7 +15,7 @@ import (
 // all of them miss a particular one less than once in 100,000 times.
 const replicaProbes = 32
 
-var errReplicaAway = errors.New("world: a replica of the stream is offline or behind")
+var errReplicaAway = errors.New("a replica of the stream is offline or behind")
 
 // Locate implements leader.World.
 func (w *World) Locate(seq uint64, done func(leader.Location, error)) {

@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	errRemoved  = errors.New("world: the stream's leader no longer has the message")
-	errDiverged = errors.New("world: the stream's leader has a different message with this sequence number")
+	errRemoved  = errors.New("the stream's leader no longer has the message")
+	errDiverged = errors.New("the stream's leader has a different message with this sequence number")
 )
 
 // runEnds returns the last message of each run.

@@ -82,7 +82,7 @@ func New(p Parts, name string, def func() config.Queue, loop *loop.Loop) (*World
 	w.open, w.cursors = map[uint64]*reading{}, map[string]*cursor{}
 	sub, err := p.Wire.NC.Listen(w.inbox+"*", w.answered)
 	if err != nil {
-		return nil, fmt.Errorf("broker: queue %s: %w", name, err)
+		return nil, fmt.Errorf("queue %s cannot be opened: %w", name, err)
 	}
 	_ = sub.SetPendingLimits(-1, -1) // bounded by what is asked for
 	w.sub = sub

@@ -22,7 +22,7 @@ func (in *Installation) checkNoAgents(ctx context.Context, bucket stream) error 
 		})
 		switch {
 		case err != nil:
-			return fmt.Errorf("looking for running agents: %w", err)
+			return fmt.Errorf("the check for running agents failed: %w", err)
 		case m == nil && time.Since(began) >= wait:
 			return nil
 		case m == nil:

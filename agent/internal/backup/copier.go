@@ -26,7 +26,7 @@ const (
 	consumerTries = 16
 )
 
-var errReplaced = errors.New("the stream was replaced or lost messages during the backup: try again")
+var errReplaced = errors.New("during the backup, the stream lost messages or was replaced: run the backup again")
 
 // copier appends the new messages of one stream to a file, pass by pass.
 type copier struct {
@@ -65,7 +65,7 @@ func (c *copier) pass(ctx context.Context) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("stream %s: %w", c.name, err)
+		return fmt.Errorf("stream %s cannot be copied: %w", c.name, err)
 	}
 	if c.passes++; c.passes == 1 {
 		c.firstEnd = c.position

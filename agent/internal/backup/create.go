@@ -25,7 +25,7 @@ func (in *Installation) Create(ctx context.Context, dir string) (Summary, error)
 	f := folder(dir)
 	draft, err := f.claim()
 	if err != nil {
-		return Summary{}, fmt.Errorf("backup: %w", err)
+		return Summary{}, fmt.Errorf("the backup failed: %w", err)
 	}
 	defer draft.Close()
 	m := &manifest{Format: manifestFormat, Began: time.Now().UTC(), Prefix: in.config.NATS.Prefix, Bucket: in.names.Bucket()}
@@ -34,7 +34,7 @@ func (in *Installation) Create(ctx context.Context, dir string) (Summary, error)
 	}
 	if err != nil {
 		_ = f.clear() // frees the disk; the next try removes whatever is left
-		return Summary{}, fmt.Errorf("backup: %w", err)
+		return Summary{}, fmt.Errorf("the backup failed: %w", err)
 	}
 	return m.summary(), nil
 }
@@ -57,7 +57,7 @@ func (in *Installation) save(ctx context.Context, f folder) ([]saved, error) {
 	for _, s := range streams {
 		c, err := in.newCopier(ctx, f, s)
 		if err != nil {
-			return nil, fmt.Errorf("stream %s: %w", s.name, err)
+			return nil, fmt.Errorf("stream %s cannot be copied: %w", s.name, err)
 		}
 		all = append(all, c)
 	}

@@ -103,7 +103,7 @@ func (f folder) claim() (*os.File, error) {
 // leftovers returns the files of an interrupted backup. It fails if the folder holds anything else.
 func (f folder) leftovers() (names []string, err error) {
 	if f.has(sumsFile) {
-		return nil, fmt.Errorf("%s already holds a backup: name a new folder", f)
+		return nil, fmt.Errorf("%s already holds a backup: choose a new folder", f)
 	}
 	entries, err := os.ReadDir(string(f))
 	interrupted := f.has(draftFile)
@@ -113,7 +113,7 @@ func (f folder) leftovers() (names []string, err error) {
 		case interrupted && (name == manifestFile || strings.HasSuffix(name, streamSuffix) || strings.HasSuffix(name, rawSuffix)):
 			names = append(names, name)
 		default:
-			return nil, fmt.Errorf("%s is not empty (it holds %q): name a new folder", f, name)
+			return nil, fmt.Errorf("%s is not empty (it holds %q): choose a new folder", f, name)
 		}
 	}
 	return names, err
@@ -231,13 +231,13 @@ type Verified struct {
 func Verify(ctx context.Context, dir string) (*Verified, error) {
 	b := &Verified{folder: folder(dir)}
 	if _, err := os.Stat(dir); err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
+		return nil, fmt.Errorf("the backup cannot be read: %w", err)
 	}
 	sums, err := os.ReadFile(b.folder.path(sumsFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("backup: %s is incomplete, or is not from \"fairlead backup create\": %s is missing", dir, sumsFile)
+		return nil, fmt.Errorf("the backup in %s is incomplete, or was not made by \"fairlead backup create\": the file %s is missing", dir, sumsFile)
 	} else if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
+		return nil, fmt.Errorf("the backup cannot be read: %w", err)
 	}
 	if sums, err = b.folder.check(ctx, manifestFile, sums); err != nil {
 		return nil, err
@@ -251,7 +251,7 @@ func Verify(ctx context.Context, dir string) (*Verified, error) {
 		}
 	}
 	if len(sums) > 0 {
-		return nil, fmt.Errorf("backup: %s is damaged: this checksum file lists files that are not part of the backup", b.folder.path(sumsFile))
+		return nil, fmt.Errorf("the backup in %s is damaged: %s has checksums for files that do not belong to the backup", dir, sumsFile)
 	}
 	return b, nil
 }
@@ -260,13 +260,13 @@ func Verify(ctx context.Context, dir string) (*Verified, error) {
 func (f folder) check(ctx context.Context, name string, sums []byte) ([]byte, error) {
 	line, err := f.checksumLine(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("backup: %s is incomplete: %s is missing", f, name)
+		return nil, fmt.Errorf("the backup in %s is incomplete: %s is missing", f, name)
 	} else if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
+		return nil, fmt.Errorf("the backup cannot be read: %w", err)
 	}
 	rest, equal := bytes.CutPrefix(sums, line)
 	if !equal {
-		return nil, fmt.Errorf("backup: %s is damaged: %s does not match its checksum in %s", f, name, sumsFile)
+		return nil, fmt.Errorf("the backup in %s is damaged: %s does not match its checksum in %s", f, name, sumsFile)
 	}
 	return rest, nil
 }
@@ -278,9 +278,9 @@ func (b *Verified) readManifest() error {
 	}
 	switch {
 	case b.Format > manifestFormat:
-		return fmt.Errorf("backup: a newer version of Fairlead wrote %s: restore the backup with that version", b.folder)
+		return fmt.Errorf("a newer version of Fairlead wrote the backup in %s: restore the backup with that version", b.folder)
 	case err != nil:
-		return fmt.Errorf("backup: reading %s: %w", b.folder.path(manifestFile), err)
+		return fmt.Errorf("the backup's file %s cannot be read: %w", b.folder.path(manifestFile), err)
 	}
 	return nil
 }

@@ -128,7 +128,7 @@ func (in *Installation) describe(ctx context.Context, name string) (d descriptio
 func (in *Installation) streams(ctx context.Context) ([]stream, error) {
 	found, err := in.namesUnder(ctx, in.config.NATS.Prefix+".>")
 	if err != nil {
-		return nil, fmt.Errorf("listing the streams: %w", err)
+		return nil, fmt.Errorf("the streams cannot be listed: %w", err)
 	}
 	found = slices.DeleteFunc(found, func(name string) bool { return !strings.HasPrefix(name, strings.ToUpper(in.config.NATS.Prefix)+"_") })
 	var all []stream

@@ -31,10 +31,10 @@ const (
 func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) (Summary, error) {
 	uploads, obsolete, err := in.prepare(ctx, b, replace)
 	if err != nil {
-		return Summary{}, fmt.Errorf("backup: %w; nothing was changed", err)
+		return Summary{}, fmt.Errorf("%w; nothing was changed", err)
 	}
 	if err := in.overwrite(ctx, uploads, obsolete); err != nil {
-		return Summary{}, fmt.Errorf("backup: %w; the restore is incomplete, so run it again before you start agents", err)
+		return Summary{}, fmt.Errorf("%w; the restore is incomplete, so run it again before you start agents", err)
 	}
 	summary := Summary{Began: b.Began, Streams: len(uploads)}
 	for _, u := range uploads {
@@ -46,7 +46,7 @@ func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) 
 // prepare makes every check, and returns what to send and the names of the streams that are in its way.
 func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) (uploads []*upload, obsolete []string, err error) {
 	if b.Prefix != in.config.NATS.Prefix || b.Bucket != in.names.Bucket() {
-		return nil, nil, fmt.Errorf("%s has nats.prefix %s and coordination.bucket %s, but the configuration has nats.prefix %s and coordination.bucket %s",
+		return nil, nil, fmt.Errorf("the backup in %s has nats.prefix %s and coordination.bucket %s, but the configuration has nats.prefix %s and coordination.bucket %s",
 			b.folder, b.Prefix, b.Bucket, in.config.NATS.Prefix, in.names.Bucket())
 	}
 	existing, err := in.streams(ctx)
@@ -70,7 +70,7 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 		return stays
 	})
 	if held := b.holdingJobs(existing, interrupted); len(held) > 0 && !replace {
-		return nil, nil, fmt.Errorf("these streams hold jobs or their results: %s; use --replace to delete them", strings.Join(held, ", "))
+		return nil, nil, fmt.Errorf("the restore would overwrite streams that hold jobs or their results (%s): use --replace to delete that data", strings.Join(held, ", "))
 	}
 	if interrupted || replace {
 		// A cluster keeps the name of a stream whose restore has failed, although it answers that there is no such stream.
@@ -211,7 +211,7 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 	for _, name := range slices.Backward(obsolete) {
 		err := persist(ctx, func() error { return in.request(ctx, 2*requestWait, "$JS.API.STREAM.DELETE."+name, nil) })
 		if err != nil && !errors.Is(err, wire.ErrStreamMissing) {
-			return fmt.Errorf("deleting stream %s: %w", name, err)
+			return fmt.Errorf("stream %s cannot be deleted: %w", name, err)
 		}
 	}
 	for _, u := range uploads {
@@ -225,7 +225,7 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 			})
 		}
 		if err := in.send(ctx, u); err != nil {
-			return fmt.Errorf("restoring stream %s: %w", u.Name, err)
+			return fmt.Errorf("stream %s cannot be restored: %w", u.Name, err)
 		}
 		in.report("restored %s (messages: %d)", u.Name, u.Messages)
 	}
@@ -244,7 +244,7 @@ func (in *Installation) confirmReplicas(ctx context.Context, uploads []*upload) 
 	}
 	for _, u := range replicated {
 		if err := in.awaitReplicas(ctx, u); err != nil {
-			return fmt.Errorf("restoring stream %s: %w", u.Name, err)
+			return fmt.Errorf("stream %s cannot be restored: %w", u.Name, err)
 		}
 	}
 	return nil

@@ -86,7 +86,7 @@ func (f *Finder) ask(ctx context.Context, queue string, q tracker.Query) (r trac
 		r.Error = "the leader's answer cannot be read: " + err.Error()
 	}
 	if r.Error != "" {
-		return r, &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("queue %s: %s; try again in a moment", queue, r.Error)}
+		return r, &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("the lookup in queue %s failed: %s; try again in a moment", queue, r.Error)}
 	}
 	return r, nil
 }
@@ -253,7 +253,7 @@ func retention(def *config.Queue) string {
 	if def.History == nil {
 		return "jobs that have ended are not kept: to keep them, add the history setting to the queue, such as history: 24h"
 	}
-	return fmt.Sprintf("the history keeps the latest %d ended jobs, for %s", def.History.MaxJobs, def.History.MaxAge)
+	return fmt.Sprintf("the history keeps only the latest %d ended jobs, and for at most %s", def.History.MaxJobs, def.History.MaxAge)
 }
 
 // Unfinished returns an unfinished job of a tenant's id; nil if there is none.

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrDamaged says that a message in the history's stream is not a batch that this version can read.
-var ErrDamaged = errors.New("history: unreadable batch")
+var ErrDamaged = errors.New("a batch of history entries cannot be read")
 
 // Entry is an end or a step.
 type Entry struct {

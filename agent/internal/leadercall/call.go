@@ -20,7 +20,7 @@ const (
 // ErrCountUnknown answers a cancellation or a purge that has found nothing, perhaps because its first try had worked.
 var ErrCountUnknown = &api.Error{
 	Code:    api.CodeOutcomeUnknown,
-	Message: "nothing is left to remove, but the number of removed jobs is unknown: the leader's first response was lost, so the agent cannot tell whether this call removed any jobs",
+	Message: "no matching jobs remain, but the agent cannot tell how many jobs this call removed, because a response from the queue's leader was lost",
 }
 
 // Func sends one request to the leader of one queue, and waits for the answer.

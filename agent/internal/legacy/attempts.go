@@ -67,7 +67,7 @@ func (s Store) Migrate(ctx context.Context, queue string) error {
 			return err
 		}
 		if err := s.write(ctx, queue, tail, ops); err != nil {
-			return fmt.Errorf("legacy: writing the journal: %w", err)
+			return fmt.Errorf("the queue's journal cannot be written: %w", err)
 		}
 		s.Log.Info("migrated attempts and backoffs into the journal", "queue", queue, "jobs", len(ops))
 	}

@@ -54,7 +54,7 @@ func encode(subject string, s *Schedule, condition nats.Header) *nats.Msg {
 func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 	s := &Schedule{}
 	if err := json.Unmarshal(m.Data, s); err != nil {
-		s = &Schedule{Progress: timetable.Progress{Error: "the stored schedule cannot be read (" + err.Error() + "): set it again"}}
+		s = &Schedule{Progress: timetable.Progress{Error: "the stored schedule cannot be read (" + err.Error() + "): set the schedule again"}}
 	}
 	s.Ref, s.revision = ref, m.Seq
 	return s

@@ -27,9 +27,9 @@ const (
 
 var (
 	// ErrTooMany says that a tenant has as many schedules as its queue allows. Nothing was stored.
-	ErrTooMany = errors.New("recurring: the tenant has too many schedules")
+	ErrTooMany = errors.New("the tenant has too many schedules")
 	// ErrStreamLost says that the stream is missing, although the bucket knows of schedules in it.
-	ErrStreamLost = errors.New("recurring: the stream with the queue's schedules does not exist; " + wire.MissingAdvice)
+	ErrStreamLost = errors.New("the stream with the queue's schedules does not exist; " + wire.MissingAdvice)
 )
 
 // Store holds the schedules that were set for one queue through the API. Its fields do not change. It is safe for several goroutines

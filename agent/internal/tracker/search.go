@@ -87,7 +87,7 @@ func (s *search) answer() (Result, error) {
 // reserve passes a publisher's query on to the keeper of ids.
 func (s *search) reserve() (r Result, err error) {
 	if s.Key == nil {
-		return r, errors.New("a reservation needs a tenant")
+		return r, errors.New("the request to reserve a job's id does not name a tenant")
 	}
 	if s.Release {
 		return r, s.ids.Release(*s.Key, s.ID, s.Reserve)

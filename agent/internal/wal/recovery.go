@@ -23,7 +23,7 @@ func ReadHead(seq uint64, data []byte) (Head, error) {
 	}
 	r, err := journal.Decode(data)
 	if err != nil {
-		return Head{}, fmt.Errorf("record %d: %w", seq, err)
+		return Head{}, fmt.Errorf("journal record %d: %w", seq, err)
 	}
 	h := Head{Last: seq, From: r.From, Term: r.Term, Features: r.Features, Writing: r.Writing}
 	switch p := r.Part; {
@@ -55,7 +55,7 @@ func (r *Recovery) Next() uint64 { return r.next }
 func (r *Recovery) Add(seq uint64, data []byte) error {
 	record, err := journal.Decode(data)
 	if err != nil {
-		return fmt.Errorf("record %d: %w", seq, err)
+		return fmt.Errorf("journal record %d: %w", seq, err)
 	}
 	if r.next > 0 && seq > r.next { // the missing records may have revoked anything that the earlier ones say
 		r.replay, r.gap = journal.NewReplayer(), true

@@ -119,9 +119,9 @@ func (a *app) noteStart(commands []*cobra.Command) {
 			command.Args = cobra.ArbitraryArgs
 			command.RunE = func(command *cobra.Command, args []string) error {
 				if len(args) > 0 {
-					return usagef("%s: there is no %s", command.CommandPath(), quote(args[0]))
+					return usagef("%s has no subcommand %s", command.CommandPath(), quote(args[0]))
 				}
-				return usagef("%s: choose one of %s", command.CommandPath(), subcommands(command))
+				return usagef("%s needs a subcommand: choose one of %s", command.CommandPath(), subcommands(command))
 			}
 			continue
 		}

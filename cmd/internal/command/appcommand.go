@@ -45,7 +45,7 @@ type appCommand struct {
 func commandAfterDash(command *cobra.Command, args []string) error {
 	switch dash := command.ArgsLenAtDash(); {
 	case len(args) > 0 && dash != 0:
-		return fmt.Errorf("%s: put the command after --", quote(args[0]))
+		return fmt.Errorf("the argument %s is not expected here: put the command after --", quote(args[0]))
 	case len(args) == 0 && dash == 0:
 		return errors.New("give the command to run after --")
 	}
@@ -107,7 +107,7 @@ func (r *runner) serveCommand(ctx context.Context, running instance, signals <-c
 	defer r.stop(running)
 	stopSignal, err := r.start(ctx, func(ctx context.Context) error { return r.startUntilReady(ctx, running) }, signals)
 	if s, ok := stopSignal.(syscall.Signal); ok {
-		return &exitError{code: child.SignalCode(s), err: fmt.Errorf("the command was not started: interrupted by a signal: %s", s)}
+		return &exitError{code: child.SignalCode(s), err: fmt.Errorf("the command was not started, because Fairlead was interrupted by a signal (%s)", s)}
 	}
 	if err == nil && r.ready != nil {
 		err = r.ready(running)
@@ -147,7 +147,7 @@ func (r *runner) startUntilReady(ctx context.Context, running instance) error {
 		select {
 		case <-time.After(readyPoll):
 		case <-timeout:
-			return unavailable(fmt.Errorf("the command was not started: the agent is not ready after %s (--ready-timeout): %w", r.command.readyTimeout, reason))
+			return unavailable(fmt.Errorf("the command was not started, because the agent is not ready after %s (--ready-timeout): %w", r.command.readyTimeout, reason))
 		case <-running.Done():
 			return running.Err()
 		case <-ctx.Done():

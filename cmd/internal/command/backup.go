@@ -87,7 +87,7 @@ func (a *app) runBackup(ctx context.Context, path, dir, done string, operation f
 	defer stop()
 	summary, err := operation(ctx, cfg)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("backup: %w; run the command again to complete it", context.Cause(ctx))
+		return fmt.Errorf("the command did not finish (%w): run the command again", context.Cause(ctx))
 	} else if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ first time.`,
 	by := command.Flags().Uint64("by", usualSkip, "how many sequences to skip")
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		if *by == 0 || *by > backup.MostSkipped {
-			return usagef("--by must be 1 to %d", backup.MostSkipped)
+			return usagef("--by must be from 1 to %d", backup.MostSkipped)
 		}
 		next, err := backup.Skip(args[0], args[1], *by)
 		if err == nil {

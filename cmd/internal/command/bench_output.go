@@ -43,7 +43,7 @@ func (o *benchOutput) begin(w io.Writer, sync bool) error {
 			err = o.report.CheckComparable(o.earlier)
 		}
 		if err != nil {
-			return fmt.Errorf("--compare %s: %w", o.compare, err)
+			return fmt.Errorf("the --compare file %s cannot be used: %w", o.compare, err)
 		}
 	}
 	if o.format.value != "text" {

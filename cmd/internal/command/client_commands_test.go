@@ -193,7 +193,7 @@ func TestDrain(t *testing.T) {
 		t.Errorf("got %q", out)
 	}
 	s.must(exitFailure, "drain", "--wait", "1ms")
-	if errs := s.errs.String(); !strings.Contains(errs, "still draining: 1 job still running\n") {
+	if errs := s.errs.String(); !strings.Contains(errs, "still draining, with 1 job still running\n") {
 		t.Errorf("stderr: %s", errs)
 	}
 	if out := s.must(0, "health"); out != "healthy, draining\n" {

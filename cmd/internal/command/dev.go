@@ -96,10 +96,10 @@ func (t trial) loader(dir string) loader {
 // shadowed says what commands and clients would use in place of a dev agent; nil if nothing.
 func (a *app) shadowed() error {
 	if address, _ := a.lookup("FAIRLEAD_SOCKET"); address != "" {
-		return errors.New("FAIRLEAD_SOCKET names another")
+		return errors.New("FAIRLEAD_SOCKET names another socket")
 	}
 	if !defaultSocketMissing() {
-		return errors.New(client.DefaultSocket + " comes first")
+		return errors.New(client.DefaultSocket + " exists, and is tried first")
 	}
 	return nil
 }

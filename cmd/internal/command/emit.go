@@ -37,7 +37,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 	command.Flag("id").Usage = "the event's id; for two minutes, events with the same id, tenant and topic are dropped as duplicates"
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := config.CheckTopic(args[0]); err != nil {
-			return usagef("topic %s %w", quote(args[0]), err)
+			return usagef("%w (got %s)", err, quote(args[0]))
 		}
 		m, err := a.readMessage(f, args[1:])
 		if err != nil {

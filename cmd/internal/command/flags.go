@@ -38,7 +38,7 @@ func (f *choice) Type() string   { return "string" }
 func (f *choice) Set(s string) error {
 	i, err := parse.Name(s, f.values)
 	if err != nil {
-		return errors.New("it must be one of " + strings.Join(f.values, ", "))
+		return errors.New("the value must be one of " + strings.Join(f.values, ", "))
 	}
 	f.value = f.values[i]
 	return nil
@@ -70,9 +70,9 @@ func (f *number) Set(s string) error {
 	case parse.Cause(err) != "":
 		return err
 	case f.most == math.MaxInt:
-		return errors.New("it must be 1 or more")
+		return errors.New("the value must be 1 or more")
 	}
-	return fmt.Errorf("it must be 1 to %d", f.most)
+	return fmt.Errorf("the value must be from 1 to %d", f.most)
 }
 
 // span is a flag with a time span that is not less than least.
@@ -99,7 +99,7 @@ func (f *span) Set(s string) error {
 		return errors.New(parse.Cause(err) + "write a number with a unit, such as 30s or 5m")
 	}
 	if d < f.least {
-		return fmt.Errorf("it must be %s or more", f.least)
+		return fmt.Errorf("the value must be %s or more", f.least)
 	}
 	*f.value = d
 	return nil

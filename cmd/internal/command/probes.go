@@ -49,7 +49,7 @@ The agent keeps accepting publishes until it gets SIGTERM. This command uses the
 			held += capsule.InFlight
 		}
 		if held > 0 {
-			return fmt.Errorf("still draining: %s still running", count(held, "job"))
+			return fmt.Errorf("the agent is still draining, with %s still running", count(held, "job"))
 		}
 		_, err = fmt.Fprintln(a.out, "drained")
 		return err
@@ -75,7 +75,7 @@ func (a *app) healthCommand() *cobra.Command {
 			return unavailable(err)
 		}
 		if !status.Broker.Connected {
-			return unavailable(fmt.Errorf("agent %s is not healthy: NATS is unreachable: %s", status.Agent, brokerLine(&status.Broker)))
+			return unavailable(fmt.Errorf("agent %s is not healthy, because NATS is unreachable: %s", status.Agent, brokerLine(&status.Broker)))
 		}
 		// A draining agent does its work: a probe that kills it would lose what it still waits for.
 		health := "healthy"

@@ -131,7 +131,7 @@ func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error
 			value = strings.TrimSpace(value)
 		}
 		if !ok || name == "" {
-			return m, usagef("--header %s: write NAME=VALUE", quote(h))
+			return m, usagef("--header %s is not valid: write NAME=VALUE", quote(h))
 		}
 		if m.Headers == nil {
 			m.Headers = map[string]string{}
@@ -146,7 +146,7 @@ func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error
 		}
 		data, err := io.ReadAll(io.LimitReader(a.in, maxPayload+1))
 		if err != nil {
-			return m, fmt.Errorf("stdin: %w", err)
+			return m, fmt.Errorf("stdin cannot be read: %w", err)
 		}
 		if len(data) > maxPayload {
 			return m, fmt.Errorf("the payload on stdin is too large: the limit is %d bytes", maxPayload)
@@ -169,7 +169,7 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 	if path != "-" {
 		file, err := os.Open(path)
 		if err != nil {
-			return fmt.Errorf("--batch: %w", err)
+			return fmt.Errorf("the --batch file cannot be opened: %w", err)
 		}
 		defer file.Close()
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {

@@ -64,7 +64,7 @@ func (a *app) pull(ctx context.Context, c *client.Client, r client.PullRequest, 
 	}
 	results, err := c.Settle(ctx, settle)
 	if failed != nil {
-		return fmt.Errorf("stdout: %w", failed)
+		return fmt.Errorf("the jobs cannot be written to stdout: %w", failed)
 	}
 	if err != nil {
 		return fmt.Errorf("the jobs were printed, but not all of them were acknowledged: %w", err)

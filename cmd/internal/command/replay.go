@@ -72,10 +72,10 @@ func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
 		f.MaxJobs = *most
 		f.Decimal, f.Dates = strings.ToLower(f.Decimal), strings.ToLower(f.Dates)
 		if !slices.Contains([]string{"", replay.DecimalPoint, replay.DecimalComma}, f.Decimal) {
-			return f, usagef("--decimal %q: use point or comma", f.Decimal)
+			return f, usagef("--decimal %q is not valid: use point or comma", f.Decimal)
 		}
 		if !slices.Contains([]string{"", replay.DayFirst, replay.MonthFirst}, f.Dates) {
-			return f, usagef("--dates %q: use dmy or mdy", f.Dates)
+			return f, usagef("--dates %q is not valid: use dmy or mdy", f.Dates)
 		}
 		return f, nil
 	}

@@ -93,7 +93,7 @@ func (f runFlags) check() error {
 	switch {
 	case f.dev && f.listen != "":
 		if _, _, err := net.SplitHostPort(f.listen); err != nil {
-			return usagef("--listen %s: %w: write HOST:PORT, for instance 127.0.0.1:4222", quote(f.listen), err)
+			return usagef("--listen %s is not valid (%w): write HOST:PORT, for instance 127.0.0.1:4222", quote(f.listen), err)
 		}
 	case f.dev:
 	case f.listen != "":

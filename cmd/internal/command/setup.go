@@ -37,7 +37,7 @@ The command never empties an existing stream.`,
 		}
 		for _, name := range *recreate {
 			if !slices.ContainsFunc(cfg.Queues, func(q config.Queue) bool { return q.Name == name }) {
-				return usagef("--recreate: %s has no queue %q", *path, name)
+				return usagef("--recreate names an unknown queue: %s has no queue %q", *path, name)
 			}
 		}
 		if cfg.NATS.Embedded != nil && len(*recreate) == 0 {

@@ -42,7 +42,7 @@ func (a *app) addAdminFlag(command *cobra.Command) socket {
 		admin := filepath.Join(filepath.Dir(path), "admin.sock")
 		if _, missing := os.Stat(admin); err == nil && errors.Is(missing, fs.ErrNotExist) {
 			if _, err := os.Stat(path); err == nil {
-				return "", unavailable(fmt.Errorf("%s: this folder has no admin socket: give its path with --admin-socket or FAIRLEAD_ADMIN_SOCKET", path))
+				return "", unavailable(fmt.Errorf("there is no admin socket next to %s: give the admin socket's path with --admin-socket or FAIRLEAD_ADMIN_SOCKET", path))
 			}
 		}
 		return admin, err

@@ -35,7 +35,7 @@ func sayWhat(check cobra.PositionalArgs) cobra.PositionalArgs {
 		}
 		written := command.Parent().CommandPath() + " " + command.Use
 		if strings.HasPrefix(err.Error(), "unknown command") { // cobra's word for an argument where there are none
-			return usagef("%s: it takes no arguments; write: %s", quote(args[0]), written)
+			return usagef("the command takes no arguments, but got %s; write: %s", quote(args[0]), written)
 		}
 		return usagef("%w; write: %s", err, written)
 	}

@@ -33,7 +33,7 @@ With --once, or if stdout is not a terminal, everything is printed once.`,
 	addSpanFlag(command, &interval, "interval", 100*time.Millisecond, "time between refreshes, 100ms to 1m; the agent samples at most twice a second")
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
 		if interval > time.Minute {
-			return usagef("--interval must be 100ms to 1m")
+			return usagef("--interval must be from 100ms to 1m")
 		}
 		overview := func(ctx context.Context) (*api.Overview, error) {
 			ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
