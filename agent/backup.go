@@ -23,7 +23,7 @@ func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress 
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		_, port, _ := net.SplitHostPort(e.Listen)
 		if port == "" || port == "0" {
-			return BackupSummary{}, fmt.Errorf("backup: an agent is using the store %s, and its embedded NATS server accepts no connections: set nats.embedded.listen, or stop the agent", e.StoreDir)
+			return BackupSummary{}, fmt.Errorf("an agent is using the store %s, and its embedded NATS server accepts no connections: set nats.embedded.listen, or stop the agent", e.StoreDir)
 		}
 		remote := *cfg
 		remote.NATS.Embedded, remote.NATS.URLs = nil, config.URLs{"nats://" + localAddress(e.Listen)}
@@ -50,7 +50,7 @@ func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace 
 		return BackupSummary{}, fmt.Errorf("%w; nothing was changed", err)
 	}
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
-		return BackupSummary{}, fmt.Errorf("backup: an agent is using the store %s: stop the agent before you restore; nothing was changed", e.StoreDir)
+		return BackupSummary{}, fmt.Errorf("an agent is using the store %s: stop the agent before you restore; nothing was changed", e.StoreDir)
 	}
 	return withInstallation(ctx, cfg, progress, "--restore", func(in *backup.Installation) (BackupSummary, error) { return in.Restore(ctx, verified, replace) })
 }
@@ -65,7 +65,7 @@ func withInstallation(ctx context.Context, cfg *config.Config, progress func(str
 	summary, err := operation(backup.New(client.Wire(), cfg, progress))
 	if refusal, ok := errors.AsType[*wire.NotPermittedError](err); ok {
 		bare := wire.NotPermittedError{Direction: refusal.Direction, Subject: refusal.Subject} // without the advice for agents
-		err = fmt.Errorf("backup: %s; \"fairlead permissions %s\" lists the permissions that the configured queues need", bare.Sentence(), flag)
+		err = fmt.Errorf("%s; \"fairlead permissions %s\" lists the permissions that the configured queues need", bare.Sentence(), flag)
 	}
 	return summary, err
 }

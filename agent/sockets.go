@@ -19,7 +19,7 @@ func (a *Agent) listen() (err error) {
 	l := a.settings().Listen
 	app, err := a.openSocket(l.Socket, l.Mode)
 	if err != nil {
-		return fmt.Errorf("agent: app socket: %w", err)
+		return fmt.Errorf("the app socket cannot be opened: %w", err)
 	}
 	o := socket.Options{Agent: engine{a}, Topics: engine{a}, Payloads: engine{a}, Tenants: engine{a}, Book: a.book, Draining: a.drainBegan, Face: socket.App, Logger: a.log.Named("socket")}
 	o.Schedules = engine{a}
@@ -34,7 +34,7 @@ func (a *Agent) listen() (err error) {
 	a.app = socket.New(app, o)
 	admin, err := a.openSocket(l.AdminSocket, 0o600)
 	if err != nil {
-		return fmt.Errorf("agent: admin socket: %w", err)
+		return fmt.Errorf("the admin socket cannot be opened: %w", err)
 	}
 	o.Face, o.Logger, o.Allow = socket.Admin, a.log.Named("admin"), socket.AllowList{}
 	a.admin = socket.New(admin, o)
@@ -73,7 +73,7 @@ func (a *Agent) open(address, preset string, of tcp.Setting) (net.Listener, erro
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("agent: %w", err)
+		return nil, err
 	}
 	return l, nil
 }

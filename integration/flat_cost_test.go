@@ -54,29 +54,30 @@ func TestAnIdleFleetCostsTheSamePerAgent(t *testing.T) {
 
 func TestUrgentJobsBesideADistantWhale(t *testing.T) {
 	slow(t)
-	t.Parallel()
-	const trip, target, pulls = 10 * time.Millisecond, 250 * time.Millisecond, 10
-	server := startNATS(t)
-	network := server.link(t)
-	s := settings{id: "lead", nats: network.url, yaml: fairLevels}
-	startAgent(t, s).stop()
-	server.flood(often(scaletest.Size(100_000), 10_000), func(int) string { return "fl.q.jobs.p2.whale" }, strconv.Itoa)
-	server.flood(often(scaletest.Size(1000), 100), func(i int) string { return fmt.Sprint("fl.q.jobs.p2.t", i) }, strconv.Itoa)
-	network.change(linkState{delay: trip / 2})
-	lead := startAgent(t, s)
-	eventually(t, "the first agent leads", patience, func() bool { return termsOf(lead) > 0 })
-	member := startAgent(t, settings{id: "member", nats: network.url, yaml: fairLevels})
-	app, longest := member.app("main"), time.Duration(0)
-	for range pulls {
-		member.publish("jobs", "urgent", api.HeaderPriority, "0")
-		began := time.Now()
-		got := app.pull(64, patience)
-		longest = max(longest, time.Since(began))
-		equal(t, "the pull has the urgent job", slices.Contains(data(got), "urgent"), true)
-		app.ack(got...)
-		app.flush()
-	}
-	scaletest.Report(t, "the slowest of %d pulls took %d ms", pulls, longest.Milliseconds())
-	equal(t, "it met the target", longest <= shared(target), true)
-	equal(t, "terms", termsOf(lead, member), 1)
+	virtualUnlessFullSize(t, func(t *testing.T) {
+		const trip, target, pulls = 10 * time.Millisecond, 250 * time.Millisecond, 10
+		server := startNATS(t)
+		network := server.link(t)
+		s := settings{id: "lead", nats: network.url, yaml: fairLevels}
+		startAgent(t, s).stop()
+		server.flood(often(scaletest.Size(100_000), 10_000), func(int) string { return "fl.q.jobs.p2.whale" }, strconv.Itoa)
+		server.flood(often(scaletest.Size(1000), 100), func(i int) string { return fmt.Sprint("fl.q.jobs.p2.t", i) }, strconv.Itoa)
+		network.change(linkState{delay: trip / 2})
+		lead := startAgent(t, s)
+		eventually(t, "the first agent leads", patience, func() bool { return termsOf(lead) > 0 })
+		member := startAgent(t, settings{id: "member", nats: network.url, yaml: fairLevels})
+		app, longest := member.app("main"), time.Duration(0)
+		for range pulls {
+			member.publish("jobs", "urgent", api.HeaderPriority, "0")
+			began := time.Now()
+			got := app.pull(64, patience)
+			longest = max(longest, time.Since(began))
+			equal(t, "the pull has the urgent job", slices.Contains(data(got), "urgent"), true)
+			app.ack(got...)
+			app.flush()
+		}
+		scaletest.Report(t, "the slowest of %d pulls took %d ms", pulls, longest.Milliseconds())
+		equal(t, "it met the target", longest <= shared(target), true)
+		equal(t, "terms", termsOf(lead, member), 1)
+	})
 }

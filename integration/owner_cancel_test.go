@@ -96,22 +96,23 @@ func TestCancelAsTheDelayEndsHasOneOutcome(t *testing.T) {
 
 func TestCancelByIDDuringAFailoverLeavesAHistory(t *testing.T) {
 	slow(t)
-	t.Parallel()
-	q := startDistantLeader(t, "app_cancel: true, history: 1h")
-	a, ids := q.member, numbered(8, "job")
-	a.delayFrom(time.Now().Add(time.Hour), 0, ids)
-	deletes, _ := q.overhear("$JS.API.STREAM.MSG.DELETE.FL_DELAY_q", "")
-	var cancels sync.WaitGroup
-	defer cancels.Wait()
-	for _, id := range ids {
-		cancels.Go(func() { a.cancelUntilAnswered(id) })
-	}
-	eventually(t, "the leader deletes the first job", patience, func() bool { return deletes.Load() > 0 })
-	q.leader.kill()
-	q.startLeader()
-	cancels.Wait()
-	a.wantAllCancelled(ids)
-	equal(t, "delayed jobs", delayedList(t, a, "q").Total, 0)
+	virtually(t, func(t *testing.T) {
+		q := startDistantLeader(t, "app_cancel: true, history: 1h")
+		a, ids := q.member, numbered(8, "job")
+		a.delayFrom(time.Now().Add(time.Hour), 0, ids)
+		deletes, _ := q.overhear("$JS.API.STREAM.MSG.DELETE.FL_DELAY_q", "")
+		var cancels sync.WaitGroup
+		defer cancels.Wait()
+		for _, id := range ids {
+			cancels.Go(func() { a.cancelUntilAnswered(id) })
+		}
+		eventually(t, "the leader deletes the first job", patience, func() bool { return deletes.Load() > 0 })
+		q.leader.kill()
+		q.startLeader()
+		cancels.Wait()
+		a.wantAllCancelled(ids)
+		equal(t, "delayed jobs", delayedList(t, a, "q").Total, 0)
+	})
 }
 
 // Without a leader a cancellation may fail. One that is confirmed must not make its job vanish.

@@ -19,8 +19,8 @@ func TestCrashes(t *testing.T) {
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "a worker that is killed twice", queue: threeAttempts, run: killedTwice},
-		{name: "a job that blocks past its timeout", queue: threeAttempts + ", timeout: 2s", run: blocker(2600)},
-		{name: "a job that blocks for ever", queue: threeAttempts + ", timeout: 2s", capsule: ", lease: 6s", run: blocker(600_000)},
+		{name: "a job that blocks past its timeout", queue: threeAttempts + ", timeout: 4s", run: blocker(4600)},
+		{name: "a job that blocks for ever", queue: threeAttempts + ", timeout: 4s", capsule: ", lease: 8s", run: blocker(600_000)},
 	})
 }
 

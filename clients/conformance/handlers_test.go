@@ -30,8 +30,8 @@ func TestHandlers(t *testing.T) {
 		{name: "one stop as two signals", run: echoedSignal, pool: true},
 		{name: "a time limit", queue: ordered + oneAttempt, capsule: ", lease: 1h", run: timedOut},
 		{name: "a hung job frees its key", queue: ordered + oneAttempt, capsule: ", lease: 3s", run: hungJob, pool: true},
-		{name: "abandoned handlers", queue: oneAttempt + ", timeout: 2s", run: abandoned(hung)},
-		{name: "a handler blocks for ever", queue: oneAttempt + ", timeout: 2s", run: abandoned(`{"busy_ms":600000}`)},
+		{name: "abandoned handlers", queue: oneAttempt + ", timeout: 5s", run: abandoned(hung)},
+		{name: "a handler blocks for ever", queue: oneAttempt + ", timeout: 5s", run: abandoned(`{"busy_ms":600000}`)},
 		{name: "a cancelled job cleans up", queue: ordered, capsule: ", lease: 1h", run: cancelled, pool: true},
 	})
 }

@@ -2,7 +2,6 @@ package delays
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -18,7 +17,7 @@ const (
 )
 
 // errNoRoom means that a message was not tried, because max_bytes has just refused one of its size.
-var errNoRoom = errors.New("broker: a delayed job is due, but the queue has no room for it")
+var errNoRoom = errors.New("a delayed job is due, but the queue has no room for it")
 
 // sizeOf returns how many bytes of a queue's stream JetStream counts for a message.
 func sizeOf(m *nats.Msg) int64 { return int64(m.Size()) + storedOverhead }
@@ -80,7 +79,7 @@ func (s *stall) report(d *Delays, queue string) {
 	case s.since.IsZero():
 		s.since = time.Now()
 	case time.Since(s.since) >= stallAfter:
-		d.stalls.Store(queue, "delayed jobs are due and cannot enter the queue: "+strings.TrimPrefix(s.why.Error(), "broker: "))
+		d.stalls.Store(queue, "delayed jobs are due and cannot enter the queue: "+s.why.Error())
 	}
 	s.why = nil
 }

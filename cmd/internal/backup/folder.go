@@ -37,18 +37,18 @@ type (
 
 func open(dir string) (*folder, error) {
 	if _, err := os.Stat(filepath.Join(dir, olderFile)); err == nil {
-		return nil, fmt.Errorf("backup: %s cannot be rewritten, because a nats-server older than 2.15 created it: restore it unchanged", dir)
+		return nil, fmt.Errorf("%s cannot be rewritten, because a nats-server older than 2.15 created it: restore it unchanged", dir)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, metaFile))
 	if err != nil {
-		return nil, fmt.Errorf("backup: %s was not created by \"nats backup stream\": %w", dir, err)
+		return nil, fmt.Errorf("%s was not created by \"nats backup stream\": %w", dir, err)
 	}
 	f := &folder{dir: dir}
 	if err = json.Unmarshal(text, &f.meta); err == nil {
 		err = errors.Join(json.Unmarshal(f.meta["config"], &f.config), json.Unmarshal(f.meta["state"], &f.state))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("backup: %s is damaged, or its backup did not finish: %w", filepath.Join(dir, metaFile), err)
+		return nil, fmt.Errorf("%s is damaged, or its backup did not finish: %w", filepath.Join(dir, metaFile), err)
 	}
 	return f, nil
 }
@@ -57,11 +57,11 @@ func open(dir string) (*folder, error) {
 func (f *folder) each(visit func(entry) error) error {
 	file, err := os.Open(filepath.Join(f.dir, archiveFile))
 	if err != nil {
-		return fmt.Errorf("backup: %w", err)
+		return err
 	}
 	defer file.Close()
 	if err = streamfile.Read(file, visit); errors.Is(err, streamfile.ErrDamaged) {
-		return fmt.Errorf("backup: %s is %w", file.Name(), err)
+		return fmt.Errorf("%s is %w", file.Name(), err)
 	}
 	return err
 }
@@ -69,12 +69,12 @@ func (f *folder) each(visit func(entry) error) error {
 // write makes a backup like f in a new folder, with another state and other entries.
 func (f *folder) write(target string, state server.StreamState, all entries) (err error) {
 	if err := os.MkdirAll(filepath.Dir(filepath.Clean(target)), 0o700); err != nil {
-		return fmt.Errorf("backup: %w", err)
+		return err
 	}
 	if err := os.Mkdir(target, 0o700); errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("backup: %s exists: name a new folder", target)
+		return fmt.Errorf("%s already exists: choose a new folder", target)
 	} else if err != nil {
-		return fmt.Errorf("backup: %w", err)
+		return err
 	}
 	defer func() {
 		if err != nil {
@@ -94,7 +94,7 @@ func (f *folder) write(target string, state server.StreamState, all entries) (er
 func create(path string, fill func(io.Writer) error) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return fmt.Errorf("backup: %w", err)
+		return err
 	}
 	return errors.Join(fill(file), file.Sync(), file.Close())
 }

@@ -46,7 +46,7 @@ func Merge(first, second, target string) (added int, err error) {
 	}
 	// The stream has discard: old, so a restore would drop the excess without a word.
 	if c := &a.config; c.MaxBytes > 0 && state.Bytes > uint64(c.MaxBytes) || c.MaxMsgs > 0 && state.Msgs > uint64(c.MaxMsgs) {
-		return 0, fmt.Errorf("backup: the jobs of both backups together exceed the limits of stream %s: raise those limits, and back the stream up again", c.Name)
+		return 0, fmt.Errorf("the jobs of both backups together exceed the limits of stream %s: raise those limits, and make a new backup of the stream", c.Name)
 	}
 	return len(missed), a.write(target, state, merged)
 }
@@ -54,11 +54,11 @@ func Merge(first, second, target string) (added int, err error) {
 func mergeable(a, b *folder) error {
 	switch {
 	case a.config.Name != b.config.Name || a.config.FirstSeq != b.config.FirstSeq:
-		return fmt.Errorf("backup: %s and %s are backups of different streams", a.dir, b.dir)
+		return fmt.Errorf("%s and %s are backups of different streams", a.dir, b.dir)
 	case !a.config.AllowMsgSchedules:
-		return fmt.Errorf("backup: stream %s holds no delayed jobs, so one backup of it is enough", a.config.Name)
+		return fmt.Errorf("stream %s holds no delayed jobs, so one backup of it is enough", a.config.Name)
 	case b.state.LastSeq < a.state.LastSeq:
-		return fmt.Errorf("backup: %s is older than %s: name the earlier backup first", b.dir, a.dir)
+		return fmt.Errorf("%s is older than %s: give the earlier backup as the first argument", b.dir, a.dir)
 	}
 	return nil
 }

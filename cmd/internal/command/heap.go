@@ -42,8 +42,8 @@ func paceCollector() (stop func()) {
 	}
 }
 
-// afterEachCollection calls f after each garbage collection, one call at a time, until stopped is true. The live heap is measured only
-// then, and a flood can double it between two ticks of a timer.
+// afterEachCollection calls f after each garbage collection, one call at a time, until stopped is true. The runtime measures the live heap
+// only during a collection.
 func afterEachCollection(stopped *atomic.Bool, f func()) {
 	garbage := new(*byte) // with a pointer in it, it shares its memory with nothing that is still in use
 	runtime.AddCleanup(garbage, func(struct{}) {

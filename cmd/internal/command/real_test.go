@@ -110,7 +110,7 @@ capsules: [{name: primary, queues: [orders]}]
 	}
 	second := realShell(t)
 	second.must(exitFailure, "run", "--config", path)
-	if errs := second.errs.String(); !strings.Contains(errs, "fairlead: agent: app socket: ") {
+	if errs := second.errs.String(); !strings.Contains(errs, "fairlead: the app socket cannot be opened: ") {
 		t.Errorf("stderr: %s", errs)
 	}
 	waiting.must(0, "health") // the first is not disturbed
