@@ -163,6 +163,7 @@ func (a *agent) wantNoLoss() {
 }
 
 func TestARestoreRefusesBeforeItChangesAnything(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	s := settings{nats: server.url, yaml: backedUpQueues}
@@ -209,6 +210,7 @@ func TestARestoreRefusesBeforeItChangesAnything(t *testing.T) {
 
 // A backup takes every stream under the prefix, also one that it does not know, and none of another installation.
 func TestABackupFindsTheStreamsOfItsInstallation(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	onEachServer(t, func(t *testing.T, server *natsServer) {
 		server.events("FL_INBOX", "fl.inbox.>")
@@ -238,6 +240,7 @@ capsules: [{name: q, queues: [q], concurrency: 100}]
 }
 
 func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const queues = "queues: [{name: q}]\n"
 	file, users := configFor(t, settings{nats: "nats://127.0.0.1:1", yaml: queues}), ""
@@ -271,6 +274,7 @@ func TestBackupAndRestoreWorkWithTheirPermissions(t *testing.T) {
 }
 
 func TestAnEmbeddedServerIsBackedUpAndRestored(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	s := settings{dir: folder(t), yaml: "queues: [{name: q}, {name: fast, storage: {type: memory}}]\n"}
 	a := startAgent(t, s)
@@ -292,6 +296,7 @@ func TestAnEmbeddedServerIsBackedUpAndRestored(t *testing.T) {
 }
 
 func TestAQueueInMemoryIsRestoredIntoALimitedAccount(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	s := settings{nats: startNATS(t).url, yaml: "queues: [{name: q, storage: {type: memory}}]\n"}
 	a := startAgent(t, s)

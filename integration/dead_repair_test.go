@@ -71,6 +71,7 @@ func (a *agent) deadKeys(filters ...string) (keys string) {
 }
 
 func TestDeadLettersAreSelectedByTimeErrorAndGroup(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startAgent(t, settings{nats: startNATS(t).url, yaml: repairQueue})
 	first := a.rejectOne("a", "mail", "timeout\n  at send")
@@ -117,6 +118,7 @@ func TestARetryThatContinuesKeepsToItsTimeLimit(t *testing.T) {
 }
 
 func TestFilteredRepairsSpanPages(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startAgent(t, settings{nats: startNATS(t).url, yaml: repairQueue})
 	a.rejectMany(1800, func(i int) (string, string, string) {

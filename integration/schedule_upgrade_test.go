@@ -88,6 +88,7 @@ func TestEveryAgentOfALargeFleetKnowsTheProgress(t *testing.T) {
 }
 
 func TestAnAgentWithOlderPermissionsOnlyLacksTheNewCalls(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	yaml := strings.Replace(everySecond, "name: jobs,", "name: jobs, fair_share: true,", 1)
 	older := func(user string, flags ...string) string {
@@ -117,6 +118,7 @@ func TestAnAgentWithOlderPermissionsOnlyLacksTheNewCalls(t *testing.T) {
 
 // A new leader of many schedules reads them through a consumer, which the other test of permissions does not reach.
 func TestSchedulesWorkWithExactlyTheirPermissions(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATSWith(t, fmt.Sprintf("authorization: {users: [{user: owner, password: owner}, {user: worker, password: worker, %s}]}",
 		permissionsOf(t, scheduledQueue)), nats.UserInfo("owner", "owner"))

@@ -30,6 +30,7 @@ func timeOf(t *testing.T, schedule string, d api.Delivery) time.Time {
 
 // Of three agents the one that leads the queue is killed or restarted again and again: each second has its message, and only one.
 func TestASchedulePublishesOnceWhateverAgentsDo(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	var agents [3]*agent

@@ -157,12 +157,10 @@ func loseBlock(t *testing.T, file string) {
 }
 
 func TestALostBlockIsReported(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for block, name := range []string{"first", "middle", "last"} {
 		t.Run(name, func(t *testing.T) {
-			if name != "middle" {
-				slow(t)
-			}
 			t.Parallel()
 			q := startDamaged(t, startNATS(t), "")
 			q.fill()

@@ -49,7 +49,7 @@ func TestJobLookups(t *testing.T) {
 		{viewer, "queue=orders&seq=18", "set history", 200, 0},
 		{viewer, "queue=orders&seq=x", `seq="x"`, 400, 0},
 		{viewer, "queue=orders&state=x", `state="x"`, 400, 0},
-		{viewer, "queue=x", `queue="x"`, 400, 0},
+		{viewer, "queue=x", `no queue "x"`, 400, 0},
 	} {
 		answer, err := c.browser.Get(a.URL() + "jobs?" + c.query)
 		if err != nil {

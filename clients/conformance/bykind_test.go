@@ -7,12 +7,14 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // kindsVariable lists the kinds for which a conformance program has handlers.
 const kindsVariable = "FAIRLEAD_TEST_KINDS"
 
 func TestHandlersByKind(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{{name: "a new kind survives a deploy", queue: ", history: 1h, retry: {max_attempts: 0, backoff: [200ms]}", run: deploy, pool: true}})
 }

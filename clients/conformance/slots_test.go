@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 func TestDeclaredSlots(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	runCases(t, []testCase{
 		{name: "concurrency 50 runs 50", capsule: noCapsule, run: func(s *scene) { s.fill(50) }},
