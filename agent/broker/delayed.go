@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"strconv"
 	"time"
@@ -65,7 +64,7 @@ func (l *later) complete(ack wire.PubAck) (Receipt, error) {
 	for ack.Duplicate && !l.job.Loose {
 		receipt, after, err := l.suppressed(ack.Sequence)
 		if err != nil {
-			return Receipt{}, fmt.Errorf("%w: a job with this id was published before, and the agent cannot tell whether that job was cancelled (%w)", wire.ErrOutcomeUnknown, err)
+			return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was published before, and the agent cannot tell whether that job was cancelled (%w)", err)
 		}
 		if after == 0 && receipt.Duplicate {
 			return receipt, nil

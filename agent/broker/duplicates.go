@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"fmt"
 	"maps"
 	"strconv"
 	"time"
@@ -22,7 +21,7 @@ const (
 )
 
 // errOwnWithdrawn answers a publish whose first try may have been stored and withdrawn since. To store it again would undo that.
-var errOwnWithdrawn = fmt.Errorf("%w: your job may have been stored and then cancelled or purged, so the agent did not store the job again", wire.ErrOutcomeUnknown)
+var errOwnWithdrawn = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was cancelled or purged while the agent was repeating your publish")
 
 // resolveDuplicate handles a message that JetStream has not stored, because an earlier one had its id.
 //

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -62,7 +61,7 @@ func (j *publishing) replaceWith(r *queue.Replacement, since time.Time) (Receipt
 	ctx := context.Background()
 	switch done, err := j.c.Lead(ctx, j.queue.Name, leader.Do{Replace: r}); {
 	case err != nil && r.Handle != "":
-		return Receipt{}, fmt.Errorf("%w: the job is stored, but the queue's leader has not yet removed the older jobs with the same id", wire.ErrOutcomeUnknown)
+		return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "the job is stored, but the queue's leader has not yet removed the older jobs with the same id")
 	case err == nil && done.Replaced != "":
 		_, _ = j.c.canceller().Cancel(ctx, *j.queue, j.token, done.Replaced, api.JobReplaced) // if it comes all the same, the leader finishes it
 	}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -75,7 +74,7 @@ func (s *standingRequests) askAll() {
 			}
 			for _, r := range some {
 				if err != nil {
-					r.err = fmt.Errorf("%w: a job with this id was published before, and the queue has no leader to check whether that job was cancelled", wire.ErrOutcomeUnknown)
+					r.err = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was published before, and the queue has no leader to check whether that job was cancelled")
 				}
 				close(r.answered)
 			}
@@ -104,7 +103,7 @@ func (s *standingRequests) askFor(list []*standingRequest) error {
 	for i, err := range s.c.readUnseen(s.queue, holders, standings) {
 		list[i].standing = standings[i]
 		if err != nil {
-			list[i].err = fmt.Errorf("%w: a job with this id was published before, and the agent cannot read that job (%w)", wire.ErrOutcomeUnknown, err)
+			list[i].err = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was published before, and the agent cannot read that job (%w)", err)
 		}
 	}
 	return nil

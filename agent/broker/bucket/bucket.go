@@ -375,7 +375,7 @@ func (b *Bucket) shown(ctx context.Context, revision uint64) error {
 				b.log.Info("the watch on the coordination bucket is behind; opening it again")
 				b.reopen()
 			}
-			return fmt.Errorf("%w: the agent has not yet received the latest changes to the coordination bucket", wire.ErrOutcomeUnknown)
+			return wire.Explain(wire.ErrOutcomeUnknown, "the agent has not yet received the latest changes to the coordination bucket")
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", wire.ErrOutcomeUnknown, ctx.Err())
 		case <-b.ctx.Done():

@@ -24,7 +24,7 @@ var (
 	// errEarly means that a message is due by the server's clock, but not by this agent's.
 	errEarly = errors.New("a delayed job is not due yet")
 	// errOldLeader means that another agent has taken over, which moves the messages by itself.
-	errOldLeader = fmt.Errorf("%w: the queue's leader runs an older version of Fairlead", wire.ErrUnavailable)
+	errOldLeader = wire.Explain(wire.ErrUnavailable, "the queue's leader runs an older version of Fairlead")
 )
 
 // transfer is one message on its way into the queue.

@@ -3,7 +3,6 @@ package delays
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"strconv"
@@ -188,5 +187,5 @@ func (g *gate) storeFenced(w write) (wire.PubAck, error) {
 		}
 	}
 	g.Warn("too many publishers compete for the remaining space in a stream of delayed jobs: raise its limits", "stream", g.stream)
-	return wire.PubAck{}, fmt.Errorf("%w: too many publishers compete for the remaining space in %s", wire.ErrUnavailable, g.stream)
+	return wire.PubAck{}, wire.Explain(wire.ErrUnavailable, "stream %s is nearly full, and other publishers took the remaining space first", g.stream)
 }

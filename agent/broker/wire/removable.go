@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 )
@@ -43,7 +42,7 @@ func (w *Wire) Removable(ctx context.Context, stream string, s Span) error {
 	return err
 }
 
-var errSlowReads = fmt.Errorf("%w: nothing was removed, because the check that precedes a removal took too long", ErrUnavailable)
+var errSlowReads = Explain(ErrUnavailable, "nothing was removed, because the check that precedes a removal took too long")
 
 func (w *Wire) readEnds(ctx context.Context, stream string, s Span) error {
 	if at, err := w.locate(ctx, stream); err != nil || at.remote {

@@ -40,7 +40,7 @@ func (w *Wire) ScanAtLeader(ctx context.Context, stream string, from jetstream.C
 		}
 		w.dismiss(consumer)
 	}
-	return fmt.Errorf("%w: no consumer could be created on the server that leads stream %s", ErrUnavailable, stream)
+	return Explain(ErrUnavailable, "no consumer could be created on the server that leads stream %s", stream)
 }
 
 // scanner makes the consumer of a scan.
@@ -80,7 +80,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 				continue
 			}
 			if delivered++; meta.Sequence.Consumer != delivered {
-				return fmt.Errorf("%w: a message of stream %s was lost between NATS and the agent", ErrUnavailable, stream)
+				return Explain(ErrUnavailable, "a message of stream %s was lost between NATS and the agent", stream)
 			}
 			f(&Stored{Subject: m.Subject(), Seq: meta.Sequence.Stream, Header: m.Headers(), Time: meta.Timestamp})
 			most--
@@ -92,7 +92,7 @@ func scan(ctx context.Context, consumer jetstream.Consumer, most int, f func(*St
 			return fmt.Errorf("stream %s cannot be read: %w", stream, Translate(err))
 		}
 		if most == before {
-			return fmt.Errorf("%w: NATS stopped sending messages before the end of stream %s", ErrUnavailable, stream)
+			return Explain(ErrUnavailable, "NATS stopped sending messages before the end of stream %s", stream)
 		}
 	}
 	return nil

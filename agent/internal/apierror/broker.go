@@ -25,6 +25,8 @@ func Broker(err error) error {
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.As(err, &refused):
 		return refusal(refused)
+	case errors.As(err, new(*wire.ExplainedError)):
+		return &api.Error{Code: api.CodeBroker, Message: err.Error() + "; try again in a moment"}
 	}
 	return &api.Error{Code: api.CodeBroker, Message: "NATS cannot be reached now; try again in a moment (" + err.Error() + ")"}
 }
@@ -44,4 +46,13 @@ func refusal(r *wire.RefusedError) error {
 
 func tooLargeForServer(err error) error {
 	return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server"}
+}
+
+// outcomeUnknown returns the error for a write that may have happened. It names the cause, and then gives the advice.
+func outcomeUnknown(err error, advice string) *api.Error {
+	cause := "NATS did not answer in time"
+	if explained, ok := errors.AsType[*wire.ExplainedError](err); ok {
+		cause = explained.Error()
+	}
+	return &api.Error{Code: api.CodeOutcomeUnknown, Message: cause + ": " + advice}
 }

@@ -17,7 +17,7 @@ import (
 func Control(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the change may have been stored; repeating the call is safe"}
+		return outcomeUnknown(err, "the change may have been stored; repeating the call is safe")
 	case errors.Is(err, controls.ErrNoRoom):
 		return bucketFull(err.Error())
 	case errors.Is(err, wire.ErrQueueFull):
@@ -36,7 +36,7 @@ func bucketFull(why string) error {
 func Purge(err error, removed int) error {
 	var e *api.Error
 	if errors.Is(err, wire.ErrOutcomeUnknown) {
-		e = &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time; try again"}
+		e = outcomeUnknown(err, "try again")
 	} else if !errors.As(Broker(err), &e) {
 		return err
 	}
@@ -49,7 +49,7 @@ func Delayed(queue string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the job may have been cancelled; cancel it again to be sure"}
+		return outcomeUnknown(err, "the job may have been cancelled; cancel it again to be sure")
 	case errors.Is(err, wire.ErrStreamMissing):
 		return noDelays(queue)
 	}
@@ -72,7 +72,7 @@ func Schedule(def *config.Queue, err error) error {
 	case errors.Is(err, wire.ErrTooLarge):
 		return tooLargeForServer(err)
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: the schedule may have been changed; repeating the call is safe"}
+		return outcomeUnknown(err, "the schedule may have been changed; repeating the call is safe")
 	case errors.Is(err, wire.ErrConflict):
 		return &api.Error{Code: api.CodeOverloaded, Message: "too many calls are changing this tenant's schedules at once: try again"}
 	case errors.Is(err, recurring.ErrStreamLost), errors.Is(err, streams.ErrNoScheduleStream):

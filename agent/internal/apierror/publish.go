@@ -27,7 +27,7 @@ func Publish(queue string, err error) error {
 	case errors.Is(err, wire.ErrTooLarge):
 		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server (if the server is embedded, raise the queue's limits.max_payload)"}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: `NATS did not answer in time: the job may have been stored; publishing it again is safe if the job has a Fairlead-Id and its Fairlead-Dedup is not "none"`}
+		return outcomeUnknown(err, `the job may have been stored; publishing it again is safe if the job has a Fairlead-Id and its Fairlead-Dedup is not "none"`)
 	case errors.Is(err, delays.ErrUnsupported):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, delays.ErrNoStream):
@@ -61,7 +61,7 @@ func Emit(err error) error {
 	case errors.Is(err, wire.ErrTooLarge):
 		return tooLargeForServer(err)
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time, so the event may have been stored; emitting it again is safe if the event has a Fairlead-Id"}
+		return outcomeUnknown(err, "the event may have been stored; emitting it again is safe if the event has a Fairlead-Id")
 	case errors.Is(err, streams.ErrNoEventStream), errors.Is(err, streams.ErrNotChanged):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, wire.ErrNobody):
@@ -76,7 +76,7 @@ func Broadcast(err error) error {
 	case errors.Is(err, wire.ErrTooLarge):
 		return tooLargeForServer(err)
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return &api.Error{Code: api.CodeOutcomeUnknown, Message: "NATS did not answer in time: subscribers may have received the broadcast"}
+		return outcomeUnknown(err, "subscribers may have received the broadcast")
 	}
 	return Broker(err)
 }

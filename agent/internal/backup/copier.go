@@ -177,7 +177,7 @@ func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered,
 			return n, nil
 		}
 		if n++; meta.Sequence.Consumer != delivered+n {
-			return n, fmt.Errorf("%w: a message was lost in transit from NATS", wire.ErrUnavailable)
+			return n, wire.Explain(wire.ErrUnavailable, "a message was lost in transit from NATS")
 		}
 		if err := c.add(&wire.Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Time: meta.Timestamp, Header: m.Header, Data: m.Data}, end); err != nil {
 			return n, err
@@ -207,7 +207,7 @@ func (c *copier) createConsumer(ctx context.Context) (name string, err error) {
 		}
 		c.deleteConsumer(name)
 	}
-	return "", fmt.Errorf("%w: no consumer could be created on the server that leads the stream", wire.ErrUnavailable)
+	return "", wire.Explain(wire.ErrUnavailable, "no consumer could be created on the server that leads the stream")
 }
 
 // consumerLife is how long the server keeps a consumer of a backup that was killed.

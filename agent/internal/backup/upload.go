@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -146,11 +145,11 @@ func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 				return err
 			}
 			if d.State.LastSeq < u.LastSeq {
-				return fmt.Errorf("%w: the stream ends at sequence %d instead of %d", wire.ErrUnavailable, d.State.LastSeq, u.LastSeq)
+				return wire.Explain(wire.ErrUnavailable, "the restored stream ends at sequence %d, but its backup ends at sequence %d", d.State.LastSeq, u.LastSeq)
 			}
 			lag := d.lag()
 			if done = lag == 0; !done && lag == previous {
-				return fmt.Errorf("%w: the stream's replicas are not catching up", wire.ErrUnavailable)
+				return wire.Explain(wire.ErrUnavailable, "the stream's replicas are not catching up")
 			}
 			previous = lag
 			return nil

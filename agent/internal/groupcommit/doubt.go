@@ -3,7 +3,6 @@ package groupcommit
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -94,7 +93,7 @@ func (d *doubt) note(record func()) {
 		if a.err != nil || a.ack.Duplicate && d.failure != nil || d.partial && d.kept != nil {
 			// Only the cause's text: its type would say that nothing was stored.
 			cause := cmp.Or(d.failure, d.kept).Error()
-			a.write.done(wire.PubAck{}, fmt.Errorf("%w: the write was sent in a batch, and the batch failed: %s", wire.ErrOutcomeUnknown, cause))
+			a.write.done(wire.PubAck{}, wire.Explain(wire.ErrOutcomeUnknown, "the write was sent in a batch, and the batch failed: %s", cause))
 			continue
 		}
 		a.ack.Repeated = a.ack.Duplicate

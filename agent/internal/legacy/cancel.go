@@ -49,7 +49,7 @@ func (c Canceller) Cancel(ctx context.Context, q config.Queue, token, handle str
 		return false, err
 	}
 	if time.Since(began) >= left { // JetStream may have been about to bring it
-		return false, fmt.Errorf("%w: the job became due while it was being cancelled", wire.ErrOutcomeUnknown)
+		return false, wire.Explain(wire.ErrOutcomeUnknown, "the job became due while it was being cancelled")
 	}
 	c.report(q, c.endedJob(q, m, state))
 	return true, nil
