@@ -24,6 +24,11 @@
 // virtual clock, and the test asserts promised times exactly. Package inprocess has an example and the limits. Signals, clusters,
 // disks and real hosts need processes.
 //
+// # Sizing
+//
+// For each row that make sizing prints, the benchmark starts a new server and new agents, and measures three seconds of idle time.
+// It then publishes the jobs directly to NATS. The agents split the jobs equally, and pull 64 at a time.
+//
 // # Guarantees
 //
 // A test here asserts what users are promised: orders, counts, ratios, answers, exit codes. Where a promise is a time,

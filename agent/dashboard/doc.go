@@ -19,6 +19,8 @@
 // A request that changes something has to come from this page, by what the browser says of its origin. It is logged with the address that it
 // came from, and then handled as if it had come over the admin socket.
 //
+// Retrying a dead letter creates a new job with the same id. The page then shows the new job.
+//
 // # Guarantees
 //
 //   - Without a session, nothing that is asked here changes anything or shows a payload, an output, a job's progress or its errors.

@@ -1,5 +1,7 @@
 // Package adhoc describes the capsules that no file has: a pull asks for one by naming its queues, as in queues:mail,reports.
 //
+// The status stops listing such a capsule after it has been idle for 30 seconds.
+//
 // # Guarantees
 //
 //   - The order of the queues in a name, and repetitions, make no difference.

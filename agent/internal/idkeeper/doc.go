@@ -21,4 +21,6 @@
 // # Non-guarantees
 //
 //   - A reservation ends by itself after [ids.ReservedFor], even if its publisher is still writing.
+//   - If a publish with dedup=unfinished fails with outcome_unknown, its reservation can remain. Publishing the same id again can then
+//     block for up to 20 seconds.
 package idkeeper

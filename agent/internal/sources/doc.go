@@ -14,6 +14,9 @@
 // The source stream itself settles the doubt. The messages that it had stored when the position's copy was made are the ones that were
 // copied. A [Question] asks where they end. If the source has none of them left, only the server's name for the stream can show a repeat.
 //
+// A change of a source's stream or subject starts the copying from the oldest message. If the change is undone, copying resumes after
+// any messages that the queue still holds from the original source.
+//
 // # Guarantees
 //
 //   - A copy is a Repeat only if an earlier message of the queue was a copy of the same source message. When that cannot be shown, the
