@@ -29,5 +29,6 @@
 // # Non-guarantees
 //
 //   - An identity that may not read the journal, or purge the stream, creates it without those two precautions.
+//   - A stream that was purged and then deleted with the nats command can need [Streams.Recreate], although it held no jobs.
 //   - A source whose level or key is changed can bring what it takes in that instant twice.
 package streams

@@ -33,5 +33,7 @@
 //   - A job that moves or ends during the backup can run again, and can have a dead letter too.
 //   - If no round is exact, a job is lost that is replaced or retried twice within the last round.
 //   - A queue in memory skips only ten million sequences, because the server keeps a record of each.
+//   - The backup of a busy queue can slightly exceed the queue's size limits. Restoring it raises the limits, and the queue's next setup
+//     resets them.
 //   - An agent that cannot write heartbeats does not count as running.
 package backup
