@@ -20,12 +20,12 @@ type Profile struct {
 
 // Profiles are all there are, in their order.
 var Profiles = []Profile{
-	{"one-tenant", "throughput by --connections and --pull: one tenant", func(s Shape) []Case { return s.pulls(1) }},
-	{"10-tenants", "the same with 10 tenants", func(s Shape) []Case { return s.pulls(10) }},
-	{"1000-tenants", "the same with 1,000 tenants", func(s Shape) []Case { return s.pulls(1000) }},
-	{"latency", "publish to delivery, and the time of a pull for each --waiting", Shape.latency},
-	{"noisy-neighbour", "how long quiet tenants wait behind --flood, with and without fair share", Shape.neighbours},
-	{"many-agents", "throughput of one queue by --agents", Shape.fleets},
+	{"one-tenant", "throughput with one tenant, for the given --connections and --pull", func(s Shape) []Case { return s.pulls(1) }},
+	{"10-tenants", "throughput with 10 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pulls(10) }},
+	{"1000-tenants", "throughput with 1,000 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pulls(1000) }},
+	{"latency", "the time from publish to delivery, and how long a pull takes with --waiting jobs in the queue", Shape.latency},
+	{"noisy-neighbour", "how long quiet tenants wait after one tenant publishes --flood jobs, with and without fair share", Shape.neighbours},
+	{"many-agents", "throughput of one queue, for each number of agents in --agents", Shape.fleets},
 }
 
 // Cases returns the cases of the named profiles, each once. The name "all" selects every profile.

@@ -79,9 +79,11 @@ func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "fairlead",
 		Short: "A job queue for multi-tenant services",
-		Long: `Fairlead is a job queue for multi-tenant services. Its agent is a process that runs beside your app
-and stores jobs in NATS. Higher priorities run first, and tenants get a fair share within each
-priority.`,
+		Long: `Fairlead is a job queue for multi-tenant services. The Fairlead agent is a process that runs beside
+your app and stores jobs in NATS. Jobs with a higher priority run first. Within each priority, every
+tenant gets a fair share of the workers.
+
+Workers take jobs from a capsule, which is a named list of queues.`,
 		Example: `  fairlead run --dev                                  # try it, without any setup
   fairlead publish default --key acme 'hello'         # publish a job
   fairlead work default --concurrency 4 -- ./handler  # run a command for each job`,

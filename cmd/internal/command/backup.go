@@ -22,8 +22,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Long: `"backup create" saves all of Fairlead's data in NATS to a folder. "backup restore" restores that
 data. See docs/backup.md for the procedure.
 
-"backup merge" and "backup skip" are for scripts that back up one stream at a time with "nats backup
-stream". These two commands need backups from nats-server 2.15 or later.`,
+You need "backup merge" and "backup skip" only if you make backups with the NATS tool instead ("nats
+backup stream"). These two commands work only on backups from nats-server 2.15 or later.`,
 		Example: `  fairlead backup create backups/monday --config fairlead.yaml
   fairlead backup restore backups/monday --config fairlead.yaml`,
 	}
@@ -35,9 +35,10 @@ func (a *app) backupCreateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "create DIR --config FILE",
 		Short: "Save all jobs, results and settings while agents run",
-		Long: `Save Fairlead's data into the folder DIR. The backup contains the coordination bucket and every
-stream with the configured nats.prefix. Agents can keep running during the backup. Every job that
-was accepted before the backup began is included.
+		Long: `Save Fairlead's data into the folder DIR. The backup contains every NATS stream whose name starts
+with your nats.prefix setting. The backup also contains the key-value bucket in which the agents
+keep their shared state. Agents can keep running during the backup. Every job that was accepted
+before the backup began is included.
 
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
 permissions --backup" lists the NATS permissions that this command needs.`,
@@ -101,10 +102,14 @@ func (a *app) printProgress(line string) { fmt.Fprintln(a.errs, line) }
 func (a *app) backupMergeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "merge FIRST SECOND TARGET",
-		Short: "Add the delayed jobs that became due during a backup",
-		Long: `A backup of the stream FL_DELAY_<queue> misses the delayed jobs that become due during the backup.
-To include those jobs, back up the stream twice in a row, into the folders FIRST and SECOND. Then
-back up the queue's main stream. This command merges FIRST and SECOND into the new folder TARGET.`,
+		Short: "Merge two backups of a queue's delayed jobs, so that no job is missed",
+		Long: `Merge two backups of a queue's delayed jobs. You need this command only if you make backups with
+"nats backup stream".
+
+Delayed jobs are stored in the stream FL_DELAY_<queue>. If a job becomes due while you back up that
+stream, the backup can miss the job. To include such jobs, back up the stream twice in a row, into
+the folders FIRST and SECOND. Then back up the queue's main stream. This command merges FIRST and
+SECOND into the new folder TARGET.`,
 		Example: `  fairlead backup merge first second backup/delayed`,
 		Args:    cobra.ExactArgs(3),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -121,26 +126,29 @@ func (a *app) backupSkipCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "skip SOURCE TARGET",
 		Short: "Prevent a restored queue from reusing sequence numbers",
-		Long: `Jobs that were published after a backup have used up sequence numbers. This command prevents the
-restored queue from reusing those numbers. SOURCE is a backup of the stream FL_Q_<queue>. The
-command copies SOURCE into the new folder TARGET, and adds the value of --by to the copy's last
-sequence number.
+		Long: `Every job gets a sequence number when it is published. After you restore a backup made with "nats
+backup stream", new jobs could get the same numbers as jobs that were published after the backup.
+This command prevents that by making the restored queue skip ahead.
 
-Count the sequence numbers that the queue has used since the backup, and set --by to a higher
-number. If you restore the same backup a second time, also add the value of --by that you used the
-first time.`,
+SOURCE is a backup of the stream FL_Q_<queue>. The command copies SOURCE into the new folder TARGET,
+which you then restore. For example, if the backup ends at number 500 and you pass --by 1000, the
+next job gets number 1501.
+
+Set --by higher than the count of sequence numbers that the queue has used since the backup. If you
+restore the same backup again, skip further than you did the first time. For example, if you skipped
+1000 numbers then and need to skip 1000 more now, pass --by 2000.`,
 		Example: `  fairlead backup skip backup/queue restore/queue
   fairlead backup skip backup/queue restore/queue-again --by 200000000`,
 		Args: cobra.ExactArgs(2),
 	}
-	by := command.Flags().Uint64("by", usualSkip, "how many sequences to skip")
+	by := command.Flags().Uint64("by", usualSkip, "how many sequence numbers to skip")
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		if *by == 0 || *by > backup.MostSkipped {
 			return usagef("--by must be from 1 to %d", backup.MostSkipped)
 		}
 		next, err := backup.Skip(args[0], args[1], *by)
 		if err == nil {
-			fmt.Fprintf(a.errs, "wrote %s; after its restore, the next job gets the sequence %d\n", args[1], next)
+			fmt.Fprintf(a.errs, "wrote %s; after its restore, the next job gets the sequence number %d\n", args[1], next)
 		}
 		return err
 	}

@@ -43,7 +43,7 @@ with a plain JetStream work queue that was measured in the same round.
 	command.Flags().StringVar(&o.URL, "nats", "", "use this NATS server, and skip the cases with replicas=3 (default: start temporary servers)")
 	addSpanFlag(command, &o.RTT, "rtt", 0, "add this delay to each round trip to NATS")
 	command.Flags().BoolVar(&o.Sync, "sync", false, "make the servers sync every write to disk, as with sync_interval: always")
-	baseline := command.Flags().String("baseline", "", "also measure with the agents of this fairlead binary")
+	baseline := command.Flags().String("baseline", "", "the path of another fairlead binary to measure for comparison")
 	list := command.Flags().Bool("list", false, "list the profiles and exit")
 	selection, output := addBenchSelection(command), addBenchOutput(command)
 	messages := addNumberFlag(command, "messages", 20_000, math.MaxInt, "number of jobs in each measurement")

@@ -18,12 +18,12 @@ func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.C
 	flags := command.Flags()
 	var shape bench.Shape
 	run := flags.String("run", "", "measure only the cases whose names match this regular expression")
-	profiles := flags.StringSlice("profile", nil, `measure these profiles instead of the cases above; --list shows their names, and the value "all" selects every profile`)
-	pull := addNumberFlag(command, "pull", 64, maxPull, "for the tenant profiles: jobs per pull")
-	flood := addNumberFlag(command, "flood", 5000, math.MaxInt, "for noisy-neighbour: number of jobs of the noisy tenant")
-	flags.IntSliceVar(&shape.Connections, "connections", []int{1, 4}, "for the tenant profiles: connections that pull at once")
-	flags.IntSliceVar(&shape.Waiting, "waiting", []int{1000, 100_000}, "for latency: number of jobs that wait during a pull")
-	flags.IntSliceVar(&shape.Agents, "agents", []int{1, 2, 4, 8}, "for many-agents: agents on one queue")
+	profiles := flags.StringSlice("profile", nil, `run these benchmark profiles instead of the cases above; use --list to see the names, or pass "all"`)
+	pull := addNumberFlag(command, "pull", 64, maxPull, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many jobs each pull requests")
+	flood := addNumberFlag(command, "flood", 5000, math.MaxInt, "in the noisy-neighbour profile, how many jobs the noisy tenant publishes")
+	flags.IntSliceVar(&shape.Connections, "connections", []int{1, 4}, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many connections pull at once")
+	flags.IntSliceVar(&shape.Waiting, "waiting", []int{1000, 100_000}, "in the latency profile, how many jobs are waiting in the queue during a pull")
+	flags.IntSliceVar(&shape.Agents, "agents", []int{1, 2, 4, 8}, "in the many-agents profile, how many agents serve the queue")
 	return func(givenServer bool) ([]bench.Case, error) {
 		names, err := regexp.Compile(*run)
 		if err != nil {

@@ -14,10 +14,10 @@ import (
 func (a *app) cancelCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cancel QUEUE",
-		Short: "Cancel jobs by id, sequence or tenant, including running jobs",
+		Short: "Cancel jobs by id, sequence number or tenant, even if they are running",
 		Long: `Cancel a job by its id or its sequence number, or cancel all jobs of a tenant. Different tenants can
-use the same id. If you pass --id without --key, the jobs with that id are cancelled in every
-tenant.
+use the same id. If you pass --id without --key, the command cancels every job with that id,
+whichever tenant the job belongs to.
 
 Waiting and delayed jobs are removed. If a job is running, its handler is told to stop, and the
 handler's result is ignored. Cancelling cannot be undone, but you can publish a new job with the
@@ -29,8 +29,8 @@ same id.`,
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	var r api.CancelRequest
-	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the id is matched in every tenant")
-	command.Flags().Uint64Var(&r.Seq, "seq", 0, "the job's sequence, as printed by publish, pull and peek")
+	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
+	command.Flags().Uint64Var(&r.Seq, "seq", 0, "the job's sequence number, as printed by publish, pull and peek")
 	command.MarkFlagsOneRequired("id", "seq", "key")
 	command.MarkFlagsMutuallyExclusive("id", "seq")
 	command.MarkFlagsMutuallyExclusive("key", "seq")

@@ -17,8 +17,8 @@ func (a *app) pauseCommand() *cobra.Command {
 		Use:   "pause QUEUE",
 		Short: "Pause a queue or a tenant on all agents",
 		Long: `Stop delivering the jobs of a queue, or of one tenant, until you run "fairlead resume". The pause
-reaches all agents within a second, and survives restarts. Running jobs finish, publishing still
-works, and workers keep serving their other queues.`,
+reaches all agents within a second, and survives restarts. Jobs that are already running can finish,
+and you can still publish new jobs. Workers keep taking jobs from other queues.`,
 		Example: `  fairlead pause orders
   fairlead pause orders --key acme
   fairlead pause orders --key ''        # the jobs without a tenant`,
@@ -29,9 +29,11 @@ func (a *app) resumeCommand() *cobra.Command {
 	return a.onOff((*client.Client).Resume, &cobra.Command{
 		Use:   "resume QUEUE",
 		Short: "Resume a paused queue or tenant",
-		Long: `Resume a paused queue. To resume a paused tenant, pass --key. The command also ends any snooze that
-a worker has put on the queue or tenant. Resuming a queue does not resume tenants that were paused
-separately.`,
+		Long: `Resume a paused queue. To resume a paused tenant, pass --key. If you paused a tenant with --key,
+that tenant stays paused when you resume the whole queue.
+
+Workers can also postpone all jobs of a queue or tenant for a while (see "fairlead snooze"). This
+command ends such a delay early.`,
 		Example: `  fairlead resume orders
   fairlead resume orders --key acme`,
 	})
@@ -72,11 +74,15 @@ func controlName(queue string, key *string) string {
 func (a *app) weightCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "weight QUEUE KEY [WEIGHT]",
-		Short: "Show a tenant's weight, or override it on all agents",
-		Long: `Show a tenant's weight, or override it. A weight must be above 0 and at most 1000, with up to three
-decimals. An override takes precedence over weights in the configuration and weights on jobs. The
-override applies to waiting jobs within a second, and survives restarts. Use --unset to remove the
-override.`,
+		Short: "Show or set a tenant's weight, which decides its share of the workers",
+		Long: `Show a tenant's weight, or override it. When tenants compete for workers, a tenant with weight 3
+gets three times the share of a tenant with weight 1. A weight must be above 0 and at most 1000,
+with up to three decimals.
+
+A weight can also come from the configuration file, or from "publish --weight". If you set a weight
+with this command, Fairlead ignores those other weights for the tenant. The new weight takes effect
+within a second, even for jobs that are already waiting. The weight survives restarts, and stays
+until you remove it with --unset.`,
 		Example: `  fairlead weight orders acme           # show the weight and its source
   fairlead weight orders acme 3
   fairlead weight orders acme --unset

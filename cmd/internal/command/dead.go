@@ -24,7 +24,7 @@ func (a *app) deadCommand() *cobra.Command {
 		Use:   "dead summary|list|show|retry|purge QUEUE",
 		Short: "Inspect, retry or delete jobs that have failed permanently",
 		Long: `Inspect, retry or delete dead letters, which are jobs that have failed permanently. Select a dead
-letter by the job's sequence number or id. These commands use the admin socket.`,
+letter by the job's sequence number or id. These commands connect to the agent's admin socket.`,
 		Example: `  fairlead dead summary orders
   fairlead dead list orders
   fairlead dead show orders 1796000000000017
@@ -46,7 +46,7 @@ func (a *app) deadListCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	limit := addNumberFlag(command, "max", 100, math.MaxInt, "page size, up to 1000")
-	after := command.Flags().String("after", "", "continue from this cursor, which the previous page printed")
+	after := command.Flags().String("after", "", "show the next page; pass the cursor that was printed with the previous page")
 	filter := addDeadFilter(command)
 	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadList, error) {
 		q := filter()
@@ -164,16 +164,17 @@ func (a *app) deadRetryCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "retry QUEUE SEQ... | --id ID | --all",
 		Short: "Put dead letters back into their queue",
-		Long: `Put dead letters back into their queue as new jobs, with the same tenant, headers and payload. The
-count of attempts starts again for each new job. Use --priority to set the priority level of the new
-jobs. The default is the queue's dead_letters.retry_priority setting. If that setting is absent, the
-jobs keep their original level.
+		Long: `Put dead letters back into their queue as new jobs, with the same tenant, headers and payload. Each
+new job starts again at attempt 1. Use --priority to set the priority level of the new jobs. The
+default is the queue's dead_letters.retry_priority setting. If that setting is absent, the jobs keep
+their original level.
 
 A dead letter is deleted only after its new job is stored. If you retry the same dead letter twice,
 only one job is created.
 
-A retry fails if the queue is full, or if a newer version has replaced the job. In that case, the
-dead letter is kept, and the command prints the reason and exits with 1.`,
+A retry fails if the queue is full. A retry also fails if a newer job with the same id has replaced
+the failed job (see "publish --replace"). When a retry fails, the dead letter is kept. The command
+prints the reason and exits with 1.`,
 		Example: `  fairlead dead retry orders 1796000000000017
   fairlead dead retry orders 1796000000000017 1796000000000018 --priority 2
   fairlead dead retry orders --id order-17 --key acme

@@ -22,7 +22,7 @@ func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	var q api.DeadQuery
 	flags, now := command.Flags(), time.Now()
 	key := addKeyFlag(command)
-	flags.StringVar(&q.ID, "id", "", "only this id; without --key, the id is matched in every tenant")
+	flags.StringVar(&q.ID, "id", "", "only this id; without --key, the jobs of all tenants are searched")
 	addKindFlag(command, &q.Kind)
 	reasons := strings.Join(api.DeadReasons(), ", ")
 	flags.Func("reason", "only this `reason`: "+reasons, func(value string) error {
@@ -34,8 +34,8 @@ func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	})
 	flags.Func("error", "only dead letters whose last error contains this `text`", setNonEmpty(&q.Error))
 	flags.Func("group", "only the group with this `id`, as shown by \"dead summary\"", setNonEmpty(&q.Group))
-	flags.Func("since", "only jobs that failed at this `time` or later; a duration such as 2h means that long ago", setTimeOrAgo(&q.Since, now))
-	flags.Func("until", "only jobs that failed at this `time` or earlier; a duration such as 2h means that long ago", setTimeOrAgo(&q.Until, now))
+	flags.Func("since", "only jobs that failed at this `time` or later; 2h means two hours ago", setTimeOrAgo(&q.Since, now))
+	flags.Func("until", "only jobs that failed at this `time` or earlier; 2h means two hours ago", setTimeOrAgo(&q.Until, now))
 	return func() api.DeadQuery {
 		q.Key = key()
 		return q

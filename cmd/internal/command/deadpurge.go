@@ -20,14 +20,15 @@ func (a *app) deadPurgeCommand() *cobra.Command {
 		Short: "Delete some or all dead letters of a queue",
 		Long: `Delete dead letters, selected either by sequence number (SEQ) or by filters. A dead letter must
 match all of the filters that you give. If you give no SEQ and no filter, all dead letters of the
-queue are deleted. If the agent's version does not support one of the filters, nothing is deleted.`,
+queue are deleted. If the agent is too old to support one of your filters, the command fails and
+deletes nothing.`,
 		Example: `  fairlead dead purge orders
   fairlead dead purge orders --key acme
   fairlead dead purge orders --until 7d --error "no such customer"
   fairlead dead purge orders 1796000000000017`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; implied when stdin is not a terminal")
+	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
 	filter := addDeadFilter(command)
 	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		p := deadPurge{client: c, queue: args[0], filter: filter()}

@@ -19,9 +19,10 @@ func (a *app) deadSummaryCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "summary QUEUE",
 		Short: "Group a queue's dead letters by kind and error",
-		Long: `Group a queue's dead letters by their kind and by the first line of their last error. The largest
-group comes first. To act on one group, pass --group with the group's id to "dead list", "dead
-retry" or "dead purge".`,
+		Long: `Group a queue's dead letters by job kind and error message. The kind is a label that you set when
+you publish a job. Only the first line of each job's last error is compared. The largest group comes
+first. The output shows an id for each group. To retry one group, run "fairlead dead retry QUEUE
+--group ID". The "dead list" and "dead purge" commands also accept --group.`,
 		Example: `  fairlead dead summary orders
   fairlead dead summary orders --since 2h --key acme -o json`,
 		Args: cobra.ExactArgs(1),

@@ -18,11 +18,11 @@ func (a *app) demoCommand() *cobra.Command {
 		Use:   "demo",
 		Short: "Run a short demonstration of priorities and fair shares",
 		Long: `Start a temporary agent, publish jobs for several tenants, and process them with a small worker.
-Then print the order in which the jobs ran, and each tenant's share.
+Then print the order in which the jobs ran, and each tenant's share of the jobs.
 
-With --weights, two tenants share one priority level. The command checks that the tenants receive
-deliveries in the exact ratio of their weights, throughout the run. If the check fails, the exit
-code is 1.
+With --weights, two tenants compete for the worker at the same priority. For example, with --weights
+3:1, the first tenant should run three jobs for every job of the second tenant. The command checks
+that this ratio holds throughout the run. If the check fails, the exit code is 1.
 
 With --time, one tenant has slow jobs and another tenant has quick jobs. The demo runs twice. The
 first run gives each tenant an equal number of jobs. The second run gives each tenant an equal
@@ -33,10 +33,10 @@ amount of worker time.`,
   fairlead demo --weights 3:1 --pull 64 --messages 200`,
 		Args: cobra.NoArgs,
 	}
-	weights := command.Flags().String("weights", "", "two weights, such as 3:1")
+	weights := command.Flags().String("weights", "", "the weights of two competing tenants, such as 3:1")
 	pull := addNumberFlag(command, "pull", 8, 1000, "with --weights: how many jobs the worker pulls at a time")
 	messages := addNumberFlag(command, "messages", 48, 100_000, "with --weights: the total number of jobs")
-	byTime := command.Flags().Bool("time", false, "compare sharing by turns with sharing by worker time")
+	byTime := command.Flags().Bool("time", false, "compare two kinds of fairness: equal numbers of jobs, and equal worker time")
 	command.MarkFlagsMutuallyExclusive("time", "weights")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if *weights == "" {

@@ -34,7 +34,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 			command.Flags().AddFlag(flag)
 		}
 	})
-	command.Flag("id").Usage = "the event's id; for two minutes, events with the same id, tenant and topic are dropped as duplicates"
+	command.Flag("id").Usage = "the event's id; if the tenant emits the same id on the same topic within two minutes, the duplicate is dropped"
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := config.CheckTopic(args[0]); err != nil {
 			return usagef("%w (got %s)", err, quote(args[0]))

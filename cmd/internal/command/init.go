@@ -20,8 +20,9 @@ func (a *app) initCommand() *cobra.Command {
 		Use:   "init [--config FILE]",
 		Short: "Write a configuration file with the recommended settings",
 		Long: `Write a short configuration file with comments. The file defines one queue that is shared fairly
-between tenants. The queue has three priority levels, a job history and a default plan for tenants.
-An existing file is never overwritten.`,
+between tenants. The queue has three priority levels, and keeps a history of ended jobs. The file
+also defines a default plan, which is a set of limits for each tenant. An existing file is never
+overwritten.`,
 		Example: `  fairlead init
   fairlead init --config config/fairlead.yaml`,
 		Args: cobra.NoArgs,

@@ -22,13 +22,17 @@ func (a *app) jobCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "job QUEUE SEQ | --id ID",
 		Short: "Show what happened to a job, or why it is still waiting",
-		Long: `Show a job's state, attempts, errors, progress and output. After a job has ended, you can look it up
-only if the queue keeps a history or the job is a dead letter. The exit code is 1 if there is no
-such job.
+		Long: `Show a job's state, attempts, errors, progress and output. Select the job by its sequence number
+(SEQ) or by its id. The exit code is 1 if the job is not found.
+
+To look up jobs that have ended, turn on the queue's "history" setting. Dead letters can be looked
+up without that setting.
 
 Different tenants can use the same id. If you pass --id without --key, the command shows the jobs
-with that id from all tenants, newest first. With -o json, a lookup by SEQ prints one job, and a
-lookup by --id prints {"jobs": […]}.`,
+with that id from all tenants, newest first.
+
+With -o json, a lookup by SEQ prints a single JSON object. A lookup by --id can match several jobs,
+so it prints a list: {"jobs": […]}.`,
 		Example: `  fairlead job orders --id order-17 --key acme
   fairlead job orders 1796000000000017 --wait -o json | jq .output`,
 		Args: cobra.RangeArgs(1, 2),
@@ -182,7 +186,7 @@ func (a *app) jobsCommand() *cobra.Command {
 		Use:   "jobs QUEUE",
 		Short: "List a queue's jobs, by state, tenant and kind",
 		Long: `List a queue's jobs, a page at a time. Unfinished jobs and dead letters are listed oldest first.
-Jobs from the history are listed newest first.
+Ended jobs come from the queue's history, and are listed newest first.
 
 A job's state is one of: delayed, waiting, running, retrying, dead. If the queue keeps a history,
 you can also list these states: done, cancelled, expired, evicted, purged, replaced.`,
@@ -197,7 +201,7 @@ you can also list these states: done, cancelled, expired, evicted, purged, repla
 	state := command.Flags().String("state", "", "only jobs in this state")
 	command.Flags().StringVar(&q.ID, "id", "", "only jobs with this id")
 	addKindFlag(command, &q.Kind)
-	command.Flags().StringVar(&q.After, "after", "", "continue from this cursor, which the previous page printed")
+	command.Flags().StringVar(&q.After, "after", "", "show the next page; pass the cursor that was printed with the previous page")
 	command.ValidArgsFunction = completeQueue(socket)
 	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
 		q.State, q.Key, q.Max = api.JobState(*state), key(), *most

@@ -13,14 +13,14 @@ import (
 
 // addLockFlags adds --lock and --lock-limit. It refuses an empty lock, which is likely an unset variable and would exclude nothing.
 func addLockFlags(command *cobra.Command, m *client.Message) {
-	command.Flags().Func("lock", "the `name` of a lock, such as doc-17; the job holds the lock from its first start until it ends", func(value string) error {
+	command.Flags().Func("lock", "the `name` of a lock, such as doc-17; jobs with the same lock run one at a time, and a job keeps its lock between retries", func(value string) error {
 		if value == "" {
 			return errors.New("give the name of a lock, or leave the flag out")
 		}
 		m.Lock = value
 		return headers.CheckLock(value)
 	})
-	command.Flags().Func("lock-limit", "start the job only while its lock has fewer holders than this `number` (default 1)", func(value string) error {
+	command.Flags().Func("lock-limit", "the `number` of jobs that can hold the lock at once; this job waits if that many already hold the lock (default 1)", func(value string) error {
 		limit, err := headers.ParseLockLimit(value)
 		m.LockLimit = max(limit, 1)
 		return err

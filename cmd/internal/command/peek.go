@@ -23,7 +23,7 @@ func (a *app) peekCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	limit := addNumberFlag(command, "max", 10, math.MaxInt, "maximum number of results")
-	priority := command.Flags().String("priority", "", "only this level: a number or a name")
+	priority := command.Flags().String("priority", "", "only jobs at this priority level, given as a number or a name")
 	key := addKeyFlag(command)
 	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.PeekList, error) {
 		return c.Peek(ctx, client.PeekRequest{Queue: args[0], Max: *limit, Priority: *priority, Key: key()})

@@ -15,17 +15,18 @@ func (a *app) permissionsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "permissions --config FILE",
 		Short: "Print the NATS permissions that an agent needs",
-		Long: `Print the minimum NATS permissions for an agent that runs with this configuration and --no-setup.
-With --setup, print the permissions for "fairlead setup", which creates the streams. With --backup,
-print the permissions for "fairlead backup create". With --restore, print the permissions for
-"fairlead backup restore".
+		Long: `Print the minimum NATS permissions that an agent needs for this configuration. These permissions do
+not allow creating streams, so they suit an agent that runs with --no-setup. With --setup, print the
+permissions for "fairlead setup", which creates the streams. With --backup, print the permissions
+for "fairlead backup create". With --restore, print the permissions for "fairlead backup restore".
 
 If an agent creates its own streams, it also needs the permissions that --setup prints. Merge the
-two lists into one. If a NATS user's configuration includes several lists, nats-server uses only the
-last list.
+two lists of permissions into one list. Do not include both lists separately in the NATS user's
+configuration, because nats-server would use only the last list.
 
-Print the permissions again when the queues, the prefix or the bucket change. This command does not
-connect to NATS.`,
+The permissions contain the names of your queues, and the nats.prefix and coordination.bucket
+settings. If you change any of these, print the permissions again. This command does not connect to
+NATS.`,
 		Example: `  fairlead permissions --config fairlead.yaml > agent.conf             # for nats-server's configuration
   fairlead permissions --config fairlead.yaml --setup > setup.conf
   fairlead permissions --config fairlead.yaml -o json                  # for a user's JWT`,
@@ -35,7 +36,7 @@ connect to NATS.`,
 	setup := command.Flags().Bool("setup", false, "print the permissions for \"fairlead setup\"")
 	backup := command.Flags().Bool("backup", false, "print the permissions for \"fairlead backup create\"")
 	restore := command.Flags().Bool("restore", false, "print the permissions for \"fairlead backup restore\"")
-	leaf := command.Flags().Bool("leaf", false, "add the permissions for reaching JetStream through a leaf node or a gateway; implied by nats.domain")
+	leaf := command.Flags().Bool("leaf", false, "add the permissions for reaching JetStream through a leaf node or a gateway; always added if nats.domain is set")
 	format := addOutputFlag(command, "conf", "json")
 	command.RunE = func(*cobra.Command, []string) error {
 		if *setup && (*backup || *restore) || *backup && *restore {

@@ -16,11 +16,12 @@ func (a *app) drainCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "drain",
 		Short: "Stop delivering jobs at this agent, and wait for running jobs to finish",
-		Long: `Stop delivering jobs at this agent, and wait for its running jobs to finish. The command waits no
-longer than --wait or the agent's drain_timeout. If jobs are still running at that point, the exit
-code is 1.
+		Long: `Stop delivering jobs at this agent, and wait for its running jobs to finish. The command stops
+waiting after --wait, or after the agent's drain_timeout setting if that is shorter. If jobs are
+still running at that point, the exit code is 1.
 
-The agent keeps accepting publishes until it gets SIGTERM. This command uses the admin socket.`,
+Your app can still publish jobs until the agent gets SIGTERM. This command connects to the agent's
+admin socket.`,
 		Example: `  fairlead drain
   fairlead drain --wait 2m        # in a pod's preStop hook
   fairlead drain --wait 0s        # start the drain without waiting`,
@@ -91,7 +92,7 @@ func (a *app) healthCommand() *cobra.Command {
 func (a *app) waitCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "wait",
-		Short: "Wait until the agent's socket answers",
+		Short: "Wait until the agent responds on its socket",
 		Example: `  fairlead wait && fairlead work default -- ./handler
   fairlead wait --timeout 2m --socket /run/fairlead/agent.sock`,
 		Args: cobra.NoArgs,

@@ -39,11 +39,11 @@ func (a *app) publishCommand() *cobra.Command {
 		Short: "Publish a job, or a file of jobs",
 		Long: `Publish one job, with DATA or stdin as its payload, and print the agent's response as JSON.
 
-With --batch, publish a file that has one JSON object on each line: {"data":"text"} or
-{"data_base64":"…"}. The optional fields are priority, key, plan, weight, id, dedup, kind, lock,
-lock_limit, replace, delay, at, ttl, cost, timeout, compress, content_type and headers. The command
-prints how many jobs were stored. If any lines fail, the command reports them on stderr and exits
-with 1.`,
+With --batch, publish many jobs from a file. Each line of the file is a JSON object that describes
+one job, such as {"data":"text"}. For a binary payload, write {"data_base64":"…"}. The optional
+fields are priority, key, plan, weight, id, dedup, kind, lock, lock_limit, replace, delay, at, ttl,
+cost, timeout, compress, content_type and headers. The command prints how many jobs were stored. If
+any lines fail, the command reports them on stderr and exits with 1.`,
 		Example: `  fairlead publish orders --priority high --key acme '{"order":17}'
   fairlead publish orders --id order-17 --header tenant-region=eu < order.json
   fairlead publish orders --delay 30m --ttl 1h 'remind me'
@@ -73,22 +73,22 @@ with 1.`,
 func addPublishFlags(command *cobra.Command) *publishFlags {
 	f := &publishFlags{}
 	flags := command.Flags()
-	flags.StringVar(&f.message.Priority, "priority", "", "the priority level's name or number; 0 is the highest (default: the queue's)")
+	flags.StringVar(&f.message.Priority, "priority", "", "the priority level's name or number; 0 is the highest (default: the queue's default priority)")
 	flags.StringVar(&f.message.Key, "key", "", "the job's tenant")
-	flags.StringVar(&f.message.Plan, "plan", "", "put the tenant on this plan from now on; the plan must be defined for the queue")
-	flags.StringVar(&f.message.Weight, "weight", "", "the job's weight, above 0 and at most 1000")
-	flags.StringVar(&f.message.ID, "id", "", "the job's id, for lookups and for suppressing duplicates within its tenant")
-	flags.StringVar((*string)(&f.message.Dedup), "dedup", "", "how long a repeated --id counts as a duplicate: window (within dedup_window), unfinished (until the job ends) or none (default window)")
-	flags.StringVar(&f.message.Kind, "kind", "", "what the job does, such as billing.send_invoice")
+	flags.StringVar(&f.message.Plan, "plan", "", "move the job's tenant to this plan (a named set of limits); the queue's configuration must define the plan")
+	flags.StringVar(&f.message.Weight, "weight", "", "the tenant's share of the workers, relative to other tenants; above 0 and at most 1000")
+	flags.StringVar(&f.message.ID, "id", "", "your own id for the job; used to look the job up, and to detect duplicates from the same tenant")
+	flags.StringVar((*string)(&f.message.Dedup), "dedup", "", "how long to drop new jobs that have the same --id: \"window\" (for the queue's dedup_window), \"unfinished\" (until this job ends) or \"none\" (never drop them) (default window)")
+	flags.StringVar(&f.message.Kind, "kind", "", "a label that says what the job does, such as billing.send_invoice")
 	addLockFlags(command, &f.message)
-	flags.StringVar(&f.message.Replace, "replace", "", "replace the waiting job with the same --id; --replace=5m also limits the total wait to 5m")
+	flags.StringVar(&f.message.Replace, "replace", "", "replace the waiting job that has the same --id; with --replace=5m, replacing stops 5m after the first version was published, so that the job gets to run")
 	flags.Lookup("replace").NoOptDefVal = "true"
 	addSpanFlag(command, &f.message.Delay, "delay", 0, "delay the job by this duration")
 	flags.StringVar(&f.at, "at", "", "delay the job until this time (RFC 3339)")
 	addSpanFlag(command, &f.message.TTL, "ttl", time.Millisecond, "the job expires after this long, and is not started or retried again")
-	flags.StringVar(&f.cost, "cost", "", "the job's cost, such as a number of tokens (default 1)")
-	addSpanFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit of one attempt (default: the queue's)")
-	flags.StringVar(&f.message.Compress, "compress", "", "pass gzip to store the payload compressed, regardless of the queue's setting")
+	flags.StringVar(&f.cost, "cost", "", "how much the job counts toward cost limits, such as its number of LLM tokens (default 1)")
+	addSpanFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit for each attempt (default: the queue's timeout setting)")
+	flags.StringVar(&f.message.Compress, "compress", "", "set to gzip to compress the stored payload, even if the queue does not compress payloads")
 	flags.StringVar(&f.message.ContentType, "content-type", "", "content type, passed on to the worker")
 	flags.StringArrayVar(&f.headers, "header", nil, "application header NAME=VALUE, passed on to the worker; can be repeated")
 	return f

@@ -16,9 +16,12 @@ func (a *app) pullCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "pull CAPSULE",
 		Short: "Pull jobs and print them as NDJSON",
-		Long: `Pull up to --max jobs, and print each as a line of JSON. With --ack, the jobs are acknowledged after
-they are printed. Without --ack, each job returns to the queue when its lease expires. To keep a job
-from returning, acknowledge it with its token:
+		Long: `Pull jobs from CAPSULE, and print each job as a line of JSON. A capsule is a named list of queues.
+Use --max to pull more than one job.
+
+With --ack, the jobs are acknowledged after they are printed. Without --ack, each job returns to the
+queue when its lease expires. To acknowledge a job yourself, send the "token" field from the job's
+JSON to the agent:
 
   curl --unix-socket SOCKET -X POST http://localhost/v1/messages/TOKEN/ack
 
@@ -30,7 +33,7 @@ If no job arrives within --wait, the command prints nothing and exits with 0.`,
 	r := client.PullRequest{}
 	limit := addNumberFlag(command, "max", 1, math.MaxInt, "maximum number of results")
 	addSpanFlag(command, &r.Wait, "wait", 0, "how long to wait for the first job, at most 5m")
-	addSpanFlag(command, &r.Lease, "lease", 0, "how long you have to acknowledge or fail each job (default: the capsule's lease)")
+	addSpanFlag(command, &r.Lease, "lease", 0, "how long you have to acknowledge or fail each job (default: the capsule's lease setting)")
 	ack := command.Flags().Bool("ack", false, "acknowledge the jobs after printing them")
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		r.Capsule, r.Max = args[0], *limit

@@ -38,7 +38,7 @@ published after the purge starts are not deleted either.`,
 		Args: cobra.ExactArgs(1),
 	}
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
-	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; implied when stdin is not a terminal")
+	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
 		waiting, err := countWaiting(ctx, c, args[0], key())

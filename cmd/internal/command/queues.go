@@ -24,7 +24,7 @@ func (a *app) queuesCommand() *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 	}
 	socket := a.addSocketFlag(command)
-	keys := addNumberFlag(command, "keys", 10, math.MaxInt, "how many tenants to show, the largest first")
+	keys := addNumberFlag(command, "keys", 10, math.MaxInt, "how many tenants to show, starting with those that have the most jobs")
 	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (any, error) {
 		switch {
 		case len(args) == 1:

@@ -27,19 +27,23 @@ sharing workers between tenants. You do not need a running agent.
 FILE is an export from a database or a spreadsheet, with one row for each job. Each row needs the
 job's arrival time, tenant and duration. You can give start and end times instead of a duration. The
 command recognises common column names, such as created_at and account_id. If a column has another
-name, pass that name to the matching flag, such as --tenant. If the table has no header, pass the
-column's number instead.
+name, pass that name to the matching flag, such as --tenant. If the file has no header row, pass the
+column's number instead, as in --tenant 2.
 
-The MISPLACED column shows how much worker time a perfectly fair (max-min) split would have given to
-a different tenant. The WAIT columns cover only the tenants that have less work than the average
-tenant.`,
+The MISPLACED column measures unfairness, so lower is better. For example, 20 % means that a fifth
+of all worker time went to tenants that already had their fair share. Fair means that busy tenants
+get equal worker time, and no tenant gets more than it needs (max-min fairness).
+
+The WAIT columns show how long the jobs of small tenants waited to start. A tenant counts as small
+if its jobs need less worker time in total than the average tenant's jobs. Large tenants are left
+out, because their many jobs would hide the delays that they cause for small tenants.`,
 		Example: `  fairlead replay jobs.csv
   fairlead replay jobs.csv --slots 64 --load 120
   fairlead replay export.csv --tenant shop --duration took --duration-unit ms`,
 		Args: cobra.ExactArgs(1),
 	}
 	slots := addNumberFlag(command, "slots", 16, 100_000, "how many jobs run at once")
-	load := addNumberFlag(command, "load", 90, 1000, "speed up or slow down arrivals, so that the jobs need this percentage of the available worker time")
+	load := addNumberFlag(command, "load", 90, 1000, "how busy the simulated workers are, in percent; the arrival times are scaled to produce this load")
 	format := addFormatFlags(command)
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		f, err := format()
@@ -60,14 +64,14 @@ func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
 	flags := command.Flags()
 	flags.StringVar(&f.Arrival, "arrival", "", "the `column` with the time at which a job was enqueued")
 	flags.StringVar(&f.Tenant, "tenant", "", "the `column` with a job's tenant")
-	flags.StringVar(&f.Duration, "duration", "", "the `column` with how long a job ran")
+	flags.StringVar(&f.Duration, "duration", "", "the `column` with a job's duration")
 	flags.StringVar(&f.Start, "start", "", "the `column` with the time at which a job started")
 	flags.StringVar(&f.End, "end", "", "the `column` with the time at which a job ended")
 	flags.StringVar(&f.Decimal, "decimal", "", "the decimal `mark` in ambiguous numbers: point or comma")
 	flags.StringVar(&f.Dates, "dates", "", "the `order` of day and month in ambiguous dates such as 01/02/2026: dmy or mdy")
 	flags.Func("duration-unit", "the `unit` of durations that are plain numbers, such as ms (default: the unit in the column's name, or s)", unitInto(&f.DurationUnit))
-	flags.Func("time-unit", "the `unit` of times that are plain numbers, such as d for a spreadsheet's serial dates", unitInto(&f.TimeUnit))
-	most := addNumberFlag(command, "max-jobs", replay.DefaultMaxJobs, math.MaxInt32, "maximum number of jobs in the trace; a million jobs take up to 80 MiB")
+	flags.Func("time-unit", "the `unit` of timestamps that are plain numbers; use d for spreadsheet dates, which count days", unitInto(&f.TimeUnit))
+	most := addNumberFlag(command, "max-jobs", replay.DefaultMaxJobs, math.MaxInt32, "maximum number of jobs in FILE; a million jobs need up to 80 MiB of memory")
 	return func() (replay.Format, error) {
 		f.MaxJobs = *most
 		f.Decimal, f.Dates = strings.ToLower(f.Decimal), strings.ToLower(f.Dates)

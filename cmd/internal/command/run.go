@@ -28,14 +28,14 @@ func (a *app) runCommand() *cobra.Command {
 		Use:   "run (--config FILE | --dev [--config FILE]) [-- COMMAND [ARGUMENT...]]",
 		Short: "Run the agent, alone or together with your app",
 		Long: `Run the agent until it receives SIGTERM or SIGINT. The agent then stops delivering jobs, and waits
-up to drain_timeout for running jobs to finish. A second signal stops the agent at once. SIGHUP
-reloads the configuration.
+for running jobs to finish. The drain_timeout setting limits this wait. A second signal stops the
+agent at once. SIGHUP reloads the configuration.
 
 With --dev, the agent needs no configuration and no NATS server. Jobs are stored in a temporary
 folder. The folder is deleted when the agent stops or its terminal closes. Queues are created on
-first use, with fair share and the priority levels high, medium and low. Your commands and clients
-find the agent automatically. The dashboard is at http://127.0.0.1:9465/. If that port is in use,
-the agent picks a free port and prints the address.
+first use. Each queue is shared fairly between tenants, and has the priority levels high, medium and
+low. Your commands and clients find the agent automatically. The dashboard is at
+http://127.0.0.1:9465/. If that port is in use, the agent picks a free port and prints the address.
 
 With both --dev and --config, the agent runs your production configuration on a temporary, embedded
 NATS server. The agent never connects to the configured NATS server. It also ignores the "listen",
@@ -44,14 +44,16 @@ NATS server. The agent never connects to the configured NATS server. It also ign
 If you give a COMMAND, the agent starts that command as soon as the agent is ready. FAIRLEAD_SOCKET
 and FAIRLEAD_ADMIN_SOCKET are set in the command's environment. On SIGTERM or SIGINT, the agent
 stops delivering jobs and passes the signal to the command. The command can still publish and
-acknowledge jobs until it exits. The agent then exits with the command's exit code. With a COMMAND,
-the agent by default creates its sockets in a private folder, and listens on no fixed port.
+acknowledge jobs until it exits. The agent then exits with the command's exit code.
+
+By default, an agent that runs a COMMAND creates its sockets in a private folder and uses no fixed
+port. Several such agents can therefore run on the same machine.
 
 To send traces, set OTEL_EXPORTER_OTLP_ENDPOINT or the other OpenTelemetry variables.`,
 		Example: `  fairlead run --dev
-  fairlead run --dev --listen 127.0.0.1:4222     # and let NATS clients in
-  fairlead run --dev --no-dashboard              # and open no port at all
-  fairlead run --dev --config fairlead.yaml      # a production file on the embedded server
+  fairlead run --dev --listen 127.0.0.1:4222     # also accept NATS clients
+  fairlead run --dev --no-dashboard              # do not open any port
+  fairlead run --dev --config fairlead.yaml      # try your production configuration locally
   fairlead run --config fairlead.yaml
   fairlead run --config fairlead.yaml --no-setup
   fairlead run --config fairlead.yaml -- gunicorn shop.wsgi

@@ -23,8 +23,9 @@ func (a *app) schedulesCommand() *cobra.Command {
 		Use:     "schedules list|show|set|delete QUEUE",
 		Aliases: []string{"schedule"},
 		Short:   "Show, set or delete the schedules of a queue",
-		Long: `A schedule publishes a recurring job. A schedule's name is unique within its tenant. These commands
-can list the schedules from the configuration file, but cannot change those schedules.`,
+		Long: `A schedule publishes a recurring job. Each schedule has a name, and different tenants can use the
+same name. The list also includes schedules that are defined in the configuration file. To change
+one of those schedules, edit the file.`,
 		Example: `  fairlead schedules set reports weekly --key acme --cron '0 8 * * 1' --timezone Europe/Berlin '{"report":"weekly"}'
   fairlead schedules list reports --key acme
   fairlead schedules delete reports weekly --key acme`,
@@ -43,7 +44,7 @@ func (a *app) schedulesListCommand() *cobra.Command {
 	}
 	socket, key, output := a.addAdminFlag(command), addKeyFlag(command), addOutputFlag(command, "table", "json")
 	most := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of results")
-	after := command.Flags().String("after", "", "continue from this cursor, which the previous page printed")
+	after := command.Flags().String("after", "", "show the next page; pass the cursor that was printed with the previous page")
 	failing := command.Flags().Bool("failing", false, "only schedules whose latest job could not be published")
 	command.ValidArgsFunction = completeQueue(socket)
 	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
@@ -142,9 +143,11 @@ func (a *app) schedulesSetCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set QUEUE NAME [DATA | -]",
 		Short: "Create or replace a schedule",
-		Long: `Create or replace a schedule. At each scheduled time (a tick), the schedule publishes a job with
-DATA as its payload. Pass - to read the payload from stdin. Without DATA, the payload is empty. If
-you set a schedule again with the same --cron or --every, its upcoming ticks stay the same.`,
+		Long: `Create or replace a schedule. At each scheduled time, the schedule publishes a job with DATA as its
+payload. Pass - to read the payload from stdin. Without DATA, the payload is empty.
+
+You can safely run this command again for an existing schedule. If --cron or --every has not
+changed, the next jobs are still published at their original times.`,
 		Example: `  fairlead schedules set reports weekly --key acme --cron '0 8 * * 1' --timezone Europe/Berlin '{"report":"weekly"}'
   fairlead schedules set sync crm --key acme --every 5m --dedup unfinished`,
 		Args: cobra.RangeArgs(2, 3),
@@ -154,8 +157,8 @@ you set a schedule again with the same --cron or --every, its upcoming ticks sta
 	for _, name := range []string{"id", "replace", "delay", "at"} {
 		flags.Lookup(name).Hidden = true // the agent says why a schedule cannot have them
 	}
-	flags.Lookup("dedup").Usage = `pass "unfinished" to skip a tick if the previous job has not ended`
-	flags.Lookup("ttl").Usage = "each job expires this long after its tick"
+	flags.Lookup("dedup").Usage = `pass "unfinished" to skip a scheduled job if the previous job has not ended`
+	flags.Lookup("ttl").Usage = "each job expires this long after its scheduled time"
 	flags.StringVar(&when.Cron, "cron", "", "a cron expression: minute, hour, day of the month, month, day of the week")
 	flags.StringVar(&when.Timezone, "timezone", "", "the time zone of --cron, such as Europe/Berlin (default UTC)")
 	addSpanFlag(command, &when.Every, "every", time.Second, "the interval between jobs, as an alternative to --cron")

@@ -14,20 +14,21 @@ import (
 func (a *app) setupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "setup --config FILE",
-		Short: "Create or update the streams and the bucket in NATS",
-		Long: `Create the streams and the coordination bucket that a configuration needs, or update existing ones.
-You can safely run the command again. Agents can then run with --no-setup, and need no permission to
-create streams.
+		Short: "Create or update Fairlead's streams and key-value bucket in NATS",
+		Long: `Create or update the NATS streams that your configuration needs. The command also creates the
+key-value bucket in which the agents keep their shared state. You can safely run the command again.
+Agents can then run with --no-setup, and need no permission to create streams.
 
-If a queue's stream has disappeared while it held unfinished jobs, you must pass --recreate to
-create the stream again. The queue then continues with any jobs that NATS can still load from disk.
+If a queue had unfinished jobs and its stream has disappeared, the command does not create a new
+stream, because you may want to restore those jobs first. To create the stream anyway, pass
+--recreate with the queue's name. The new stream keeps any jobs that NATS can still load from disk.
 The command never empties an existing stream.`,
 		Example: `  fairlead setup --config fairlead.yaml
   fairlead setup --config fairlead.yaml --recreate orders`,
 		Args: cobra.NoArgs,
 	}
 	path := command.Flags().String("config", "", "path of the configuration file")
-	recreate := command.Flags().StringSlice("recreate", nil, "create the missing stream of this `QUEUE` even if the queue had unfinished jobs; can be repeated")
+	recreate := command.Flags().StringSlice("recreate", nil, "create a new stream for this `QUEUE`, even if its lost stream held unfinished jobs; can be repeated")
 	timeout := time.Minute
 	addSpanFlag(command, &timeout, "timeout", time.Millisecond, "time limit for the setup")
 	command.RunE = func(command *cobra.Command, _ []string) error {

@@ -18,8 +18,9 @@ func (a *app) snoozeCommand() *cobra.Command {
 		Long: `Return a pulled job to its queue, and run it again after --delay. TOKEN is the token that "fairlead
 pull" printed for the job. A snooze does not count as an attempt.
 
-With --scope key, the tenant's other jobs in that queue are postponed too. This is useful when an
-external API responds with HTTP 429. With --scope queue, the jobs of all tenants are postponed.`,
+With --scope key, the command also postpones all other jobs of the same tenant in that queue. Use
+this option when an external API rate-limits one tenant (HTTP 429). With --scope queue, the jobs of
+all tenants are postponed.`,
 		Example: `  fairlead snooze "$(fairlead pull default | jq -r .token)" --delay 30s --scope key`,
 		Args:    cobra.ExactArgs(1),
 	}

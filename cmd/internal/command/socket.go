@@ -20,7 +20,7 @@ type socket func() (path string, err error)
 
 // addSocketFlag adds the choice of the app socket: --socket, else FAIRLEAD_SOCKET, else the default path, else a dev agent.
 func (a *app) addSocketFlag(command *cobra.Command) socket {
-	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+", else the socket of your run --dev)")
+	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+", else the socket of your \"fairlead run --dev\" agent)")
 	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", "") }
 }
 
@@ -29,10 +29,10 @@ func defaultSocketMissing() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// addAdminFlag adds the choice of the admin socket: --admin-socket, else FAIRLEAD_ADMIN_SOCKET, else admin.sock beside the app socket.
+// addAdminFlag adds the choice of the admin socket: --admin-socket, else FAIRLEAD_ADMIN_SOCKET, else admin.sock in the same folder as the agent's main socket.
 func (a *app) addAdminFlag(command *cobra.Command) socket {
 	beside := a.addSocketFlag(command)
-	address := command.Flags().String("admin-socket", "", "admin socket of the agent (default: $FAIRLEAD_ADMIN_SOCKET, else admin.sock beside the app socket)")
+	address := command.Flags().String("admin-socket", "", "admin socket of the agent (default: $FAIRLEAD_ADMIN_SOCKET, else admin.sock in the same folder as the agent's main socket)")
 	return func() (string, error) {
 		if path, err := a.socketPath(*address, "FAIRLEAD_ADMIN_SOCKET", ""); path != "" || err != nil {
 			return path, err

@@ -17,7 +17,7 @@ import (
 func (a *app) statusCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status",
-		Short: "Show the status of this agent, its capsules and the other agents",
+		Short: "Show the status of this agent, its capsules (lists of queues) and the other agents",
 		Example: `  fairlead status
   fairlead status -o json | jq .broker.connected`,
 		Args: cobra.NoArgs,

@@ -17,8 +17,9 @@ func (a *app) storeCommand() *cobra.Command {
 		Use:   "store check|repair",
 		Short: "Check or repair the files of a NATS server",
 		Long: `Check or repair the files of a NATS server. Run the command on the server's machine. FOLDER is the
-server's store_dir. The server can be external or embedded in an agent. The command does not connect
-to NATS. See docs/recovery.md for the whole procedure.`,
+server's store_dir. The command works for a standalone NATS server, and for a server that is
+embedded in a Fairlead agent. The command does not connect to NATS. See docs/recovery.md for the
+whole procedure.`,
 		Example: `  fairlead store check /var/lib/nats
   fairlead store repair /var/lib/nats FL_Q_orders --server-stopped`,
 	}
@@ -29,10 +30,11 @@ to NATS. See docs/recovery.md for the whole procedure.`,
 func (a *app) storeCheckCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FOLDER [STREAM...]",
-		Short: "List the damaged records",
-		Long: `Read every record of the streams in FOLDER, and list the damaged streams. The command does not
-change any files. The exit code is 1 if there is damage. If the server is running, a partly written
-record can be reported as damaged.`,
+		Short: "Find damaged messages in the server's files",
+		Long: `Read every stored message (record) in FOLDER, and list the streams that are damaged. FOLDER is the
+NATS server's store_dir. The command does not change any files. The exit code is 1 if there is
+damage. If the server is running, the command may wrongly report a message as damaged while the
+server is still writing that message.`,
 		Example: `  fairlead store check /var/lib/nats`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -52,10 +54,11 @@ record can be reported as damaged.`,
 func (a *app) storeRepairCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "repair FOLDER STREAM... --server-stopped",
-		Short: "Remove the damaged records from streams",
-		Long: `Rewrite the damaged blocks of the streams, keeping only the intact records. The jobs in the damaged
-records are lost. A copy of each original block stays in its stream's folder. Stop the NATS server
-before you run this command. After a repair, the server takes longer than usual to start.`,
+		Short: "Remove damaged messages from streams",
+		Long: `Remove the damaged messages (records) from the streams that you name. The jobs in those messages are
+lost. NATS stores messages in block files, and the command rewrites each damaged file. A copy of the
+original file stays in the stream's folder. Stop the NATS server before you run this command. After
+a repair, the server takes longer than usual to start.`,
 		Example: `  fairlead store repair /var/lib/nats FL_Q_orders --server-stopped`,
 		Args:    cobra.MinimumNArgs(2),
 	}

@@ -15,10 +15,10 @@ import (
 func (a *app) tenantCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "tenant QUEUE KEY",
-		Short: "Show a tenant's plan, jobs and budgets, and why its jobs are waiting",
-		Long: `Show a tenant's plan and weight, and the source of each value. The output also shows the tenant's
-job counts, its remaining rate and cost budgets, and every rule that prevents its jobs from
-starting.`,
+		Short: "Show a tenant's plan, jobs and limits, and why its jobs are waiting",
+		Long: `Show a tenant's plan and weight, and where each was set. The output also shows how many jobs the
+tenant has, and how much is left of the tenant's rate limit and cost limit. If the tenant's jobs
+cannot start, the output lists every reason, such as a pause or a limit.`,
 		Example: `  fairlead tenant orders acme
   fairlead tenant orders ''             # the jobs without a tenant`,
 		Args: cobra.ExactArgs(2),
@@ -70,12 +70,16 @@ func budgetState(b api.Budget) string {
 func (a *app) planCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "plan QUEUE KEY [PLAN]",
-		Short: "Show a tenant's plan, or assign a plan on all agents",
-		Long: `Show a tenant's plan, or assign one of the queue's plans to the tenant. A plan has a name, and sets
-a tenant's limits and weight. A plan that you assign here overrides the tenant's plan in the
-configuration. A plan that is sent with a job applies only if the tenant has no assigned or
-configured plan. Your assignment also applies to waiting jobs, and survives restarts. Use --unset to
-remove the assignment.`,
+		Short: "Show or set a tenant's plan, which is a named set of limits",
+		Long: `Show a tenant's plan, or assign one of the queue's plans to the tenant. A plan, such as "free" or
+"premium", sets a tenant's limits and its share of the workers.
+
+Fairlead first looks for a plan that you assigned with this command. If there is none, Fairlead uses
+the tenant's plan from the configuration file. If the file names no plan for the tenant, Fairlead
+uses the plan from the tenant's latest "publish --plan".
+
+A plan that you assign takes effect even for jobs that are already waiting. The assignment survives
+restarts, and stays until you remove it with --unset.`,
 		Example: `  fairlead plan orders acme             # show the plan and its source
   fairlead plan orders acme premium
   fairlead plan orders acme --unset`,
@@ -121,9 +125,11 @@ func (a *app) eraseCommand() *cobra.Command {
 		Use:   "erase QUEUE KEY",
 		Short: "Delete all of a tenant's data from a queue",
 		Long: `Cancel all of a tenant's jobs, including delayed and running ones. The command also deletes the
-tenant's schedules, dead letters and history, and removes any assigned plan, weight or pause.
-Erasing cannot be undone. The command prints the time by which all of the tenant's data will be gone
-from NATS.
+tenant's schedules, dead letters and job history. If you assigned a plan or a weight to the tenant,
+or paused the tenant, those settings are removed too.
+
+Erasing cannot be undone. Some of the tenant's data can remain in NATS for a while. The command
+prints the time when all of that data will be gone.
 
 Stop publishing for the tenant first. If the command fails or is interrupted, run it again.`,
 		Example: `  fairlead erase orders acme

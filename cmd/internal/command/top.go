@@ -16,11 +16,13 @@ func (a *app) topCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "top",
 		Short: "Watch queues, tenants and capsules live",
-		Long: `Show a live view of an agent's queues, priority levels, tenants, capsules and leases. The view also
-lists the other agents, and compares each tenant's actual share with its fair share. The last line
-lists the keyboard shortcuts. If the agent restarts, the view reconnects.
+		Long: `Show a live view of an agent's queues, priority levels, tenants, capsules and leases. A capsule is a
+named list of queues that workers take jobs from. You can also see the other agents, and whether
+each tenant is getting its fair share of the workers. The last line of the screen lists the keyboard
+shortcuts. If the agent restarts, the view reconnects.
 
-With --once, or if stdout is not a terminal, everything is printed once.`,
+With --once, the command prints all views once and exits. The command also prints only once if
+stdout is not a terminal.`,
 		Example: `  fairlead top
   fairlead top --view tenants --filter acme
   fairlead top --once | head -20`,
@@ -30,7 +32,7 @@ With --once, or if stdout is not a terminal, everything is printed once.`,
 	view := addChoiceFlag(command, "view", "", top.Names()...)
 	filter := command.Flags().String("filter", "", "show only rows that contain this text")
 	interval := time.Second
-	addSpanFlag(command, &interval, "interval", 100*time.Millisecond, "time between refreshes, 100ms to 1m; the agent samples at most twice a second")
+	addSpanFlag(command, &interval, "interval", 100*time.Millisecond, "time between refreshes, 100ms to 1m; the agent updates its figures at most twice a second")
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
 		if interval > time.Minute {
 			return usagef("--interval must be from 100ms to 1m")

@@ -78,7 +78,7 @@ func (a *app) validateCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	path := command.Flags().String("config", "", "path of the configuration file")
-	connect := command.Flags().Bool("connect", false, "also connect to NATS, and check the permissions and the queue definitions that agents currently use")
+	connect := command.Flags().Bool("connect", false, "also connect to NATS, check the permissions, and compare the file's queue settings with those that the agents use now")
 	timeout := 30 * time.Second
 	addSpanFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
 	command.RunE = func(command *cobra.Command, _ []string) error {

@@ -25,8 +25,9 @@ func (a *app) workCommand() *cobra.Command {
 		Short: "Run a command for each job",
 		Long: `Run COMMAND for each job, with the job's payload on stdin. CAPSULE is the name of a capsule, which
 is a list of queues to take jobs from. Exit code 0 acknowledges the job. Any other code fails the
-attempt, and the job is retried later. The job's error message then contains the exit code, the last
-line of stderr and any stack trace before that line.
+attempt, and the job is retried later. The job's error message then contains the exit code and the
+last line of stderr. If a stack trace comes before that line, the message includes the stack trace
+too.
 
 The job's lease is extended while COMMAND runs. COMMAND gets the job's metadata in these environment
 variables:
@@ -47,15 +48,19 @@ For example: echo "snooze 30s" >&3
   snooze 30s queue snooze the job, and start no other job in the queue for 30s
   reject REASON    send the job to the dead letters, whatever the exit code
 
-You can add a reason to a snooze line, as in "snooze 30s queue: provider down". After the word
-"queue", the colon is required. Lines in any other format are ignored with a warning.
+You can add a reason at the end of a snooze line, as in "snooze 30s provider down". To snooze the
+whole queue with a reason, put a colon before the reason: "snooze 30s queue: provider down". Without
+the colon, only this job is snoozed, because "queue" is read as the first word of the reason.
+
+If the worker cannot parse a snooze line, the attempt fails. The worker ignores other invalid lines,
+and prints a warning.
 
 When a job is cancelled or reaches its time limit, COMMAND's process group gets SIGTERM. SIGKILL
 follows 10 seconds later.
 
-After SIGTERM or SIGINT, the worker waits for the running commands and exits. A second signal kills
-the commands, and their jobs return to the queue at once. If the agent goes down, the worker
-reconnects.`,
+When the worker receives SIGTERM or SIGINT, it waits for the running commands to finish and then
+exits. A second signal kills the commands, and their jobs return to the queue at once. If the agent
+goes down, the worker reconnects.`,
 		Example: `  fairlead work default -- ./handler
   fairlead work default --concurrency 4 -- sh -c 'cat > "out/$FAIRLEAD_SEQ"'
   fairlead work default --exit-when-empty -- ./handler      # for scripts`,
@@ -63,8 +68,8 @@ reconnects.`,
 	flags := command.Flags()
 	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many commands run at once, at most 500")
 	var lease time.Duration
-	addSpanFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's)")
-	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is waiting or running; retrying and delayed jobs stay in the queue")
+	addSpanFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
+	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is waiting or running; do not wait for delayed jobs or future retries")
 	limit := addNumberFlag(command, "max-messages", math.MaxInt, math.MaxInt, "exit after this many jobs")
 	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
 		dash := command.ArgsLenAtDash()
