@@ -56,7 +56,7 @@ func checkPattern(pattern string) error {
 		case strings.ContainsAny(part, "*>"):
 			return errors.New("the pattern mixes a wildcard with other characters: \"*\" or \">\" must be a whole part, as in orders.*")
 		default:
-			return errors.New("the topic is not valid: write words separated by dots, such as orders.created; a word can contain A-Z a-z 0-9 _ -")
+			return errors.New("the topic is not valid: write words separated by dots, such as orders.created. A word can contain A-Z a-z 0-9 _ -")
 		}
 	}
 	return nil
@@ -107,8 +107,8 @@ func (d *decoder) checkSubscribe(at string, q *Queue) {
 	}
 	d.check(q.SubscriptionBytes() > maxSubscriptionBytes, list, "the list has too many patterns that end with >: use fewer, wider patterns")
 	d.check(q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key",
-		"this limit cannot be combined with subscribe, because one tenant that reaches the limit would block the events of all tenants: use max_messages instead")
-	d.warn(q.Limits.Overflow == OverflowRing, at+".limits.overflow", "the value \"ring\" does not apply to events: a full queue drops no jobs for an event, so the event waits until the queue has room")
+		"this limit cannot be combined with subscribe. One tenant that reaches the limit would block the events of all tenants. Use max_messages instead")
+	d.warn(q.Limits.Overflow == OverflowRing, at+".limits.overflow", "the value \"ring\" does not apply to events. A full queue does not drop jobs to make room for an event. The event waits until the queue has room")
 	d.warn(q.FairShare.KeyFrom != nil, at+".fair_share.key_from", "this setting does not apply to events: set the tenant's key when you emit each event")
 }
 

@@ -60,8 +60,8 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 		if rest, ok := strings.CutPrefix(path, "unix:"); ok && strings.Trim(rest, "/") != "" {
 			path = strings.TrimPrefix(rest, "//")
 		}
-		d.warn(parse.IsNetworkAddress(path), at, "the value looks like a network address, but is used as a file name: "+
-			"the agent serves only on Unix sockets, so write a path such as /run/fairlead/agent.sock")
+		d.warn(parse.IsNetworkAddress(path), at, "the value looks like a network address, but is used as a file name. "+
+			"The agent serves only on Unix sockets. Write a path such as /run/fairlead/agent.sock")
 	}
 	if !strings.HasPrefix(path, "~") || path == "~" { // alone, it is YAML's null
 		return path
@@ -69,10 +69,10 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 	home, _ := d.lookup("HOME")
 	switch {
 	case home == "" || !strings.HasPrefix(path, "~/"):
-		d.warn(true, at, "~ is taken literally here: write the full path (the agent expands only a leading ~/, and needs HOME to be set)")
+		d.warn(true, at, "~ is taken literally here: write the full path. The agent expands ~/ only at the start of a path, and only if HOME is set")
 	case !f.is("socket") && d.exists != nil && d.exists(path):
 		// Earlier versions took ~ literally. Their store must not be left behind.
-		d.warn(true, at, "./%s exists in the current folder, so the agent does not expand ~ to your home folder: move the data to your home folder, or start the path with ./", path)
+		d.warn(true, at, "./%s exists in the current folder, so the agent does not expand ~ to your home folder. Move the data to your home folder, or start the path with ./", path)
 	default:
 		return filepath.Join(home, path[len("~/"):])
 	}

@@ -233,7 +233,7 @@ func checkServer(s string) error {
 func checkKey(key string) error {
 	const most = 128
 	if n := 3*len(key) - 2*len(notInID.ReplaceAllString(key, "")); n > most {
-		return fmt.Errorf("a tenant's key is limited to %d bytes, but this key has %d; each byte other than A-Z a-z 0-9 _ - counts as 3 bytes", most, n)
+		return fmt.Errorf("a tenant's key is limited to %d bytes, but this key has %d. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes", most, n)
 	}
 	return nil
 }

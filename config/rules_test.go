@@ -150,9 +150,9 @@ func TestRules(t *testing.T) {
 		{"queue", "fair_share: {weights: {a: abc}}", `4:29: queues[0].fair_share.weights.a: expected a weight such as 3 or 0.5, not the text "abc"`},
 		{"queue", `fair_share: {weights: {a: "3"}}`, ""},
 		{"queue", "fair_share: {weights: {" + strings.Repeat("k", 128) + ": 1}}", ""},
-		{"queue", "fair_share: {weights: {" + strings.Repeat("k", 129) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("k", 60) + "…\": a tenant's key is limited to 128 bytes, but this key has 129; each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
+		{"queue", "fair_share: {weights: {" + strings.Repeat("k", 129) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("k", 60) + "…\": a tenant's key is limited to 128 bytes, but this key has 129. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
 		{"queue", "fair_share: {weights: {" + strings.Repeat("é", 21) + ": 1}}", ""},
-		{"queue", "fair_share: {weights: {" + strings.Repeat("é", 22) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("é", 22) + "\": a tenant's key is limited to 128 bytes, but this key has 132; each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
+		{"queue", "fair_share: {weights: {" + strings.Repeat("é", 22) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("é", 22) + "\": a tenant's key is limited to 128 bytes, but this key has 132. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
 		{"queue", "fair_share: {key_from: {header: X-T}}", ""},
 		{"queue", "fair_share: {key_from: {json: a.b}}", ""},
 		{"queue", "fair_share: {key_from: {header: Fairlead-Header-X-T}}", "4:35: queues[0].fair_share.key_from.header: the name has the prefix Fairlead-Header-: remove the prefix"},
@@ -242,7 +242,7 @@ func TestRules(t *testing.T) {
 		{"queue", "sources: [{stream: S, subject: a.b}, {stream: S, subject: a.c}, {stream: S, subject: a.*.c}]", ""},
 		{"queue", "sources: [{stream: S, subject: a.b}, {stream: S, subject: a.b}]", "4:61: queues[0].sources[1].subject: this value is the same as in sources[0]: remove one of the two"},
 		{"queue", `sources: [{stream: S, subject: "a.*", key: "{{split(1)}}"}]`, "4:46: queues[0].sources[0].key: the key has an unknown template: write {{wildcard(1)}}"},
-		{"queue", `sources: [{stream: S, subject: a.b, key: "` + strings.Repeat(".", 43) + `"}]`, "4:44: queues[0].sources[0].key: a tenant's key is limited to 128 bytes, but this key has 129; each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
+		{"queue", `sources: [{stream: S, subject: a.b, key: "` + strings.Repeat(".", 43) + `"}]`, "4:44: queues[0].sources[0].key: a tenant's key is limited to 128 bytes, but this key has 129. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
 		{"queue", "sources: [{stream: S, subject: a.b, priority: 1}]", "4:49: queues[0].sources[0].priority: the value is 1, but the queue has no such level: write 0, or give the queue more priority_levels"},
 
 		// schedules
@@ -264,7 +264,7 @@ func TestRules(t *testing.T) {
 		{"queue", "schedules: [{name: s, every: 500ms}]", "4:32: queues[0].schedules[0].every: the value is 500ms, and must be from 1s to 8760h"},
 		{"queue", "schedules: [{name: s, every: 10m, data: {a: 1}}]", "4:43: queues[0].schedules[0].data: expected text, not a mapping: put it in quotes"},
 		{"queue", "schedules: [{name: s, every: 10m}, {name: s, every: 5m}]", "4:45: queues[0].schedules[1].name: s appears twice, first on line 4: names must differ"},
-		{"queue", "dedup_window: 30s\n  schedules: [{name: s, every: 10m}]", "4:17: queues[0].dedup_window: the value is 30s, but schedules need 1m or more: otherwise a scheduled job can be published twice when the leader changes"},
+		{"queue", "dedup_window: 30s\n  schedules: [{name: s, every: 10m}]", "4:17: queues[0].dedup_window: the value is 30s, but schedules need 1m or more. Otherwise, a scheduled job can be published twice when the leader changes"},
 		{"queue", "storage: {replicas: 3}", ""},
 		{"queue", "storage: {replicas: 2}", "4:23: queues[0].storage.replicas: expected one of 1, 3, 5, not the number 2"},
 		{"queue", "storage: {type: disk}", `4:19: queues[0].storage.type: expected one of file, memory, not the text "disk"`},
@@ -312,7 +312,7 @@ func TestRulesBetweenSections(t *testing.T) {
 			"6:38: capsules[2].queues[2]: there is no queue zzz: write one of orders",
 		}},
 		"a capsule with the name of a queue that none names": {"nats: {url: nats://n}\nqueues: [{name: a}, {name: b}]\ncapsules:\n- {name: b, queues: [a]}\n", []string{
-			"4:21: capsules[0].queues: queue b is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name: add b to this capsule or to another capsule",
+			"4:21: capsules[0].queues: queue b is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name. Add b to this capsule or to another capsule",
 		}},
 		"the same without its queues": {"nats: {url: nats://n}\nqueues: [{name: a}]\ncapsules:\n- {name: a}\n", []string{
 			"4:3: capsules[0].queues: this setting is missing: write the queues to work through, such as `queues: [orders]`",

@@ -99,7 +99,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 		d.check(set && l.Overflow == OverflowRing, limits+".overflow", "the value is \"ring\", which cannot be combined with %s: write \"reject\", or remove %s", name, name)
 	}
 	d.warn(l.Overflow == OverflowRing && l.MaxMessagesPerKey > 0 && !q.FairShare.Enabled, limits+".max_messages_per_key",
-		"without fair_share, this limit refuses new jobs even though overflow is \"ring\": to drop the tenant's oldest job instead, turn on fair_share")
+		"without fair_share, this limit refuses new jobs even though overflow is \"ring\". To drop the tenant's oldest job instead, turn on fair_share")
 	d.checkIsolation(at, q)
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
@@ -199,7 +199,7 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 	// So long the queue has to know what one leader has published when the next one goes on.
 	const least = time.Minute
 	d.check(len(q.Schedules) > 0 && q.DedupWindow < least, at+".dedup_window",
-		"the value is %s, but schedules need %s or more: otherwise a scheduled job can be published twice when the leader changes", formatTime(q.DedupWindow), formatTime(least))
+		"the value is %s, but schedules need %s or more. Otherwise, a scheduled job can be published twice when the leader changes", formatTime(q.DedupWindow), formatTime(least))
 	d.warn(q.Limits.MaxSchedulesPerKey > 0 && q.DedupWindow < least, at+".dedup_window",
 		"the value is %s: with less than %s, a scheduled job can be published twice when the leader crashes", formatTime(q.DedupWindow), formatTime(least))
 }
@@ -249,7 +249,7 @@ func (d *decoder) checkCapsules(c *Config) {
 		}
 		read[name] = true
 		if same := slices.IndexFunc(written, func(other Capsule) bool { return other.Name == name }); same >= 0 {
-			d.check(true, index("capsules", same)+".queues", "queue %s is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name: add %s to this capsule or to another capsule", name, name)
+			d.check(true, index("capsules", same)+".queues", "queue %s is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name. Add %s to this capsule or to another capsule", name, name)
 			continue
 		}
 		c.Capsules = append(c.Capsules, NewCapsule(name, name))
@@ -282,7 +282,7 @@ func (d *decoder) checkCoordination(c *Config) {
 		}
 		at := index("queues", i) + ".ack_wait"
 		d.warn(q.SingleActiveConsumer && !d.isSet(lease) && d.isSet(at) && q.AckWait < ttl, at,
-			"the value is %s, which is below coordination.lease_ttl (%s): if a single active consumer fails, its jobs still wait for the lease to expire", formatTime(q.AckWait), formatTime(ttl))
+			"the value is %s, which is below coordination.lease_ttl (%s). If a single active consumer fails, its jobs still wait for the lease to expire", formatTime(q.AckWait), formatTime(ttl))
 	}
 	d.check(d.isSet(lease) && ttl > shortest.AckWait, lease, "the value is %s, which is above the ack_wait of queue %s (%s): lower this value, or raise ack_wait", formatTime(ttl), shortest.Name, formatTime(shortest.AckWait))
 }

@@ -17,7 +17,7 @@ func TestStatusSaysWhenTenantsQueueBehindEachOther(t *testing.T) {
 			}
 			a.publish(queue, "late", "Fairlead-Key", "globex")
 		}
-		const advice = "13 jobs of 2 tenants are waiting in order of arrival, so one tenant's backlog delays the others; set fair_share: true"
+		const advice = "13 jobs of 2 tenants are waiting in order of arrival, so one tenant's backlog delays the others. Set fair_share: true"
 		eventually(t, "the queue gives advice", patience, func() bool { return strings.Contains(a.must("queues", "plain"), advice) })
 		for _, command := range []string{"status", "queues"} {
 			if out := a.must(command); !strings.Contains(out, "plain: "+advice) || strings.Count(out, "fair_share") != 1 {

@@ -119,7 +119,7 @@ func TestAnAgentWaitsForThoseWithoutAJournal(t *testing.T) {
 			}
 			eventually(t, "status and the log name the old agent", patience, func() bool {
 				out, _, _ := command(t, current, "status")
-				const reason = "agent veteran runs an older release that has no journal"
+				const reason = "agent veteran runs an older release of Fairlead. Sharing the queue with that agent would run jobs twice"
 				return strings.Contains(out, reason) && strings.Contains(current.errs.String(), reason)
 			})
 			current.batch("jobs", notes(20, "job", note{})...)

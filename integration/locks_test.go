@@ -195,7 +195,7 @@ func TestNoLockIsIgnoredDuringARollingUpgrade(t *testing.T) {
 		if refusal == nil || refusal.Code.HTTPStatus() != http.StatusServiceUnavailable {
 			t.Fatalf("%s: %v", when, refusal)
 		}
-		wantText(t, refusal.Message, "upgrade all agents")
+		wantText(t, refusal.Message, "Upgrade all agents")
 	}
 	refused("while the older agent leads")
 	old.stop()

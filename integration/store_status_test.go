@@ -56,7 +56,7 @@ func TestStatusSaysWhenAServerHasRunOutOfFiles(t *testing.T) {
 	held := a.app("q").hold(1)[0]
 	allow := q.server.denyFiles(t)
 	equal(t, "the ack", a.say(held, api.Settlement{Result: api.Ack}), api.StatusOK)
-	eventually(t, "status names the stream and the cure", patience, func() bool { return a.warns("FL_Q_q", "raise the server's limit of open files", "restart") })
+	eventually(t, "status names the stream and the cure", patience, func() bool { return a.warns("FL_Q_q", "Raise the server's limit of open files", "restart") })
 	allow()
 
 	q.server.kill()

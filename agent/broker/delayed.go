@@ -64,7 +64,7 @@ func (l *later) complete(ack wire.PubAck) (Receipt, error) {
 	for ack.Duplicate && !l.job.Loose {
 		receipt, after, err := l.suppressed(ack.Sequence)
 		if err != nil {
-			return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was published before, and the agent cannot tell whether that job was cancelled (%w)", err)
+			return Receipt{}, wire.Explain(wire.ErrOutcomeUnknown, "this job may be a duplicate, because an earlier job has the same id. The agent cannot check whether the earlier job was cancelled (%w)", err)
 		}
 		if after == 0 && receipt.Duplicate {
 			return receipt, nil

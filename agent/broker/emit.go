@@ -60,7 +60,7 @@ func (c *Client) checkSubscribers(m *nats.Msg, p *Publication, subscribers []con
 		}
 		if most := q.Limits.MaxBytes; most > 0 && int64(wire.Size(m)+added) > most { // it would block the events behind it
 			return &api.Error{Code: api.CodePayloadTooLarge, Message: "the event is larger than the limits.max_bytes setting of queue " + q.Name +
-				", which subscribes to the topic: send a smaller payload, or raise that limit"}
+				", which subscribes to the topic. Send a smaller payload, or raise that limit"}
 		}
 		if p.Lock != "" {
 			if err := c.CheckLocks(q.Name); err != nil {

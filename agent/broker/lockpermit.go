@@ -76,7 +76,7 @@ func (p *lockPermit) ask(granted bool) {
 	defer cancel()
 	why := "the queue has no leader that supports locks; try again in a moment"
 	if answer, err := p.c.Lead(ctx, p.queue, leader.Do{Locks: true}.Optional()); err == nil {
-		granted, why = answer.Locks, "an agent older than 0.5.0 could become the queue's leader, and would ignore the locks; upgrade all agents first"
+		granted, why = answer.Locks, "an agent older than 0.5.0 could become the queue's leader, and would ignore the locks. Upgrade all agents first"
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,7 +16,7 @@ func (c *Client) OldServer() string {
 	if !older(version, OldestServer) {
 		return ""
 	}
-	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later: upgrade the server, or queues may not work", version, OldestServer)
+	return fmt.Sprintf("the NATS server has version %s, but Fairlead needs %s or later. Queues may not work until you upgrade the server", version, OldestServer)
 }
 
 // older compares versions such as 2.14.10 by their numbers. What follows them does not count, and a version that has no such form

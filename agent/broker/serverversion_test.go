@@ -43,7 +43,7 @@ func TestDeployPageNamesTheOldestServer(t *testing.T) {
 // An agent that finds an old server says so when it connects, and as long as it is connected.
 func TestOldServerIsNamed(t *testing.T) {
 	for version, want := range map[string]string{
-		"2.11.4":     "the NATS server has version 2.11.4, but Fairlead needs " + OldestServer + " or later: upgrade the server, or queues may not work",
+		"2.11.4":     "the NATS server has version 2.11.4, but Fairlead needs " + OldestServer + " or later. Queues may not work until you upgrade the server",
 		OldestServer: "",
 	} {
 		var log lockedBuffer
@@ -64,7 +64,7 @@ func TestOldServerIsNamed(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: %q, want %q", version, got, want)
 		}
-		if logged := strings.Contains(log.String(), "or later: upgrade the server"); logged != (want != "") {
+		if logged := strings.Contains(log.String(), "or later. Queues may not work until you upgrade the server"); logged != (want != "") {
 			t.Errorf("%s: logged %v:\n%s", version, logged, log.String())
 		}
 	}

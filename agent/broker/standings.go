@@ -74,7 +74,7 @@ func (s *standingRequests) askAll() {
 			}
 			for _, r := range some {
 				if err != nil {
-					r.err = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was published before, and the queue has no leader to check whether that job was cancelled")
+					r.err = wire.Explain(wire.ErrOutcomeUnknown, "this job may be a duplicate, because an earlier job has the same id. The agent cannot check whether the earlier job was cancelled, because no agent is leading the queue")
 				}
 				close(r.answered)
 			}
@@ -103,7 +103,7 @@ func (s *standingRequests) askFor(list []*standingRequest) error {
 	for i, err := range s.c.readUnseen(s.queue, holders, standings) {
 		list[i].standing = standings[i]
 		if err != nil {
-			list[i].err = wire.Explain(wire.ErrOutcomeUnknown, "a job with this id was published before, and the agent cannot read that job (%w)", err)
+			list[i].err = wire.Explain(wire.ErrOutcomeUnknown, "this job may be a duplicate, because an earlier job has the same id. The agent cannot read the earlier job to check (%w)", err)
 		}
 	}
 	return nil

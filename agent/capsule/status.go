@@ -13,7 +13,7 @@ import (
 var ErrStopped = errors.New("capsule: the capsule has stopped")
 
 // errSilent is the answer to a pull that did not wait, when nobody could say whether there is something for it.
-var errSilent = &api.Error{Code: api.CodeBroker, Message: "NATS or a queue's leader is not answering: try again in a moment; if this continues, run fairlead status to see why"}
+var errSilent = &api.Error{Code: api.CodeBroker, Message: "NATS or a queue's leader is not answering. Try again in a moment. If this continues, run fairlead status to see why"}
 
 // Request is one pull of an app.
 type Request struct {

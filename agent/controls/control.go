@@ -53,9 +53,9 @@ type value struct {
 }
 
 var (
-	errName   = errors.New("the record's name does not match any setting")
-	errWeight = errors.New("the record's weight must be above 0 and at most 1000")
-	errPlan   = errors.New("the record does not name a plan")
+	errName   = errors.New("the bucket entry's name is not valid for a pause, a weight or a plan")
+	errWeight = errors.New("the stored weight must be above 0 and at most 1000")
+	errPlan   = errors.New("the stored plan assignment does not name a plan")
 )
 
 // read reads a record. A pause is one whatever its record holds; a weight or a plan that cannot be used is an error.

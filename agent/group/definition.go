@@ -55,7 +55,7 @@ func readDefinition(queue string, value []byte, revision uint64) *definition {
 		return d
 	}
 	if len(r.Definition) == 0 {
-		d.problem = "the stored record has no definition"
+		d.problem = "the queue's entry in the coordination bucket has no definition"
 		return d
 	}
 	if err := json.Unmarshal(r.Definition, &d.queue); err != nil {

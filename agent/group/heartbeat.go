@@ -156,8 +156,8 @@ func (g *Group) ownRecordLocked(e bucket.Entry) {
 		// A record that was there before this agent's first one proves nothing: its author may have crashed. One that came
 		// later does, and the later born of the two gives way, so that not both do.
 		if g.duplicate == nil {
-			g.duplicate = fmt.Errorf("%w: an agent with the id %q is already running; "+
-				"give this agent a different agent.id, or stop the other agent", ErrDuplicateAgent, g.cfg.Agent)
+			g.duplicate = fmt.Errorf("%w: an agent with the id %q is already running. "+
+				"Give this agent a different agent.id, or stop the other agent", ErrDuplicateAgent, g.cfg.Agent)
 			g.answerStart()
 			g.cfg.Duplicate(g.duplicate)
 		}

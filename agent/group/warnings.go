@@ -36,10 +36,10 @@ func (g *Group) differencesLocked() (all []string) {
 		soon := slices.ContainsFunc(replacements, func(r replacement) bool { return r.queue.Name == o.Name })
 		switch {
 		case d.problem != "":
-			say("this version cannot use the definition in force, %s (%s). This agent uses its own configuration until you change the other "+
+			say("this version cannot use the definition in force, %s (%s). This agent uses its own configuration instead. To fix this, change the other "+
 				"agent's configuration or this agent's version", d, d.problem)
 		case !d.same(o.stamp) && !soon: // a lone agent's edit is in force in a moment
-			say("this agent follows %s: its own configuration (revision %d) differs in: %s; to apply this agent's configuration, raise the queue's revision above %d",
+			say("this agent follows %s: its own configuration (revision %d) differs in: %s. To apply this agent's configuration, raise the queue's revision above %d",
 				d, o.Revision, d.differencesFrom(o), d.stamp.Revision)
 		}
 		var others []string
@@ -94,5 +94,5 @@ func Compare(q config.Queue, record []byte) string {
 	if q.Revision > d.stamp.Revision {
 		return differ + ". The file's definition takes effect as soon as an agent loads the file"
 	}
-	return fmt.Sprintf("%s. The file's definition takes effect when no running agent has the other definition, or when you raise the file's revision above %d", differ, d.stamp.Revision)
+	return fmt.Sprintf("%s. The file's definition takes effect when no running agent has the other definition. To apply the file sooner, raise the file's revision above %d", differ, d.stamp.Revision)
 }

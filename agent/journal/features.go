@@ -47,11 +47,11 @@ func (f Features) append(b []byte) []byte {
 func readFeatures(version int, names []string) (Features, error) {
 	f := Features{Names: names, Required: version == requiredVersion}
 	if version > requiredVersion || f.Required && len(names) == 0 {
-		return f, fmt.Errorf("%w, and this agent cannot read its records (format version %d): upgrade this agent", ErrVersion, version)
+		return f, fmt.Errorf("%w. This agent cannot read the new format (version %d): upgrade this agent", ErrVersion, version)
 	}
 	for _, name := range names {
 		if f.Required && !slices.Contains(KnownFeatures(), name) {
-			return f, fmt.Errorf("%w, and the journal requires the feature %q, which this agent lacks: upgrade this agent", ErrVersion, name)
+			return f, fmt.Errorf("%w. This agent lacks the required feature %q: upgrade this agent", ErrVersion, name)
 		}
 	}
 	return f, nil

@@ -360,7 +360,7 @@ func Decode(data []byte) (*Record, error) {
 		Features []string `json:"features"`
 	}
 	if err := json.Unmarshal(data, &j); err != nil {
-		return nil, fmt.Errorf("a record in the queue's journal cannot be read: %w", err)
+		return nil, fmt.Errorf("an entry in the queue's journal cannot be read: %w", err)
 	}
 	features, err := readFeatures(j.V, j.Features)
 	if err != nil {

@@ -183,7 +183,7 @@ func decodeState(parts [][]byte) (*State, error) {
 		return nil, fmt.Errorf("a snapshot in the queue's journal cannot be read: %w", err)
 	}
 	if j.Version > Version {
-		return nil, fmt.Errorf("%w, and this agent cannot read its snapshot (format version %d): upgrade this agent", ErrVersion, j.Version)
+		return nil, fmt.Errorf("%w. This agent cannot read the new snapshot format (version %d): upgrade this agent", ErrVersion, j.Version)
 	}
 	if !plausible(j.Floor, j.Finished) {
 		return nil, errors.New("a snapshot in the queue's journal is damaged: the snapshot lists more finished jobs than a stream can hold")

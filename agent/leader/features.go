@@ -35,8 +35,8 @@ func (l *leader) inheritFeatures(head wal.Head) {
 func (l *leader) negotiate(now time.Time) {
 	older, notice := l.fleet.lacking(journal.FeatureIsolation), ""
 	if older > 0 {
-		notice = fmt.Sprintf("the journal feature %q is off, because some agents (%d) run an older version. Until you upgrade those agents, tenants' snoozes, spent "+
-			"budgets and crash counts are lost when the leader changes", journal.FeatureIsolation, older)
+		notice = fmt.Sprintf("the journal feature %q is off, because some agents (%d) run an older version. Upgrade those agents. Until then, a change of leader resets tenants' snoozes, spent "+
+			"budgets and crash counts", journal.FeatureIsolation, older)
 	}
 	if notice != "" && l.fleet.notice == "" {
 		l.m.log.Warn(notice)

@@ -118,7 +118,7 @@ func (l *leader) resign(done func()) {
 		l.fleet.needed, l.fleet.locksNeeded = time.Time{}, time.Time{} // the last record requires only what is needed now
 		l.log.Seal()
 		l.commit(func() { l.tracked().Drain(func() { l.end(resigned) }) })
-		l.w.After(l.m.o.Patience, func() { l.stop("NATS did not confirm this agent's last journal record") })
+		l.w.After(l.m.o.Patience, func() { l.stop("NATS did not confirm this agent's last write to the queue's journal") })
 	}
 }
 
@@ -157,7 +157,7 @@ func (l *leader) Handle(r *Request, reply func(*Answer), work func()) {
 		reply(l.answer(Answer{State: Gone}))
 	case l.phase == stopped:
 	case r.Term > l.term && !l.m.breaks(ruleStarting):
-		l.stop("there is a newer term")
+		l.stop("a newer leader has been elected for the queue")
 	case l.phase != serving:
 		reply(l.answer(Answer{State: Wait, Problems: l.problems()}))
 	case r.Take != nil:

@@ -209,10 +209,10 @@ func (l *leader) lossWarning() string {
 	switch {
 	case l.losses.found > 1: // one find may be a replica that lags behind an operator's deletion
 		return fmt.Sprintf("the NATS server that leads the queue's stream is missing jobs (%d) that another replica "+
-			"has: make another server the stream's leader, and then rebuild the damaged replica", losses.Lost)
+			"has. Make another server the stream's leader. Then rebuild the damaged replica", losses.Lost)
 	case losses.Unreadable():
-		return fmt.Sprintf("NATS cannot read some jobs (%d) in the queue's stream, so the store is damaged: "+
-			"run fairlead store check on the server's machine", losses.Gaps-losses.Estimate)
+		return fmt.Sprintf("NATS cannot read some jobs (%d) in the queue's stream, so the store is damaged. "+
+			"Run fairlead store check on the server's machine", losses.Gaps-losses.Estimate)
 	case lost > 0:
 		return fmt.Sprintf("unfinished jobs (%d) have disappeared from the queue's stream, most recently "+
 			"at %s. Either somebody has deleted the jobs, or NATS has lost them or cannot read them", lost, losses.At.Time().Format(time.RFC3339))

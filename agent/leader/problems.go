@@ -44,7 +44,7 @@ var problemOf = [activities]Problem{
 	storingDead:     {"dead_letters", "dead letters cannot be stored: "},
 }
 
-var journalTooSmall = Problem{"journal_full", "the queue's journal is too small for a snapshot, so jobs could run again after a change of leader: raise storage.journal_bytes"}
+var journalTooSmall = Problem{"journal_full", "the queue's journal is too small to hold the state of all jobs. Jobs could run again if another agent becomes the queue's leader. Raise storage.journal_bytes"}
 
 // failures are the activities whose latest try has failed.
 type failures [activities]failure

@@ -134,7 +134,7 @@ func (l *leader) inspected(state *journal.State, cut *journal.Op) {
 		l.losses.logged = state.Losses().Recent(l.w.Now())
 	}
 	if r.records.Damaged() || r.head.Last == 0 && l.ends.Messages > 0 {
-		l.m.log.Error("the queue's journal has lost records; stored jobs without a record count as waiting, and may run again")
+		l.m.log.Error("the queue's journal has lost records. Jobs whose state was lost are treated as waiting, so they may run again")
 		state.RestartLosses()
 	}
 	if r.records.Damaged() || r.head.From == 0 || cut != nil {

@@ -92,8 +92,8 @@ func (q *Queue) suggestion() string {
 		// A snooze is no short job.
 		longer := slow.RecentSeconds*(u.RecentStarts-u.RecentSnoozed) > slowFactor*u.RecentSeconds*(slow.RecentStarts-slow.RecentSnoozed)
 		if longer && slow.RecentSeconds/q.setWeight(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.setWeight(t) {
-			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait, because the queue shares by number of jobs and ignores how long jobs take; "+
-				"set fair_share: {by: time}", q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds)
+			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait. The queue shares by number of jobs, and ignores how long jobs take. "+
+				"To share worker time instead, set fair_share: {by: time}", q.def.Name, slow.key, 100*slow.RecentSeconds/q.usage.queue.read(q.at).RecentSeconds)
 		}
 	}
 	return ""

@@ -90,8 +90,8 @@ func (x *exchange) deadPurge() (any, error) {
 
 // deadRetry puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
 func (x *exchange) deadRetry() (any, error) {
-	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}; you can add "priority" to any of these, ` +
-		`and you can filter "id" or "all" with "key", "reason", "kind", "since", "until", "error" and "group"`
+	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}. To change the priority of the retried jobs, add "priority". ` +
+		`With "id" or "all", you can also add these filters: "key", "reason", "kind", "since", "until", "error" and "group"`
 	var body deadRetryBody
 	if err := x.command(&body, hint); err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func (x *exchange) deadRetry() (any, error) {
 	case err != nil:
 		return nil, err
 	case (r.All || r.ID != "") == (len(r.Seqs) > 0):
-		return nil, badRequest("the request must select dead letters in exactly one way: %s", hint)
+		return nil, badRequest("the request selects no dead letters, or mixes \"seqs\" with \"id\" or \"all\": %s", hint)
 	case len(r.Seqs) > maxDead:
 		return nil, badRequest("the seqs field can list at most %d sequence numbers: send fewer, or use {\"all\":true}", maxDead)
 	case len(r.Seqs) > 0 && (r.Query() != api.DeadQuery{} || r.Max != 0 || r.From != 0 || r.Until != 0):

@@ -44,7 +44,7 @@ func (p *parameters) deadQuery(defaultMax int) (api.DeadQuery, error) {
 }
 
 func unknownReason(reason string) error {
-	return badRequest(`the reason %.64q is unknown: use one of %s; to select by the text of the error, use the "error" filter`, reason, strings.Join(api.DeadReasons(), ", "))
+	return badRequest(`the reason %.64q is unknown: use one of %s. To select by the text of the error, use the "error" filter`, reason, strings.Join(api.DeadReasons(), ", "))
 }
 
 // timeOrAgo returns a parameter that is a time, or a duration before now. It returns the zero time if the parameter is absent.
@@ -77,7 +77,7 @@ func (b *deadRetryBody) request() (api.DeadRetry, error) {
 		return r, badRequest(`"until" must be either a string with a time or a duration, or the number that an earlier response returned`)
 	}
 	if _, err := parse.Time(strconv.FormatUint(r.Until, 10)); err == nil && r.From == 0 { // as a position, it would limit nothing
-		return r, badRequest(`"until" looks like a Unix time: send the time as a string. The agent reads a number in "until" as the cursor from an earlier response`)
+		return r, badRequest(`"until" looks like a Unix time: send the time as a string. Send a number only to pass back the "until" cursor from an earlier response`)
 	}
 	filters := parameters{Values: url.Values{}}
 	for name, value := range map[string]*string{"key": r.Key, "since": b.Since, "until": until, "error": b.Error, "group": b.Group} {

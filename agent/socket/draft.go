@@ -172,18 +172,18 @@ func (d *draft) schedule(now time.Time) error {
 		return badRequest("the job has both a delay and a time to run at: give only one of them")
 	case d.delay != "":
 		if wait, err = parse.Duration(d.delay); err != nil || wait < 0 || wait > maxDelay {
-			return badRequest("the delay %.32q is not valid%s: use a duration with a unit, such as 30s; the delay must be between 0s and 8760h (a year)", d.delay, parse.Detail(err))
+			return badRequest("the delay %.32q is not valid%s: use a duration with a unit, such as 30s. The delay must be between 0s and 8760h (a year)", d.delay, parse.Detail(err))
 		}
 		d.At = now.Add(wait)
 	case d.at != "":
 		if d.At, err = parse.Time(d.at); err != nil || d.At.After(now.Add(maxDelay)) {
-			return badRequest("the time %.64q is not valid%s: use the RFC 3339 format, such as 2026-11-29T12:00:00Z; the time must be at most one year from now", d.at, parse.Detail(err))
+			return badRequest("the time %.64q is not valid%s: use the RFC 3339 format, such as 2026-11-29T12:00:00Z. The time must be at most one year from now", d.at, parse.Detail(err))
 		}
 		wait = d.At.Sub(now)
 	}
 	if d.ttl != "" {
 		if d.TTL, err = parse.Duration(d.ttl); err != nil || d.TTL <= 0 || d.TTL > maxTTL {
-			return badRequest("the TTL %.32q is not valid%s: use a duration with a unit, such as 30s; the TTL must be above 0s and at most 87600h (ten years)", d.ttl, parse.Detail(err))
+			return badRequest("the TTL %.32q is not valid%s: use a duration with a unit, such as 30s. The TTL must be above 0s and at most 87600h (ten years)", d.ttl, parse.Detail(err))
 		}
 	}
 	if d.Replace && d.ID == "" {
@@ -194,7 +194,7 @@ func (d *draft) schedule(now time.Time) error {
 	}
 	// It counts from the publish, so that such a message would expire before anybody could get it.
 	if ttl := cmp.Or(d.TTL, d.queue.TTL); ttl > 0 && wait >= ttl {
-		return badRequest("the job would expire before it is due: its TTL ends in %v, but the job is due in %v; use a longer TTL, or an earlier time", ttl, wait.Round(time.Millisecond))
+		return badRequest("the job would expire before it is due: its TTL ends in %v, but the job is due in %v. Use a longer TTL, or an earlier time", ttl, wait.Round(time.Millisecond))
 	}
 	return d.checkLock()
 }

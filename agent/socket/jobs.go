@@ -75,7 +75,7 @@ func (x *exchange) jobs() (any, error) {
 		states := strings.ReplaceAll(strings.Trim(fmt.Sprint(api.JobStates()), "[]"), " ", ", ")
 		return nil, badRequest("state=%.64q is not a job state: use one of %s", x.query.Get("state"), states)
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
-		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter: give an id and no state to wait until the jobs with that id have ended")
+		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter. To wait for a job to end, give its id and leave out the state")
 	}
 	return x.findJobs(q.Payload, func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
 }
@@ -144,7 +144,7 @@ func (x *exchange) findJobs(payload bool, find func(ctx context.Context, guest b
 // mayCancel refuses an app unless the queue lets apps cancel, and this one may publish.
 func (x *exchange) mayCancel() error {
 	if x.Face == App && !x.queue.AppCancel && !x.queue.AppCancelSingle {
-		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue (app_cancel: true also lets apps purge the queue)", x.queue.Name)
+		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue. To let apps purge the queue too, set app_cancel: true", x.queue.Name)
 	}
 	return x.mayPublish()
 }

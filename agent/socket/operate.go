@@ -102,7 +102,7 @@ func (x *exchange) purge() (any, error) {
 	until, err := uint64(0), error(nil)
 	if text := x.query.Get("until"); text != "" {
 		if until, err = strconv.ParseUint(text, 10, 64); err != nil || until == 0 {
-			return nil, badRequest("until=%.64q is not valid: use the sequence number that an earlier response returned", text)
+			return nil, badRequest("until=%.64q is not valid: use the value of \"until\" from the previous response", text)
 		}
 	}
 	if err := x.needsFairShare(x.queue.KeysApart(), "a single tenant cannot be purged"); err != nil {
@@ -120,7 +120,7 @@ func (x *exchange) cancel() (any, error) {
 	}
 	switch {
 	case r.ID == "" && r.Seq == 0 && r.Key == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
-		return nil, badRequest("the request must select jobs in exactly one way: %s", hint)
+		return nil, badRequest("the request selects no jobs, or mixes \"seq\" with \"id\" or \"key\": %s", hint)
 	case r.Max < 0 || (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
 		return nil, badRequest(`"max" and "until" are allowed only when you select jobs by "key" alone; "max" must be 1 or more`)
 	}

@@ -68,7 +68,7 @@ func (x *exchange) readTake() (*take, error) {
 }
 
 func unknownSession() *api.Error {
-	return refuse(api.CodeUnknownSession, "there is no such session: the session's connection has closed, or the session belongs to another agent; open a new session with GET /v1/session")
+	return refuse(api.CodeUnknownSession, "there is no such session. Either its connection has closed, or the session belongs to another agent. Open a new session with GET /v1/session")
 }
 
 // pull hands out messages, and settles earlier ones beside that.

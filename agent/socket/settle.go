@@ -113,9 +113,9 @@ func (x *exchange) carryOut(list []delivery.Settlement) []api.SettleResult {
 // whyNot has the messages for settlements that were not carried out.
 var whyNot = map[api.Status]string{
 	api.StatusUnknown:        "the token is invalid, or its queue is not configured at this agent: use an agent that has the queue",
-	api.StatusAlreadySettled: "this delivery was settled before",
+	api.StatusAlreadySettled: "a result was already reported for this delivery",
 	api.StatusCancelled:      "the job was cancelled: stop working on it",
-	api.StatusExpired:        "the job's lease expired or the job timed out, so the job returns to its queue: extend the lease before it expires, or use a longer lease or timeout",
+	api.StatusExpired:        "the job's lease expired or the job timed out, so the job returns to its queue. Extend the lease before it expires, or use a longer lease or timeout",
 	api.StatusLeaseLost:      "another agent is the queue's single active consumer now, and has taken over the job",
 	api.StatusUnavailable:    "the queue's leader has not confirmed the settlement yet: send the settlement again",
 }

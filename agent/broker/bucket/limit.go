@@ -24,7 +24,7 @@ func (b *Bucket) explainLimit(ctx context.Context, refusal error) error {
 		return fmt.Errorf("each agent needs a consumer on stream %s: raise max_consumers (%w)", name, refusal)
 	}
 	limit, have := stream.CachedInfo().Config.MaxConsumers, stream.CachedInfo().State.Consumers
-	advice := "raise max_consumers of the NATS account; if the account has no such limit, run fairlead setup to raise the server's default limit"
+	advice := "raise max_consumers of the NATS account. If the account has no such limit, run fairlead setup to raise the server's default limit"
 	switch {
 	case limit > have:
 		advice = fmt.Sprintf("the stream allows %d consumers, so raise max_consumers of the NATS account", limit)

@@ -107,7 +107,7 @@ func readSecret(path string) (string, error) {
 	case !info.Mode().IsRegular():
 		return "", fmt.Errorf("%s is not a regular file", path)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&forbiddenBits != 0:
-		return "", fmt.Errorf("%s has mode %04o, so other users can access it: run chmod 0400 on the file. In Kubernetes, set defaultMode 0400 on the secret's volume, or 0440 if the pod has an fsGroup", path, info.Mode().Perm())
+		return "", fmt.Errorf("%s has mode %04o, so other users can access it. Run chmod 0400 on the file. In Kubernetes, set defaultMode 0400 on the secret's volume, or 0440 if the pod has an fsGroup", path, info.Mode().Perm())
 	}
 	b, err := textfile.Read(path)
 	if err != nil {

@@ -18,8 +18,8 @@ var ErrUnknown = errors.New("there is no such header: check its spelling")
 
 var (
 	errSocketOnly = errors.New("this header does not work when you publish directly to NATS: publish on the agent's socket")
-	errInSubject  = errors.New("this header is ignored, because the NATS subject sets the priority level and the tenant: publish to PREFIX.q.QUEUE.LEVEL.KEY")
-	errCompress   = errors.New("Fairlead does not compress jobs that you publish directly to NATS: compress the payload yourself, and set Content-Encoding: gzip")
+	errInSubject  = errors.New("this header is ignored, because the NATS subject sets the priority level and the tenant. Publish to PREFIX.q.QUEUE.LEVEL.KEY")
+	errCompress   = errors.New("Fairlead does not compress jobs that you publish directly to NATS. Compress the payload yourself, and set Content-Encoding: gzip")
 )
 
 // ParseLifetime reads the value of [Lifetime]. After an error it returns 0.

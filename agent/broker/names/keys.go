@@ -47,7 +47,7 @@ func EncodeKey(key string) (string, error) {
 	}
 	token := escape.Replace(url.QueryEscape(key))
 	if len(token) > MaxEncodedKey {
-		return "", fmt.Errorf("%w: the tenant's key has %d bytes after encoding, but the limit is %d; use a shorter key, or a hash of the key", ErrInvalidKey, len(token), MaxEncodedKey)
+		return "", fmt.Errorf("%w: the tenant's key has %d bytes after encoding, but the limit is %d. Use a shorter key, or a hash of the key", ErrInvalidKey, len(token), MaxEncodedKey)
 	}
 	return token, nil
 }

@@ -227,7 +227,7 @@ func unavailable(stream jetstream.Stream, err error) string {
 	const advice = "check that the stream's servers are running and have a leader"
 	switch {
 	case errors.Is(err, context.DeadlineExceeded): // the hub of a leaf node refuses a right by silence
-		return "NATS did not answer in time; " + advice + ", and that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
+		return "NATS did not answer in time; " + advice + ". Also check that this NATS user has permission to inspect the stream ($JS.API.STREAM.INFO)"
 	case refusedWith(err, codeNotAvailable, codeStreamOffline):
 		return advice
 	case err == nil && stream.CachedInfo().Cluster != nil && stream.CachedInfo().Cluster.Leader == "":

@@ -49,9 +49,9 @@ func (s *Streams) auditDisk(ctx context.Context, q config.Queue, streams []jetst
 	}
 	switch which := strings.Join(failed, " or "); {
 	case strings.Contains(which, outOfFiles):
-		sentence = "the NATS server has run out of file descriptors, and it cannot write " + which + ": raise the server's limit of open files, then restart the server"
+		sentence = "the NATS server has run out of file descriptors, and it cannot write " + which + ". Raise the server's limit of open files, then restart the server"
 	case which != "":
-		sentence = "the NATS server's disk has failed, so the server cannot write " + which + ": repair the disk, then restart the server"
+		sentence = "the NATS server's disk has failed, so the server cannot write " + which + ". Repair the disk, then restart the server"
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

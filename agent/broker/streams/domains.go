@@ -48,7 +48,7 @@ func (s *Streams) CheckDomain(ctx context.Context, queue string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w for queue %s, so the two domains would take each other's jobs: give each domain its own nats.prefix, or set nats.domain so that all agents use one domain",
+	return fmt.Errorf("%w for queue %s. The two domains would take each other's jobs. Give each domain its own nats.prefix, or set nats.domain so that all agents use one domain",
 		ErrSharedPrefix, queue)
 }
 

@@ -17,8 +17,8 @@ import (
 const EventWindow = 2 * time.Minute
 
 // ErrNoEventStream says that there is no event stream, and that this agent may not create streams.
-var ErrNoEventStream = errors.New("the event stream does not exist, and this agent runs with --no-setup: " +
-	`add a queue's "subscribe" setting or an "events" section to the configuration, then run fairlead setup`)
+var ErrNoEventStream = errors.New("the event stream does not exist, and this agent runs with --no-setup. " +
+	`Add a queue's "subscribe" setting or an "events" section to the configuration. Then run fairlead setup`)
 
 // ExpectEvents tells the streams what a file says about the event stream.
 func (s *Streams) ExpectEvents(c *config.Config) {
@@ -43,7 +43,7 @@ func (s *Streams) events() plan {
 	subjects := []string{s.names.EventPrefix() + ">"}
 	ours := func(_ context.Context, have *jetstream.StreamInfo, _ *jetstream.StreamConfig) error {
 		if !slices.Equal(have.Config.Subjects, subjects) {
-			return fmt.Errorf("a stream with this name exists, but Fairlead did not create it (its subjects are %v): use another nats.prefix, or remove the stream", have.Config.Subjects)
+			return fmt.Errorf("a stream with this name exists, but Fairlead did not create it (its subjects are %v). Use another nats.prefix, or remove the stream", have.Config.Subjects)
 		}
 		return nil
 	}

@@ -111,7 +111,7 @@ func tooMany(a account, changes []change) string {
 		}
 	}
 	if most := left.Limits.MaxStreams; added > 0 && most > 0 && left.Streams+added > most {
-		return fmt.Sprintf("the account allows %d streams and already has %d, but this configuration needs %d more: raise max_streams, or use fewer queues", most, left.Streams, added)
+		return fmt.Sprintf("the account allows %d streams and already has %d, but this configuration needs %d more. Raise max_streams, or use fewer queues", most, left.Streams, added)
 	}
 	return ""
 }

@@ -46,7 +46,7 @@ func (s *Streams) deferLimit(ctx context.Context, q config.Queue, have jetstream
 		want.MaxMsgsPerSubject = min(want.MaxMsgsPerSubject, have.MaxMsgsPerSubject)
 	}
 	s.note(q.Name, fmt.Sprintf("limits.max_messages_per_key cannot be lowered to %d yet. The limit is %d for now, because a tenant has %d jobs at one priority level. Stored jobs are never "+
-		"dropped, so the new limit applies once those jobs have finished, expired or been purged", limit, want.MaxMsgsPerSubject, fullest))
+		"dropped. The new limit applies once those jobs have finished, expired or been purged", limit, want.MaxMsgsPerSubject, fullest))
 	return nil
 }
 

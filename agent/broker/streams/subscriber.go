@@ -190,14 +190,14 @@ func (s *Streams) subscriptionProblem(ctx context.Context, q *config.Queue, info
 	said := fmt.Sprintf("queue %s does not get its events: ", q.Name)
 	source := subscriptionOf(&info.Config)
 	if !s.hasPatterns(source, q) {
-		return said + `the queue's stream is not set up for the topics in the "subscribe" setting; run fairlead setup, and upgrade any agent older than 0.5.0`
+		return said + `the queue's stream is not set up for the topics in the "subscribe" setting. Run fairlead setup, and upgrade any agent older than 0.5.0`
 	}
 	end, err := s.eventsEnd(ctx)
 	switch {
 	case errors.Is(err, wire.ErrStreamMissing):
 		return said + "the stream " + source.Name + " does not exist; run fairlead setup"
 	case err == nil && source.OptStartSeq > end:
-		return said + "the stream " + source.Name + " was created again with lower sequence numbers; run fairlead setup"
+		return said + "the stream " + source.Name + " was created again, and now numbers its events lower than the queue expects. Run fairlead setup"
 	}
 	for _, have := range info.Sources {
 		if have.Name == source.Name && have.Error != nil {

@@ -14,8 +14,8 @@ type unreadable struct{}
 
 // Error implements error.
 func (unreadable) Error() string {
-	return "the NATS server cannot read one of its stored messages, so its store may be damaged: run " +
-		"fairlead store check on the server's machine, and check the server's log, disk and limit of open files"
+	return "the NATS server cannot read one of its stored messages, so its store may be damaged. Run " +
+		"fairlead store check on the server's machine. Also check the server's log, disk and limit of open files"
 }
 
 // Unwrap makes errors.Is true for ErrUnavailable.

@@ -130,7 +130,7 @@ func (w *Wire) advance(ctx context.Context, name string, first uint64) error {
 	}
 	stream, err := w.openOrClosed(ctx, name)
 	if err == nil && stream.CachedInfo().State.LastSeq+1 < first {
-		return Explain(ErrUnavailable, "the new stream does not begin at sequence %d yet", first)
+		return Explain(ErrUnavailable, "the new stream does not begin at sequence number %d yet", first)
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func (e *NotPermittedError) Sentence() string {
 		s += fmt.Sprintf(" to %s %q", words[e.Direction], e.Missing.Subject)
 	}
 	if e.Missing.Setup {
-		return s + `; "fairlead permissions --setup" lists the permissions for creating streams; an agent that runs with --no-setup does not need those permissions`
+		return s + `; "fairlead permissions --setup" lists the permissions for creating streams. An agent that runs with --no-setup does not need those permissions`
 	}
 	return s + "; \"fairlead permissions\" lists the permissions that an agent needs"
 }

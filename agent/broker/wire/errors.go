@@ -31,7 +31,7 @@ var (
 	// ErrClosed says that the client was closed.
 	ErrClosed = errors.New("the agent has closed its connection to NATS")
 	// ErrConflict says that a record was not at the expected revision. Nothing was written.
-	ErrConflict = errors.New("the record has changed since it was read")
+	ErrConflict = errors.New("another write changed the stored value after this agent read it")
 	// ErrStreamMissing says that a queue's stream does not exist: it was deleted underneath, was never set up, or the server has
 	// failed to load it. A running agent does not make it again by itself: it does not know what the one who deleted it wanted.
 	ErrStreamMissing = errors.New("the queue's stream does not exist; " + MissingAdvice)
@@ -56,7 +56,7 @@ type noJetStream struct{}
 
 // Error implements error.
 func (noJetStream) Error() string {
-	return "JetStream is not enabled on this server or for this account: enable JetStream (nats-server -js), or use another account; if you connect through a leaf node, check nats.domain"
+	return "JetStream is not enabled on this server or for this account. Enable JetStream (nats-server -js), or use another account. If you connect through a leaf node, check nats.domain"
 }
 
 // Unwrap makes errors.Is true for ErrUnavailable.

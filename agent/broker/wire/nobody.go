@@ -16,5 +16,5 @@ func (w *Wire) WhyNobody(stream string) error {
 	if _, err := w.Stream(ctx, stream); errors.Is(err, jetstream.ErrStreamNotFound) {
 		return fmt.Errorf("stream %s is missing: %s", stream, MissingAdvice)
 	}
-	return fmt.Errorf("stream %s is unavailable, because no NATS server accepts its messages: check that the stream's servers are running and have a leader", stream)
+	return fmt.Errorf("stream %s is unavailable, because no NATS server accepts its messages. Check that the stream's servers are running and have a leader", stream)
 }

@@ -39,8 +39,8 @@ func (w *Wire) SubscriptionWarning() string {
 	if !w.refusedSubs.recent.Load() {
 		return ""
 	}
-	return "NATS has refused a subscription of this agent, so some queues may not be served: raise " + SubscriptionLimit +
-		", then restart the agent; fairlead validate --connect shows how many subscriptions the queues need"
+	return "NATS has refused a subscription of this agent, so some queues may not be served. Raise " + SubscriptionLimit +
+		", then restart the agent. To see how many subscriptions the queues need, run fairlead validate --connect"
 }
 
 // WatchSubscriptions begins to watch for refused subscriptions. Subscribe, flush the connection, and then call refused: it reports

@@ -20,7 +20,7 @@ func Is(name string) bool { return strings.HasPrefix(name, api.QueuesPrefix) }
 // Queues returns the queues of such a name, sorted, and each once. It does not check that they exist.
 func Queues(name string) ([]string, error) {
 	if len(name) > MaxName {
-		return nil, fmt.Errorf(`the list of queues has %d bytes, but the limit is %d: define a capsule for these queues in the configuration, with "order: turns"`, len(name), MaxName)
+		return nil, fmt.Errorf(`the list of queues has %d bytes, but the limit is %d. Define a capsule for these queues in the configuration, with "order: turns"`, len(name), MaxName)
 	}
 	queues := strings.Split(strings.TrimPrefix(name, api.QueuesPrefix), ",")
 	for i, queue := range queues {

@@ -38,10 +38,10 @@ func refusal(r *wire.RefusedError) error {
 	if errors.Is(r, wire.ErrStoreFull) {
 		return &api.Error{
 			Code: api.CodeBroker, Reason: counters.StoreFull,
-			Message: "JetStream's store is full (" + why + "), and nothing was stored: publish again later, or give JetStream more storage (raise max_file_store of the server, or the account's limit)",
+			Message: "JetStream's store is full (" + why + "), and nothing was stored. Publish again later, or give JetStream more storage. To add storage, raise max_file_store of the server, or the account's limit",
 		}
 	}
-	return &api.Error{Code: api.CodeBroker, Message: "JetStream refused to store this (" + why + "); nothing was stored: see the log of the NATS server, and try again"}
+	return &api.Error{Code: api.CodeBroker, Message: "JetStream refused to store this (" + why + "); nothing was stored. See the log of the NATS server, and try again"}
 }
 
 func tooLargeForServer(err error) error {

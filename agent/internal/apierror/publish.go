@@ -18,16 +18,16 @@ func Publish(queue string, err error) error {
 		return nil
 	case isFull && full.Reason == delays.LimitPerKey:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
-			"this tenant has reached its limit of delayed jobs in queue %s (%s): publish again when some of those jobs are due, or raise the limit", queue, full.Reason)}
+			"this tenant has reached its limit of delayed jobs in queue %s (%s). Publish again when some of those jobs are due, or raise the limit", queue, full.Reason)}
 	case isFull && errors.As(err, new(*delays.FullError)):
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fmt.Sprintf(
-			"the stream of delayed jobs of queue %s has no room for this job (%s): publish it again later, or raise that stream's limit", queue, full.Reason)}
+			"the stream of delayed jobs of queue %s has no room for this job (%s). Publish the job again later, or raise that stream's limit", queue, full.Reason)}
 	case isFull:
 		return &api.Error{Code: api.CodeQueueFull, Reason: full.Reason, Message: fullMessage(queue, full.Reason)}
 	case errors.Is(err, wire.ErrTooLarge):
-		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server (if the server is embedded, raise the queue's limits.max_payload)"}
+		return &api.Error{Code: api.CodePayloadTooLarge, Message: err.Error() + ": send a smaller payload, or raise max_payload of the NATS server. If the server is embedded, raise the queue's limits.max_payload instead"}
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return outcomeUnknown(err, `the job may have been stored; publishing it again is safe if the job has a Fairlead-Id and its Fairlead-Dedup is not "none"`)
+		return outcomeUnknown(err, `the job may have been stored. You can safely publish the job again if it has a Fairlead-Id and its Fairlead-Dedup is not "none"`)
 	case errors.Is(err, delays.ErrUnsupported):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, delays.ErrNoStream):
@@ -42,15 +42,15 @@ func Publish(queue string, err error) error {
 // would delay every refused publisher.
 func nobodyStores(what, queue string) error {
 	return &api.Error{Code: api.CodeBroker, Message: fmt.Sprintf("NATS is reachable, but the stream for the %s of queue %s is unavailable. "+
-		"The stream has no leader at the moment, or the stream does not exist, or JetStream is not enabled. Try again, and if this continues, run fairlead validate --connect", what, queue)}
+		"Either the stream does not exist, or it has no leader at the moment, or JetStream is not enabled. Try again. If this continues, run fairlead validate --connect", what, queue)}
 }
 
 func fullMessage(queue, reason string) string {
 	if reason == "lower_than_all" {
-		return fmt.Sprintf("queue %s is full (%s), and every waiting job has a higher priority than this one: publish it again later, or with a higher priority", queue, reason)
+		return fmt.Sprintf("queue %s is full (%s), and every waiting job has a higher priority than this one. Publish the job again later, or with a higher priority", queue, reason)
 	}
 	if reason == "max_bytes" {
-		return fmt.Sprintf("queue %s has no room for this job (%s): publish again later; if the job is larger than the whole limit, raise the limit", queue, reason)
+		return fmt.Sprintf("queue %s has no room for this job (%s). Publish again later. If the job is larger than the whole limit, raise the limit", queue, reason)
 	}
 	return fmt.Sprintf("queue %s is full (%s): publish again later, or raise the limit", queue, reason)
 }
@@ -61,11 +61,11 @@ func Emit(err error) error {
 	case errors.Is(err, wire.ErrTooLarge):
 		return tooLargeForServer(err)
 	case errors.Is(err, wire.ErrOutcomeUnknown):
-		return outcomeUnknown(err, "the event may have been stored; emitting it again is safe if the event has a Fairlead-Id")
+		return outcomeUnknown(err, "the event may have been stored. You can safely emit the event again if it has a Fairlead-Id")
 	case errors.Is(err, streams.ErrNoEventStream), errors.Is(err, streams.ErrNotChanged):
 		return &api.Error{Code: api.CodeBroker, Message: err.Error()}
 	case errors.Is(err, wire.ErrNobody):
-		return &api.Error{Code: api.CodeBroker, Message: "the event stream is unavailable, so the event was not stored: try again, and if this continues, run fairlead validate --connect"}
+		return &api.Error{Code: api.CodeBroker, Message: "the event stream is unavailable, so the event was not stored. Try again. If this continues, run fairlead validate --connect"}
 	}
 	return Broker(err)
 }

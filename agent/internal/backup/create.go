@@ -79,7 +79,7 @@ func (in *Installation) checkComplete(streams []stream) error {
 		switch name := in.names.Stream(q.Name); {
 		case has(name):
 		case has(in.names.Journal(q.Name)):
-			return fmt.Errorf(`queue %s has a journal, but NATS cannot find its stream %s: check the server's log, or run "fairlead setup"`, q.Name, name)
+			return fmt.Errorf(`queue %s was set up earlier, but NATS cannot find its stream %s. Check the server's log, or run "fairlead setup"`, q.Name, name)
 		default:
 			in.report("warning: queue %s is not set up, so the backup does not include it", q.Name)
 		}

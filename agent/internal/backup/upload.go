@@ -145,7 +145,7 @@ func (in *Installation) awaitReplicas(ctx context.Context, u *upload) error {
 				return err
 			}
 			if d.State.LastSeq < u.LastSeq {
-				return wire.Explain(wire.ErrUnavailable, "the restored stream ends at sequence %d, but its backup ends at sequence %d", d.State.LastSeq, u.LastSeq)
+				return wire.Explain(wire.ErrUnavailable, "the restored stream ends at message number %d, but its backup ends at message number %d", d.State.LastSeq, u.LastSeq)
 			}
 			lag := d.lag()
 			if done = lag == 0; !done && lag == previous {

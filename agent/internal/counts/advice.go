@@ -23,6 +23,6 @@ func Advice(def config.Queue, q *api.QueueStatus) string {
 	if !turnsHelp || q.Runnable < adviceJobs || q.OldestRunnableSeconds < adviceSeconds {
 		return ""
 	}
-	return fmt.Sprintf("%d jobs of %d tenants are waiting in order of arrival, so one tenant's backlog delays the others; set fair_share: true",
+	return fmt.Sprintf("%d jobs of %d tenants are waiting in order of arrival, so one tenant's backlog delays the others. Set fair_share: true",
 		q.Runnable, q.KeysTotal)
 }

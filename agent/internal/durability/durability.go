@@ -82,7 +82,7 @@ func durabilityOf(s broker.Storage, embedded *config.Embedded) api.Durability {
 		d.Says = "a power cut or a crash of the server can lose recent writes, because the stream has persist_mode: async"
 	case s.Replicas > 1:
 		d.AtRisk = api.RiskUnknown
-		d.Says = fmt.Sprintf("%d servers store each job; a power cut at several of them can lose recent writes, depending on their sync_interval, which the agent cannot see", s.Replicas)
+		d.Says = fmt.Sprintf("%d servers store each job. A power cut at several of them can lose recent writes. The risk depends on their sync_interval, which the agent cannot see", s.Replicas)
 	case embedded == nil:
 		d.AtRisk = api.RiskUnknown
 		d.Says = `a power cut can lose 2 minutes of writes with the server's default sync_interval, and nothing with "always"; the agent cannot see which value is set`

@@ -67,8 +67,8 @@ func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 	const advice = "add workers, raise the queue's limits, or raise events.max_age and events.max_bytes"
 	r.forgetOld(now)
 	if lag := now.Sub(r.Backlog.OldestAt); r.Backlog.Count > 0 && lag >= lagWarning {
-		warnings = append(warnings, fmt.Sprintf("queue %s lags behind its events: some events have waited for over a minute to be copied into the "+
-			"queue, usually because the queue is full; add workers, or raise the queue's limits", queue))
+		warnings = append(warnings, fmt.Sprintf("queue %s lags behind its events. Some events have waited for over a minute to be copied into the "+
+			"queue. The usual cause is a full queue. Add workers, or raise the queue's limits", queue))
 	}
 	switch {
 	case r.Lost > 0:
@@ -78,7 +78,7 @@ func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 	}
 	if r.Rewound {
 		warnings = append(warnings, fmt.Sprintf("queue %s may miss new events, because the event stream has lost its newest messages "+
-			`and reuses their sequence numbers; remove the queue's "subscribe" setting, then add the setting again`, queue))
+			`and reuses their sequence numbers. Remove the queue's "subscribe" setting, then add the setting again`, queue))
 	}
 	return warnings
 }

@@ -20,7 +20,7 @@ const (
 // ErrCountUnknown answers a cancellation or a purge that has found nothing, perhaps because its first try had worked.
 var ErrCountUnknown = &api.Error{
 	Code:    api.CodeOutcomeUnknown,
-	Message: "no matching jobs remain, but the agent cannot tell how many jobs this call removed, because a response from the queue's leader was lost",
+	Message: "no matching jobs remain. The agent cannot tell how many jobs this call removed, because a response from the queue's leader was lost",
 }
 
 // Func sends one request to the leader of one queue, and waits for the answer.

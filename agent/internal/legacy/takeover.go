@@ -69,7 +69,7 @@ func (t *Takeover) Guard(queue string) bool {
 	defer t.mu.Unlock()
 	var why error
 	if old := t.fleet.Serving(queue); len(old) > 0 {
-		why = fmt.Errorf("agent %s runs an older release that has no journal, so sharing the queue with that agent would run jobs twice: this agent waits until all such older agents (%d) have stopped", old[0], len(old))
+		why = fmt.Errorf("agent %s runs an older release of Fairlead. Sharing the queue with that agent would run jobs twice. This agent waits until all such older agents (%d) have stopped", old[0], len(old))
 	} else if !t.barred[queue] && t.host.Coordination().Lead && t.store.Pending(queue) {
 		why = errors.New("the agent is migrating the retry state that an earlier release stored")
 	}

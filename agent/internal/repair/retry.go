@@ -167,12 +167,12 @@ func (r *retry) loadStandings(ctx context.Context, letters []*deadletters.Letter
 func (r *retry) retryLetter(ctx context.Context, d *deadletters.Letter) error {
 	if d.Superseded {
 		return &api.Error{Code: api.CodeReplaced, Message: fmt.Sprintf(
-			"a newer job with id %.64q has replaced the failed job, so the failed job cannot be retried; to delete the dead letter, run fairlead dead purge %s %d", d.ID, r.Queue.Name, d.Seq)}
+			"a newer job with id %.64q has replaced the failed job, so the failed job cannot be retried. To delete the dead letter, run fairlead dead purge %s %d", d.ID, r.Queue.Name, d.Seq)}
 	}
 	receipt, err := r.Broker.RetryDead(ctx, &r.Queue, d, r.level)
 	if errors.Is(err, broker.ErrIDHeld) {
 		return &api.Error{Code: api.CodeReplaced, Message: fmt.Sprintf(
-			"a newer job with id %.64q has not ended; retry this dead letter after that job ends, or delete the dead letter with fairlead dead purge %s %d", d.ID, r.Queue.Name, d.Seq)}
+			"a newer job with id %.64q has not ended. Retry this dead letter after that job ends, or delete the dead letter with fairlead dead purge %s %d", d.ID, r.Queue.Name, d.Seq)}
 	}
 	if err != nil {
 		return r.PublishError(err)

@@ -105,7 +105,7 @@ func (s *Service) findUpTo(ctx context.Context, f deadletters.Filter, from, last
 func (s *Service) letterError(seq uint64, err error) error {
 	if errors.Is(err, deadletters.ErrNotFound) {
 		return &api.Error{Code: api.CodeNotFound, Message: fmt.Sprintf(
-			"queue %s has no dead letter %d: it may have been retried, purged, or deleted after dead_letters.max_age; fairlead dead list shows the existing ones", s.Queue.Name, seq)}
+			"queue %s has no dead letter %d. It may have been retried, purged, or deleted after dead_letters.max_age. To see the existing dead letters, run fairlead dead list", s.Queue.Name, seq)}
 	}
 	return s.BrokerError(err)
 }

@@ -204,7 +204,7 @@ func (t *Tracker) writeLate(def config.Queue, flight <-chan []history.Entry, ent
 	}
 }
 
-const unwritable = `the history cannot be written: jobs still run, but an ack that includes an output gets the status "unavailable"`
+const unwritable = `the history cannot be written: jobs still run. However, an ack that includes an output gets the status "unavailable"`
 
 // Warning says why the history cannot be written, and why due jobs cannot enter the queue; "" if both can.
 func (t *Tracker) Warning() string {

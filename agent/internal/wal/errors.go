@@ -5,7 +5,7 @@ import "errors"
 // The errors of a [Result]. Any other one means that the outcome is unknown.
 var (
 	// ErrRefused says that a record was not written because another one stands where it should, or may do so.
-	ErrRefused = errors.New("a record was not written, because the journal's last record is not the one that the queue's leader expected")
+	ErrRefused = errors.New("NATS refused an update to the queue's journal (its log of job states), because the journal has changed unexpectedly")
 	// ErrBusy says that a record was not written, and can be sent again as it is.
 	ErrBusy = errors.New("the journal is busy")
 	// ErrNoRoom says that the server's or the account's store is full. Nothing was written.
@@ -13,7 +13,7 @@ var (
 	// ErrAtLimit says that the journal's stream is at a limit of its own. Nothing was written.
 	ErrAtLimit = errors.New("the journal's stream has reached one of its limits")
 	// ErrTooLarge says that the record exceeds the size of a message. Nothing was written.
-	ErrTooLarge = errors.New("a record is too large for the journal")
+	ErrTooLarge = errors.New("an update is too large for the queue's journal (its log of job states)")
 	// ErrForbidden says that NATS does not let this agent do what a leader must.
 	ErrForbidden = errors.New("the request is not permitted")
 	// ErrNoStream says that the queue's stream or its journal does not exist.
@@ -25,11 +25,11 @@ var (
 	// ErrDeposed says that another agent leads.
 	ErrDeposed = errors.New("another agent has taken over as the queue's leader, and has written to the journal")
 	// ErrLostEnd says that the server no longer has the last confirmed record.
-	ErrLostEnd = errors.New("the NATS server has lost the newest records of the queue's journal")
+	ErrLostEnd = errors.New("the NATS server has lost the latest updates to the queue's journal (its log of job states)")
 
 	errSilent   = errors.New("JetStream has not answered")
-	errDeleted  = errors.New("the queue's journal is gone, so the queue's leader is recreating the journal from memory")
-	errPurged   = errors.New("the queue's journal was purged, so the queue's leader is rewriting the journal from memory")
-	errEmptied  = errors.New("the queue's journal reached its limit, so the agent is replacing the journal's records with a snapshot of the queue's state")
+	errDeleted  = errors.New("the queue's journal is gone. The agent is rebuilding this log of job states from memory")
+	errPurged   = errors.New("the queue's journal was purged. The agent is rebuilding this log of job states from memory")
+	errEmptied  = errors.New("the queue's journal reached its limit. To make room, the agent is replacing this log of job states with a snapshot")
 	errNoStream = errors.New("the journal does not exist")
 )

@@ -46,7 +46,7 @@ func Merge(first, second, target string) (added int, err error) {
 	}
 	// The stream has discard: old, so a restore would drop the excess without a word.
 	if c := &a.config; c.MaxBytes > 0 && state.Bytes > uint64(c.MaxBytes) || c.MaxMsgs > 0 && state.Msgs > uint64(c.MaxMsgs) {
-		return 0, fmt.Errorf("the jobs of both backups together exceed the limits of stream %s: raise those limits, and make a new backup of the stream", c.Name)
+		return 0, fmt.Errorf("the jobs of both backups together exceed the limits of stream %s. Raise those limits, and make a new backup of the stream", c.Name)
 	}
 	return len(missed), a.write(target, state, merged)
 }

@@ -56,7 +56,7 @@ with a plain JetStream work queue that was measured in the same round.
 			return usagef("--rtt works only with the servers that bench starts; leave out --nats")
 		}
 		if o.Sync && o.URL != "" {
-			return usagef(`--sync configures only the servers that bench starts; leave out --nats, or leave out --sync and set "sync_interval: always" on your own server`)
+			return usagef(`--sync configures only the servers that bench starts. Either leave out --nats, or leave out --sync and set "sync_interval: always" on your own server`)
 		}
 		if o.Cases, err = selection(o.URL != ""); err != nil {
 			return err

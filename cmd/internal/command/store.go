@@ -139,7 +139,7 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 func (a *app) printDamage(stream string, d *store.Damage) {
 	fmt.Fprintf(a.out, "%s is damaged in %s\n", stream, d.File)
 	if len(d.Gaps) == 0 {
-		fmt.Fprintln(a.out, "  the server cannot decompress the block, but all its records can be recovered")
+		fmt.Fprintln(a.out, "  the server cannot decompress the block, but all its messages can be recovered")
 	}
 	place := func(seq uint64, end string) string {
 		if seq == 0 {

@@ -109,7 +109,7 @@ func (s *Stream) Check(block int) (*Damage, error) {
 func (s *Stream) Repairable() error {
 	switch {
 	case s.Encrypted:
-		return fmt.Errorf("store: stream %s is encrypted, so its records cannot be checked: restore it from a backup", s.Name)
+		return fmt.Errorf("store: stream %s is encrypted, so its messages cannot be checked: restore it from a backup", s.Name)
 	case s.Replicas == 0:
 		return fmt.Errorf("store: the settings of stream %s in meta.inf cannot be read: rebuild it from a replica, or restore it from a backup", s.Name)
 	case s.Replicas > 1:

@@ -25,7 +25,7 @@ const (
 	endOfReport = "\x00"
 )
 
-var errSnooze = errors.New(`write "snooze 30s", "snooze 30s key" for the whole tenant, or "snooze 30s queue" for all tenants; a reason may follow`)
+var errSnooze = errors.New(`write "snooze 30s", "snooze 30s key" for the whole tenant, or "snooze 30s queue" for all tenants. You can add a reason, as in "snooze 30s queue: provider down"`)
 
 // report reads the lines that a command writes to file descriptor 3. No line fails a job, but for a snooze that cannot be read: its
 // command has said that the work is not done.
