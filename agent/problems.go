@@ -100,7 +100,7 @@ func problemWarnings(list []api.Problem) (warnings []string) {
 
 // leaderSilent returns the error for a call that a queue's leader did not answer, with the cause if one is known.
 func (a *Agent) leaderSilent(queue string) *api.Error {
-	message := "the leader of queue " + queue + " does not answer, or NATS is unreachable: try again in a moment; if this continues, fairlead status says why"
+	message := "the leader of queue " + queue + " does not answer, or NATS is unreachable. Try again in a moment. If this continues, run fairlead status to see why"
 	if known := a.problems.Of(queue); len(known) > 0 {
 		message = strings.Join(problemWarnings(known), "; ")
 	}

@@ -21,7 +21,7 @@ const jobWait = 5 * time.Minute
 type JobRef struct {
 	Seq uint64  // as Publish returned it; a delayed job has none yet
 	ID  string  // of several jobs with this ID, the newest is meant
-	Key *string // with ID: the tenant, as in new("acme"). IDs are per tenant, and nil looks in all of them
+	Key *string // with ID: the tenant, as in new("acme"). If it is nil, a lookup searches all tenants, but CancelJob matches only jobs without a tenant
 }
 
 func (r JobRef) check() error {

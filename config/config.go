@@ -17,7 +17,7 @@ type Config struct {
 	NATS NATS `yaml:"nats" required:"'nats: {url: nats://HOST:4222}', or 'nats: {embedded: {store_dir: ./data}}' for a server inside the agent"`
 	// The agent's sockets and addresses.
 	Listen Listen `yaml:"listen"`
-	// Agents find each other through a NATS bucket. Agents that share a bucket need the same `coordination` settings.
+	// Agents find each other through a NATS bucket. Agents that share a bucket need the same `coordination` settings, except `lead`.
 	Coordination Coordination `yaml:"coordination"`
 	// The agent's log.
 	Log Log `yaml:"log"`
