@@ -21,6 +21,7 @@ func startWithQueues(t *testing.T) engine {
 	t.Helper()
 	dir := shortDir(t)
 	cfg, _, err := config.Parse("test.yaml", fmt.Appendf(nil, `
+agent: {id: test}
 nats: {%s}
 listen: {socket: %s/a.sock, probes_http: "", dashboard_http: ""}
 queues: [{name: q0, single_active_consumer: true}, {name: q1}, {name: q2}, {name: q3}, {name: q4}, {name: q5}, {name: q6}]

@@ -83,6 +83,8 @@ module Promises
   end
 
   def test_a_time_limit_revokes_and_fails
+    skip "takes long; set LONG_TESTS=1 to run it" unless ENV["LONG_TESTS"]
+
     seq = client.publish("limit", timeout: 3).seq
     reasons = []
     work("limit", seq) { |message| reasons << (message.wait_for_revocation(PATIENCE) && message.revoked_reason) }
