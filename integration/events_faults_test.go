@@ -45,6 +45,7 @@ func (q *subscribedQueue) change(old, new string) {
 }
 
 func TestASubscriptionNeitherReplaysNorStalls(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for name, fault := range map[string]func(*subscribedQueue){
 		"restart": func(q *subscribedQueue) { q.restart(func() {}) },
@@ -78,9 +79,6 @@ func TestASubscriptionNeitherReplaysNorStalls(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "unsubscribed for a while" {
-				slow(t)
-			}
 			t.Parallel()
 			onEachServer(t, func(t *testing.T, s *natsServer) {
 				q := startSubscribed(t, s, "")

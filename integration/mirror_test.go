@@ -23,6 +23,7 @@ func mirrorKinds() []jetstream.StreamConfig {
 }
 
 func TestEveryJobArrivesBesideAMirror(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	t.Run("plain", func(t *testing.T) { runBesideMirrors(t, startNATS(t), "", mirrorKinds()[:1]) })
 	t.Run("all kinds", func(t *testing.T) { runBesideMirrors(t, startNATS(t), ", fair_share: true", mirrorKinds()) })

@@ -71,10 +71,7 @@ func givenPostgres(t *testing.T) []string {
 	}
 }
 
-// isLongPage reports whether a page needs a tool that a fresh machine lacks, or takes long to type.
+// isLongPage reports whether a page is left to the long run. The quick run types in only a few pages that need no further tools.
 func isLongPage(p *page) bool {
-	needsTool := func(given string) bool { return given != "nats" && given != "examples" }
-	long := []string{"docs/tutorial.md", "docs/python.md", "clients/python/README.md", "clients/node/README.md"}
-	hasExamples := slices.ContainsFunc(p.Blocks, func(b block) bool { return b.Each })
-	return hasExamples || slices.ContainsFunc(p.Given, needsTool) || slices.Contains(long, p.Name)
+	return !slices.Contains([]string{"README.md", "docs/protocol.md", "docs/configuration.md", "docs/manage.md", "examples/quickstart/README.md"}, p.Name)
 }

@@ -109,6 +109,7 @@ func linesOf(text string) (list []permission) {
 // An agent whose identity has what "permissions" prints does everything, the setup with what "permissions --setup" prints;
 // and everything that is printed is used.
 func TestAgentsDoEverythingWithExactlyTheirPermissions(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATSWith(t, fmt.Sprintf(`
 trace: true

@@ -36,6 +36,7 @@ func (a *agent) probes(address, path string, want int) (body string) {
 
 // The process is alive whatever NATS does; it is ready while NATS is there, and not while it drains.
 func TestProbes(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	server.kill()

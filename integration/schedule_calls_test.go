@@ -200,6 +200,7 @@ func TestAfterAnOutageOnlyTheLatestTickPublishes(t *testing.T) {
 }
 
 func TestAllTicksPublishOnceWhileLeadersAreKilled(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		const tenants = 250 // more than a new leader reads one by one
 		_, fleet := scheduledFleet(t, scheduledQueue, 3)

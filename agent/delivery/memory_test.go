@@ -5,10 +5,13 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // Thirty thousand deliveries a second for ten minutes: 18 million tokens, all still known, in less than 10 MiB.
 func TestMemoryOfTenMinutesAtFullRate(t *testing.T) {
+	longtest.Only(t)
 	const rate, span = 30_000, Remember
 	m := newMemory()
 	var before, after runtime.MemStats

@@ -93,6 +93,7 @@ func (c *crowd) sent() (n int) {
 }
 
 func TestAnIdleAgentCostsTheSameInAnyFleet(t *testing.T) {
+	longtest.Only(t)
 	cost := func(n int) (each float64) {
 		inCrowd(t, n, func(c *crowd) {
 			before := c.sent()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 const base = 1_797_500_000_000_000
@@ -166,6 +168,7 @@ func TestManyPlans(t *testing.T) {
 
 // A message that stays while very many others pass costs little.
 func TestSetOfMany(t *testing.T) {
+	longtest.Only(t)
 	var s Set
 	s.Raise(base)
 	s.addRange(base+1, base+1_000_000_000)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // plain compresses as anybody's gzip would, whether it gets smaller or not.
@@ -111,6 +113,7 @@ func TestDamagedPayloads(t *testing.T) {
 // A bomb costs what the limit allows for, not what it would expand to; and a small one that says that it is large costs
 // next to nothing.
 func TestExpandingIsBounded(t *testing.T) {
+	longtest.Only(t)
 	if testing.Short() {
 		t.Skip("it has one goroutine, and takes over a minute under the race detector")
 	}

@@ -237,6 +237,7 @@ func TestAnIdleConnectionMakesRoom(t *testing.T) {
 				}
 				return true
 			})
+			time.Sleep(time.Millisecond) // otherwise two connections can become idle at the same virtual instant
 		}
 		if a := r.call("POST", ordersPath, "x"); a.StatusCode != 201 {
 			t.Errorf("with three idle ones: %d", a.StatusCode)

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // Every scenario that a row names exists, and names and rows are there once.
 func TestTheMatrixNamesTestsThatExist(t *testing.T) {
+	longtest.Only(t)
 	seen := map[string]bool{}
 	for _, r := range slices.Concat(matrix, soaks, loads) {
 		if seen[r.name] || r.name == "" || r.fault == "" || r.promises == "" || len(r.tests) == 0 {

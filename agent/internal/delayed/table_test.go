@@ -7,6 +7,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/journal"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 const window = 2 * time.Minute
@@ -110,6 +111,7 @@ func TestAnIDIsHeldForItsWindow(t *testing.T) {
 }
 
 func TestSpareEntriesAreBounded(t *testing.T) {
+	longtest.Only(t)
 	r := newRig()
 	for i := range mostSpare + 100 {
 		job := r.job(fmt.Sprint(i), time.Hour)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // Writes that go one by one can make the groups of other writers time out, whose writes then go one by one too.
@@ -22,7 +24,7 @@ func TestAFleetKeepsSharingSyncs(t *testing.T) {
 		"a stall":           {measured: true, stall: 2500 * time.Millisecond},
 		"behind duplicates": {measured: true, duplicates: 100},
 	} {
-		for _, writers := range []int{2, 8, 12} {
+		for _, writers := range longtest.Size([]int{8}, []int{2, 8, 12}) {
 			t.Run(fmt.Sprint(name, " ", writers), func(t *testing.T) {
 				s := newServer(1, 20*time.Millisecond)
 				fleet := make([]*publisher, writers)

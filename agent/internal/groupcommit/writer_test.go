@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 const (
@@ -133,7 +134,8 @@ func failed(outcomes []*outcome) (n int) {
 
 func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
 	groups, broken := 0, 0
-	for seed := range uint64(240) {
+	seeds := longtest.Size(60, 240)
+	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			s := newServer(seed, []time.Duration{0, fastDisk, slowDisk}[seed%3])
 			r, p := s.random, publisherAt(s)
@@ -164,7 +166,7 @@ func TestGuaranteesUnderDuplicatesLimitsAndSilence(t *testing.T) {
 			groups, broken = groups+len(s.groups), broken+s.broken
 		})
 	}
-	if groups < 1000 || broken < 10 {
+	if groups < 1000*seeds/240 || broken < 10*seeds/240 {
 		t.Errorf("the runs had only %d groups, of which %d broke", groups, broken)
 	}
 }

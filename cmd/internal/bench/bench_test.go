@@ -19,6 +19,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/client/clienttest"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // small returns options for a run of a moment, with a real server, and with agents in memory that change may change.
@@ -49,6 +50,7 @@ func small(t *testing.T, run string, change func(*clienttest.Agent)) Options {
 }
 
 func TestEachRoundHasItsResults(t *testing.T) {
+	longtest.Only(t)
 	o := small(t, "plain|tenants=10$|pull|leader", nil)
 	var names, steps []string
 	o.Result = func(r Result) error {

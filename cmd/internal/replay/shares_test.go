@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 // repeated returns a table of so many periods, each of which has the rows that period adds.
@@ -44,6 +46,7 @@ func TestNothingIsMisplacedWithoutRivals(t *testing.T) {
 
 // The tenants take turns to flood, so what each gains in one flood it loses in the next.
 func TestFloodsCountAlikeInShortAndLongTraces(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	floods := func(i int, add func(float64, string, float64)) {
 		for j := range 400 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/cmd/internal/golden"
+	"github.com/fairlead/fairlead/internal/longtest"
 )
 
 var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
@@ -156,6 +157,7 @@ func TestScroll(t *testing.T) {
 // Whatever keys and errors are, whatever the size is: no line is too wide, no screen too high, and nothing but the program's
 // own colours is an escape sequence.
 func TestHostile(t *testing.T) {
+	longtest.Only(t)
 	evil := []string{"\x1b[2J\x1b[31mred", "\x1b]0;title\x07", "a\nb\r\nc", "\t\ttab", "\u202eright to left", "\x9b31m", "wide 漢字かな漢字かな漢字かな", "e\u0301\u0301\u0301", "👩‍👩‍👧‍👦 family", "\xff\xfe", strings.Repeat("long", 100), "", " "}
 	o := example()
 	o.Problem, o.Status.Agent, o.Status.Warnings = evil[0], evil[2], evil
