@@ -26,6 +26,7 @@ func TestAKilledWorkGivesItsMessagesBack(t *testing.T) {
 
 // What run --dev says to type next works as it stands.
 func TestTheLinesThatRunDevPrints(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startDev(t)
 	eventually(t, "the hints are complete", patience, func() bool { return strings.Contains(a.out.String(), "/v1/settle\n") })

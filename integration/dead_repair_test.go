@@ -105,6 +105,7 @@ func TestDeadLettersAreSelectedByTimeErrorAndGroup(t *testing.T) {
 }
 
 func TestARetryThatContinuesKeepsToItsTimeLimit(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startAgent(t, settings{nats: startNATS(t).url, yaml: repairQueue})
 	a.rejectOne("a", "", "down")
@@ -134,6 +135,7 @@ func TestFilteredRepairsSpanPages(t *testing.T) {
 }
 
 func TestABadFilterChangesNoDeadLetter(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startAgent(t, settings{nats: startNATS(t).url, yaml: repairQueue})
 	a.rejectOne("a", "", "down")

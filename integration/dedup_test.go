@@ -89,6 +89,7 @@ func TestAnIDHasOneUnfinishedJob(t *testing.T) {
 }
 
 func TestADeadLetterIsNotRetriedBesideAnUnfinishedJobOfItsID(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		a := startAgent(t, settings{nats: startNATS(t).url, yaml: idQueue})
 		sync := func(data, delay string) api.Published {

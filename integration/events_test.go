@@ -152,6 +152,7 @@ func TestBadEventsAreRefused(t *testing.T) {
 
 // The queue remembers ids for an hour, and must not drop the event that uses one again after two minutes.
 func TestTheIDOfAnEventHoldsForTwoMinutes(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		a := startAgent(t, settings{nats: startNATS(t).url, yaml: subscribedQueues})
 		id := []string{api.HeaderID, "17"}
@@ -201,6 +202,7 @@ queues:
 `
 
 func TestAFullSubscriberDelaysOnlyItself(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		a := startAgent(t, settings{nats: startNATS(t).url, yaml: fullSubscriber})
 		all := a.emitAll("orders.created", "order", 10)
@@ -220,6 +222,7 @@ func TestAFullSubscriberDelaysOnlyItself(t *testing.T) {
 }
 
 func TestEventsThatAgeOutAreReported(t *testing.T) {
+	slow(t)
 	for _, stop := range []bool{false, true} {
 		runVirtually(t, fmt.Sprint("without agents: ", stop), func(t *testing.T) {
 			s := settings{nats: startNATS(t).url, yaml: "events: {max_age: 20s}" + fullSubscriber}
@@ -245,6 +248,7 @@ func TestEventsThatAgeOutAreReported(t *testing.T) {
 }
 
 func TestEventsThatTheSizeLimitDropsAreReported(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		a := startAgent(t, settings{nats: startNATS(t).url, yaml: "events: {max_bytes: 1MiB}" + fullSubscriber})
 		time.Sleep(5 * time.Second)

@@ -102,6 +102,7 @@ func TestInputOfPayloads(t *testing.T) {
 }
 
 func TestInputOfPlainNATSPublishers(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	server := startNATS(t)
 	a := startAgent(t, settings{nats: server.url, yaml: "queues: [{name: q, compress: {min_bytes: 1}, plans: {gold: {}}}]"})

@@ -9,6 +9,7 @@ import (
 )
 
 func TestARepeatedAckWaitsForItsOutput(t *testing.T) {
+	slow(t)
 	for name, meanwhile := range map[string]func(*trackedQueue){"same leader": func(*trackedQueue) {}, "next leader": (*trackedQueue).crash} {
 		runVirtually(t, name, func(t *testing.T) {
 			q := startTracked(t, "history: 1h")

@@ -90,6 +90,7 @@ func TestJobLookupsCostTheSameAmongAMillion(t *testing.T) {
 
 // A lookup by id can be answered from the index, and one by sequence always reads the message.
 func TestJobFromTheIndexAgreesWithTheStream(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	q := startTracked(t, "fair_share: true")
 	a := q.member

@@ -112,6 +112,7 @@ func (a *agent) refusesJobCall(method, path, body string, code api.Code, word st
 }
 
 func TestJobsAreFoundInEveryStateWithoutHistory(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		q := startTracked(t, "fair_share: true, concurrency_per_key: 1")
 		a := q.member

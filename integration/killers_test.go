@@ -25,12 +25,10 @@ func superviseKillable(ctx context.Context, a *agent) {
 }
 
 func TestOnlyTheJobsThatKillTheirWorkerDie(t *testing.T) {
+	slow(t)
 	t.Parallel()
-	for i, c := range []struct{ attempts, workers int }{{3, 2}, {3, 1}, {5, 1}, {5, 4}} {
+	for _, c := range []struct{ attempts, workers int }{{3, 2}, {3, 1}, {5, 1}, {5, 4}} {
 		t.Run(fmt.Sprintf("%d attempts, %d workers", c.attempts, c.workers), func(t *testing.T) {
-			if i > 0 {
-				slow(t)
-			}
 			t.Parallel()
 			const killers, tenants = 20, 10
 			p, a := twoAgents(t, fmt.Sprintf("retry: {max_attempts: %d, backoff: [100ms]}", c.attempts))

@@ -103,6 +103,7 @@ func TestAppsPurgeWhereTheyMayCancel(t *testing.T) {
 }
 
 func TestCommandsShowAndFilterKinds(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startAgent(t, settings{yaml: "queues: [{name: q}, {name: r}]"})
 	for _, job := range [][]string{{"acme", "mail"}, {"acme", "report"}, {"a.*", "mail"}, {"", "report"}} {

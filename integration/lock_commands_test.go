@@ -10,6 +10,7 @@ import (
 )
 
 func TestCommandsSetAndShowLocks(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const name = "doc 17/ü"
 	a := startAgent(t, settings{yaml: "queues: [{name: q}]"})

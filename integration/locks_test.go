@@ -75,6 +75,7 @@ func TestALockIsHeldUntilItsJobEnds(t *testing.T) {
 }
 
 func TestAWaitingPullGetsAFreedLock(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		q := startTracked(t, "fair_share: true")
 		for i := range 50 {

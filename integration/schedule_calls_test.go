@@ -106,6 +106,7 @@ func scheduledFleet(t *testing.T, yaml string, n int) (*natsServer, []*agent) {
 
 // Every process sets the schedule when it boots. That must neither stop nor double it, and the next tick has the new payload.
 func TestSettingAScheduleAtEveryBootMovesNoTick(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		_, fleet := scheduledFleet(t, scheduledQueue, 2)
 		first, answered := *fleet[1].setSchedule("acme", "sync", "0", api.HeaderEvery, "1s").NextAt, []time.Time{time.Now()}

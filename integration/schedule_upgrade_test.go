@@ -77,6 +77,7 @@ func TestTheProgressOfAnOlderReleaseIsHonoured(t *testing.T) {
 
 // In a fleet of more than four, most agents watch only a part of the bucket. Each of them may have to continue from the progress.
 func TestEveryAgentOfALargeFleetKnowsTheProgress(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		_, fleet := scheduledFleet(t, strings.Replace(scheduledQueue, "schedules: [", "schedules: [{name: file, every: 5s}, ", 1), 7)
 		time.Sleep(30 * time.Second)

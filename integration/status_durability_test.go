@@ -21,6 +21,7 @@ func atRisk(a *agent) (groups []string) {
 }
 
 func TestStatusSaysWhatAnEmbeddedServerCanLose(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	a := startAgent(t, settings{yaml: "queues: [{name: orders}, {name: cache, storage: {type: memory}}, {name: mail}]\n"})
 	equal(t, "the groups", fmt.Sprint(atRisk(a)), "[[orders mail] file 1 recent_writes 120 [cache] memory 1 everything 0]")

@@ -17,6 +17,7 @@ func (a *agent) awaitHeldBack(because string) {
 }
 
 func TestASnoozedTenantThroughAKillOfTheLeader(t *testing.T) {
+	slow(t)
 	virtually(t, func(t *testing.T) {
 		p, a := twoAgents(t, "retry: {max_attempts: 1}")
 		worker := a.app("jobs")

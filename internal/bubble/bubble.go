@@ -2,6 +2,7 @@ package bubble
 
 import (
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,9 @@ import (
 
 // longestPoll is the longest pause between two checks of [Until].
 const longestPoll = 100 * time.Millisecond
+
+// gcPercent trades memory for time. A server's heap is small, so the default would spend a quarter of a test on garbage collection.
+const gcPercent = 400
 
 // Epoch is the time at which every test begins, a Monday. A bubble's clock starts in 2000, which gives shorter timestamps and
 // stream sequences than users see.
@@ -26,6 +30,7 @@ func Test(t *testing.T, f func(t *testing.T)) {
 	t.Setenv("FAIRLEAD_TEST_BUBBLE", t.Name()) // only for its side effect: the testing package refuses this in a parallel test
 	active.Store(true)
 	defer active.Store(false)
+	defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 	emptyPools()
 	defer emptyPools()
 	synctest.Test(t, func(t *testing.T) {
