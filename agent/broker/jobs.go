@@ -31,7 +31,7 @@ func (c *Client) initJobs() error {
 	}
 	c.Jobs = &finder.Finder{Lead: lead, Inbox: c.wire.NC.NewInbox()}
 	if _, err := c.wire.NC.Listen(c.Jobs.Inbox, func(m *nats.Msg) { c.Jobs.Notice(m.Data) }); err != nil {
-		return fmt.Errorf("the agent cannot subscribe to notices about jobs: %w", err)
+		return fmt.Errorf("the agent cannot subscribe to job updates in NATS (%w)", err)
 	}
 	c.Notify(func(up bool) {
 		if up {

@@ -18,7 +18,7 @@ const (
 const syncRecord = "sync"
 
 // ErrNoRoom says that a tenant's new record was refused to keep room in the bucket. Nothing was written.
-var ErrNoRoom = errors.New("the coordination bucket has no room for the settings of more tenants")
+var ErrNoRoom = errors.New("no more tenant settings can be stored, because the coordination bucket in NATS is full")
 
 // sizedBucket is a [Bucket] that may have a size. bucket.Bucket is one.
 type sizedBucket interface {

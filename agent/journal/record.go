@@ -14,7 +14,7 @@ import (
 const Version = 1
 
 // ErrVersion says that a newer version wrote a record. An agent that cannot read the journal must not lead.
-var ErrVersion = errors.New("a newer version of Fairlead writes the queue's journal")
+var ErrVersion = errors.New("an agent with a newer version of Fairlead has written the queue's journal")
 
 // Writing names one writing of one record, also where it is sent twice: a run of an agent, and its count.
 type Writing struct {

@@ -150,7 +150,7 @@ func (d *draft) readHeaders(h http.Header) error {
 			err = d.readLock(value)
 		case name == "fairlead-key":
 			if value, err = url.PathUnescape(value); err != nil {
-				return refuse(api.CodeInvalidKey, "the key is not percent-encoded: write each %% sign as %%25")
+				return refuse(api.CodeInvalidKey, "the key has an invalid %% escape: write a literal %% sign as %%25")
 			}
 			err = d.set(name, value)
 		default:

@@ -128,7 +128,7 @@ func lockFile(path string) (*os.File, error) {
 			return nil, ErrAlreadyRunning
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the socket's lock file cannot be locked: %w", err)
+			return nil, fmt.Errorf("the agent cannot lock the file that guards its socket (%w)", err)
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (x *exchange) cancel() (any, error) {
 	}
 	switch {
 	case r.ID == "" && r.Seq == 0 && r.Key == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
-		return nil, badRequest("the request selects no jobs, or mixes \"seq\" with \"id\" or \"key\": %s", hint)
+		return nil, badRequest("the request must say which jobs to cancel, in one of three forms: %s", hint)
 	case r.Max < 0 || (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
 		return nil, badRequest(`"max" and "until" are allowed only when you select jobs by "key" alone; "max" must be 1 or more`)
 	}

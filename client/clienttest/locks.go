@@ -14,7 +14,7 @@ import (
 func (m *Message) readLock(h http.Header) *api.Error {
 	name, err := url.PathUnescape(h.Get(api.HeaderLock))
 	if err != nil {
-		return badRequest(errors.New("the lock's name is not percent-encoded: write each % sign as %25"))
+		return badRequest(errors.New("the lock's name has an invalid % escape: write a literal % sign as %25"))
 	}
 	text := h.Get(api.HeaderLockLimit)
 	if text == "" {

@@ -35,7 +35,7 @@ func ParseLock(value string) (string, error) {
 	value = textproto.TrimString(value)
 	name, err := url.PathUnescape(value)
 	if err != nil {
-		name, err = value, errors.New("the lock's name is not percent-encoded: write each % sign as %25")
+		name, err = value, errors.New("the lock's name has an invalid % escape: write a literal % sign as %25")
 	} else {
 		err = CheckLock(name)
 	}

@@ -188,7 +188,7 @@ func (i *StreamInfo) fromReplica(stream string) error {
 
 // ErrLeaderless says that a replica has described a stream that has no leader, so confirmed messages may be missing. What was
 // described so far comes with the error. It wraps [ErrUnavailable].
-var ErrLeaderless = fmt.Errorf("%w: the stream's servers have not elected a leader", ErrUnavailable)
+var ErrLeaderless = Explain(ErrUnavailable, "the stream's NATS servers have not elected a leader")
 
 // Roughly accepts a result that came with [ErrLeaderless], for a figure that decides nothing.
 func Roughly[T any](result T, err error) (T, error) {

@@ -47,7 +47,7 @@ func commandAfterDash(command *cobra.Command, args []string) error {
 	case len(args) > 0 && dash != 0:
 		return fmt.Errorf("the argument %s is not expected here: put the command after --", quote(args[0]))
 	case len(args) == 0 && dash == 0:
-		return errors.New("give the command to run after --")
+		return errors.New(`the command to run is missing: put it after "--"`)
 	}
 	return nil
 }

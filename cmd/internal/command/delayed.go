@@ -19,8 +19,8 @@ func (a *app) delayedCommand() *cobra.Command {
 		Use:   "delayed list|cancel QUEUE",
 		Short: "List or cancel delayed jobs",
 		Long: `List or cancel the delayed jobs of QUEUE. Each delayed job has an identifier called a handle, which
-you need to cancel the job. The "publish --delay" and "delayed list" commands print handles. Once a
-job is due, you can no longer cancel the job by its handle.`,
+you need to cancel the job. The "publish --delay" and "delayed list" commands print each job's
+handle. Once a job is due, you can no longer cancel the job by its handle.`,
 		Example: `  fairlead delayed list orders
   fairlead delayed list orders --max 1000 -o json | jq -r '.delayed[].handle'
   fairlead delayed cancel orders 0o5ji9wo9m8-9f3c2a7be104`,

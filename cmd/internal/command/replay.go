@@ -35,8 +35,8 @@ of all worker time went to tenants that already had their fair share. Fair means
 get equal worker time, and no tenant gets more than it needs (max-min fairness).
 
 The WAIT columns show how long the jobs of small tenants waited to start. A tenant counts as small
-if its jobs need less worker time in total than the average tenant's jobs. Large tenants are left
-out, because their many jobs would hide the delays that they cause for small tenants.`,
+if its jobs need less worker time in total than the average tenant's jobs. The columns ignore large
+tenants, whose many jobs would otherwise dominate the figures.`,
 		Example: `  fairlead replay jobs.csv
   fairlead replay jobs.csv --slots 64 --load 120
   fairlead replay export.csv --tenant shop --duration took --duration-unit ms`,

@@ -21,8 +21,8 @@ Agents can then run with --no-setup, and need no permission to create streams.
 
 If a queue had unfinished jobs and its stream has disappeared, the command does not create a new
 stream, because you may want to restore those jobs first. To create the stream anyway, pass
---recreate with the queue's name. The new stream keeps any jobs that NATS can still load from disk.
-The command never empties an existing stream.`,
+--recreate with the queue's name. If the old stream's files still exist, NATS loads the jobs that it
+can read from them. The command never empties an existing stream.`,
 		Example: `  fairlead setup --config fairlead.yaml
   fairlead setup --config fairlead.yaml --recreate orders`,
 		Args: cobra.NoArgs,

@@ -21,8 +21,8 @@ named list of queues that workers take jobs from. You can also see the other age
 each tenant is getting its fair share of the workers. The last line of the screen lists the keyboard
 shortcuts. If the agent restarts, the view reconnects.
 
-With --once, the command prints all views once and exits. The command also prints only once if
-stdout is not a terminal.`,
+With --once, the command prints all views once and exits. If stdout is not a terminal, --once is
+implied.`,
 		Example: `  fairlead top
   fairlead top --view tenants --filter acme
   fairlead top --once | head -20`,

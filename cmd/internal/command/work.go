@@ -75,7 +75,7 @@ goes down, the worker reconnects.`,
 		dash := command.ArgsLenAtDash()
 		switch {
 		case dash < 0 || len(args) == dash:
-			return usagef("give the command to run after --, for example: fairlead work default -- ./handler")
+			return usagef(`the command to run is missing: put it after "--", as in: fairlead work default -- ./handler`)
 		case dash != 1:
 			return usagef("name one CAPSULE before --")
 		}
