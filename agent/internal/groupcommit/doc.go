@@ -13,8 +13,8 @@
 //	refused        of anything else             go again one by one, and get their own answers
 //	unanswered                                  go again one by one; their ids keep them from being stored twice
 //
-// Agents share the server's disk. Until the first measurement, and with a server that syncs, a writer therefore keeps only a few single
-// writes under way. It allows more only while their answers come quickly.
+// Agents share the server's disk. With a server that syncs, a writer therefore keeps only a few single writes under way. It allows more
+// only while their answers come quickly. The same holds for up to 6 s while the first measurement is under way.
 //
 // # Guarantees
 //

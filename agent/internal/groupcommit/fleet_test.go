@@ -16,11 +16,13 @@ func TestAFleetKeepsSharingSyncs(t *testing.T) {
 	type scene struct {
 		measured   bool          // each writer has sent groups before
 		stall      time.Duration // of the server, soon after the start
+		trickle    int           // writes that each writer has sent before, one at a time
 		duplicates int           // at the start of each writer's batch
 	}
 	for name, x := range map[string]scene{
 		"undisturbed":       {measured: true},
 		"new writers":       {},
+		"after a trickle":   {trickle: 100},
 		"a stall":           {measured: true, stall: 2500 * time.Millisecond},
 		"behind duplicates": {measured: true, duplicates: 100},
 	} {
@@ -34,6 +36,7 @@ func TestAFleetKeepsSharingSyncs(t *testing.T) {
 					if fleet[n] = p; x.measured {
 						p.publish(0, 200, 1024)
 					}
+					p.publish(0, x.trickle, 1)
 				}
 				s.After(time.Second/2, func() { s.work(x.stall) })
 				before, results := s.syncs, make([]*[]*outcome, writers)

@@ -18,6 +18,8 @@ const (
 	// measureEvery is how long a measurement holds. After one that failed, the pause doubles from firstPause up to that.
 	measureEvery = time.Minute
 	firstPause   = 50 * time.Millisecond
+	// cautionTime is how long a writer bounds its writes while it waits for its first measurement.
+	cautionTime = 3 * wire.AnswerWait
 )
 
 // errNoSample ends a measurement whose writes did not come in time, or were not all stored.
@@ -33,10 +35,11 @@ const (
 
 // gauge says when to measure. Its zero value wants to at once.
 type gauge struct {
-	phase phase
-	round int // counts the gatherings, so that a timer knows its own
-	next  time.Time
-	pause time.Duration // after the last failure
+	phase       phase
+	round       int // counts the gatherings, so that a timer knows its own
+	next        time.Time
+	pause       time.Duration // after the last failure
+	cautionEnds time.Time     // see cautiousLocked
 }
 
 func (g *gauge) wanted(now time.Time) bool { return g.phase == idle && !now.Before(g.next) }
@@ -58,6 +61,10 @@ func (g *gauge) over(now time.Time, err error) {
 // sampleLocked returns the next step towards a sample, or nil while more writes are needed.
 func (w *Writer) sampleLocked() func() {
 	switch {
+	case !w.pace.known && !w.cautiousLocked() && w.singles <= busy: // with more under way, the burst has already been let through
+		w.gauge.cautionEnds, w.pace.quick = w.stream.Now().Add(cautionTime), 0
+		release := func() { w.change(func() {}) }
+		return func() { w.stream.After(cautionTime, release) }
 	case len(w.waiting) >= sampleSize:
 		list := w.takeLocked(sampleSize)
 		w.singles += len(list)
@@ -75,6 +82,12 @@ func (w *Writer) sampleLocked() func() {
 		}
 	}
 	return func() { w.stream.After(sampleWait, func() { w.change(giveUp) }) }
+}
+
+// cautiousLocked reports whether writes are bounded although the disk has not been measured. A burst could otherwise swamp a slow disk
+// before the first measurement is over. The caution ends after cautionTime or a failed write, because a measurement may never succeed.
+func (w *Writer) cautiousLocked() bool {
+	return !w.pace.known && w.stream.Now().Before(w.gauge.cautionEnds)
 }
 
 func (w *Writer) sendSample(list []*write) {

@@ -68,9 +68,6 @@ func (p *pace) measured(d Disk) {
 	p.Disk, p.known, p.resting = d, true, false
 }
 
-// fast reports whether the server is known not to wait for its disk. Writes to such a server are neither grouped nor bounded.
-func (p *pace) fast() bool { return p.known && p.Sync == 0 }
-
 // smallest returns the size from which a group is faster than its writes one by one. Sync must not be 0.
 func (p *pace) smallest() int { return int(groupCost/p.Sync) + groupSyncs + 1 }
 
@@ -83,7 +80,7 @@ func (p *pace) largest() int {
 }
 
 // singles returns how many single writes may be under way once next is sent. Writes that come meanwhile gather for a group. The bound
-// also keeps a refused group from coming back as a burst that a slow disk cannot answer in time. The server must not be fast.
+// also keeps a refused group from coming back as a burst that a slow disk cannot answer in time. After a measurement, Sync must not be 0.
 //
 // The bound grows during a run of duplicates, which need no sync. Otherwise it grows only while answers are quick. The single writes of
 // a few agents could otherwise keep the server so busy that every group times out, and is repeated as more single writes.

@@ -23,6 +23,8 @@ type server struct {
 	room       int     // messages that the store takes; 0: any number
 	silence    float64 // the chance that a group is lost, and that its answer is
 	frozen     bool
+	refusal    error         // of every single write
+	distance   time.Duration // is added to the wait for each answer
 
 	stored   []storedMessage
 	seqOf    map[string]uint64
@@ -90,7 +92,7 @@ func (s *server) work(d time.Duration) {
 
 func (s *server) answer(f func()) {
 	s.slowest = max(s.slowest, s.free.Sub(s.now))
-	s.at(s.free.Add(trip), f)
+	s.at(s.free.Add(trip+s.distance), f)
 }
 
 func (s *server) flush() {
@@ -116,6 +118,8 @@ func (s *server) Store(m *nats.Msg, _ time.Duration, done func(wire.PubAck, erro
 	var ack wire.PubAck
 	var err error
 	switch seq, have := s.seqOf[idOf(m)]; {
+	case s.refusal != nil:
+		err = s.refusal
 	case have:
 		ack = wire.PubAck{Sequence: seq, Duplicate: true}
 	case s.full():

@@ -75,12 +75,15 @@ func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 func (w *Writer) passes() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.pace.fast() || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busy && w.gauge.wanted(w.stream.Now()) {
+	if w.boundedLocked() || w.sending || w.group || len(w.waiting) > 0 || w.singles >= busy && w.gauge.wanted(w.stream.Now()) {
 		return false
 	}
 	w.singles++
 	return true
 }
+
+// boundedLocked reports whether the number of single writes under way is bounded.
+func (w *Writer) boundedLocked() bool { return w.pace.Sync > 0 || w.cautiousLocked() }
 
 // change calls f under the lock, and then sends what can be sent, unless another goroutine is doing that.
 func (w *Writer) change(f func()) {
@@ -118,7 +121,7 @@ func (w *Writer) nextLocked() func() {
 			return nil
 		}
 	}
-	if !w.pace.fast() && w.singles >= w.pace.singles(w.waiting[0]) {
+	if w.boundedLocked() && w.singles >= w.pace.singles(w.waiting[0]) {
 		return nil
 	}
 	x := w.takeLocked(1)[0]
@@ -158,8 +161,11 @@ func (w *Writer) sendSingle(x *write, also func(seq uint64)) {
 		x.answer(ack, err) // first, so that a publisher who must wait for room is in line before more is sent
 		w.change(func() {
 			w.singles--
-			if !w.pace.fast() {
+			if w.boundedLocked() {
 				w.pace.answered(w.stream.Now().Sub(sent))
+			}
+			if err != nil && w.cautiousLocked() {
+				w.gauge.cautionEnds = w.stream.Now()
 			}
 			switch {
 			case err == nil && x.doubt != nil && ack.Duplicate:
@@ -173,7 +179,7 @@ func (w *Writer) sendSingle(x *write, also func(seq uint64)) {
 				w.pace.resting = true
 				w.gauge.postpone(w.stream.Now())
 			}
-			if errors.Is(err, wire.ErrOutcomeUnknown) && !w.pace.fast() { // else each would wait as long again, a few at a time
+			if errors.Is(err, wire.ErrOutcomeUnknown) && w.pace.Sync > 0 { // else each would wait as long again, a few at a time
 				unsent = w.takeLocked(len(w.waiting))
 			}
 		})
