@@ -217,9 +217,9 @@ func TestFeaturesWaitForAnOlderAgent(t *testing.T) {
 	eventually(t, "the older agent refuses to lead", patience, func() bool { return strings.Contains(old.errs.String(), "upgrade this agent") })
 
 	s.agent = startAgent(t, s.settings)
-	eventually(t, "status names the feature", patience, func() bool { return hasWarning(s.agent, `"isolation" waits`) })
+	eventually(t, "status names the feature", patience, func() bool { return hasWarning(s.agent, `"isolation" is off`) })
 	old.kill()
-	eventually(t, "the feature returns", patience, func() bool { return !hasWarning(s.agent, "waits") && s.lastRecord().Features.Required })
+	eventually(t, "the feature returns", patience, func() bool { return !hasWarning(s.agent, `"isolation" is off`) && s.lastRecord().Features.Required })
 
 	old = startAgent(t, older)
 	eventually(t, "the journal is readable for it", patience, func() bool {

@@ -45,6 +45,11 @@ class Installing(unittest.TestCase):
     def call(self, *command, **options):
         subprocess.run(command, cwd=self.folder, env=self.env, check=True, capture_output=True, timeout=PATIENCE, **options)
 
+    def pip(self, *arguments):
+        """Run pip, which downloads the build backend. It needs time to repeat a download that stalls."""
+        command = (sys.executable, "-m", "pip", "--timeout", "30", *arguments)
+        subprocess.run(command, cwd=self.folder, env=self.env, check=True, capture_output=True, timeout=4 * PATIENCE)
+
     def start(self, *command):
         program = Program(command, self.folder / f"{Path(command[0]).name}.log", cwd=self.folder, env=self.env)
         self.addCleanup(program.stop)
@@ -52,7 +57,7 @@ class Installing(unittest.TestCase):
 
     def install_and_run(self, requirement):
         """Run the first example of the manual against a dev agent."""
-        self.call(sys.executable, "-m", "pip", "install", "--no-deps", "--target", "site", requirement)
+        self.pip("install", "--no-deps", "--target", "site", requirement)
         self.env.update(PYTHONPATH=str(self.folder / "site"), TMPDIR=str(self.folder))
         [app, use] = re.findall(r"```python\n(.*?)```", (ROOT / "docs/celery.md").read_text(), re.DOTALL)[:2]
         (self.folder / "shop.py").write_text(app)
@@ -63,7 +68,7 @@ class Installing(unittest.TestCase):
         until("both tasks run", lambda: worker.said().count("report for") == 2)
 
     def test_from_a_wheel(self):
-        self.call(sys.executable, "-m", "pip", "wheel", "--no-deps", ROOT / "clients/python")
+        self.pip("wheel", "--no-deps", ROOT / "clients/python")
         self.install_and_run(f"{next(self.folder.glob('*.whl'))}[celery]")
 
     def test_from_a_git_url(self):
