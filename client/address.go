@@ -36,7 +36,7 @@ func ParseSocket(address string) (string, error) {
 	case strings.ContainsRune(path, 0):
 		return "", fmt.Errorf("client: %q: %w: it has a NUL byte", address, ErrNotSocket)
 	case len(path) > maxSocketPath:
-		return "", fmt.Errorf("client: %q: %w: its path has %d bytes, and %d is the most", address, ErrNotSocket, len(path), maxSocketPath)
+		return "", fmt.Errorf("client: %q: %w: its path has %d bytes, but the limit is %d", address, ErrNotSocket, len(path), maxSocketPath)
 	}
 	return path, nil
 }

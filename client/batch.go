@@ -126,7 +126,7 @@ func (f *feed) explain(err error) error {
 		return fmt.Errorf("client: batch: line %d: %w", f.line, f.err)
 	}
 	if len(f.waiting) > 0 && errors.Is(err, ErrConnectionLost) {
-		return fmt.Errorf("%w; from line %d on it is not known what was stored", err, f.waiting[0])
+		return fmt.Errorf("%w; from line %d on, the jobs may or may not have been stored", err, f.waiting[0])
 	}
 	return err
 }

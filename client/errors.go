@@ -45,10 +45,10 @@ func (c *Client) transportError(ctx context.Context, err error) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("client: %s: this user may not open the socket (of the app's, listen.mode in the agent's file says who may; the admin socket is for the agent's own user): %w", c.Socket(), err)
+		return fmt.Errorf("client: %s: this user may not open the socket (%w). For the app socket, check listen.mode in the agent's configuration. For the admin socket, run as the agent's user", c.Socket(), err)
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOTSOCK),
 		errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("client: %s: %w: start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET", c.Socket(), ErrNoAgent)
+		return fmt.Errorf("client: %s: %w: start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket", c.Socket(), ErrNoAgent)
 	}
 	return fmt.Errorf("client: %s: %w: %w", c.Socket(), ErrNoAgent, err)
 }

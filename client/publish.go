@@ -68,7 +68,7 @@ func (m *Message) header() (http.Header, error) {
 			set(name, value)
 		default:
 			if !headerName.MatchString(name) {
-				bad = &api.Error{Code: api.CodeInvalidHeader, Message: fmt.Sprintf("%q cannot name a header: use letters, digits and -", name)}
+				bad = &api.Error{Code: api.CodeInvalidHeader, Message: fmt.Sprintf("%q is not a valid header name: use letters, digits and hyphens", name)}
 			}
 			set(api.HeaderPrefix+name, value)
 			if value == "" { // an application's empty header is one too

@@ -100,7 +100,7 @@ func encodeReport(v any, limit int) (_ api.JSON, err error) {
 	case err != nil:
 		return "", err
 	case len(text) > limit:
-		return "", fmt.Errorf("it has %d bytes as JSON, and the limit is %d", len(text), limit)
+		return "", fmt.Errorf("it has %d bytes as JSON, but the limit is %d", len(text), limit)
 	case !utf8.Valid(text):
 		return "", errors.New("it is not UTF-8")
 	}

@@ -126,7 +126,7 @@ func (w *worker) told(jobs []*job, answers []api.SettleResult) {
 			if j.revoked != "" {
 				break // logged then
 			}
-			w.log.Warn("client: a result came too late, the message may be delivered again", "queue", j.Queue, "seq", j.Seq, "result", j.result.Result, "status", s)
+			w.log.Warn("client: a result came too late, so the job may be delivered again", "queue", j.Queue, "seq", j.Seq, "result", j.result.Result, "status", s)
 		}
 		delete(w.held, j.Token)
 	}
@@ -175,6 +175,6 @@ func isRefusal(err error) bool {
 func (w *worker) noteRefusal(err error) {
 	if !w.degraded {
 		w.degraded = true
-		w.log.Warn("client: the agent refused a settlement and may need an upgrade; sending it without cost, output and progress, and a snooze with a narrower scope or as a retry", "error", err)
+		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A snooze gets a narrower scope or becomes a retry", "error", err)
 	}
 }

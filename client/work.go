@@ -12,7 +12,7 @@ import (
 var (
 	// ErrRevoked is the cause of a handler's context that ended because its message is not this worker's any more: its lease
 	// ended, the agent lost that of the queue, it reached its time limit, or it was cancelled. Somebody else may work on it by now.
-	ErrRevoked = errors.New("client: the message was revoked")
+	ErrRevoked = errors.New("client: the job was revoked")
 
 	// ErrTimeout is the cause of a handler's context that ended at the attempt's time limit. It matches ErrRevoked too.
 	ErrTimeout = fmt.Errorf("%w: timeout", ErrRevoked)
@@ -22,7 +22,7 @@ var (
 	ErrAbandoned = errors.New("client: abandoned handlers fill half of the worker's slots")
 
 	// ErrUntold is returned by Work when the agent could not be told what became of the last messages: these are delivered again.
-	ErrUntold = errors.New("client: the agent did not hear what became of messages")
+	ErrUntold = errors.New("client: the results of some jobs did not reach the agent")
 )
 
 // Handler works on one message. It returns nil when the message is done, and an error to have it tried again after the queue's
@@ -78,7 +78,7 @@ func Work(ctx context.Context, capsule string, concurrency int, handler Handler,
 // Work is as the function Work, with the agent of c.
 func (c *Client) Work(ctx context.Context, capsule string, concurrency int, handler Handler, options ...Option) error {
 	if concurrency < 1 {
-		return fmt.Errorf("client: a concurrency of %d: 1 is the least", concurrency)
+		return fmt.Errorf("client: the concurrency is %d, but must be at least 1", concurrency)
 	}
 	w := newWorker(ctx, c, capsule, concurrency, handler)
 	for _, o := range options {

@@ -265,7 +265,7 @@ func (w *worker) noteLimit(got *PullResult) {
 		return
 	}
 	w.limited = true
-	w.log.Warn("client: the capsule limits how many jobs all its workers run at once; raise capsules[].concurrency in the agent's file",
+	w.log.Warn("client: the capsule limits how many jobs all its workers run at once; raise capsules[].concurrency in the agent's configuration",
 		"capsule", w.capsule, "capsule_concurrency", got.Concurrency, "worker_concurrency", w.concurrency)
 }
 

@@ -189,10 +189,10 @@ func TestCheckAccessRights(t *testing.T) {
 		problems := weak.CheckAccess(within(t), []config.Queue{strong.q, fresh})
 		want := []string{
 			`queue orders: may not publish: * "fl.q.orders.d._"`,
-			`queue orders: may not remove finished messages: * "$JS.API.STREAM.MSG.DELETE.FL_Q_orders"`,
+			`queue orders: may not remove finished jobs: * "$JS.API.STREAM.MSG.DELETE.FL_Q_orders"`,
 			`queue orders: may not begin to read many messages: * "$JS.API.CONSUMER.CREATE.FL_Q_orders.`,
-			`queue orders: may not hear of new messages: * "fl.new.orders.`,
-			`queue orders: may not move and cancel delayed messages: * "$JS.API.STREAM.MSG.DELETE.FL_DELAY_orders"`,
+			`queue orders: may not be notified of new jobs: * "fl.new.orders.`,
+			`queue orders: may not move and cancel delayed jobs: * "$JS.API.STREAM.MSG.DELETE.FL_DELAY_orders"`,
 			`queue fresh: may not make stream FL_Q_fresh, which does not exist * "$JS.API.STREAM.CREATE.FL_Q_fresh"`,
 			`queue fresh: may not make stream FL_DELAY_fresh, which does not exist * "$JS.API.STREAM.CREATE.FL_DELAY_fresh"`,
 			`journal of queue fresh: may not make stream FL_J_fresh, which does not exist * "$JS.API.STREAM.CREATE.FL_J_fresh"`,

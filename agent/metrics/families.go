@@ -64,7 +64,7 @@ var (
 	refused       = counter("fairlead_refused_total", "Publishes that a limit refused.", "queue", "reason")
 	evicted       = counter("fairlead_evicted_total", "Jobs that a full ring removed to make room.", "queue", "priority")
 	dead          = counter("fairlead_dead_total", "Jobs moved to the dead letters.", "queue", "reason")
-	dropped       = counter("fairlead_dropped_total", "Jobs that failed for good in queues without dead letters.", "queue", "reason")
+	dropped       = counter("fairlead_dropped_total", "Jobs that failed permanently in queues without dead letters.", "queue", "reason")
 	burialsFailed = counter("fairlead_burial_failures_total", "Failed attempts to move a job to the dead letters. The agent tries again.")
 	deadRetried   = counter("fairlead_dead_retried_total", "Dead letters put back into their queues.")
 	deadPurged    = counter("fairlead_dead_purged_total", "Dead letters deleted by an operator.")

@@ -247,7 +247,7 @@ func (q *queue) cancelDelayed(w http.ResponseWriter, _ *http.Request, names []st
 	defer q.agent.mu.Unlock()
 	i := slices.IndexFunc(q.delayed, func(d api.Delayed) bool { return d.Handle == names[1] })
 	if i < 0 {
-		return nil, &api.Error{Code: api.CodeUnknownHandle, Message: "no delayed message has this handle"}
+		return nil, &api.Error{Code: api.CodeUnknownHandle, Message: "no delayed job has this handle"}
 	}
 	q.delayed = slices.Delete(q.delayed, i, i+1)
 	w.WriteHeader(http.StatusNoContent)

@@ -33,7 +33,7 @@ const refusal = (text, code = 'bad_request') => new FairleadError(code, text, { 
 function levelOf(text, levels) {
   const named = levels.findIndex((name) => name.toLowerCase() === `${text}`.toLowerCase());
   if (named >= 0) return named;
-  if (!/^\d+$/.test(text)) throw refusal(`priority ${text} is none of ${levels.join(', ')}: name yours in new FakeAgent({ levels })`);
+  if (!/^\d+$/.test(text)) throw refusal(`priority ${text} is none of ${levels.join(', ')}: list your levels in new FakeAgent({ levels })`);
   if (levels !== LEVELS && text >= levels.length) throw refusal(`priority ${text}: use 0 to ${levels.length - 1}`, 'priority_out_of_range');
   return Number(text);
 }

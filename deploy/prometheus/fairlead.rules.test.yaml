@@ -400,7 +400,7 @@ tests:
       - eval_time: 15m
         alertname: FairleadMessagesDropped
         exp_alerts:
-          - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs", reason: "rejected"}, exp_annotations: {summary: 'Jobs of queue jobs failed for good and were not kept, rejected', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadmessagesdropped'}}
+          - {exp_labels: {severity: "warning", job: "fairlead", queue: "jobs", reason: "rejected"}, exp_annotations: {summary: 'Jobs of queue jobs failed permanently and were not kept, rejected', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadmessagesdropped'}}
   - name: FairleadBurialsFail
     interval: 1m
     input_series:

@@ -194,7 +194,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Jobs of queue {{ $labels.queue }} failed for good and were not kept, {{ $labels.reason }}
+          summary: Jobs of queue {{ $labels.queue }} failed permanently and were not kept, {{ $labels.reason }}
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadmessagesdropped
       - alert: FairleadBurialsFail
         expr: increase(fairlead_burial_failures_total[10m]) > 0

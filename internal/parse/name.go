@@ -20,7 +20,7 @@ func Name(s string, names []string) (int, error) {
 			continue
 		}
 		if found >= 0 {
-			return 0, fmt.Errorf("it can mean %s or %s: write it in the same case", names[found], name)
+			return 0, fmt.Errorf("it can mean %s or %s: match the capitalisation exactly", names[found], name)
 		}
 		found = i
 	}

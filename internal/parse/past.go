@@ -29,7 +29,7 @@ func TimeOrAgo(s string, now time.Time) (time.Time, error) {
 	}
 	ago, err := Duration(strings.TrimSuffix(s, " ago"))
 	if err != nil || ago < 0 {
-		return time.Time{}, errors.New("use a time such as 2026-11-29T10:00:00Z, or a duration such as 2h for that long ago")
+		return time.Time{}, errors.New("use a time such as 2026-11-29T10:00:00Z, or a duration such as 2h, which means two hours ago")
 	}
 	return now.Add(-ago).Round(0), nil
 }

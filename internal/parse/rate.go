@@ -73,5 +73,5 @@ func inStandardPeriod(n *big.Rat, per time.Duration) (Frequency, error) {
 			return Frequency{Count: count, Per: period, Converted: period != per}, err
 		}
 	}
-	return Frequency{}, errors.New("it is not a whole number per second, minute, hour or day: round it to one that is")
+	return Frequency{}, errors.New("the rate must be a whole number per second, minute, hour or day: round the number")
 }

@@ -62,7 +62,7 @@ func timestamp(m []string) (time.Time, error) {
 	case m[7] == "":
 		return time.Time{}, errors.New("it has no time zone: add Z for UTC, or an offset such as +02:00")
 	case offset == nil:
-		return time.Time{}, errors.New("its time zone is not an offset: write Z for UTC, or one such as +02:00")
+		return time.Time{}, errors.New("its time zone is not an offset: write Z for UTC, or an offset such as +02:00")
 	}
 	text := fmt.Sprintf("%s-%s-%sT%s:%s:%s%s:%s", m[1], m[2], m[3], m[4], m[5], cmp.Or(m[6], "00"), cmp.Or(offset[1], "+00"), cmp.Or(offset[2], "00"))
 	t, err := time.Parse(time.RFC3339, text)

@@ -88,7 +88,7 @@ func Unheeded(name, value string) (err error) {
 		_, err = ParseKind(value)
 	case is(Lock):
 		if _, err = ParseLock(value); err != nil {
-			err = fmt.Errorf("%w; the agent uses up to %d bytes of the header, as written, as the lock's name", err, api.MaxLock)
+			err = fmt.Errorf("%w. The first %d bytes of the undecoded header become the lock's name", err, api.MaxLock)
 		}
 	case is(LockLimit):
 		_, err = ParseLockLimit(value)

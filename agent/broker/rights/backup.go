@@ -49,7 +49,7 @@ func forEachStream(n names.Names, queues []config.Queue, more func(stream string
 	}
 	list := []Permission{{Subject: "$JS.API.STREAM.NAMES", For: "NATS: find the streams"}}
 	for _, group := range groups(n, queues) {
-		for _, r := range append([]Right{Call("STREAM.INFO", group.Stream, "look at the stream")}, more(group.Stream)...) {
+		for _, r := range append([]Right{Call("STREAM.INFO", group.Stream, "inspect the stream")}, more(group.Stream)...) {
 			list = append(list, r.permission(group.Owner))
 		}
 	}

@@ -27,7 +27,7 @@ func ForEmitting(n names.Names, c *config.Config) []Permission {
 		return nil
 	}
 	group := OfEvents(n)
-	return []Permission{Call("STREAM.INFO", group.Stream, "look at the stream").permission(group.Owner), group.List[0].permission(group.Owner)}
+	return []Permission{Call("STREAM.INFO", group.Stream, "inspect the stream").permission(group.Owner), group.List[0].permission(group.Owner)}
 }
 
 // ForEmittingSetup lists what setting up such a file needs in addition.

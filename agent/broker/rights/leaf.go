@@ -11,10 +11,10 @@ func BehindLeaf(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, q := range queues {
 		delayed := n.DelayStream(q.Name)
 		all := []Right{
-			Call("DIRECT.GET", delayed, "read delayed messages behind a leaf node"),
-			consumerCall("CREATE", delayed, "begin to read large delayed messages behind a leaf node"),
-			consumerCall("DELETE", delayed, "stop reading large delayed messages behind a leaf node"),
-			consumerCall("MSG.NEXT", delayed, "read large delayed messages behind a leaf node"),
+			Call("DIRECT.GET", delayed, "read delayed jobs behind a leaf node"),
+			consumerCall("CREATE", delayed, "begin to read large delayed jobs behind a leaf node"),
+			consumerCall("DELETE", delayed, "stop reading large delayed jobs behind a leaf node"),
+			consumerCall("MSG.NEXT", delayed, "read large delayed jobs behind a leaf node"),
 		}
 		if q.DeadLetters.Enabled {
 			all = append(all, Call("DIRECT.GET", n.DeadStream(q.Name), "read dead letters behind a leaf node"))

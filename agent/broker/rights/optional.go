@@ -9,7 +9,7 @@ import (
 func ForTopics(n names.Names) []Permission {
 	return []Permission{
 		{Direction: Publish, Subject: n.TopicPrefix() + "*", For: "topics: broadcast"},
-		{Direction: Subscribe, Subject: n.TopicPrefix() + "*", For: "topics: hear broadcasts"},
+		{Direction: Subscribe, Subject: n.TopicPrefix() + "*", For: "topics: receive broadcasts"},
 	}
 }
 
@@ -42,7 +42,7 @@ func ForSources(queues []config.Queue) (list []Permission) {
 				continue
 			}
 			seen[s.Stream] = true
-			for _, r := range leading(Call("STREAM.INFO", s.Stream, "be looked at"), Call("STREAM.MSG.GET", s.Stream, "be checked for repeats")) {
+			for _, r := range leading(Call("STREAM.INFO", s.Stream, "be inspected"), Call("STREAM.MSG.GET", s.Stream, "be checked for repeats")) {
 				list = append(list, r.permission("source "+s.Stream))
 			}
 		}

@@ -37,7 +37,7 @@ type Permission struct {
 func OfAgent(n names.Names, queues []config.Queue) []Permission {
 	list := []Permission{Info().permission("validate --connect")}
 	for _, group := range groups(n, queues) {
-		list = append(list, Permission{Subject: "$JS.API.STREAM.INFO." + group.Stream, For: group.Owner + ": look at the stream"})
+		list = append(list, Permission{Subject: "$JS.API.STREAM.INFO." + group.Stream, For: group.Owner + ": inspect the stream"})
 		for _, r := range group.List {
 			list = append(list, r.permission(group.Owner))
 		}
@@ -86,9 +86,9 @@ func forSetup(all []Group) []Group {
 		purge := Call("STREAM.PURGE", group.Stream, "create the stream without erasing what NATS has on disk")
 		purge.Body, purge.Safeguard = badPurge, true
 		list := []Right{
-			Call("STREAM.INFO", group.Stream, "look at the stream"),
-			Call("STREAM.CREATE", group.Stream, "make the stream"),
-			Call("STREAM.UPDATE", group.Stream, "bring the stream to its definition"),
+			Call("STREAM.INFO", group.Stream, "inspect the stream"),
+			Call("STREAM.CREATE", group.Stream, "create the stream"),
+			Call("STREAM.UPDATE", group.Stream, "update the stream's settings"),
 			purge,
 		}
 		for _, r := range group.List {

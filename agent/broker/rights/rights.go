@@ -27,7 +27,7 @@ type Right struct {
 type Group struct {
 	Owner  string // "queue orders"
 	Stream string
-	List   []Right // without the right to look at the stream
+	List   []Right // without the right to inspect the stream
 }
 
 // checkName is the name that the check of rights asks for. No stream or bucket has it.
@@ -81,7 +81,7 @@ func leading(list ...Right) []Right {
 // OfQueue are the rights of the stream of a queue itself, and of its leader: any agent may have to lead.
 func OfQueue(n names.Names, q config.Queue) Group {
 	stream := n.Stream(q.Name)
-	look := Call("STREAM.MSG.GET", stream, "look at messages")
+	look := Call("STREAM.MSG.GET", stream, "inspect jobs")
 	look.Setup = len(q.Subscribe) > 0 // to find the newest event that was copied
 	return Group{Owner: "queue " + q.Name, Stream: stream, List: append([]Right{
 		store(n.SubjectPrefix(q.Name), names.NoPriority+"."+names.Unkeyed, "publish"),
@@ -89,13 +89,13 @@ func OfQueue(n names.Names, q config.Queue) Group {
 	}, leading(
 		Call("DIRECT.GET", stream, "read messages"),
 		look,
-		Call("STREAM.MSG.DELETE", stream, "remove finished messages"),
-		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "remove finished messages together", Body: badPurge},
+		Call("STREAM.MSG.DELETE", stream, "remove finished jobs"),
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "remove finished jobs in bulk", Body: badPurge},
 		consumerCall("CREATE", stream, "begin to read many messages"),
 		consumerCall("DELETE", stream, "stop reading them"),
 		consumerCall("MSG.NEXT", stream, "read them"),
-		hear(n.Lead(q.Name), "hear what other agents ask its leader"),
-		hear(n.NewPrefix(q.Name)+">", "hear of new messages"),
+		hear(n.Lead(q.Name), "receive requests to the queue's leader"),
+		hear(n.NewPrefix(q.Name)+">", "be notified of new jobs"),
 	)...)}
 }
 
@@ -105,7 +105,7 @@ func OfJournal(n names.Names, q config.Queue) Group {
 	return Group{Owner: "journal of queue " + q.Name, Stream: stream, List: leading(
 		Right{Subject: n.JournalSubject(q.Name), May: "be written", Header: elsewhere, Setup: true},
 		Right{Subject: "$JS.API.STREAM.MSG.GET." + stream, May: "be read", Body: refused, Setup: true},
-		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be shortened", Body: badPurge},
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be trimmed", Body: badPurge},
 	)}
 }
 
@@ -114,9 +114,9 @@ func OfDelayed(n names.Names, q config.Queue) Group {
 	stream := n.DelayStream(q.Name)
 	scheduled := names.Delayed{Class: names.NoPriority, Token: names.Unkeyed, Handle: checkName}
 	return Group{Owner: "queue " + q.Name, Stream: stream, List: []Right{
-		store(n.DelayPrefix(q.Name), scheduled.Subject(), "publish delayed messages"),
-		Call("STREAM.MSG.GET", stream, "look at delayed messages"),
-		Call("STREAM.MSG.DELETE", stream, "move and cancel delayed messages"),
+		store(n.DelayPrefix(q.Name), scheduled.Subject(), "publish delayed jobs"),
+		Call("STREAM.MSG.GET", stream, "inspect delayed jobs"),
+		Call("STREAM.MSG.DELETE", stream, "move and cancel delayed jobs"),
 	}}
 }
 
@@ -129,7 +129,7 @@ func OfDeadLetters(n names.Names, q config.Queue) Group {
 		consumerCall("DELETE", stream, "stop being listed"),
 		consumerCall("MSG.NEXT", stream, "be listed one by one"),
 		Call("STREAM.MSG.GET", stream, "be read"),
-		Call("STREAM.MSG.DELETE", stream, "be taken out"),
+		Call("STREAM.MSG.DELETE", stream, "be deleted"),
 		{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be purged", Body: badPurge},
 	}}
 }
@@ -143,7 +143,7 @@ func OfHistory(n names.Names, q config.Queue) Group {
 		consumerCall("CREATE", stream, "be indexed"),
 		consumerCall("DELETE", stream, "stop being indexed"),
 		consumerCall("MSG.NEXT", stream, "be indexed batch by batch"),
-		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be shortened", Body: badPurge},
+		Right{Subject: "$JS.API.STREAM.PURGE." + stream, May: "be trimmed", Body: badPurge},
 	)}
 }
 
@@ -155,7 +155,7 @@ func OfBucket(n names.Names, leased bool) Group {
 		store("$KV."+bucket+".", "sync", "be written"),
 		consumerCall("CREATE", stream, "be watched"),
 		consumerCall("DELETE", stream, "stop being watched"),
-		{Subject: "$JS.FC." + stream + ".>", May: "be watched for long", Try: "$JS.FC." + stream + "." + checkName, Silent: true},
+		{Subject: "$JS.FC." + stream + ".>", May: "be watched with flow control", Try: "$JS.FC." + stream + "." + checkName, Silent: true},
 	}}
 	if leased {
 		r.List = append(r.List, Call("STREAM.MSG.GET", stream, "have its leases read"))
@@ -163,7 +163,7 @@ func OfBucket(n names.Names, leased bool) Group {
 	return r
 }
 
-func inbox(n names.Names) Right { return hear(n.InboxPrefix()+".>", "hear any answer") }
+func inbox(n names.Names) Right { return hear(n.InboxPrefix()+".>", "receive responses") }
 
 // Answers is the right to answer other agents, which a queue's leader needs.
 func Answers(n names.Names) Right {
@@ -171,7 +171,7 @@ func Answers(n names.Names) Right {
 }
 
 // Info is the right to ask whether there is JetStream at all. Only the check of access needs it.
-func Info() Right { return Right{Subject: "$JS.API.INFO", May: "ask whether there is JetStream"} }
+func Info() Right { return Right{Subject: "$JS.API.INFO", May: "check that JetStream is enabled"} }
 
 // groups lists the requests of agents with these queues, stream by stream.
 func groups(n names.Names, queues []config.Queue) (list []Group) {

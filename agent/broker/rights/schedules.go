@@ -37,7 +37,7 @@ func adminSchedules(n names.Names, queues []config.Queue) (list []Group) {
 // ForSchedules lists what an agent uses in addition when an operator sets schedules for a queue without limits.max_schedules_per_key.
 func ForSchedules(n names.Names, queues []config.Queue) (list []Permission) {
 	for _, group := range adminSchedules(n, queues) {
-		list = append(list, Call("STREAM.INFO", group.Stream, "look at the stream").permission(group.Owner))
+		list = append(list, Call("STREAM.INFO", group.Stream, "inspect the stream").permission(group.Owner))
 		for _, r := range group.List {
 			list = append(list, r.permission(group.Owner))
 		}

@@ -79,7 +79,7 @@ const erase = (queue, tenant, name) => ['Erase…', async () => {
   if (!confirm(`Erase ${name} from ${queue.name}, with its jobs, dead letters, history and settings? This cannot be undone.`)) return '';
   const done = await call('POST', `${keyPath(queue.name, tenant.key)}/erase`);
   const removed = `${plural(done.waiting + done.running, 'job')} and ${plural(done.dead, 'dead letter')}`;
-  return `${name} is erased, with ${removed}. Its data will have left NATS by ${new Date(done.gone_by).toLocaleString()}.`;
+  return `${name} is erased, with ${removed}. Its data will be gone from NATS by ${new Date(done.gone_by).toLocaleString()}.`;
 }];
 
 export const changeTenant = (queue, tenant) => {
@@ -139,7 +139,7 @@ export const openDead = async ({ queue, seq }) => {
     [`Retry all of ${name}`, () => retryAll(queue, { key: letter.key })],
     [`Retry all with reason ${reason}`, () => retryAll(queue, { reason: letter.reason })],
     ['Drop…', async () => {
-      if (!confirm(`Delete dead letter ${seq} of ${queue}, for good?`)) return '';
+      if (!confirm(`Delete dead letter ${seq} of ${queue} permanently?`)) return '';
       await call('DELETE', `${queue}/dead/${seq}`);
       return 'It is deleted.';
     }],

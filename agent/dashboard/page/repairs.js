@@ -8,7 +8,7 @@ import { count, plural, visible } from './words.js';
 /** @typedef {'Retry' | 'Delete'} Verb */
 
 const PURGE_PAGE = '1000';
-const EFFECTS = { Retry: 'They go back into the queue as new jobs.', Delete: 'They are deleted for good.' };
+const EFFECTS = { Retry: 'They go back into the queue as new jobs.', Delete: 'They are deleted permanently.' };
 
 /** Reads the dead letters again. @type {() => void} */
 export function refresh() {

@@ -38,7 +38,7 @@ function line(message, index) {
     const members = { data_base64: Buffer.from(body).toString('base64'), content_type: contentType, lock_limit: lockLimit, headers, ...fields };
     return Buffer.from(`${JSON.stringify(members)}\n`);
   } catch (cause) {
-    throw new TypeError(`messages[${index}]: ${/** @type {Error} */ (cause).message}; write each message as { data, key, … }`, { cause });
+    throw new TypeError(`messages[${index}]: ${/** @type {Error} */ (cause).message}; write each job as { data, key, … }`, { cause });
   }
 }
 

@@ -86,7 +86,7 @@ function reference(ref) {
   const { seq, id, key } = typeof ref === 'object' ? { ...ref } : { seq: ref };
   if (/^[1-9]\d*$/.test(`${seq}`)) return given({ seq });
   if (!seq && (id ?? '') !== '') return given({ id, key });
-  throw new TypeError('name a job either by its seq, a number from 1, or by { id, key }; a delayed job has no seq yet');
+  throw new TypeError('name a job either by its seq (1 or more) or by { id, key }; a delayed job has no seq yet');
 }
 
 /** @type {(queue: string, query: Query, socket?: string, signal?: AbortSignal) => Promise<any>} */

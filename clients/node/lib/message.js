@@ -124,7 +124,7 @@ function encode(name, value, limit) {
   }
   if (json === undefined) throw new TypeError(`${name} cannot be written as JSON: it is a ${typeof value}`);
   const size = Buffer.byteLength(json);
-  if (size > limit) throw new RangeError(`${name} has ${size} bytes as JSON, and the limit is ${limit}`);
+  if (size > limit) throw new RangeError(`${name} has ${size} bytes as JSON, but the limit is ${limit}`);
   return json;
 }
 

@@ -37,7 +37,7 @@ function payload(data) {
   // Promises, streams, blobs and answers of fetch would become a {} or worse.
   const unread = ['then', 'pipe', 'getReader', 'arrayBuffer'].some((name) => typeof data?.[name] === 'function');
   const json = unread || ArrayBuffer.isView(data) || data instanceof ArrayBuffer ? undefined : JSON.stringify(data);
-  if (json === undefined) throw new TypeError('data has to be text, a Buffer, a Uint8Array or a value for JSON: await a promise, and read a stream, first');
+  if (json === undefined) throw new TypeError('data has to be text, a Buffer, a Uint8Array or a value for JSON: await a promise or read a stream before you publish');
   return [Buffer.from(json), 'application/json'];
 }
 

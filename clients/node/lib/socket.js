@@ -32,7 +32,7 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
     const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options, signal: hangUp ? undefined : options.signal });
     if (hangUp) hangUpAt(options.signal, request);
     request.on('response', resolve);
-    request.on('timeout', () => request.destroy(new Error(`it is silent for ${pool.options.timeout} ms`)));
+    request.on('timeout', () => request.destroy(new Error(`nothing arrived for ${pool.options.timeout} ms`)));
     request.on('error', (problem) => {
       // The agent was replaced while this thread was busy, and has got nothing of this.
       if (pool === pools.traced && request.reusedSocket && problem.code === 'EPIPE') resolve(open(socketPath, { pool, body, ...options }));
@@ -110,9 +110,9 @@ function refused(socketPath, status, body) {
 }
 
 function lost(socketPath, cause) {
-  const [code, what] = cause.syscall !== 'connect' ? ['outcome_unknown', `the agent's answer did not come: ${cause.message}`]
-    : cause.code === 'EACCES' ? ['forbidden', "this user may not open the socket: listen.mode in the agent's file says who may"]
-      : ['no_agent', `no agent answers here (${cause.code}): start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET`];
+  const [code, what] = cause.syscall !== 'connect' ? ['outcome_unknown', `the agent did not respond: ${cause.message}`]
+    : cause.code === 'EACCES' ? ['forbidden', "this user may not open the socket: check listen.mode in the agent's configuration"]
+      : ['no_agent', `no agent answers here (${cause.code}): start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket`];
   return new FairleadError(code, `${socketPath}: ${what}`, { cause });
 }
 

@@ -57,7 +57,7 @@ class Worker {
     this.over.abort();
     for (const job of this.held.values()) {
       job.forget();
-      if (job.settlement) this.tell(new FairleadError('unavailable', 'the agent did not confirm this in time: it may be delivered again'), job);
+      if (job.settlement) this.tell(new FairleadError('unavailable', 'the agent did not confirm this result in time: the job may be delivered again'), job);
     }
     // The program may exit as soon as it hears this, and Node aborts if that ends a thread which is still closing a request.
     await session;
@@ -164,7 +164,7 @@ class Worker {
     this.blocked = this.watchdog.blocked(now);
     if (this.blocked && this.helper && running.length > 0 && running.every((job) => job.revoked)) {
       // No error can be thrown in a thread that never returns to its event loop.
-      writeSync(2, `fairlead: killing the worker, which abandoned handlers block past their timeout: ${this.watchdog.names()}\n`);
+      writeSync(2, `fairlead: killing the worker, because abandoned handlers still block it after their timeout: ${this.watchdog.names()}\n`);
       process.kill(process.pid, 'SIGKILL');
       exitMainThread(); // process 1 of a container survives that signal
       this.stop(this.watchdog.error());
@@ -314,13 +314,13 @@ class Worker {
   noteLimit(answer) {
     const limit = answer.header('fairlead-concurrency');
     if (!(answer.header('fairlead-limited') || Number(limit) < this.concurrency)) return;
-    const facts = `capsule ${this.capsule} lets all its workers run ${limit} jobs at once, and this one has ${this.concurrency} handlers`;
-    this.warn('limited', `${facts}: raise capsules[].concurrency in the agent's file`);
+    const facts = `capsule ${this.capsule} lets all its workers run ${limit} jobs at once, but this worker has ${this.concurrency} handlers`;
+    this.warn('limited', `${facts}: raise capsules[].concurrency in the agent's configuration`);
   }
 
   refused(list, problem) {
     if (!reduce(list, problem)) return false;
-    this.warn('refused', `${problem.message}. The agent may need an upgrade; settling without cost, output and progress, and a snooze with a narrower scope or as a retry`);
+    this.warn('refused', `${problem.message}. The agent may need an upgrade; resending without cost, output and progress. A snooze gets a narrower scope or becomes a retry`);
     return true;
   }
 
@@ -329,7 +329,7 @@ class Worker {
     this.extended.delete(job);
     if (!this.held.delete(job.token)) return;
     if (status === 'ok' || status === 'already_settled' || status === 'cancelled' || job.revoked) return;
-    this.tell(new FairleadError(status, `the agent did not take what became of this: ${status}`), job);
+    this.tell(new FairleadError(status, `the agent did not accept this job's result: ${status}`), job);
   }
 
   // suffer takes note of a problem with the agent. One that passes is told once, any other ends the work.

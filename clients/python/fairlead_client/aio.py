@@ -85,7 +85,7 @@ async def _get(socket: str, path: str) -> bytes:
         if b"\r\ncontent-length: %d\r\n" % len(body) not in head.lower() + b"\r\n":
             raise ConnectionError("the connection ended")
     except (OSError, ValueError, IndexError, asyncio.TimeoutError) as problem:
-        raise FairleadError("outcome_unknown", f"the answer of the agent on {socket} did not come: {problem!r}") from problem
+        raise FairleadError("outcome_unknown", f"the agent on {socket} did not respond: {problem!r}") from problem
     if status >= 400:
         raise refusal(status, body)
     return body

@@ -51,7 +51,7 @@ def _line(index: int, message: Mapping[str, Any]) -> bytes:
         data, fields, headers = draft(**message)
         return json.dumps({"data_base64": b64encode(data).decode(), "headers": headers, **fields}, ensure_ascii=False).encode() + b"\n"
     except TypeError as error:
-        raise TypeError(f"messages[{index}]: {error}; write each message as {{'data': …, 'key': …}}") from None
+        raise TypeError(f"messages[{index}]: {error}; write each job as {{'data': …, 'key': …}}") from None
     except ValueError as error:
         raise ValueError(f"messages[{index}]: {error}") from None
 

@@ -166,10 +166,10 @@ class Connection:
                 sock.close()
             if isinstance(problem, PermissionError):
                 raise FairleadError(
-                    "forbidden", f"this user may not open {path}: listen.mode in the agent's file says who may"
+                    "forbidden", f"this user may not open {path}: check listen.mode in the agent's configuration"
                 ) from None
             raise FairleadError(
-                "no_agent", f"no agent answers on {path}: {problem}. Start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET"
+                "no_agent", f"no agent answers on {path}: {problem}. Start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket"
             ) from None
         self._readable = select.poll()
         self._readable.register(sock, select.POLLIN)
@@ -225,7 +225,7 @@ def _parse_head(head: bytes) -> Tuple[int, Mapping[bytes, bytes], Optional[int],
 
 
 def _unanswered(problem: Exception) -> FairleadError:
-    return FairleadError("outcome_unknown", f"the agent's answer did not come: {problem or type(problem).__name__}")
+    return FairleadError("outcome_unknown", f"the agent did not respond: {problem or type(problem).__name__}")
 
 
 def _lines(pieces: Iterable[bytes]) -> Iterator[bytes]:

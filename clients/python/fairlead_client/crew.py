@@ -87,7 +87,7 @@ def skipped(message: Message, received: float) -> Optional[Settlement]:
 def checked(handler: Callable[[Any], Any], message: Message) -> None:
     """Call a plain function, and raise if that has not run its body."""
     if inspect.isawaitable(handler(message)):
-        raise TypeError("the handler returned something to await, and nobody does: make it an async def")
+        raise TypeError("the handler returned an awaitable that is never awaited: make the handler an async def")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, so its body never runs: remove the yield")
 

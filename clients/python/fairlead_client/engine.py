@@ -118,7 +118,7 @@ class Engine:
             self._changed.wait_for(lambda: self._over or self._running == len(abandoned) and self._watchdog.probed_at == math.inf)
             if not self._changed.wait_for(lambda: self._over or len(self._held) == len(abandoned), self._settings.flush):
                 untold = len(self._held) - len(abandoned)
-                log.warning("%s: the agent did not hear what became of %d messages: they come again", self._capsule, untold)
+                log.warning("%s: the agent did not receive the results of %d messages: they come again as retries", self._capsule, untold)
         self.close()
         self._end(session, self._events, socket.SHUT_RDWR)
         if self._error is not None:
@@ -200,7 +200,7 @@ class Engine:
         if not self._limited and (limit < self._concurrency or b"fairlead-limited" in self._pulls.fields):
             self._limited = True
             log.warning(
-                "capsule %s lets all its workers run %d jobs at once, and this one has %d handlers: raise capsules[].concurrency in the agent's file",
+                "capsule %s lets all its workers run %d jobs at once, but this worker has %d handlers: raise capsules[].concurrency in the agent's configuration",
                 self._capsule, limit, self._concurrency,
             )  # fmt: skip
 
@@ -281,7 +281,7 @@ class Engine:
                         left.append((held, settlement))
                         continue
                     if status not in ("ok", "already_settled", "cancelled") and not held.revoked:
-                        log.warning("%r may come again: its %s was not accepted: %s", held, settlement["result"], status)
+                        log.warning("%r may run again, because its %s was not accepted: %s", held, settlement["result"], status)
                     del self._held[held.token]
                 self._changed.notify_all()
             if left:

@@ -54,7 +54,7 @@ class Parent(logging.Handler):
 
     def kill(self, names: str) -> None:
         """End a worker in which no error can be raised any more."""
-        print(f"fairlead: killing the worker, which abandoned handlers block past their timeout: {names}", file=sys.stderr, flush=True)
+        print(f"fairlead: killing the worker, because abandoned handlers still block it after their timeout: {names}", file=sys.stderr, flush=True)
         os.kill(self.pid, signal.SIGRTMAX if self.pid == 1 else signal.SIGKILL)  # see driver._allow_kill
         os._exit(1)
 

@@ -52,4 +52,4 @@ def _check(table: dict[str, Function]) -> None:
             raise TypeError(f"the handler for the kind {kind!r} is a generator, so its body never runs: remove the yield")
     plain = [kind for kind, handler in table.items() if not is_async(handler)]
     if 0 < len(plain) < len(table):
-        raise TypeError(f"the handlers for {plain} are plain functions, and the others are async def: a worker needs all of one sort")
+        raise TypeError(f"the handlers for {plain} are plain functions, and the others are async def: a worker cannot mix the two")

@@ -212,7 +212,7 @@ def _reference(seq: int | None, id: Name | None, key: Name | None) -> dict[str, 
     if seq is None and id not in (None, ""):
         return _given(id=id, key=key)
     if id is not None or key is not None or not str(seq).isdecimal() or not seq:
-        raise ValueError("name a job either by its seq, a number from 1, or by id= and key=; a delayed job has no seq yet")
+        raise ValueError("name a job either by its seq (1 or more) or by id= and key=; a delayed job has no seq yet")
     return {"seq": int(seq)}
 
 

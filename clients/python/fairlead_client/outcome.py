@@ -41,7 +41,7 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
     if problem is None:
         if message.output is None or not inspect.isawaitable(message.output):
             return _ack(message)
-        problem = TypeError("output is something to await, so its work may not be done: await it first")
+        problem = TypeError("output is an awaitable, which may not have finished: await it first")
     verdict = _unwrap(problem)
     if verdict is None:
         if not message.revoked_reason:
@@ -54,7 +54,7 @@ def _verdict(message: Message, problem: BaseException | None) -> Settlement:
         log.info("%r is snoozed: %s", message, reason)
         return {"result": "snooze", "delay": spelled(verdict.delay), "reason": reason, "scope": verdict.scope}
     if message.attempt == message.max_attempts:
-        log.warning("%r has used its last attempt on RetryAfter; Snooze waits without using one", message)
+        log.warning("%r has used its last attempt on RetryAfter; use Snooze to wait without using an attempt", message)
     return {"result": "nack", "delay": spelled(verdict.delay), "reason": reason}
 
 

@@ -30,7 +30,7 @@ def encode(name: str, value: Any, limit: int) -> str:
     except Exception as problem:  # a value's methods may raise anything
         raise ValueError(f"{name} cannot be written as JSON: {type(problem).__name__}: {problem}") from None
     if len(data) > limit:
-        raise ValueError(f"{name} has {len(data)} bytes as JSON, and the limit is {limit}")
+        raise ValueError(f"{name} has {len(data)} bytes as JSON, but the limit is {limit}")
     return data.decode()
 
 

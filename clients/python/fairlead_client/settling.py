@@ -45,8 +45,8 @@ class Settler:
                 return self._ask_halves(settlements)
             if not self._warned:
                 self._warned = True
-                log.warning("%s. The agent may need an upgrade; settling without cost, output and progress, "
-                            "and a snooze with a narrower scope or as a retry", refused)
+                log.warning("%s. The agent may need an upgrade; resending without cost, output and progress. "
+                            "A snooze gets a narrower scope or becomes a retry", refused)
             return self.ask([_basic(settlements[0])])
 
     def _ask_halves(self, settlements: list[Settlement]) -> list[str]:

@@ -70,7 +70,7 @@ def _level(text: str, levels: Sequence[str]) -> int:
     if text.lower() in names:
         return names.index(text.lower())
     if not text.isdecimal():
-        raise FairleadError("bad_request", f"priority {text!r} is none of {', '.join(levels)}: name yours in FakeAgent(levels=…)", status=400)
+        raise FairleadError("bad_request", f"priority {text!r} is none of {', '.join(levels)}: list your levels in FakeAgent(levels=…)", status=400)
     if levels is not LEVELS and int(text) >= len(levels):
         raise FairleadError("priority_out_of_range", f"priority {text}: use 0 to {len(levels) - 1}", status=400)
     return int(text)

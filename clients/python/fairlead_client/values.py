@@ -102,7 +102,7 @@ def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **option
     fields = {}
     for option, value in options.items():
         if option not in _WRITERS:
-            raise TypeError(f"a message has no option {option}")
+            raise TypeError(f"a job has no option {option}")
         if value is not None and (written := value if type(value) is str and option not in _DURATIONS else _WRITERS[option](option, value)):
             fields[option] = written
     if type(data) is not bytes and isinstance(data, (Mapping, list)):
@@ -113,5 +113,5 @@ def draft(data: object = b"", headers: Mapping[str, Any] | None = None, **option
     own = {name: f"{value}" for name, value in headers.items() if value is not None} if headers else {}
     for name in own:
         if not HEADER_NAME.fullmatch(name):
-            raise ValueError(f"{name!r} cannot name a header: use letters, digits and -")
+            raise ValueError(f"{name!r} is not a valid header name: use letters, digits and hyphens")
     return data.encode() if isinstance(data, str) else bytes(data), fields, own

@@ -38,7 +38,7 @@ func (a *app) backupCreateCommand() *cobra.Command {
 		Long: `Save Fairlead's data into the folder DIR. The backup contains every NATS stream whose name starts
 with your nats.prefix setting. The backup also contains the key-value bucket in which the agents
 keep their shared state. Agents can keep running during the backup. Every job that was accepted
-before the backup began is included.
+before the backup began is included. See docs/backup.md for one rare exception.
 
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
 permissions --backup" lists the NATS permissions that this command needs.`,

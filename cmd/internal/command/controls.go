@@ -79,8 +79,8 @@ func (a *app) weightCommand() *cobra.Command {
 gets three times the share of a tenant with weight 1. A weight must be above 0 and at most 1000,
 with up to three decimals.
 
-A weight can also come from the configuration file, or from "publish --weight". If you set a weight
-with this command, Fairlead ignores those other weights for the tenant. The new weight takes effect
+A weight can also come from the configuration file, the tenant's plan, or "publish --weight". A
+weight that you set with this command overrides all of those. The new weight takes effect
 within a second, even for jobs that are already waiting. The weight survives restarts, and stays
 until you remove it with --unset.`,
 		Example: `  fairlead weight orders acme           # show the weight and its source
@@ -121,7 +121,7 @@ func weightSource(w *api.KeyWeight) string {
 	case api.WeightOverride:
 		return "set by an operator" + saidBy(w.Said)
 	case api.WeightConfig:
-		return "from the definition in force"
+		return "from the queue's configuration"
 	case api.WeightPlan:
 		return "from its plan, " + printable(w.Plan)
 	}

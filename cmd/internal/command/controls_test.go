@@ -60,7 +60,7 @@ func TestWeightCommand(t *testing.T) {
 	if err := json.Unmarshal([]byte(s.must(0, "weight", "default", "", "-o", "json")), &w); err != nil || w.Weight != 0.001 || w.From != api.WeightOverride {
 		t.Errorf("%+v %v", w, err)
 	}
-	if out := weightSource(&api.KeyWeight{From: api.WeightConfig}); out != "from the definition in force" {
+	if out := weightSource(&api.KeyWeight{From: api.WeightConfig}); out != "from the queue's configuration" {
 		t.Error(out)
 	}
 	s.must(exitFailure, "weight", "nope", "acme")
@@ -103,11 +103,11 @@ func TestConfirm(t *testing.T) {
 		if got := confirm(strings.NewReader(answer), &out, purgeQuestion("orders", &key, 1)); got != want {
 			t.Errorf("%q: %v", answer, got)
 		}
-		if out.String() != `Remove the 1 waiting job of tenant a\x1bb of queue orders, for good? [y/N] ` {
+		if out.String() != `Remove the 1 waiting job of tenant a\x1bb of queue orders permanently? [y/N] ` {
 			t.Error(out.String())
 		}
 	}
-	if q := purgeQuestion("orders", nil, -1); q != "Remove all waiting jobs of queue orders, for good?" {
+	if q := purgeQuestion("orders", nil, -1); q != "Remove all waiting jobs of queue orders permanently?" {
 		t.Error(q)
 	}
 }

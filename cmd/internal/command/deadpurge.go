@@ -46,7 +46,7 @@ deletes nothing.`,
 			if err != nil {
 				return explainOlderAgent(err)
 			}
-			if !confirm(a.in, a.errs, "Delete "+which+" of queue "+p.queue+", for good?") {
+			if !confirm(a.in, a.errs, "Delete "+which+" of queue "+p.queue+" permanently?") {
 				return errNotConfirmed
 			}
 		}

@@ -36,7 +36,7 @@ func terminalWith(t *testing.T, text string) *os.File {
 
 func TestEraseAsksOnATerminal(t *testing.T) {
 	const endOfInput = "\x04"
-	const question = "Erase tenant acme of queue default for good, with 3 unfinished jobs, 0 dead letters and its history? [y/N] "
+	const question = "Permanently erase tenant acme of queue default, with 3 unfinished jobs, 0 dead letters and its history? [y/N] "
 	for typed, erases := range map[string]bool{"y\n": true, " YES \n": true, "n\n": false, "\n": false, "yes please\n": false, endOfInput: false} {
 		t.Run(fmt.Sprintf("%q", typed), func(t *testing.T) {
 			agent := clienttest.New(t)

@@ -86,7 +86,7 @@ func purgeQuestion(queue string, key *string, waiting int64) string {
 	if waiting >= 0 {
 		what = "the " + count(int(waiting), "waiting job")
 	}
-	return fmt.Sprintf("Remove %s of %s, for good?", what, controlName(queue, key))
+	return fmt.Sprintf("Remove %s of %s permanently?", what, controlName(queue, key))
 }
 
 // confirm asks a question on out and reads the answer; all but yes is no.

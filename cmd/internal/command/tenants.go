@@ -113,7 +113,7 @@ func planSource(p *api.KeyPlan) string {
 	case api.PlanOverride:
 		return "set by an operator" + saidBy(p.Said)
 	case api.PlanConfig:
-		return "from the definition in force"
+		return "from the queue's configuration"
 	case api.PlanMessages:
 		return "from its latest publish"
 	}
@@ -154,7 +154,7 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 			if e.Schedules > 0 {
 				fmt.Fprintf(w, "schedules deleted: %d\n", e.Schedules)
 			}
-			fmt.Fprintf(w, "its data will have left NATS by %s\n", e.GoneBy.UTC().Format(time.RFC3339))
+			fmt.Fprintf(w, "its data will be gone from NATS by %s\n", e.GoneBy.UTC().Format(time.RFC3339))
 			if e.NotOverwritten {
 				fmt.Fprintln(w, "some jobs were deleted but not overwritten: their data can remain in the NATS server's files until the streams are rebuilt")
 			}
@@ -174,7 +174,7 @@ func (a *app) confirmErase(ctx context.Context, c *client.Client, queue, key str
 		return err
 	}
 	jobs := count(int(t.Waiting+t.InFlight+t.Retrying+t.Delayed), "unfinished job")
-	question := fmt.Sprintf("Erase %s for good, with %s, %s and its history?", controlName(queue, &key), jobs, count(int(t.Dead), "dead letter"))
+	question := fmt.Sprintf("Permanently erase %s, with %s, %s and its history?", controlName(queue, &key), jobs, count(int(t.Dead), "dead letter"))
 	if !confirm(a.in, a.errs, question) {
 		return errNotConfirmed
 	}

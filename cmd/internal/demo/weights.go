@@ -11,7 +11,7 @@ type Ratio [2]int
 // ParseRatio reads "3:1". The weights are at most 100 together, so that a demo can show several rounds.
 func ParseRatio(s string) (r Ratio, err error) {
 	if n, err := fmt.Sscanf(s+"\n", "%d:%d\n", &r[0], &r[1]); n < 2 || err != nil || r[0] < 1 || r[1] < 1 || r[0]+r[1] > 100 {
-		return r, fmt.Errorf("demo: %q: write two weights, such as 3:1, that are at most 100 together", s)
+		return r, fmt.Errorf("demo: %q: write two weights, such as 3:1, that add up to at most 100", s)
 	}
 	return r, nil
 }

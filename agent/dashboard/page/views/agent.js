@@ -33,7 +33,7 @@ export function agentView(status) {
     body: [
       heading([], status.agent, [badge(status.state, status.state === 'active' ? 'good' : 'warn')]),
       card('This agent', '', connection(status)),
-      card('Capsules', "What this agent works on, with each capsule's queues in strict order.", table('capsules', rows, [
+      card('Capsules', "A capsule is a list of queues that workers take jobs from.", table('capsules', rows, [
         { name: 'Capsule', kind: 'name', cell: ({ c, first }) => first && c.name },
         { name: 'Queue', cell: ({ q }) => queueLink(q.name) },
         { name: 'Now', kind: 'wide', cell: ({ c, q }) => visible(q.why || (c.in_flight || c.credit ? 'working' : 'no app asks for jobs')) },
@@ -41,7 +41,7 @@ export function agentView(status) {
         { name: 'Credit', kind: 'num', cell: ({ c, first }) => first && count(c.credit) },
         { name: 'Delivered', kind: 'num', cell: ({ c, first }) => first && count(c.delivered) },
       ])),
-      leases.length > 0 && card('Leases', 'Queues with a single active consumer. The fence grows with every change of holder.', table('leases', leases, [
+      leases.length > 0 && card('Leases', 'Queues with a single active consumer. The fence number increases whenever another consumer takes over.', table('leases', leases, [
         { name: 'Queue', kind: 'name', cell: ({ q }) => queueLink(q.name) },
         { name: 'Holder', kind: 'wide', cell: ({ q }) => (q.lease_holder ? `${visible(q.lease_holder)}, for ${span(q.lease_age_seconds ?? 0)}` : 'nobody') },
         { name: 'Fence', kind: 'wide', cell: ({ q }) => String(q.fence ?? '–') },

@@ -30,7 +30,7 @@ function whyItWaits(job, queue) {
   if (queue.problems?.length) return `${place} The queue cannot serve: ${visible(queue.problems[0].message)}.`;
   if (job.held_back) return `${place} Held back: ${visible(job.held_back.says)}.`;
   if (!queue.in_flight && !queue.delivered_per_second && queue.window_seconds) return `${place} No worker is taking jobs from this queue.`;
-  return above ? `${place} Higher levels come first, with ${plural(above, 'job')} waiting.` : `${place} It needs its turn and a free worker.`;
+  return above ? `${place} Higher levels come first, with ${plural(above, 'job')} waiting.` : `${place} It is waiting for its turn and for a free worker.`;
 }
 
 /** @type {(job: Job, queue: Queue, now: string) => string} */

@@ -32,7 +32,7 @@ class Queue(NamedTuple):
     name: str
     levels: int
     default_level: int
-    definition: dict[str, Any]  #: its settings in force, as in the agent's file
+    definition: dict[str, Any]  #: its settings in force, as in the agent's configuration
 
     def clamp(self, level: int) -> int:
         """Return the nearest level that this queue has."""
@@ -149,7 +149,7 @@ class Queues:
         entries = ", ".join(f"{{name: {ours}, fair_share: true}}" for ours in dict.fromkeys(map(self.name, names)))
         return FairleadError(
             "unknown_queue",
-            f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its file, "
-            f"or name a queue that it has in {self._setting}",
+            f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its configuration, "
+            f"or use {self._setting} to choose an existing queue",
             status=404,
         )

@@ -73,7 +73,7 @@ class Listener:
                 self._room.acquire()
                 inbox.post(partial(self._offer, broadcast, deliver))
         except FairleadError as error:
-            log.error("topic %s is no longer heard: %s", self._subscription.topic, error)
+            log.error("the subscription to topic %s has ended: %s", self._subscription.topic, error)
 
     def _offer(self, broadcast: Broadcast, deliver: Callable[[Envelope], object]) -> object:
         self._room.release()

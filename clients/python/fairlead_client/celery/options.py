@@ -63,10 +63,10 @@ class Options:
     def _find_obstacle(self, names: list[str], queues: frozenset[str]) -> str:
         for capsule in json.loads(shared(self.socket).call("GET", "/v1/status"))["capsules"]:
             if not capsule["name"].startswith("queues:") and queues == {queue["name"] for queue in capsule["queues"]}:
-                return f"capsule {capsule['name']} in the agent's file has exactly these queues, so its order and its limits apply"
+                return f"capsule {capsule['name']} in the agent's configuration has exactly these queues, so its order and its limits apply"
         for queue in map(self.queues.get, names):
             if queue.definition.get("single_active_consumer"):  # two capsules would compete for its lease
-                return f"queue {queue.name} has a single active consumer, so the agent's file needs a capsule of these queues with order: strict"
+                return f"queue {queue.name} has a single active consumer, so the agent's configuration needs a capsule of these queues with order: strict"
         return ""
 
 

@@ -49,7 +49,7 @@ def of_arguments(given: dict[str, Any], queues: list[Any]) -> Iterator[str]:
                 "set broker_transport_options['priority_order'] to 'rabbitmq' or 'redis'"
             )
         if ignored := sorted(arguments - {"x-max-priority", "x-queue-type"}):
-            yield f"these arguments of queue {queue.name} have no effect on Fairlead: {', '.join(ignored)}. Use the agent's file instead"
+            yield f"these arguments of queue {queue.name} have no effect on Fairlead: {', '.join(ignored)}. Set up the queue in the agent's configuration instead"
 
 
 def of_tasks(consumer: Any, slots: int) -> Iterator[str]:
@@ -59,7 +59,7 @@ def of_tasks(consumer: Any, slots: int) -> Iterator[str]:
     if limited and not consumer.disable_rate_limits:
         yield (
             f"a task that waits for its rate_limit occupies a slot, so other tenants wait too ({', '.join(limited)}): "
-            "use limits.rate or a plan's rate in the agent's file instead"
+            "use limits.rate or a plan's rate in the agent's configuration instead"
         )
     if batched := [name for name, task in tasks if has_own_strategy(task) and (getattr(task, "flush_every", 0) or 0) > slots]:
         yield (

@@ -100,7 +100,7 @@ class Step(bootsteps.StartStopStep):
 
         for queue in queues:
             if has_tenants and not queue.definition["fair_share"]["enabled"]:
-                log.warning("queue %s serves tenants in order of arrival: set fair_share: true for it in the agent's file", queue.name)
+                log.warning("queue %s serves tenants in order of arrival: set fair_share: true for it in the agent's configuration", queue.name)
         for warning in (*of_options, *startup.of_arguments(given, stored), *startup.of_tasks(self._consumer, self._slots())):
             log.warning("%s", warning)
 

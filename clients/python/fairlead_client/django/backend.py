@@ -139,4 +139,4 @@ def level_of(priority: int, queue: Queue) -> int:
 
 @cache
 def _warn_once(queue: str, side: str) -> None:
-    log.warning("priorities %s 0 have no effect in queue %s: give it priority_levels: [high, medium, low] in the agent's file", side, queue)
+    log.warning("priorities %s 0 have no effect in queue %s: give it priority_levels: [high, medium, low] in the agent's configuration", side, queue)

@@ -47,8 +47,8 @@ def check_queues(backend: Backend, queues: Iterable[Queue]) -> Iterator[checks.C
     """Warn of what the app relies on and a queue's settings turn off."""
     for queue in {queue.name: queue for queue in queues}.values():
         if backend.config.tenant is not None and not queue.definition["fair_share"]["enabled"]:
-            hint = "Give it fair_share: true in the agent's file."
+            hint = "Give it fair_share: true in the agent's configuration."
             yield checks.Warning(f"Queue {queue.name} serves tenants in the order of arrival.", hint=hint, id="fairlead.W003")
         if not queue.definition.get("history"):
-            hint = "Give it history: 24h in the agent's file."
-            yield checks.Warning(f"Queue {queue.name} forgets successful tasks, so get_result cannot find them.", hint=hint, id="fairlead.W004")
+            hint = "Give it history: 24h in the agent's configuration."
+            yield checks.Warning(f"Queue {queue.name} does not keep successful tasks, so get_result cannot find them.", hint=hint, id="fairlead.W004")

@@ -56,7 +56,7 @@ class Result(TaskResult):
     def return_value(self) -> Any:
         value = super().return_value
         if value is _Missing.VALUE:
-            raise ValueError("Task succeeded, but its return value was not kept: raise history.max_output of its queue in the agent's file")
+            raise ValueError("Task succeeded, but its return value was not kept: raise history.max_output of its queue in the agent's configuration")
         return value
 
 

@@ -72,7 +72,7 @@ module Fairlead
 
       answer
     rescue Wire::Broken, JSON::ParserError => e
-      raise Error.new("outcome_unknown", "the agent's answer did not come: #{e.message}")
+      raise Error.new("outcome_unknown", "the agent did not respond: #{e.message}")
     ensure
       close if answer.nil? || answer.headers["connection"] == "close"
     end

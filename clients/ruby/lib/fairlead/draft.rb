@@ -90,7 +90,7 @@ module Fairlead
     end
 
     def header_name(name)
-      raise ArgumentError, "#{name.inspect} cannot name a header: use letters, digits and -" unless HEADER_NAME.match?(name.to_s)
+      raise ArgumentError, "#{name.inspect} is not a valid header name: use letters, digits and hyphens" unless HEADER_NAME.match?(name.to_s)
 
       name.to_s.downcase
     end

@@ -65,7 +65,7 @@ module Fairlead
       Thread.new do
         yield
       rescue StandardError => e
-        @events << [:error, "internal", "the worker broke; please report this: #{e.full_message(highlight: false)}", 0]
+        @events << [:error, "internal", "the worker failed because of a bug; please report this: #{e.full_message(highlight: false)}", 0]
       end
     end
 
@@ -101,7 +101,7 @@ module Fairlead
       return if @state.await(FLUSH) { @state.held.each_value.all?(&:running) }
 
       untold = @state.change { @state.held.size - @state.running.size }
-      @state.log(:warn, "#{@settings.capsule}: the agent did not hear what became of #{untold} jobs: they come again")
+      @state.log(:warn, "#{@settings.capsule}: the results of #{untold} jobs did not reach the agent, so those jobs will run again")
     end
   end
 end

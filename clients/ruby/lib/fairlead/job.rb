@@ -39,7 +39,7 @@ module Fairlead
       return filter(id:, key:) if seq.nil? && !id.to_s.empty?
       return { seq: seq.to_i } if id.nil? && key.nil? && seq.to_s.match?(/\A[1-9]\d*\z/)
 
-      raise ArgumentError, "name a job either by its seq, a number from 1, or by id: and key:; a delayed job has no seq yet"
+      raise ArgumentError, "name a job either by its seq (1 or more) or by id: and key:; a delayed job has no seq yet"
     end
 
     def self.filter(given)

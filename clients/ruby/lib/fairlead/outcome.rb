@@ -47,7 +47,7 @@ module Fairlead
         return { result: "snooze", reason:, delay:, scope: verdict.scope.to_s } if verdict.is_a?(Snooze)
 
         if message.attempt == message.max_attempts
-          Fairlead.logger.warn("#{message} has used its last attempt on RetryAfter; Snooze waits without using one")
+          Fairlead.logger.warn("#{message} has used its last attempt on RetryAfter; use Snooze to wait without using an attempt")
         end
         { result: "nack", reason:, delay: }
       end

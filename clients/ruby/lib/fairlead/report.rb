@@ -15,7 +15,7 @@ module Fairlead
       # Returns a value as JSON of at most +limit+ bytes, or raises an ArgumentError that names it.
       def encode(name, value, limit)
         text = generate(name, value)
-        raise ArgumentError, "#{name} has #{text.bytesize} bytes as JSON, and the limit is #{limit}" if text.bytesize > limit
+        raise ArgumentError, "#{name} has #{text.bytesize} bytes as JSON, but the limit is #{limit}" if text.bytesize > limit
 
         text
       end

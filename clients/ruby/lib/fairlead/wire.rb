@@ -21,9 +21,9 @@ module Fairlead
       @unread = String.new
       @scratch = String.new
     rescue Errno::EACCES, Errno::EPERM
-      raise Error.new("forbidden", "this user may not open #{path}: listen.mode in the agent's file says who may")
+      raise Error.new("forbidden", "this user may not open #{path}: check listen.mode in the agent's configuration")
     rescue SystemCallError, ArgumentError => e
-      cure = "Start one (fairlead run --dev), or say where it is with FAIRLEAD_SOCKET"
+      cure = "Start one (fairlead run --dev), or set FAIRLEAD_SOCKET to its socket"
       raise Error.new("no_agent", "no agent answers on #{path}: #{e.message.split(" - ").first}. #{cure}")
     end
 

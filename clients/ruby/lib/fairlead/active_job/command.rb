@@ -52,9 +52,9 @@ module Fairlead
           flags.on("-r", "--require FILE", "load this file or Rails folder (default: #{RAILS_APP})") { |file| @files << file }
           flags.on("-e", "--environment NAME", "the Rails environment (default: RAILS_ENV)") { |name| ENV["RAILS_ENV"] = name }
           flags.on("-q", "--queue NAMES", Array, "serve these queues in turns (default: those of the app's jobs)") { |names| @queues += names }
-          flags.on("--capsule NAME", "serve this capsule of the agent's file instead") { |name| @options[:capsule] = name }
+          flags.on("--capsule NAME", "serve this capsule (a list of queues in the agent's configuration)") { |name| @options[:capsule] = name }
           flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") { |n| @options[:concurrency] = n }
-          flags.on("--skip-recurring", "leave config/recurring.yml alone: something else runs its tasks") { @skip_recurring = true }
+          flags.on("--skip-recurring", "ignore config/recurring.yml, because another scheduler runs it") { @skip_recurring = true }
           flags.on("--check", "only check the app's settings, and that the agent has the queues") { @check_only = true }
         end
       end
@@ -65,7 +65,7 @@ module Fairlead
         usage("--concurrency must be 1 or more") unless @options[:concurrency].positive?
         usage("--queue has an empty name") if @queues.include?(nil)
         usage("give --queue or --capsule, not both") if @options[:capsule] && !@queues.empty?
-        usage("--check looks at queues: leave --capsule out") if @options[:capsule] && @check_only
+        usage("--check works only with queues: leave --capsule out") if @options[:capsule] && @check_only
       end
 
       def usage(problem)

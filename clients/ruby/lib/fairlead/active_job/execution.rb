@@ -77,7 +77,7 @@ module Fairlead
         rescue JSON::ParserError, EncodingError
           nil
         end
-        data.is_a?(Hash) && data["job_class"] ? data : reject("it was not enqueued by Active Job: give other publishers their own queue")
+        data.is_a?(Hash) && data["job_class"] ? data : reject("the job was not enqueued by Active Job: give other publishers their own queue")
       end
 
       # A payload that Active Job did not write, such as a schedule's, may have only a class and arguments. The rest comes from the delivery.

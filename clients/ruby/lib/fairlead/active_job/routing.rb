@@ -12,7 +12,7 @@ module Fairlead
         queue = (Fairlead.configuration.queue_names[name.to_s] || name).to_s.gsub(/[^A-Za-z0-9_-]/, "-")
         return queue if queue.size.between?(1, MAX_NAME)
 
-        detail = "a queue's name has 1 to #{MAX_NAME} characters: map #{name.to_s.inspect} to another with Fairlead's setting queue_names"
+        detail = "a queue's name must have 1 to #{MAX_NAME} characters: map #{name.to_s.inspect} to another with Fairlead's setting queue_names"
         raise Error.new("bad_request", detail, status: 400)
       end
 
@@ -20,7 +20,7 @@ module Fairlead
       def self.explain(error, subject)
         return error unless error.code == "unknown_queue"
 
-        cure = "#{subject}: declare it under queues in the agent's file, or map it to a declared one with Fairlead's setting queue_names"
+        cure = "#{subject}: declare it under queues in the agent's configuration, or map it to a declared one with Fairlead's setting queue_names"
         Error.new(error.code, "#{error.detail.delete_suffix(".")}. #{cure}", status: error.status)
       end
 

@@ -42,7 +42,7 @@ module Fairlead
         end
         return ask_halves(settlements) if settlements.size > 1
 
-        advice = "The agent may need an upgrade; settling without cost, output and progress, and a snooze as a retry"
+        advice = "The agent may need an upgrade; resending without cost, output and progress. A snooze becomes a retry"
         @state.log(:warn, "#{error.message}. #{advice}") unless @warned
         @warned = true
         ask(reduced)

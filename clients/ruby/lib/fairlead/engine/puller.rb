@@ -73,8 +73,8 @@ module Fairlead
         return if @warned || (limit >= @settings.concurrency && !headers.key?("fairlead-limited"))
 
         @warned = true
-        @state.log(:warn, "capsule #{@settings.capsule} lets all its workers run #{limit} jobs at once, and this one has " \
-                          "#{@settings.concurrency} handlers: raise capsules[].concurrency in the agent's file")
+        @state.log(:warn, "capsule #{@settings.capsule} lets all its workers run #{limit} jobs at once, but this worker has " \
+                          "#{@settings.concurrency} handlers: raise capsules[].concurrency in the agent's configuration")
       end
     end
   end

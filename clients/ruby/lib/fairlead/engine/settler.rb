@@ -55,7 +55,7 @@ module Fairlead
             job = @state.held.delete(settlement[:token])
             next if ACCEPTED.include?(status) || job.revoked
 
-            @state.log(:warn, "#{job} may come again: its #{settlement[:result]} was not accepted: #{status}")
+            @state.log(:warn, "#{job} may run again, because its #{settlement[:result]} was not accepted: #{status}")
           end
         end
         again.map(&:first)

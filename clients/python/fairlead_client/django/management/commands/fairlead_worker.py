@@ -31,7 +31,7 @@ class Command(BaseCommand):
     def add_arguments(self, parser: ArgumentParser) -> None:
         parser.add_argument(
             "-q", "--queue", action="append", dest="queues", metavar="NAME",
-            help="A queue to serve. Repeat it, or separate names with commas: they take turns. Default: the backend's QUEUES.",
+            help="A queue to serve. To serve several in turn, repeat the flag or use commas. Default: the backend's QUEUES.",
         )  # fmt: skip
         parser.add_argument("-c", "--concurrency", type=int, default=1, metavar="N", help="How many tasks run at once. Default: 1.")
         parser.add_argument("--processes", action="store_true", help="Run tasks in forked processes instead of threads.")
