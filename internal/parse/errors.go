@@ -16,13 +16,13 @@ type syntaxError string
 func (e syntaxError) Error() string        { return "write " + string(e) }
 func (e syntaxError) Is(target error) bool { return target == ErrSyntax }
 
-// Cause returns what an error says beyond "malformed" or "out of range", with a
-// semicolon, for callers that go on to state the form and range themselves.
+// Cause returns what an error says beyond "malformed" or "out of range", or ""
+// if it says nothing more. It is for callers that state the form and range themselves.
 func Cause(err error) string {
 	if err == nil || errors.Is(err, ErrSyntax) || errors.Is(err, ErrRange) {
 		return ""
 	}
-	return err.Error() + "; "
+	return err.Error()
 }
 
 // Detail returns the same text as [Cause], but in parentheses and after a

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -96,7 +97,7 @@ func (f *span) String() string {
 func (f *span) Set(s string) error {
 	d, err := parse.Duration(s)
 	if err != nil {
-		return errors.New(parse.Cause(err) + "write a number with a unit, such as 30s or 5m")
+		return errors.New(cmp.Or(parse.Cause(err), "write a number with a unit, such as 30s or 5m"))
 	}
 	if d < f.least {
 		return fmt.Errorf("the value must be %s or more", f.least)

@@ -198,3 +198,14 @@ func TestWhatCannotBeReadNamesTheCure(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAmbiguousCellsErrorEndsWithItsAdvice(t *testing.T) {
+	for text, want := range map[string]string{
+		lasting("duration", "5M", "1", "1"): "days such as 30d",
+		arriving("2026-03-01", "0", "0"):    "such as T00:00:00Z",
+	} {
+		if _, err := Read(strings.NewReader(text), Format{}); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%q: got %v, want an error that ends with %q", text, err, want)
+		}
+	}
+}
