@@ -58,17 +58,33 @@ func (c *Client) Socket() string {
 	return DefaultSocket
 }
 
+// NewFromEnvironment returns a client of the agent that FAIRLEAD_SOCKET names. If the variable is empty, the client looks for the
+// agent as [Client.Socket] describes. Like New, it does not connect. The error is ErrNotSocket.
+func NewFromEnvironment() (*Client, error) {
+	path, err := socketFromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	return New(path), nil
+}
+
+// socketFromEnvironment returns the path in FAIRLEAD_SOCKET, or "" if the variable is empty.
+func socketFromEnvironment() (string, error) {
+	address := os.Getenv("FAIRLEAD_SOCKET")
+	if address == "" {
+		return "", nil
+	}
+	return ParseSocket(address)
+}
+
 // clients are those of the functions Publish and Work, by path.
 var clients sync.Map
 
 // fromEnvironment returns the client of the agent that FAIRLEAD_SOCKET names.
 func fromEnvironment() (*Client, error) {
-	path := os.Getenv("FAIRLEAD_SOCKET")
-	if path != "" {
-		var err error
-		if path, err = ParseSocket(path); err != nil {
-			return nil, err
-		}
+	path, err := socketFromEnvironment()
+	if err != nil {
+		return nil, err
 	}
 	c, ok := clients.Load(path)
 	if !ok {

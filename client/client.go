@@ -48,6 +48,7 @@ type Client struct {
 
 // New returns a client of the socket at path, see ParseSocket for addresses. It does not connect: the first call does.
 // With an empty path, the client looks for the agent each time it connects: see Socket.
+// New does not read FAIRLEAD_SOCKET; NewFromEnvironment does.
 func New(path string) *Client {
 	c := &Client{socket: path, publishing: make(chan struct{}, maxPublishing)}
 	c.dial = func(ctx context.Context) (net.Conn, error) {

@@ -16,6 +16,7 @@ import (
 // the example in the current language, and $language names that language. All languages must print the same.
 //
 // A Go example is the body of a func(ctx context.Context) error. Its context ends on SIGTERM, and its imports are added for it.
+// It can find the agent only through FAIRLEAD_SOCKET, as under `fairlead run -- COMMAND`. client.New does not read that variable.
 var exampleLanguages = []string{"python", "ts", "go", "ruby"}
 
 const (
@@ -27,7 +28,7 @@ example() {
   case $language in
   python) python3 "$examples/$1.python" ;;
   ts) esbuild --loader=ts <"$examples/$1.ts" >"$examples/$1.mjs" && node "$examples/$1.mjs" ;;
-  go) "$examples/examples" "$1" ;;
+  go) FAIRLEAD_SOCKET=$TMPDIR/fairlead-dev-$UID/agent.sock TMPDIR=$examples "$examples/examples" "$1" ;;
   ruby) ruby -e '$stdout.sync = true; load ARGV[0]' "$examples/$1.ruby" ;;
   esac
 }
