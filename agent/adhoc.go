@@ -20,7 +20,7 @@ const (
 )
 
 var errTooManyAdHoc = &api.Error{Code: api.CodeOverloaded, Message: fmt.Sprintf(
-	"this agent's workers already pull from the maximum of %d different lists of queues: use fewer lists, or add capsules to the configuration", maxAdHoc)}
+	"this agent has reached its limit of %d different lists of queues. Use fewer lists, or define them as capsules in the configuration", maxAdHoc)}
 
 // capsuleFor returns the capsule that a pull names, and makes an ad hoc one that is missing. It returns neither a capsule nor an error
 // if the agent drains. stopped, unless nil, is one that is just being removed.

@@ -23,7 +23,7 @@ func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress 
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		_, port, _ := net.SplitHostPort(e.Listen)
 		if port == "" || port == "0" {
-			return BackupSummary{}, fmt.Errorf("an agent is using the store %s, and its embedded NATS server accepts no connections: set nats.embedded.listen, or stop the agent", e.StoreDir)
+			return BackupSummary{}, fmt.Errorf("an agent is using the store %s, and the backup cannot connect to its embedded NATS server: set nats.embedded.listen, or stop the agent", e.StoreDir)
 		}
 		remote := *cfg
 		remote.NATS.Embedded, remote.NATS.URLs = nil, config.URLs{"nats://" + localAddress(e.Listen)}

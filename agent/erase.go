@@ -51,7 +51,7 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	}
 	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &cancelled.Until})
 	if err == nil && answer.GoneIn == 0 {
-		err = &api.Error{Code: api.CodeBroker, Message: "a job of the tenant cannot be moved to the dead letters: fairlead status says why"}
+		err = &api.Error{Code: api.CodeBroker, Message: "one of the tenant's failed jobs cannot be moved to the dead letters: fairlead status says why"}
 	}
 	if err != nil {
 		return nil, apierror.PartialErase(err)

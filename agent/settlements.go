@@ -113,13 +113,13 @@ func (a *Agent) logReturn(m *broker.Message, how *queue.Settlement) {
 	case how.Crashed:
 		warn("a worker's session ended while it held a job: the attempt is lost")
 	case how.Stop == queue.WorkerStop:
-		warn("a worker stopped before it had finished a job: give it more time to stop")
+		warn("a worker stopped before it had finished a job: give workers a longer grace period at shutdown")
 	case how.WholeQueue:
 		warn("the queue is snoozed: no job starts until the delay is over", "delay", how.Delay.String())
 	case how.WholeKey:
 		warn("a tenant is snoozed: none of its jobs starts until the delay is over", "delay", how.Delay.String())
 	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts && how.Delay > 0:
-		warn("a job asked for a later retry on its last attempt, so it is not retried: use a snooze to wait without using an attempt")
+		warn("a job asked for a later retry on its last attempt. No attempts are left, so it is not retried: use a snooze to wait without using an attempt")
 	case how.Result == queue.Nack && m.Attempt == m.MaxAttempts:
 		warn("a job failed its last attempt, and is not retried")
 	}

@@ -39,7 +39,7 @@ type Agent struct {
 	ID string `yaml:"id" as:"agent"` // Parse leaves an absent one empty, Load fills it in
 	// Load made the ID up, because the file has none.
 	MadeUp bool
-	// How long running jobs have to finish after the stop signal. With 0s, they return to the queue at once.
+	// How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once.
 	DrainTimeout time.Duration `yaml:"drain_timeout" default:"30s" range:"0s 24h"`
 	// How often the agent polls an empty queue. The leader notifies agents of new jobs, so polling matters only if a notification is lost.
 	PollInterval time.Duration `yaml:"poll_interval" default:"250ms" range:"10ms 1m"`
@@ -150,7 +150,7 @@ type Coordination struct {
 	HeartbeatInterval time.Duration `yaml:"heartbeat_interval" default:"2s" range:"100ms 1m"`
 	// If an agent sends no heartbeat for this long, it counts as down. Must be at least twice heartbeat_interval.
 	StaleAfter time.Duration `yaml:"stale_after" default:"10s" range:"200ms 10m"`
-	// How long a single active consumer keeps its queue without renewing its lease. Must be at least twice heartbeat_interval. Default: 10s; 15s when a queue has 3 or 5 replicas.
+	// With `single_active_consumer`, another worker takes over if the active worker's agent is silent for this long. Must be at least twice heartbeat_interval. Default: 10s; 15s when a queue has 3 or 5 replicas.
 	LeaseTTL time.Duration `yaml:"lease_ttl" default:"10s" range:"1s 5m"`
 	// Whether this agent may become a queue's leader. With `false`, the agent needs fewer NATS permissions, but another agent must be the leader.
 	Lead bool `yaml:"lead" default:"true"`
@@ -170,7 +170,7 @@ type Log struct {
 
 // Metrics are the settings of the metrics.
 type Metrics struct {
-	// The number of tenants in each queue that get their own metrics, largest first.
+	// How many of each queue's largest tenants get their own metrics.
 	TopKeys int `yaml:"top_keys" default:"0" range:"0 1000"`
 }
 
@@ -188,7 +188,7 @@ type Capsule struct {
 	Queues []string `yaml:"queues" as:"name" items:"1 1000 queue names" required:"the queues to work through, such as 'queues: [orders]'"`
 	// With `strict`, a queue is served only when the queues listed before it have no work. With `turns`, the queues take turns to start jobs.
 	Order string `yaml:"order" oneof:"strict turns" default:"strict"` // one of the Order constants; "" is strict
-	// The maximum number of the capsule's jobs that run at this agent. If unset, the limit grows to fit the workers' concurrency.
+	// How many of the capsule's jobs can run at once on this agent. If unset, the limit grows to fit the workers' concurrency.
 	Concurrency int `yaml:"concurrency" default:"10" range:"1 100000"`
 	// How long an app has to finish a job or extend the job's lease.
 	Lease time.Duration `yaml:"lease" default:"60s" range:"100ms 24h"`

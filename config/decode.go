@@ -100,7 +100,7 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	case v.describe() != "an empty value" || v.expanded && v.Value != "":
 		d.set(v, at, f, into)
 	case section && !strings.HasSuffix(at, "]"): // an item has to say something
-		d.warn(v.expanded, at, "the variable is empty, so the default applies: write ${VAR:-default}")
+		d.warn(v.expanded, at, "the variable is empty, so the default applies. To choose your own fallback, write ${VAR:-VALUE}")
 		delete(d.marks, at) // as if the key were not there
 	case v.expanded:
 		d.problem(at, "the variable is empty: write ${VAR:-default}, or put the variable in quotes to get an empty string")

@@ -42,9 +42,9 @@ func TestRowsOfTheReference(t *testing.T) {
 	page := string(referencePage(comments))
 	for _, row := range []string{
 		"## `queues`\n\nThe queues that this agent serves or publishes to. Required. List 1 to 1000 queues.\n",
-		"| `agent.drain_timeout` | duration | `30s` | 0s to 24h | live | How long running jobs have to finish after the stop signal. With 0s, they return to the queue at once. |",
+		"| `agent.drain_timeout` | duration | `30s` | 0s to 24h | live | How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once. |",
 		"| `listen.mode` | permission bits in octal | `\"0660\"` |  |  | The file mode of the app socket. |",
-		"| **`queues[].fair_share.key_from`** | mapping |  |  |  | Where to read the tenant from if a job is published without a key. |",
+		"| **`queues[].fair_share.key_from`** | mapping |  |  |  | How to find the tenant of a job that has no key. |",
 		"| `queues[].retry.backoff` | list of durations | `[5s, 10s, 20s, 40s]` | 1 to 100 items, each 0s to 720h | live | Delays after the first attempt, the second, and so on. The last one repeats. |",
 		"| `queues[].default_priority` | level's number or name | the middle level, (levels-1)/2 |  | live | Level of jobs without a priority. |",
 		"| `queues[].sources[].stream` | stream's name | required | without spaces, dots, wildcards and slashes | live | The stream to read from. |",

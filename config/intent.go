@@ -46,7 +46,7 @@ func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 		d.warn(odd != "", at, "%s", odd)
 	case f.is("config.Rate", "config.CostRate"):
 		if r, err := parse.Rate(text); err == nil && r.Converted {
-			d.warn(true, at, "the value is read as %s: a rate must be per second, minute, hour or day", CostRate{r.Count, r.Per})
+			d.warn(true, at, "the value is read as %s, because a rate must be per second, minute, hour or day", CostRate{r.Count, r.Per})
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 		d.warn(true, at, "~ is taken literally here: write the full path. The agent expands ~/ only at the start of a path, and only if HOME is set")
 	case !f.is("socket") && d.exists != nil && d.exists(path):
 		// Earlier versions took ~ literally. Their store must not be left behind.
-		d.warn(true, at, "./%s exists in the current folder, so the agent does not expand ~ to your home folder. Move the data to your home folder, or start the path with ./", path)
+		d.warn(true, at, "./%s exists in a folder that is literally named ~, so the agent uses that path. Move it to your home folder, or start the path with ./ to keep it there", path)
 	default:
 		return filepath.Join(home, path[len("~/"):])
 	}
@@ -115,7 +115,7 @@ func (d *decoder) warnOfNames(c *Config) {
 		at := index("queues", i)
 		low, noLow := parse.Name("low", q.LevelNames)
 		high, noHigh := parse.Name("high", q.LevelNames)
-		d.warn(noLow == nil && noHigh == nil && low < high, at+".priority_levels", "this order runs low before high: list the highest level first")
+		d.warn(noLow == nil && noHigh == nil && low < high, at+".priority_levels", "this order gives \"low\" a higher priority than \"high\": list the highest level first")
 		plans := slices.Sorted(maps.Keys(q.Plans))
 		if n, err := parse.Name(DefaultPlan, plans); err == nil && plans[n] != DefaultPlan {
 			d.warn(true, join(at+".plans", plans[n]), `this plan is not the default plan: to apply it to all tenants without a plan, name it "default" in lower case`)

@@ -202,7 +202,7 @@ func checkSocket(path string) error {
 
 func checkAddress(s string) error {
 	if on, isSwitch := readSwitch(s); isSwitch && !on {
-		return errors.New(`the value is not host:port: write "" to switch the listener off`)
+		return errors.New(`this setting takes an address, not a boolean: write "" to switch the listener off`)
 	}
 	if port, err := strconv.ParseUint(s, 10, 16); err == nil {
 		return fmt.Errorf("the address is a port without a host: write 127.0.0.1:%d, or :%[1]d for all interfaces", port)
@@ -233,7 +233,7 @@ func checkServer(s string) error {
 func checkKey(key string) error {
 	const most = 128
 	if n := 3*len(key) - 2*len(notInID.ReplaceAllString(key, "")); n > most {
-		return fmt.Errorf("a tenant's key is limited to %d bytes, but this key has %d. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes", most, n)
+		return fmt.Errorf("a tenant's key is limited to %d bytes, but this key has %d. Any byte outside [A-Za-z0-9_-] counts three times", most, n)
 	}
 	return nil
 }

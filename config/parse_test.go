@@ -255,7 +255,7 @@ capsules: [{name: c, queues: [q, r, s, t]}]
 		"f.yaml:4:51: queues[1].fair_share.weights: weights have no effect while fair_share is off",
 		"f.yaml:5:37: queues[2].dead_letters.evicted: this setting has no effect without limits.overflow: ring",
 		"f.yaml:6:53: queues[3].ack_wait: the value is 5s, which is below coordination.lease_ttl (10s). If a single active consumer fails, its jobs still wait for the lease to expire",
-		"f.yaml:7:44: queues[4].limits.max_messages_per_key: when one tenant reaches this limit, the queue stops copying from that source for all tenants: use max_messages instead",
+		"f.yaml:7:44: queues[4].limits.max_messages_per_key: one tenant that reaches this limit blocks a source stream for all tenants: use max_messages instead",
 		"f.yaml:7:106: queues[4].sources[1].subject: this subject (\"a.*.b\") and the subject \"a.>\" of sources[0] can match the same message, so one message would become two jobs",
 	}
 	diff(t, got, want)

@@ -16,7 +16,7 @@ func (d *decoder) listenPrivately(l *Listen) {
 	if !d.isSet("listen.socket") {
 		l.Socket = filepath.Join(d.privateDir, "agent.sock")
 		for _, setting := range []string{"listen.mode", "listen.allow_uids", "listen.allow_gids"} {
-			d.warn(d.isSet(setting), setting, "other users cannot connect while the socket is in a private folder: set listen.socket")
+			d.warn(d.isSet(setting), setting, "other users cannot connect while the socket is in a private folder: set listen.socket to a path that they can reach")
 		}
 	}
 	if !d.isSet("listen.probes_http") {

@@ -36,11 +36,11 @@ type Queue struct {
 	FairShare FairShare `yaml:"fair_share" default:"false"`
 	// Only one worker serves the queue. It runs one job at a time, in order.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
-	// Limits on waiting and running jobs. Default: none.
+	// Limits on the queue's size, concurrency and rate. Default: none.
 	Limits Limits `yaml:"limits"`
-	// Limits and weights for tenants, by the plan's name. The `default` plan applies to tenants without another plan.
+	// Named sets of limits and weights for tenants. The `default` plan applies to tenants without another plan.
 	Plans map[string]Plan `yaml:"plans" keys:"plan" items:"0 1000 plans"`
-	// Assigns plans to tenants. The configuration file is limited to 1 MiB, which fits about 20,000 UUIDs. For more tenants, use `fairlead plan`. Absent: the plan that the publisher names, else default.
+	// Assigns plans to tenants. The configuration file is limited to 1 MiB, enough for about 20,000 tenants named by UUID. For more tenants, use `fairlead plan`. Absent: the plan that the publisher names, else default.
 	Tenants map[string]string `yaml:"tenants" keys:"tenant" as:"plan" items:"0 100000 tenants"`
 	// Retries of failed jobs.
 	Retry Retry `yaml:"retry"`
@@ -50,7 +50,7 @@ type Queue struct {
 	AckWait time.Duration `yaml:"ack_wait" default:"30s" range:"100ms 1h"`
 	// Time limit for one attempt, even if the lease is extended. A job's Fairlead-Timeout header overrides this limit. Absent: no limit.
 	Timeout time.Duration `yaml:"timeout" range:"0s 8760h"`
-	// Keeps ended jobs with their attempts and output, but not their payload. A duration is short for {max_age: DURATION}. Absent: off.
+	// Keeps ended jobs with their attempts and output, but not their payload. `history: 24h` means `history: {max_age: 24h}`. Absent: off.
 	History *History `yaml:"history"`
 	// With `single`, apps may cancel individual jobs of any tenant. With `true`, apps may also purge the waiting jobs of all tenants. Default: false.
 	AppCancel bool `yaml:"app_cancel" as:"cancel"`
@@ -62,7 +62,7 @@ type Queue struct {
 	DedupWindow time.Duration `yaml:"dedup_window" default:"2m" range:"100ms 168h"`
 	// Stores payloads compressed. Apps get the original. Absent: off.
 	Compress *Compress `yaml:"compress"`
-	// The maximum number of running jobs for each tenant, unless its plan sets in_flight. 0 means no limit.
+	// The maximum number of running jobs for each tenant, or 0 for no limit. A plan's `in_flight` overrides this setting.
 	ConcurrencyPerKey int `yaml:"concurrency_per_key" default:"0" range:"0 1000"`
 	// Runs each tenant's jobs one at a time and in order, even when a job is retried.
 	OrderedKeys bool `yaml:"ordered_keys" default:"false"`
@@ -78,13 +78,13 @@ type Queue struct {
 
 // FairShare is how the tenants of a queue share it.
 type FairShare struct {
-	// Whether tenants share the queue.
+	// Turns fair sharing on or off.
 	Enabled bool `yaml:"enabled" default:"true"`
 	// How a tenant's share is measured: in jobs started (`turns`), in worker time (`time`), or in the jobs' Fairlead-Cost (`cost`). Default: turns.
 	By string `yaml:"by" oneof:"turns time cost"` // one of the ShareBy constants
 	// Weights by tenant. A tenant with weight 3 gets three times the share of a tenant with weight 1. Absent: the job's weight, or 1.
 	Weights map[string]Weight `yaml:"weights" keys:"tenant" items:"0 100000 tenants" range:"0.001 1000"`
-	// Where to read the tenant from if a job is published without a key.
+	// How to find the tenant of a job that has no key.
 	KeyFrom *KeyFrom `yaml:"key_from"`
 }
 
@@ -132,7 +132,7 @@ type Limits struct {
 	MaxDelayedPerKey int64 `yaml:"max_delayed_per_key" range:"0 9007199254740992"`
 	// Lets apps manage schedules, up to this number for each tenant. Absent: only operators manage schedules, without a limit.
 	MaxSchedulesPerKey int64 `yaml:"max_schedules_per_key" range:"1 9007199254740992"`
-	// The largest payload, as published. With 0, the NATS server's limit applies.
+	// The maximum payload size, before compression. With 0, the NATS server's limit applies.
 	MaxPayload int64 `yaml:"max_payload" as:"size" default:"0" range:"0 64MiB"`
 	// With `reject`, a full queue refuses new jobs. With `ring`, a full queue drops the oldest waiting job of the lowest priority level. Use `none` for a queue without limits.
 	Overflow string `yaml:"overflow" oneof:"reject ring none" default:"reject"`
@@ -290,7 +290,7 @@ type Schedule struct {
 	Kind string `yaml:"kind" as:"job kind"`
 	// The lock that each job needs. Absent: none.
 	Lock string `yaml:"lock" as:"lock"`
-	// Each job starts only while its lock has fewer holders than this number. Absent: 1.
+	// How many jobs can hold the lock at once. Absent: 1.
 	LockLimit int `yaml:"lock_limit" range:"1 1000000"`
 	// Application headers of each job, by name. Absent: none.
 	Headers *map[string]string `yaml:"headers" keys:"header" as:"header value" items:"0 64 headers"` // a pointer keeps the struct comparable

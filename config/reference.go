@@ -52,7 +52,7 @@ func referencePage(meanings map[string]string) []byte {
 
 For examples, see the [configuration guide](configuration.md). <!-- make docs writes this page -->
 
-- On SIGHUP, the agent applies settings marked *live*, and adds new queues and capsules. Other changes need a restart, such as deleting a queue or capsule, or removing a queue from a capsule.
+- On SIGHUP, the agent applies settings marked *live*, and adds new queues and capsules. Other changes need a restart. That includes deleting a queue or capsule, and removing a queue from a capsule.
 - In paths, ` + "`[]`" + ` means any list item, and ` + "`*`" + ` means a name that you choose.
 `)
 	root.visit(func(f field) {

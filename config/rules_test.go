@@ -150,9 +150,9 @@ func TestRules(t *testing.T) {
 		{"queue", "fair_share: {weights: {a: abc}}", `4:29: queues[0].fair_share.weights.a: expected a weight such as 3 or 0.5, not the text "abc"`},
 		{"queue", `fair_share: {weights: {a: "3"}}`, ""},
 		{"queue", "fair_share: {weights: {" + strings.Repeat("k", 128) + ": 1}}", ""},
-		{"queue", "fair_share: {weights: {" + strings.Repeat("k", 129) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("k", 60) + "…\": a tenant's key is limited to 128 bytes, but this key has 129. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
+		{"queue", "fair_share: {weights: {" + strings.Repeat("k", 129) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("k", 60) + "…\": a tenant's key is limited to 128 bytes, but this key has 129. Any byte outside [A-Za-z0-9_-] counts three times"},
 		{"queue", "fair_share: {weights: {" + strings.Repeat("é", 21) + ": 1}}", ""},
-		{"queue", "fair_share: {weights: {" + strings.Repeat("é", 22) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("é", 22) + "\": a tenant's key is limited to 128 bytes, but this key has 132. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
+		{"queue", "fair_share: {weights: {" + strings.Repeat("é", 22) + ": 1}}", "4:26: queues[0].fair_share.weights.\"" + strings.Repeat("é", 22) + "\": a tenant's key is limited to 128 bytes, but this key has 132. Any byte outside [A-Za-z0-9_-] counts three times"},
 		{"queue", "fair_share: {key_from: {header: X-T}}", ""},
 		{"queue", "fair_share: {key_from: {json: a.b}}", ""},
 		{"queue", "fair_share: {key_from: {header: Fairlead-Header-X-T}}", "4:35: queues[0].fair_share.key_from.header: the name has the prefix Fairlead-Header-: remove the prefix"},
@@ -242,7 +242,7 @@ func TestRules(t *testing.T) {
 		{"queue", "sources: [{stream: S, subject: a.b}, {stream: S, subject: a.c}, {stream: S, subject: a.*.c}]", ""},
 		{"queue", "sources: [{stream: S, subject: a.b}, {stream: S, subject: a.b}]", "4:61: queues[0].sources[1].subject: this value is the same as in sources[0]: remove one of the two"},
 		{"queue", `sources: [{stream: S, subject: "a.*", key: "{{split(1)}}"}]`, "4:46: queues[0].sources[0].key: the key has an unknown template: write {{wildcard(1)}}"},
-		{"queue", `sources: [{stream: S, subject: a.b, key: "` + strings.Repeat(".", 43) + `"}]`, "4:44: queues[0].sources[0].key: a tenant's key is limited to 128 bytes, but this key has 129. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes"},
+		{"queue", `sources: [{stream: S, subject: a.b, key: "` + strings.Repeat(".", 43) + `"}]`, "4:44: queues[0].sources[0].key: a tenant's key is limited to 128 bytes, but this key has 129. Any byte outside [A-Za-z0-9_-] counts three times"},
 		{"queue", "sources: [{stream: S, subject: a.b, priority: 1}]", "4:49: queues[0].sources[0].priority: the value is 1, but the queue has no such level: write 0, or give the queue more priority_levels"},
 
 		// schedules

@@ -53,7 +53,7 @@ func (s Schedule) Times() (*cron.SpecSchedule, error) {
 func checkJobKind(kind string) error {
 	const most = 128
 	if len(kind) > most {
-		return fmt.Errorf("the value has %d bytes, but the limit for a kind is %d", len(kind), most)
+		return fmt.Errorf("the value has %d bytes, but the limit for a job's kind is %d", len(kind), most)
 	}
 	return nil
 }

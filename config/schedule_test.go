@@ -29,7 +29,7 @@ func TestAScheduleKeepsItsJobSettingsInTheStoredDefinition(t *testing.T) {
 func TestAScheduleRefusesWhatAPublishWould(t *testing.T) {
 	for setting, want := range map[string]string{
 		"priority: urgent":                  "urgent",
-		"kind: " + strings.Repeat("k", 129): "the limit for a kind is 128",
+		"kind: " + strings.Repeat("k", 129): "the limit for a job's kind is 128",
 		"headers: {Nats-Msg-Id: x}":         "not a valid name for an application header",
 		"headers: {a: x, A: y}":             "given twice",
 		"headers: {traceparent: x}":         "reserved",

@@ -165,7 +165,7 @@ func (d *decoder) checkSources(at string, q *Queue) {
 			d.check(err != nil, key, "%v", err)
 		}
 	}
-	d.warn(len(q.Sources) > 0 && q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key", "when one tenant reaches this limit, the queue stops copying from that source for all tenants: use max_messages instead")
+	d.warn(len(q.Sources) > 0 && q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key", "one tenant that reaches this limit blocks a source stream for all tenants: use max_messages instead")
 }
 
 // SubjectsMeet reports whether some subject matches both of these, which may

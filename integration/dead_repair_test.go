@@ -191,7 +191,7 @@ func TestOlderAgentsNeverIgnoreADeadLetterFilter(t *testing.T) {
 			refused := func(args ...string) {
 				_, stderr, code := command(t, a, append([]string{"dead"}, args...)...)
 				equal(t, fmt.Sprintf("the exit code of %q", args), code, 1)
-				wantText(t, stderr, "the agent is older")
+				wantText(t, stderr, "the agent runs an older version")
 			}
 			refused("summary", "q")
 			for _, filter := range [][2]string{{"--error", "other"}, {"--since", "0s"}, {"--until", "1h"}, {"--group", "0123456789abcdef"}} {

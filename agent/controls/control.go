@@ -53,7 +53,7 @@ type value struct {
 }
 
 var (
-	errName   = errors.New("the bucket entry's name is not valid for a pause, a weight or a plan")
+	errName   = errors.New("a stored pause, weight or plan has an invalid name")
 	errWeight = errors.New("the stored weight must be above 0 and at most 1000")
 	errPlan   = errors.New("the stored plan assignment does not name a plan")
 )

@@ -9,5 +9,5 @@ var (
 
 	// ErrClosed is returned by Hand after Close. The messages were not given back: the queue's leader takes them back when
 	// nobody has heard this agent for the queue's ack_wait.
-	ErrClosed = errors.New("delivery: the book is closed")
+	ErrClosed = errors.New("the agent has stopped delivering jobs")
 )

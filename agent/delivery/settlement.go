@@ -111,7 +111,7 @@ func (s *Settlement) readSnooze(a *api.Settlement) error {
 	case strings.EqualFold(a.Scope, api.ScopeQueue):
 		s.wholeKey, s.wholeQueue = true, true
 	case !strings.EqualFold(a.Scope, api.ScopeJob):
-		return fmt.Errorf(`the scope %.32q is not valid. Use "job" to snooze only this job, "key" to snooze its whole tenant, or "queue" to snooze all tenants`, a.Scope)
+		return fmt.Errorf(`the scope %.32q is not valid. Use "job" to snooze only this job, "key" to snooze all of the tenant's jobs, or "queue" to snooze all tenants`, a.Scope)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func Compress(data []byte, overhead int) ([]byte, bool) {
 	return out.buf, true
 }
 
-var errFull = errors.New("payload: does not get smaller")
+var errFull = errors.New("compression does not make the payload smaller")
 
 // bounded is a buffer that refuses writes beyond a limit.
 type bounded struct {

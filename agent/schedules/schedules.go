@@ -40,7 +40,7 @@ func (p *Publisher) Run(ctx context.Context, queue string, definition func() (co
 	publish := func(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) error {
 		i := slices.IndexFunc(def.Schedules, func(c config.Schedule) bool { return c.Name == s.Name })
 		if i < 0 {
-			return fmt.Errorf("schedule %s was just added, and the agent has not loaded its job yet", s.Name)
+			return fmt.Errorf("schedule %s was just added, and the agent has not loaded it yet", s.Name)
 		}
 		turn <- struct{}{}
 		defer func() { <-turn }()

@@ -101,13 +101,13 @@ func (x *exchange) deadRetry() (any, error) {
 	case err != nil:
 		return nil, err
 	case (r.All || r.ID != "") == (len(r.Seqs) > 0):
-		return nil, badRequest("the request selects no dead letters, or mixes \"seqs\" with \"id\" or \"all\": %s", hint)
+		return nil, badRequest("the request must say which dead letters to retry, in one of three forms: %s", hint)
 	case len(r.Seqs) > maxDead:
 		return nil, badRequest("the seqs field can list at most %d sequence numbers: send fewer, or use {\"all\":true}", maxDead)
 	case len(r.Seqs) > 0 && (r.Query() != api.DeadQuery{} || r.Max != 0 || r.From != 0 || r.Until != 0):
-		return nil, badRequest(`the request has a field that is allowed only with "all": remove "key", "reason", "kind", "since", "until", "error", "group", "max" and "from"`)
+		return nil, badRequest(`"seqs" cannot be combined with filters or paging: remove "key", "reason", "kind", "since", "until", "error", "group", "max" and "from"`)
 	case r.Max < 0:
-		return nil, badRequest(`"max" must be 1 or more, or 0 for no limit`)
+		return nil, badRequest(`"max" cannot be negative: use 0 for no limit`)
 	}
 	text, err := scalar("priority", r.Priority)
 	if err != nil {

@@ -74,7 +74,7 @@ func (b *deadRetryBody) request() (api.DeadRetry, error) {
 	r := b.DeadRetry
 	var until *string
 	if len(b.Until) > 0 && json.Unmarshal(b.Until, &r.Until) != nil && json.Unmarshal(b.Until, &until) != nil {
-		return r, badRequest(`"until" must be either a string with a time or a duration, or the number that an earlier response returned`)
+		return r, badRequest(`"until" is not valid. Send a time or duration as a string. To continue an earlier call, send the "until" number from its response`)
 	}
 	if _, err := parse.Time(strconv.FormatUint(r.Until, 10)); err == nil && r.From == 0 { // as a position, it would limit nothing
 		return r, badRequest(`"until" looks like a Unix time: send the time as a string. Send a number only to pass back the "until" cursor from an earlier response`)

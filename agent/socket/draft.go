@@ -169,7 +169,7 @@ func (d *draft) schedule(now time.Time) error {
 	var err error
 	switch {
 	case d.delay != "" && d.at != "":
-		return badRequest("the job has both a delay and a time to run at: give only one of them")
+		return badRequest("the job has both a delay and a start time: give only one of them")
 	case d.delay != "":
 		if wait, err = parse.Duration(d.delay); err != nil || wait < 0 || wait > maxDelay {
 			return badRequest("the delay %.32q is not valid%s: use a duration with a unit, such as 30s. The delay must be between 0s and 8760h (a year)", d.delay, parse.Detail(err))

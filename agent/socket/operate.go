@@ -76,7 +76,7 @@ func (x *exchange) setWeight() (any, error) {
 		return nil, err
 	}
 	if body.Weight == "" {
-		return nil, badRequest("the body has no weight: %s", hint)
+		return nil, badRequest("the body has no weight field: %s", hint)
 	}
 	w, err := parseWeight(body.Weight.String())
 	if err != nil {
@@ -121,8 +121,10 @@ func (x *exchange) cancel() (any, error) {
 	switch {
 	case r.ID == "" && r.Seq == 0 && r.Key == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
 		return nil, badRequest("the request must say which jobs to cancel, in one of three forms: %s", hint)
-	case r.Max < 0 || (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
-		return nil, badRequest(`"max" and "until" are allowed only when you select jobs by "key" alone; "max" must be 1 or more`)
+	case r.Max < 0:
+		return nil, badRequest(`"max" must be 1 or more`)
+	case (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
+		return nil, badRequest(`"max" and "until" cannot be combined with "id" or "seq"`)
 	}
 	if err := checkFilter(&r.ID, r.Key); err != nil {
 		return nil, err

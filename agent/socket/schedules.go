@@ -58,7 +58,7 @@ func (x *exchange) maySchedule() error {
 		return nil
 	}
 	if x.queue.Limits.MaxSchedulesPerKey == 0 {
-		return refuse(api.CodeForbidden, "apps may not manage schedules of queue %s: set limits.max_schedules_per_key on the queue, or use the admin socket", x.queue.Name)
+		return refuse(api.CodeForbidden, "apps may not manage schedules of queue %s: to allow it, set limits.max_schedules_per_key on the queue. Operators can use the admin socket", x.queue.Name)
 	}
 	return x.mayPublish()
 }
@@ -71,7 +71,7 @@ func (x *exchange) scheduleRef() (timetable.Ref, error) {
 	}
 	if _, err := names.EncodeKey(ref.Name); err != nil || checkText("name", ref.Name, names.MaxEncodedKey) != nil || strings.TrimSpace(ref.Name) != ref.Name {
 		return ref, badRequest("the schedule name %.64q is not valid: use up to %d bytes, with no control characters and no leading or trailing "+
-			"spaces. Each byte other than A-Z a-z 0-9 _ - counts as 3 bytes", ref.Name, names.MaxEncodedKey)
+			"spaces. Any byte outside [A-Za-z0-9_-] counts three times", ref.Name, names.MaxEncodedKey)
 	}
 	return ref, checkKey(ref.Key)
 }
@@ -179,7 +179,7 @@ func (t timing) times(ref timetable.Ref) (none timetable.Times, err error) {
 	}
 	every, err := parse.Duration(t.every)
 	if err != nil || every < leastEvery || every > maxDelay {
-		return none, badRequest("the interval %.32q is not valid%s: use a duration with a unit, such as 10m. The \"every\" option must be between 1s and 8760h (a year)", t.every, parse.Detail(err))
+		return none, badRequest("the interval %.32q is not valid%s: use a duration with a unit, such as 10m. The interval must be between 1s and 8760h (a year)", t.every, parse.Detail(err))
 	}
 	return timetable.Spread(every, ref), nil
 }

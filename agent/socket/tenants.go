@@ -40,7 +40,7 @@ func (x *exchange) setPlan() (any, error) {
 	case names == "":
 		return nil, badRequest("queue %s has no plans: add plans to the queue's configuration", x.queue.Name)
 	case body.Plan == "":
-		return nil, badRequest("the body has no plan: %s, and choose one of these plans: %s", hint, names)
+		return nil, badRequest("the body has no plan field: %s, and choose one of these plans: %s", hint, names)
 	case !known:
 		return nil, badRequest("queue %s has no plan %.64q: use one of %s", x.queue.Name, body.Plan, names)
 	}

@@ -87,7 +87,7 @@ func sumOfTerms(s string) (*big.Rat, error) {
 
 func timeUnit(name string) (time.Duration, error) {
 	if name == "M" {
-		return 0, errors.New("the unit M can mean minutes or months: write m for minutes, or days such as 30d")
+		return 0, errors.New("the unit M can mean minutes or months: write m for minutes. For months, use days such as 30d")
 	}
 	switch strings.ToLower(name) {
 	case "ns", "nanosecond", "nanoseconds":

@@ -75,7 +75,7 @@ func (l *Letters) Store(def config.Queue, m *queue.Message, given journal.Return
 }
 
 // errStoredBefore reports that a message has its dead letter already.
-var errStoredBefore = errors.New("the dead letter is stored already")
+var errStoredBefore = errors.New("the dead letter is already stored")
 
 // storeOnce stores the dead letter of a message, unless it has one.
 func (l *Letters) storeOnce(name string, m *queue.Message, letter *nats.Msg, done func(error)) {

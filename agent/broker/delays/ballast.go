@@ -59,7 +59,7 @@ func (g *gate) stow(writes []write) error {
 		_, err := wire.Await(context.Background(), func(done func(wire.PubAck, error)) { g.Wire.Write(piece, done) })
 		if err != nil {
 			b.noteRefusal(err)
-			return fmt.Errorf("%w: %s", refusalOf(err), "the agent cannot reserve the space that it needs to move delayed jobs into their queue")
+			return fmt.Errorf("%w: %s", refusalOf(err), "the agent cannot reserve space in NATS for moving delayed jobs into their queue")
 		}
 	}
 	return nil

@@ -88,7 +88,7 @@ func Unheeded(name, value string) (err error) {
 		_, err = ParseKind(value)
 	case is(Lock):
 		if _, err = ParseLock(value); err != nil {
-			err = fmt.Errorf("%w. The first %d bytes of the undecoded header become the lock's name", err, api.MaxLock)
+			err = fmt.Errorf("%w. The agent uses the raw header instead, cut to %d bytes", err, api.MaxLock)
 		}
 	case is(LockLimit):
 		_, err = ParseLockLimit(value)

@@ -18,7 +18,7 @@ const EventWindow = 2 * time.Minute
 
 // ErrNoEventStream says that there is no event stream, and that this agent may not create streams.
 var ErrNoEventStream = errors.New("the event stream does not exist, and this agent runs with --no-setup. " +
-	`Add a queue's "subscribe" setting or an "events" section to the configuration. Then run fairlead setup`)
+	`To create the stream, run fairlead setup with a configuration that has "subscribe" or "events"`)
 
 // ExpectEvents tells the streams what a file says about the event stream.
 func (s *Streams) ExpectEvents(c *config.Config) {

@@ -41,7 +41,7 @@ func (s *Streams) consultJournal(ctx context.Context, q config.Queue) (origin ui
 	}
 	command := "fairlead setup --config FILE --recreate " + q.Name
 	if err != nil {
-		return 0, fmt.Errorf("NATS cannot find the stream. Fairlead cannot tell whether the stream held jobs, because the queue's journal (its log of job states) cannot be read (%w). If this continues, run %q", err, command)
+		return 0, fmt.Errorf("NATS cannot find the stream. It may have held jobs, but the queue's journal cannot be read to check (%w). If this continues, run %q", err, command)
 	}
 	if !hasUnfinished(state, origin) {
 		return origin, nil
@@ -49,7 +49,7 @@ func (s *Streams) consultJournal(ctx context.Context, q config.Queue) (origin ui
 	if _, err := s.wire.Stream(ctx, s.names.Stream(q.Name)); err == nil {
 		return origin, nil // another agent has created it meanwhile, and the jobs are new
 	}
-	return 0, fmt.Errorf("NATS cannot find the stream. The queue had unfinished jobs, so Fairlead does not create an empty stream in its place. "+
+	return 0, fmt.Errorf("NATS cannot find the stream. The queue had unfinished jobs, so Fairlead does not create an empty replacement. "+
 		"The server may have failed to load the stream. Check the server's log, or restore a backup. "+
 		"To continue with any jobs that the server can still load, run %q", command)
 }

@@ -26,7 +26,7 @@ func (w *Wire) Overwrite(ctx context.Context, stream string, seq uint64) (remove
 	select {
 	case w.overwriting <- struct{}{}:
 	case <-ctx.Done():
-		return false, fmt.Errorf("the agent stopped waiting for its turn to overwrite a message in stream %s: %w", stream, ctx.Err())
+		return false, fmt.Errorf("a message in stream %s was not erased, because other erasures were still running: %w", stream, ctx.Err())
 	}
 	defer func() { <-w.overwriting }()
 	began := time.Now()

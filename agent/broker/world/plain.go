@@ -30,7 +30,7 @@ func (w *World) heedPlainPublisher(def *config.Queue, m *queue.Message, h nats.H
 		case strings.EqualFold(name, headers.Lifetime):
 			ttl, _ = headers.ParseLifetime(values[0])
 		case headers.IsDelay(name) && def.SingleActiveConsumer:
-			err = errors.New("a delayed job that is published directly to NATS would block the queue's single active consumer. Publish on the agent's socket")
+			err = errors.New("the delay is ignored, because it would block the queue's single active consumer. To delay a job, publish on the agent's socket")
 		case headers.IsDelay(name):
 			var delay time.Duration
 			delay, err = headers.ParseDelay(name, values[0], m.Stored)

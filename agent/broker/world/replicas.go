@@ -25,7 +25,7 @@ const (
 
 var (
 	errRemoved  = errors.New("the stream's leader no longer has the message")
-	errDiverged = errors.New("two NATS servers hold different copies of the same job")
+	errDiverged = errors.New("two NATS servers hold conflicting copies of the same job")
 )
 
 // runEnds returns the last message of each run.

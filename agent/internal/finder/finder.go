@@ -32,7 +32,7 @@ const (
 // ErrOldLeader says that the queue's leader runs a version without a tracker. Nothing was done.
 var ErrOldLeader = &api.Error{
 	Code:    api.CodeBroker,
-	Message: "the queue's leader runs an older version of Fairlead, which cannot find single jobs: finish the upgrade",
+	Message: "the queue's leader runs an older version of Fairlead, which cannot look up jobs: finish the upgrade",
 }
 
 // Finder finds the jobs of an agent's queues. Its fields do not change. It is safe for several goroutines.

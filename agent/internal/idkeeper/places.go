@@ -11,7 +11,7 @@ import (
 )
 
 // ErrMoved says that a delayed job or a dead letter is not where the index said. It may be in the queue by now, so search again.
-var ErrMoved = errors.New("idkeeper: the job has moved")
+var ErrMoved = errors.New("the job has moved since it was looked up")
 
 // Place is where a job may be. The index keeps only hashes, so read the job before relying on it.
 type Place struct {

@@ -131,7 +131,7 @@ func (f *File) Changes(ctx context.Context, def *config.Queue, note func(Hint)) 
 		}
 	}
 	if err := f.save(ctx); err != nil && ctx.Err() == nil {
-		f.warn("the progress of the configured schedules cannot be stored; trying again", "record", FileRecordPrefix+f.queue, "error", err)
+		f.warn("the last run times of the configured schedules cannot be stored; trying again", "record", FileRecordPrefix+f.queue, "error", err)
 	}
 	return len(def.Schedules), nil
 }

@@ -71,7 +71,7 @@ func (x *Index) followStorage(ctx context.Context, def *config.Queue) {
 	}
 	x.storage = new(def.Storage)
 	if err := x.Ensure(ctx, *def); err != nil && ctx.Err() == nil {
-		x.warn("the stream of schedules keeps its old settings: run fairlead setup", "queue", x.Queue, "error", err)
+		x.warn("the settings of the stream of schedules are out of date: run fairlead setup", "queue", x.Queue, "error", err)
 	}
 }
 

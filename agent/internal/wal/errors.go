@@ -28,8 +28,8 @@ var (
 	ErrLostEnd = errors.New("the NATS server has lost the latest updates to the queue's journal (its log of job states)")
 
 	errSilent   = errors.New("JetStream has not answered")
-	errDeleted  = errors.New("the queue's journal is gone. The agent is rebuilding this log of job states from memory")
-	errPurged   = errors.New("the queue's journal was purged. The agent is rebuilding this log of job states from memory")
-	errEmptied  = errors.New("the queue's journal reached its limit. To make room, the agent is replacing this log of job states with a snapshot")
+	errDeleted  = errors.New("the queue's journal is gone. The agent is rebuilding it from the job states in memory")
+	errPurged   = errors.New("the queue's journal was purged. The agent is rebuilding it from the job states in memory")
+	errEmptied  = errors.New("the queue's journal reached its limit. To make room, the agent is replacing its old records with a snapshot")
 	errNoStream = errors.New("the journal does not exist")
 )

@@ -99,16 +99,16 @@ func TestBadInputIsNamedAndLeavesNoTarget(t *testing.T) {
 	}
 	queue := made(t, `{"name":"FL_Q_q"}`, 9)
 	for want, run := range map[string]func(target string) error{
-		"was not created by":                   skip(t.TempDir(), 1),
-		"older than 2.15":                      skip(changed(olderFile, ""), 1),
-		"did not finish":                       skip(changed(metaFile, ""), 1),
-		"cut short":                            skip(changed(archiveFile, ""), 1),
-		"0 sequence numbers cannot be skipped": skip(good, 0),
-		"choose a number from 1 to":            skip(good, MostSkipped+1),
-		"different streams":                    merge(good, queue),
-		"no delayed jobs":                      merge(queue, queue),
-		"earlier backup as the first":          merge(newer, good),
-		"exceed the limits":                    merge(made(t, strings.Replace(delayConfig, "{", `{"max_msgs":1,`, 1), 11, scheduled(10, "a")), newer),
+		"was not created by":             skip(t.TempDir(), 1),
+		"older than 2.15":                skip(changed(olderFile, ""), 1),
+		"did not finish":                 skip(changed(metaFile, ""), 1),
+		"cut short":                      skip(changed(archiveFile, ""), 1),
+		"the amount to skip cannot be 0": skip(good, 0),
+		"choose a number from 1 to":      skip(good, MostSkipped+1),
+		"different streams":              merge(good, queue),
+		"no delayed jobs":                merge(queue, queue),
+		"earlier backup as the first":    merge(newer, good),
+		"exceed the limits":              merge(made(t, strings.Replace(delayConfig, "{", `{"max_msgs":1,`, 1), 11, scheduled(10, "a")), newer),
 	} {
 		target := filepath.Join(t.TempDir(), "target")
 		if err := run(target); err == nil || !strings.Contains(err.Error(), want) {

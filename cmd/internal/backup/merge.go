@@ -56,7 +56,7 @@ func mergeable(a, b *folder) error {
 	case a.config.Name != b.config.Name || a.config.FirstSeq != b.config.FirstSeq:
 		return fmt.Errorf("%s and %s are backups of different streams", a.dir, b.dir)
 	case !a.config.AllowMsgSchedules:
-		return fmt.Errorf("stream %s holds no delayed jobs, so one backup of it is enough", a.config.Name)
+		return fmt.Errorf("stream %s holds no delayed jobs, and only backups of delayed jobs need merging", a.config.Name)
 	case b.state.LastSeq < a.state.LastSeq:
 		return fmt.Errorf("%s is older than %s: give the earlier backup as the first argument", b.dir, a.dir)
 	}

@@ -9,7 +9,7 @@ const MostSkipped uint64 = 1 << 33
 // sequence that the restored stream gives first.
 func Skip(source, target string, n uint64) (next uint64, err error) {
 	if n == 0 || n > MostSkipped {
-		return 0, fmt.Errorf("%d sequence numbers cannot be skipped: choose a number from 1 to %d", n, MostSkipped)
+		return 0, fmt.Errorf("the amount to skip cannot be %d: choose a number from 1 to %d", n, MostSkipped)
 	}
 	f, err := open(source)
 	if err != nil {

@@ -32,7 +32,7 @@ var Profiles = []Profile{
 func (s Shape) Cases(names []string) ([]Case, error) {
 	for _, name := range names {
 		if name != "all" && !slices.ContainsFunc(Profiles, func(p Profile) bool { return p.Name == name }) {
-			return nil, fmt.Errorf("--profile: there is no profile %q; --list names them", name)
+			return nil, fmt.Errorf("--profile: there is no profile %q; use --list to see all profiles", name)
 		}
 	}
 	for flag, values := range map[string][]int{"connections": s.Connections, "waiting": s.Waiting, "agents": s.Agents} {

@@ -19,7 +19,7 @@ func (a *app) backupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "backup create|restore|merge|skip",
 		Short: "Back up an installation, or restore it",
-		Long: `"backup create" saves all of Fairlead's data in NATS to a folder. "backup restore" restores that
+		Long: `"backup create" copies all of Fairlead's data from NATS to a folder. "backup restore" restores that
 data. See docs/backup.md for the procedure.
 
 You need "backup merge" and "backup skip" only if you make backups with the NATS tool instead ("nats
@@ -126,17 +126,17 @@ func (a *app) backupSkipCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "skip SOURCE TARGET",
 		Short: "Prevent a restored queue from reusing sequence numbers",
-		Long: `Every job gets a sequence number when it is published. After you restore a backup made with "nats
-backup stream", new jobs could get the same numbers as jobs that were published after the backup.
-This command prevents that by making the restored queue skip ahead.
+		Long: `Every job gets a sequence number when it is published. Restoring a backup made with "nats backup
+stream" sets the numbering back, so a number could be used twice. This command prevents that by
+making the restored queue skip ahead.
 
 SOURCE is a backup of the stream FL_Q_<queue>. The command copies SOURCE into the new folder TARGET,
 which you then restore. For example, if the backup ends at number 500 and you pass --by 1000, the
 next job gets number 1501.
 
-Set --by higher than the count of sequence numbers that the queue has used since the backup. If you
-restore the same backup again, skip further than you did the first time. For example, if you skipped
-1000 numbers then and need to skip 1000 more now, pass --by 2000.`,
+Skip more numbers than the queue has used since the backup. If you restore the same backup again,
+add the amount that you skipped before. For example, to skip 1000 more after --by 1000, pass --by
+2000.`,
 		Example: `  fairlead backup skip backup/queue restore/queue
   fairlead backup skip backup/queue restore/queue-again --by 200000000`,
 		Args: cobra.ExactArgs(2),

@@ -28,8 +28,8 @@ func (a *app) benchCommand() *cobra.Command {
 agents and servers, and removes them afterwards.
 
 Results use the format of Go's benchmarks, so benchstat can compare them. Absolute rates vary
-between runs, so compare the ratios instead. For example, the "of-plain" ratio compares Fairlead
-with a plain JetStream work queue that was measured in the same round.
+between runs, so compare the ratios instead. For example, "0.8 of-plain" means 80 % as fast as a
+plain JetStream work queue in the same round.
 
 ` + cases.String(),
 		Example: `  fairlead bench

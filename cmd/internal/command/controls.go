@@ -80,9 +80,9 @@ gets three times the share of a tenant with weight 1. A weight must be above 0 a
 with up to three decimals.
 
 A weight can also come from the configuration file, the tenant's plan, or "publish --weight". A
-weight that you set with this command overrides all of those. The new weight takes effect
-within a second, even for jobs that are already waiting. The weight survives restarts, and stays
-until you remove it with --unset.`,
+weight that you set with this command overrides all of those. The new weight takes effect within a
+second, even for jobs that are already waiting. The weight survives restarts, and stays until you
+remove it with --unset.`,
 		Example: `  fairlead weight orders acme           # show the weight and its source
   fairlead weight orders acme 3
   fairlead weight orders acme --unset

@@ -66,7 +66,7 @@ var unknownToAgent = regexp.MustCompile(
 // explainOlderAgent adds the cause to the error of an agent that is older than this command. It passes other errors through.
 func explainOlderAgent(err error) error {
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeBadRequest && unknownToAgent.MatchString(refusal.Message) {
-		return fmt.Errorf("nothing was changed, because the agent is older than this command. Upgrade the agent first (%w)", err)
+		return fmt.Errorf("nothing was changed, because the agent runs an older version than this command. Upgrade the agent first (%w)", err)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func (a *app) delayedListCommand() *cobra.Command {
   fairlead delayed list orders --max 5 -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	limit := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of results")
+	limit := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of jobs")
 	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DelayedList, error) {
 		return c.Delayed(ctx, args[0], *limit)
 	}, printDelayed)

@@ -24,9 +24,9 @@ With --weights, two tenants compete for the worker at the same priority. For exa
 3:1, the first tenant should run three jobs for every job of the second tenant. The command checks
 that this ratio holds throughout the run. If the check fails, the exit code is 1.
 
-With --time, one tenant has slow jobs and another tenant has quick jobs. The demo runs twice. The
-first run gives each tenant an equal number of jobs. The second run gives each tenant an equal
-amount of worker time.`,
+With --time, one tenant has slow jobs and another tenant has quick jobs. The demo runs twice. In the
+first run, the tenants take turns to start jobs. The second run gives each tenant an equal amount of
+worker time.`,
 		Example: `  fairlead demo
   fairlead demo --time
   fairlead demo --weights 3:1

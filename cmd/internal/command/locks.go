@@ -20,7 +20,7 @@ func addLockFlags(command *cobra.Command, m *client.Message) {
 		m.Lock = value
 		return headers.CheckLock(value)
 	})
-	command.Flags().Func("lock-limit", "the `number` of jobs that can hold the lock at once; this job waits if that many already hold the lock (default 1)", func(value string) error {
+	command.Flags().Func("lock-limit", "the `number` of jobs that can hold the lock at once (default 1)", func(value string) error {
 		limit, err := headers.ParseLockLimit(value)
 		m.LockLimit = max(limit, 1)
 		return err

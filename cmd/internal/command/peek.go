@@ -22,7 +22,7 @@ func (a *app) peekCommand() *cobra.Command {
   fairlead peek orders --key ''                        # only jobs without a tenant`,
 		Args: cobra.ExactArgs(1),
 	}
-	limit := addNumberFlag(command, "max", 10, math.MaxInt, "maximum number of results")
+	limit := addNumberFlag(command, "max", 10, math.MaxInt, "maximum number of jobs")
 	priority := command.Flags().String("priority", "", "only jobs at this priority level, given as a number or a name")
 	key := addKeyFlag(command)
 	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.PeekList, error) {

@@ -21,8 +21,8 @@ permissions for "fairlead setup", which creates the streams. With --backup, prin
 for "fairlead backup create". With --restore, print the permissions for "fairlead backup restore".
 
 If an agent creates its own streams, it also needs the permissions that --setup prints. Merge the
-two lists of permissions into one list. Do not include both lists separately in the NATS user's
-configuration, because nats-server would use only the last list.
+two lists of permissions into one list. If a NATS user has two lists, nats-server uses only the last
+one.
 
 The permissions contain the names of your queues, and the nats.prefix and coordination.bucket
 settings. If you change any of these, print the permissions again. This command does not connect to
@@ -36,7 +36,7 @@ NATS.`,
 	setup := command.Flags().Bool("setup", false, "print the permissions for \"fairlead setup\"")
 	backup := command.Flags().Bool("backup", false, "print the permissions for \"fairlead backup create\"")
 	restore := command.Flags().Bool("restore", false, "print the permissions for \"fairlead backup restore\"")
-	leaf := command.Flags().Bool("leaf", false, "add the permissions for reaching JetStream through a leaf node or a gateway; always added if nats.domain is set")
+	leaf := command.Flags().Bool("leaf", false, "add the permissions for reaching JetStream through a leaf node or a gateway; setting nats.domain implies this flag")
 	format := addOutputFlag(command, "conf", "json")
 	command.RunE = func(*cobra.Command, []string) error {
 		if *setup && (*backup || *restore) || *backup && *restore {

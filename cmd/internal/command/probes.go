@@ -16,9 +16,9 @@ func (a *app) drainCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "drain",
 		Short: "Stop delivering jobs at this agent, and wait for running jobs to finish",
-		Long: `Stop delivering jobs at this agent, and wait for its running jobs to finish. The command stops
-waiting after --wait, or after the agent's drain_timeout setting if that is shorter. If jobs are
-still running at that point, the exit code is 1.
+		Long: `Stop delivering jobs at this agent, and wait for its running jobs to finish. Both --wait and the
+agent's drain_timeout setting limit how long the command waits. If jobs are still running at that
+point, the exit code is 1.
 
 Your app can still publish jobs until the agent gets SIGTERM. This command connects to the agent's
 admin socket.`,

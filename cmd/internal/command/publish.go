@@ -78,10 +78,10 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	flags.StringVar(&f.message.Plan, "plan", "", "move the job's tenant to this plan (a named set of limits); the queue's configuration must define the plan")
 	flags.StringVar(&f.message.Weight, "weight", "", "the tenant's share of the workers, relative to other tenants; above 0 and at most 1000")
 	flags.StringVar(&f.message.ID, "id", "", "your own id for the job; used to look the job up, and to detect duplicates from the same tenant")
-	flags.StringVar((*string)(&f.message.Dedup), "dedup", "", "how long to drop new jobs that have the same --id: \"window\" (for the queue's dedup_window), \"unfinished\" (until this job ends) or \"none\" (never drop them) (default window)")
+	flags.StringVar((*string)(&f.message.Dedup), "dedup", "", "how to handle a repeated --id. The default, \"window\", drops duplicates within the queue's dedup_window. \"unfinished\" drops them until the first job ends. \"none\" keeps them")
 	flags.StringVar(&f.message.Kind, "kind", "", "a label that says what the job does, such as billing.send_invoice")
 	addLockFlags(command, &f.message)
-	flags.StringVar(&f.message.Replace, "replace", "", "replace the waiting job that has the same --id; with --replace=5m, replacing stops 5m after the first version was published, so that the job gets to run")
+	flags.StringVar(&f.message.Replace, "replace", "", "replace the waiting job that has the same --id; pass a duration, such as --replace=5m, to limit how long replacements can postpone the job")
 	flags.Lookup("replace").NoOptDefVal = "true"
 	addSpanFlag(command, &f.message.Delay, "delay", 0, "delay the job by this duration")
 	flags.StringVar(&f.at, "at", "", "delay the job until this time (RFC 3339)")
@@ -142,7 +142,7 @@ func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error
 		m.Data = []byte(args[0])
 	} else {
 		if len(args) == 0 && isTerminal(a.in) {
-			return m, usagef("the payload is missing: give the DATA argument, pipe the payload to stdin, or pass - to type it")
+			return m, usagef("the payload is missing: give the DATA argument, pipe the payload to stdin, or pass \"-\" to type it")
 		}
 		data, err := io.ReadAll(io.LimitReader(a.in, maxPayload+1))
 		if err != nil {

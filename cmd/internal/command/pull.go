@@ -31,7 +31,7 @@ If no job arrives within --wait, the command prints nothing and exits with 0.`,
 		Args: cobra.ExactArgs(1),
 	}
 	r := client.PullRequest{}
-	limit := addNumberFlag(command, "max", 1, math.MaxInt, "maximum number of results")
+	limit := addNumberFlag(command, "max", 1, math.MaxInt, "maximum number of jobs")
 	addSpanFlag(command, &r.Wait, "wait", 0, "how long to wait for the first job, at most 5m")
 	addSpanFlag(command, &r.Lease, "lease", 0, "how long you have to acknowledge or fail each job (default: the capsule's lease setting)")
 	ack := command.Flags().Bool("ack", false, "acknowledge the jobs after printing them")

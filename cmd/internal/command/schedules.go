@@ -43,7 +43,7 @@ func (a *app) schedulesListCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	socket, key, output := a.addAdminFlag(command), addKeyFlag(command), addOutputFlag(command, "table", "json")
-	most := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of results")
+	most := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of schedules")
 	after := command.Flags().String("after", "", "show the next page; pass the cursor that was printed with the previous page")
 	failing := command.Flags().Bool("failing", false, "only schedules whose latest job could not be published")
 	command.ValidArgsFunction = completeQueue(socket)

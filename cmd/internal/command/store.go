@@ -33,8 +33,7 @@ func (a *app) storeCheckCommand() *cobra.Command {
 		Short: "Find damaged messages in the server's files",
 		Long: `Read every stored message (record) in FOLDER, and list the streams that are damaged. FOLDER is the
 NATS server's store_dir. The command does not change any files. The exit code is 1 if there is
-damage. If the server is running, the command may wrongly report a message as damaged while the
-server is still writing that message.`,
+damage. On a running server, a half-written message can look damaged.`,
 		Example: `  fairlead store check /var/lib/nats`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {

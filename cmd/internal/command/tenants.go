@@ -75,8 +75,8 @@ func (a *app) planCommand() *cobra.Command {
 "premium", sets a tenant's limits and its share of the workers.
 
 Fairlead first looks for a plan that you assigned with this command. If there is none, Fairlead uses
-the tenant's plan from the configuration file. As a last resort, Fairlead uses the plan that was
-most recently published with one of the tenant's jobs (see "publish --plan").
+the tenant's plan from the configuration file. As a last resort, Fairlead uses the last plan that
+you passed to "publish --plan" for this tenant.
 
 A plan that you assign takes effect even for jobs that are already waiting. The assignment survives
 restarts, and stays until you remove it with --unset.`,

@@ -49,8 +49,8 @@ For example: echo "snooze 30s" >&3
   reject REASON    send the job to the dead letters, whatever the exit code
 
 You can add a reason at the end of a snooze line, as in "snooze 30s provider down". To snooze the
-whole queue with a reason, put a colon before the reason: "snooze 30s queue: provider down". Without
-the colon, only this job is snoozed, because "queue" is read as the first word of the reason.
+whole queue with a reason, put a colon before the reason: "snooze 30s queue: provider down". If you
+omit the colon, the word "queue" becomes part of your text, and only this job is snoozed.
 
 If the worker cannot parse a snooze line, the attempt fails. The worker ignores other invalid lines,
 and prints a warning.

@@ -15,7 +15,7 @@ import (
 
 var (
 	// ErrNotExact is returned when an order is not as promised. The order was printed.
-	ErrNotExact = errors.New("demo: the order is not exact")
+	ErrNotExact = errors.New("demo: the jobs did not run in the expected order")
 
 	// ErrMissing is returned when messages that were stored did not come.
 	ErrMissing = errors.New("demo: some published jobs were not delivered")

@@ -42,7 +42,7 @@ func TestBadTracesNameTheirFault(t *testing.T) {
 		header + "0,a":             "wrong number of fields",
 		header + "0,a,1\n1,a,NaN":  `row 3: duration "NaN"`,
 		header + "-1,a,1":          `row 2: arrival "-1"`,
-		header + "0,a,0":           "add up to 0",
+		header + "0,a,0":           "the total duration is 0",
 		header + "0,a,10000000000": "at most",
 	} {
 		trace, err := Read(strings.NewReader(text), Format{})

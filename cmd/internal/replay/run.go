@@ -74,7 +74,7 @@ func Run(trace *Trace, o Options) (Result, error) {
 		total += j.Duration
 	}
 	if total == 0 || total/min(o.Load, 1) > maxWork {
-		return Result{}, fmt.Errorf("replay: the durations add up to %g seconds: expected more than 0 and at most %g", total, maxWork*min(o.Load, 1))
+		return Result{}, fmt.Errorf("replay: the total duration is %g seconds: expected more than 0 and at most %g", total, maxWork*min(o.Load, 1))
 	}
 	for i, w := range work {
 		r.tenants = append(r.tenants, &tenant{line: "p0.t" + strconv.Itoa(i), light: w < total/float64(len(work))})

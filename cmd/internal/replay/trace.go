@@ -85,7 +85,7 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 	monthFirst, monthErr := try(MonthFirst)
 	switch {
 	case dayErr != nil && monthErr != nil && !errors.Is(dayErr, ambiguous) && dayErr.Error() != monthErr.Error():
-		return nil, fmt.Errorf("if dates start with the day, %w; if dates start with the month, %w", dayErr, monthErr)
+		return nil, fmt.Errorf("neither date format fits: if dates start with the day, %w; if dates start with the month, %w", dayErr, monthErr)
 	case dayErr != nil:
 		return monthFirst, monthErr
 	case monthErr != nil:
@@ -191,7 +191,7 @@ func (r *reading) add(row []string, line int) error {
 	case r.jobs == most:
 		return fmt.Errorf("the trace has more than %d jobs: export a shorter period, or raise --max-jobs", most)
 	case len(r.tenants) > max(most, DefaultMaxJobs)/jobsPerTenant:
-		return fmt.Errorf("%q has more than %d tenants: check --tenant, or raise --max-jobs", r.of[roleTenant].name, len(r.tenants)-1)
+		return fmt.Errorf("the column %q has more than %d tenants: check --tenant. To allow more tenants, raise --max-jobs", r.of[roleTenant].name, len(r.tenants)-1)
 	}
 	if r.jobs%blockSize == 0 {
 		r.blocks = append(r.blocks, make([]Job, 0, blockSize))

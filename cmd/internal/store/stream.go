@@ -111,9 +111,9 @@ func (s *Stream) Repairable() error {
 	case s.Encrypted:
 		return fmt.Errorf("store: stream %s is encrypted, so its messages cannot be checked: restore it from a backup", s.Name)
 	case s.Replicas == 0:
-		return fmt.Errorf("store: the settings of stream %s in meta.inf cannot be read: rebuild it from a replica, or restore it from a backup", s.Name)
+		return fmt.Errorf("store: the settings of stream %s in meta.inf cannot be read: rebuild the stream from a replica, or restore it from a backup", s.Name)
 	case s.Replicas > 1:
-		return fmt.Errorf("store: stream %s has %d replicas: rebuild this replica from the other replicas instead, so that no jobs are lost", s.Name, s.Replicas)
+		return fmt.Errorf("store: stream %s has %d replicas: a repair could lose jobs, so rebuild this replica from the other replicas", s.Name, s.Replicas)
 	}
 	return nil
 }
