@@ -126,7 +126,7 @@ class Pool {
     socket.on('data', (piece) => this.#receive(connection, /** @type {Buffer} */ (piece)));
     socket.on('error', (problem) => this.#fail(connection, problem));
     socket.on('end', () => this.#fail(connection, Object.assign(new Error('the connection ended'), { code: 'ECONNRESET' })));
-    socket.on('timeout', () => this.#fail(connection, new Error(`nothing arrived for ${timeout} ms`)));
+    socket.on('timeout', () => this.#fail(connection, new Error(`it was silent for ${timeout} ms`)));
     this.#open.add(connection);
     return connection;
   }

@@ -32,7 +32,7 @@ async function open(configured, { pool = pools.work, body, sent, endless = false
     const request = http.request({ socketPath, agent: pool, timeout: pool.options.timeout, ...options, signal: hangUp ? undefined : options.signal });
     if (hangUp) hangUpAt(options.signal, request);
     request.on('response', resolve);
-    request.on('timeout', () => request.destroy(new Error(`nothing arrived for ${pool.options.timeout} ms`)));
+    request.on('timeout', () => request.destroy(new Error(`it was silent for ${pool.options.timeout} ms`)));
     request.on('error', (problem) => {
       // The agent was replaced while this thread was busy, and has got nothing of this.
       if (pool === pools.traced && request.reusedSocket && problem.code === 'EPIPE') resolve(open(socketPath, { pool, body, ...options }));

@@ -150,6 +150,6 @@ class Queues:
         return FairleadError(
             "unknown_queue",
             f"the agent has no queue for {', '.join(map(repr, names))}: add {entries} to the queues in its configuration, "
-            f"or use {self._setting} to choose an existing queue",
+            f"or choose an existing queue in {self._setting}",
             status=404,
         )
