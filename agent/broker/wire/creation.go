@@ -33,6 +33,9 @@ const closedKey = "fairlead.creating"
 // in that way.
 const rightTries = 2
 
+// openRetryPause is the time between two tries to open a new stream.
+const openRetryPause = 50 * time.Millisecond
+
 // Stream looks at a stream.
 func (w *Wire) Stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	stream, err := w.openOrClosed(ctx, name)
@@ -63,7 +66,26 @@ func (w *Wire) FindOrMake(ctx context.Context, cfg jetstream.StreamConfig) (jets
 	if err != nil {
 		return nil, err
 	}
-	return w.open(ctx, stream, cfg)
+	return w.openWithRetries(ctx, stream, cfg)
+}
+
+// openWithRetries repeats open for up to AnswerWait while NATS reports that the stream does not exist. In a cluster, the stream's
+// server can confirm the creation before the meta leader has applied it. Until then, the meta leader answers "not found".
+// Each try starts from the stream's current state, so it purges only what a first try would.
+func (w *Wire) openWithRetries(ctx context.Context, stream jetstream.Stream, cfg jetstream.StreamConfig) (jetstream.Stream, error) {
+	deadline := time.Now().Add(AnswerWait)
+	stream, err := w.open(ctx, stream, cfg)
+	for (errors.Is(err, ErrStreamMissing) || errors.Is(err, jetstream.ErrStreamNotFound)) && time.Now().Before(deadline) {
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(openRetryPause):
+		}
+		if stream, err = w.openOrClosed(ctx, cfg.Name); err == nil {
+			stream, err = w.open(ctx, stream, cfg)
+		}
+	}
+	return stream, err
 }
 
 // create creates a stream, closed if this identity can open it afterwards.
