@@ -66,7 +66,7 @@ module Fairlead
           return if job_class.instance_variable_get(:@fairlead_queue_warned) || [nil, queue].include?(usual = Limits.queue_of(job_class))
 
           job_class.instance_variable_set(:@fairlead_queue_warned, true)
-          Fairlead.logger.warn("a job of #{job_class} goes to the queue #{queue} instead of #{usual}: limits_concurrency counts each queue separately")
+          Fairlead.logger.warn("a job of #{job_class} goes to the queue #{queue} instead of #{usual}: limits_concurrency applies per queue")
         end
       end
     end
