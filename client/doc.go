@@ -22,6 +22,7 @@
 //	published, err := client.Publish(ctx, "orders", client.Message{Data: data, Key: "acme", Priority: "high"})
 //
 // The agent answers when JetStream has stored the message. With an ID it is safe to publish again when that is not known.
+// [PublishInOrder] publishes a list of jobs, and stops at the first error.
 //
 // FAIRLEAD_SOCKET says where the agent is: unix:///path. Without it, the client uses [DefaultSocket], or else a running
 // "fairlead run --dev". Package clienttest is an agent in memory, for tests.

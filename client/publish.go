@@ -94,6 +94,32 @@ func (c *Client) Publish(ctx context.Context, queue string, m Message) (api.Publ
 	return store[api.Published](ctx, c, queuePath(queue)+"/messages", &m)
 }
 
+// PublishInOrder is Client.PublishInOrder with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
+func PublishInOrder(ctx context.Context, queue string, jobs []Message) ([]api.Published, error) {
+	c, err := fromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	return c.PublishInOrder(ctx, queue, jobs)
+}
+
+// PublishInOrder publishes jobs one at a time, and stops at the first error. Use it when a job must not be stored without the
+// jobs before it, such as a completion job after its children. For independent jobs, [Client.PublishBatch] is much faster.
+//
+// The call is not atomic. It returns one result for each confirmed job, also after an error. A duplicate counts as confirmed.
+// The error wraps the error of [Client.Publish] for jobs[len(results)]. No later job has been sent.
+func (c *Client) PublishInOrder(ctx context.Context, queue string, jobs []Message) ([]api.Published, error) {
+	results := make([]api.Published, 0, len(jobs))
+	for i := range jobs {
+		published, err := c.Publish(ctx, queue, jobs[i])
+		if err != nil {
+			return results, fmt.Errorf("publishing stopped at job %d of %d: %w", i+1, len(jobs), err)
+		}
+		results = append(results, published)
+	}
+	return results, nil
+}
+
 // store posts a message to a path, and returns the answer.
 func store[T any](ctx context.Context, c *Client, path string, m *Message) (none T, err error) {
 	header, err := m.header()

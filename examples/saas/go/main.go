@@ -37,14 +37,15 @@ func run() error {
 
 // playRequests stands in for a web server.
 func playRequests(ctx context.Context) error {
-	return errors.Join(
+	err := errors.Join(
 		setReportHour(ctx, "acme", 8, "Europe/Berlin"),
 		setReportHour(ctx, "hobby", 18, "America/New_York"),
 		requestExport(ctx, "acme", "doc-17", "pdf"),
 		requestExport(ctx, "acme", "doc-17", "docx"),
 		requestExport(ctx, "hobby", "doc-17", "pdf"),
-		startImport(ctx, "acme", "import-1"),
 		placeOrder(ctx, "acme", "order-1"),
 		placeOrder(ctx, "hobby", "order-2"),
 	)
+	_, importErr := startImport(ctx, "acme", "import-1")
+	return errors.Join(err, importErr)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 )
 
@@ -23,16 +24,13 @@ func setReportHour(ctx context.Context, tenant string, hour int, timezone string
 }
 
 // startImport publishes the parts, which may all hold the lock at once, and then a notice, which needs the lock for itself.
-func startImport(ctx context.Context, tenant, id string) error {
-	part := client.Message{Kind: "part", Key: tenant, Lock: tenant + "/" + id, LockLimit: 1_000_000, ID: id, Dedup: client.DedupNone}
-	for n := range parts {
-		part.Data = fmt.Append(nil, n)
-		if _, err := client.Publish(ctx, "exports", part); err != nil {
-			return err
-		}
+// If a part is refused, the notice is not published, and the results show how many parts were stored.
+func startImport(ctx context.Context, tenant, id string) ([]api.Published, error) {
+	jobs, lock := make([]client.Message, parts), tenant+"/"+id
+	for n := range jobs {
+		jobs[n] = client.Message{Kind: "part", Key: tenant, Lock: lock, LockLimit: 1_000_000, ID: id, Dedup: client.DedupNone, Data: fmt.Append(nil, n)}
 	}
-	_, err := client.Publish(ctx, "exports", client.Message{Kind: "notice", Key: tenant, Lock: part.Lock, Data: []byte(id)})
-	return err
+	return client.PublishInOrder(ctx, "exports", append(jobs, client.Message{Kind: "notice", Key: tenant, Lock: lock, Data: []byte(id)}))
 }
 
 // placeOrder emits one event. The configuration decides which queues get it.
