@@ -325,7 +325,18 @@ func (s *sim) orphan(h *simHeld) {
 		s.at(h.ends, func() { a.run(h.settle) })
 	})
 	if s.p(0.5) { // apps extend again before there is an answer
-		a.member.Adopt(h.seq, h.token, func(queue.Status) {})
+		a.member.Adopt(h.seq, h.token, func(status queue.Status) {
+			if status == queue.OK {
+				a.after(time.Minute, func() { a.expireAdoption(h) })
+			}
+		})
+	}
+}
+
+// expireAdoption ends the lease of an adopted delivery that its app has dropped, for example because another extension was refused.
+func (a *simAgent) expireAdoption(h *simHeld) {
+	if h.over && !h.settles {
+		a.member.Settle([]queue.Settlement{{Seq: h.seq, Delivery: h.token, Result: queue.Lost, Fence: h.fence}}, func([]queue.Status) {})
 	}
 }
 

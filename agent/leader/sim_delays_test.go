@@ -227,10 +227,23 @@ func (c *check) claimed(f *fate) {
 	f.claimed = c.s.now
 	for _, other := range c.all {
 		versions := func(v *fate) bool { return v.sameID(f) && v.replaces != nil }
-		if other.sameID(f) && other.claimed > 0 && c.s.now < other.at+simDedup/2 && !other.cancelled && other.expires == 0 && !slices.ContainsFunc(c.all, versions) {
+		if other.sameID(f) && other.claimed > 0 && c.s.now < other.at+simDedup/2 && !other.cancelled && other.expires == 0 && !slices.ContainsFunc(c.all, versions) &&
+			!c.inheritedWindowEnded(other) {
 			c.fail("id held twice", "messages %d and %d", other.id, f.id)
 		}
 	}
+}
+
+// inheritedWindowEnded reports whether a job has reused the id of a withdrawn job whose window has ended since. An id's window counts
+// from its first publish.
+func (c *check) inheritedWindowEnded(f *fate) bool {
+	return slices.ContainsFunc(c.all, func(first *fate) bool {
+		if !first.sameID(f) || first.original == nil || !first.cancelled && first.expires == 0 {
+			return false
+		}
+		end := first.original.job.Published.Sub(epoch) + simDedup
+		return f.at < end && end <= c.s.now
+	})
 }
 
 // replacedBy is called when a version's publisher is answered. Jobs that were stored before that one was published must not start.

@@ -15,11 +15,19 @@ func (s *sim) drawLock() (h headers) {
 	return h
 }
 
-// judgeLock judges a first start by the jobs that have started and not ended. It does not use the locks that the journal names.
+// judgeLock judges a first start by the unfinished jobs that have taken the lock. It does not use the locks that the journal names.
+//
+// A job that must run alone takes its lock when it is set aside for that, so it is judged then too. Until it starts, only jobs with a
+// higher limit may bring the lock above its own limit, as they could after its start.
 func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 	f := c.bySeq[op.Seq]
-	if f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
+	starts := op.Kind == journal.Out
+	if !starts && op.Past.Isolation != journal.Alone || f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
 		return
+	}
+	if f.lockTurn == 0 {
+		c.lockTurns++
+		f.lockTurn = c.lockTurns
 	}
 	if !r.Features.Required || !slices.Contains(r.Features.Names, journal.FeatureLocks) {
 		c.fail("lock not required", "message %d starts under %+v", f.id, r.Features)
@@ -28,10 +36,11 @@ func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 	for _, other := range c.all {
 		switch {
 		case other.lock != f.lock || other == f || other.finished && !other.revoked:
-		case other.outs > 0:
-			holders++
-		case c.overtakes(f, other):
+		case starts && other.outs == 0 && c.overtakes(f, other):
 			c.fail("lock order broken", "message %d starts before %d", f.id, other.id)
+		case other.lockTurn > f.lockTurn && other.limit > f.limit:
+		case other.lockTurn > 0:
+			holders++
 		}
 	}
 	if holders >= f.limit {

@@ -31,7 +31,7 @@ func (s *sim) publishEvent(line string) {
 		s.log("the source is created anew")
 		v.source.events, v.source.copied = nil, 0
 	}
-	v.source.events = append(v.source.events, s.check.published(line, headers{}))
+	v.source.events = append(v.source.events, s.check.published(line, s.drawLock()))
 	v.copyEvents()
 }
 
