@@ -23,7 +23,6 @@ type check struct {
 	lastFirst map[string]int
 	fence     uint64
 	terms     int
-	lockTurns int // how many jobs have taken a lock
 	fails     []string
 	starts    map[string][]time.Duration // by key; "": of all
 	snoozes   map[string]simSnooze
@@ -52,7 +51,7 @@ type fate struct {
 	doubted   bool   // see check.cut
 	given     int    // to apps
 	outs      int    // decided
-	lockTurn  int    // its place among the jobs that have taken a lock; 0 until then
+	tookLock  bool   // it has started, or was set aside to run alone
 
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"slices"
+	"testing"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -17,18 +18,14 @@ func (s *sim) drawLock() (h headers) {
 
 // judgeLock judges a first start by the unfinished jobs that have taken the lock. It does not use the locks that the journal names.
 //
-// A job that must run alone takes its lock when it is set aside for that, so it is judged then too. Until it starts, only jobs with a
-// higher limit may bring the lock above its own limit, as they could after its start.
+// A job that must run alone takes its lock when it is set aside for that, so it is judged then too.
 func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 	f := c.bySeq[op.Seq]
 	starts := op.Kind == journal.Out
 	if !starts && op.Past.Isolation != journal.Alone || f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
 		return
 	}
-	if f.lockTurn == 0 {
-		c.lockTurns++
-		f.lockTurn = c.lockTurns
-	}
+	f.tookLock = true
 	if !r.Features.Required || !slices.Contains(r.Features.Names, journal.FeatureLocks) {
 		c.fail("lock not required", "message %d starts under %+v", f.id, r.Features)
 	}
@@ -38,8 +35,7 @@ func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 		case other.lock != f.lock || other == f || other.finished && !other.revoked:
 		case starts && other.outs == 0 && c.overtakes(f, other):
 			c.fail("lock order broken", "message %d starts before %d", f.id, other.id)
-		case other.lockTurn > f.lockTurn && other.limit > f.limit:
-		case other.lockTurn > 0:
+		case other.tookLock:
 			holders++
 		}
 	}
@@ -54,4 +50,14 @@ func (c *check) overtakes(f, other *fate) bool {
 	def := &c.s.def
 	plain := c.s.w.ring == 0 && def.Timeout == 0 && !c.s.w.operators
 	return plain && other.seq != 0 && other.seq < f.seq && !c.spare[other.seq] && queue.AddressOf(def, other.line) == queue.AddressOf(def, f.line)
+}
+
+// This reproduces a known fault; see the section on locks in the queue's DESIGN.md. Once that is fixed, move this weather to weathers.
+func TestKnownFaultAnIsolatedJobStartsAboveItsLockLimit(t *testing.T) {
+	w := fair()
+	sourced(&w)
+	w.locked, w.operators, w.plans = true, true, true
+	if fails := simulate(1, 0, w, nil).fails; !slices.Equal(fails, []string{"lock broken"}) {
+		t.Errorf("the simulation reports %q, want only the known fault", fails)
+	}
 }

@@ -135,7 +135,6 @@ var weathers = []struct {
 	{"sourced, locked", func(w *weather) { sourced(w); w.locked = true }},
 	{"sourced, locked, restarts", func(w *weather) { sourced(w); w.locked, w.only = true, "server" }},
 	{"sourced, locked, plans", func(w *weather) { sourced(w); w.locked, w.plans, w.total = true, true, 6 }},
-	{"sourced, locked, operators", func(w *weather) { sourced(w); w.locked, w.operators, w.plans = true, true, true }},
 	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *weather) { w.sac = true }},
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},

@@ -7,6 +7,7 @@ import (
 )
 
 // A job of a quarantined tenant takes its lock while it waits for an idle worker. Other jobs count it as a holder, and obey their own limits.
+// The cases with a higher limit record a known fault (see DESIGN.md): no later job should start in them.
 func TestAJobThatWaitsToRunAloneHoldsItsLock(t *testing.T) {
 	for _, c := range []struct {
 		name   string
