@@ -45,18 +45,17 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	if err != nil {
 		return nil, apierror.PartialErase(err)
 	}
-	cancelled, err := e.purge(counting, name, leader.Purge{Key: &key, Cancel: true})
+	until, err := e.eraseQueued(counting, done) // this includes the delayed jobs that have entered the queue meanwhile
 	if err != nil {
 		return nil, apierror.PartialErase(err)
 	}
-	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &cancelled.Until})
+	answer, err := e.askAbout(ctx, name, leader.Tenant{Key: &key, Erase: &until})
 	if err == nil && answer.GoneIn == 0 {
 		err = &api.Error{Code: api.CodeBroker, Message: "one of the tenant's failed jobs cannot be moved to the dead letters: fairlead status says why"}
 	}
 	if err != nil {
 		return nil, apierror.PartialErase(err)
 	}
-	done.Waiting, done.Running = done.Waiting+cancelled.Removed, cancelled.Running
 	done.NotOverwritten = done.NotOverwritten || !answer.Overwrites
 	if err := e.eraseDead(ctx, def, done); err != nil {
 		return nil, apierror.PartialErase(err)
@@ -82,18 +81,34 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 	return done, nil
 }
 
+// eraseQueued cancels a tenant's waiting and running jobs, and adds them to done. It returns the last sequence that it has covered.
+func (e engine) eraseQueued(ctx context.Context, done *api.Erased) (until uint64, err error) {
+	cancelled, err := e.purge(ctx, done.Queue, leader.Purge{Key: &done.Key, Cancel: true})
+	done.Waiting += cancelled.Removed
+	done.Running += cancelled.Running
+	return cancelled.Until, err
+}
+
 // eraseDelayed cancels a tenant's delayed jobs, and adds the outcome to done. It returns how many the leader is about to overwrite.
 func (e engine) eraseDelayed(ctx context.Context, def config.Queue, done *api.Erased) (overwriting uint64, err error) {
 	stored, err := wire.Roughly(e.client.Delays.CountOf(ctx, def.Name, done.Key))
 	if err != nil {
 		return 0, err
 	}
+	if stored > 0 { // cancelling them is slow, and the tenant's other jobs must not start meanwhile
+		if _, err := e.eraseQueued(ctx, done); err != nil {
+			return 0, err
+		}
+	}
 	if stored > mostOverwrittenInACall {
 		done.NotOverwritten = true
-		done.Waiting, err = e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &done.Key})
+		cancelled, err := e.client.CancelAllDelayed(ctx, def, api.CancelRequest{Key: &done.Key})
+		done.Waiting += cancelled
 		return 0, err
 	}
-	if done.Waiting, err = e.client.EraseDelayed(ctx, def.Name, done.Key); err != nil || done.Waiting == 0 {
+	cancelled, err := e.client.EraseDelayed(ctx, def.Name, done.Key)
+	done.Waiting += cancelled
+	if err != nil || cancelled == 0 {
 		return 0, err
 	}
 	return stored, nil

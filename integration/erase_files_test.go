@@ -86,22 +86,35 @@ func TestTheUsualCleaningLeavesAnErasedTenantsJobsAlone(t *testing.T) {
 func TestAnErasureCancelsWaitingJobsBeforeItWaitsForOverwrites(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	q := startTracked(t, "fair_share: true")
-	a := q.member
+	const delayed = 600
+	const yaml = "queues: [{name: q, fair_share: true, ack_wait: 10m}]\ncapsules: [{name: q, queues: [q]}]\n"
+	server := startNATS(t)
+	network := server.link(t)
+	startAgent(t, settings{id: "leader", nats: network.url, yaml: yaml})
+	a := startAgent(t, settings{id: "member", nats: server.url, yaml: yaml + "coordination: {lead: false}\n"})
+	a.publish("q", "runs", api.HeaderKey, "gone")
+	a.app("q").hold(1)
 	a.publish("q", "waits", api.HeaderKey, "gone")
-	for range 600 {
+	for range delayed {
 		a.publish("q", "later", api.HeaderKey, "gone", api.HeaderDelay, "1h")
 	}
+	eventually(t, "the leader knows the waiting job", patience, func() bool { return a.queue("q").Waiting == 1 })
+	// Each overwrite takes a round trip. On this network, they cannot all end while the test waits for the cancellation.
+	network.change(linkState{delay: patience / delayed / 2})
+	var counts api.Erased
 	erased := make(chan *api.Error, 1)
-	go func() { erased <- a.operate("POST", "/v1/queues/q/keys/gone/erase", "", new(api.Erased)) }()
+	go func() { erased <- a.operate("POST", "/v1/queues/q/keys/gone/erase", "", &counts) }()
 	eventually(t, "the waiting job is cancelled", patience, func() bool { return a.queue("q").Waiting == 0 })
 	if delayedList(t, a, "q").Total == 0 {
 		t.Error("the job could start until all delayed ones were overwritten")
 	}
+	network.change(linkState{})
 	if err := <-erased; err != nil {
 		t.Fatal(err)
 	}
 	equal(t, "delayed jobs after the call", delayedList(t, a, "q").Total, 0)
+	equal(t, "erased jobs that were waiting or delayed", counts.Waiting, delayed+1)
+	equal(t, "erased jobs that were running", counts.Running, 1)
 }
 
 func TestAnErasureSaysWhenItOverwritesNothing(t *testing.T) {
