@@ -51,7 +51,6 @@ type fate struct {
 	doubted   bool   // see check.cut
 	given     int    // to apps
 	outs      int    // decided
-	tookLock  bool   // it has started, or was set aside to run alone
 
 	startedAt   time.Duration // its latest hand-out
 	givenBefore int           // given, at that time

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"slices"
-	"testing"
 
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/queue"
@@ -16,16 +15,12 @@ func (s *sim) drawLock() (h headers) {
 	return h
 }
 
-// judgeLock judges a first start by the unfinished jobs that have taken the lock. It does not use the locks that the journal names.
-//
-// A job that must run alone takes its lock when it is set aside for that, so it is judged then too.
+// judgeLock judges a first start by the unfinished jobs that have started. It does not use the locks that the journal names.
 func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 	f := c.bySeq[op.Seq]
-	starts := op.Kind == journal.Out
-	if !starts && op.Past.Isolation != journal.Alone || f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
+	if f.lock == "" || f.outs > 0 || c.s.w.losesJobs() {
 		return
 	}
-	f.tookLock = true
 	if !r.Features.Required || !slices.Contains(r.Features.Names, journal.FeatureLocks) {
 		c.fail("lock not required", "message %d starts under %+v", f.id, r.Features)
 	}
@@ -33,9 +28,9 @@ func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 	for _, other := range c.all {
 		switch {
 		case other.lock != f.lock || other == f || other.finished && !other.revoked:
-		case starts && other.outs == 0 && c.overtakes(f, other):
+		case other.outs == 0 && c.overtakes(f, other):
 			c.fail("lock order broken", "message %d starts before %d", f.id, other.id)
-		case other.tookLock:
+		case other.outs > 0:
 			holders++
 		}
 	}
@@ -44,20 +39,9 @@ func (c *check) judgeLock(op *journal.Op, r *journal.Record) {
 	}
 }
 
-// overtakes reports whether a job starts before an older one of its tenant and level. A job that is isolated takes its lock earlier, and
-// a job that is given up never does.
+// overtakes reports whether a job starts before an older one of its tenant and level. A job that a ring has given up never starts.
 func (c *check) overtakes(f, other *fate) bool {
 	def := &c.s.def
-	plain := c.s.w.ring == 0 && def.Timeout == 0 && !c.s.w.operators
+	plain := c.s.w.ring == 0
 	return plain && other.seq != 0 && other.seq < f.seq && !c.spare[other.seq] && queue.AddressOf(def, other.line) == queue.AddressOf(def, f.line)
-}
-
-// This reproduces a known fault; see the section on locks in the queue's DESIGN.md. Once that is fixed, move this weather to weathers.
-func TestKnownFaultAnIsolatedJobStartsAboveItsLockLimit(t *testing.T) {
-	w := fair()
-	sourced(&w)
-	w.locked, w.operators, w.plans = true, true, true
-	if fails := simulate(1, 0, w, nil).fails; !slices.Equal(fails, []string{"lock broken"}) {
-		t.Errorf("the simulation reports %q, want only the known fault", fails)
-	}
 }

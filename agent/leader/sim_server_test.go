@@ -157,7 +157,6 @@ func (v *simServer) append(last uint64, data []byte) (uint64, error) {
 			v.s.check.judgeLock(op, r)
 			v.s.check.out(op)
 		case journal.Back:
-			v.s.check.judgeLock(op, r)
 			v.s.check.back(op)
 		case journal.Cut:
 			v.s.check.cut(op.Seq)

@@ -134,6 +134,7 @@ var weathers = []struct {
 	{"sourced, restarts", func(w *weather) { sourced(w); w.only = "server" }},
 	{"sourced, locked", func(w *weather) { sourced(w); w.locked = true }},
 	{"sourced, locked, restarts", func(w *weather) { sourced(w); w.locked, w.only = true, "server" }},
+	{"sourced, locked, operators", func(w *weather) { sourced(w); w.locked, w.operators, w.plans = true, true, true }},
 	{"sourced, locked, plans", func(w *weather) { sourced(w); w.locked, w.plans, w.total = true, true, 6 }},
 	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *weather) { w.sac = true }},

@@ -159,11 +159,11 @@ func (q *Queue) putOff(s *share, m *Message) bool {
 	op.At = m.expiry()
 	// Where tenants are not told apart, nothing else keeps a whole backlog from being set aside.
 	isolate := q.accounts.quarantines(&a) && (q.keyed || s.jobs.CountOf(jobs.Ready, journal.Alone) < returnedAhead)
-	// The lanes do not look at locks. So a job takes its lock when it enters one, and does not enter before it is due.
-	if lock := q.locks.needs(m); isolate && (lock == "" || m.dueAt(&q.clock) <= q.at) {
-		op.Past.Isolation, op.Lock = journal.Alone, lock
+	until, needsLock := max(a.Snoozed, m.dueAt(&q.clock)), q.locks.needs(m) != ""
+	// A job enters the lane together with its lock's line, and it does not compete for a lock before it is due.
+	if isolate && (!needsLock || until <= q.at) {
+		op.Past.Isolation = journal.Alone
 	}
-	until := max(a.Snoozed, m.dueAt(&q.clock))
 	if until > q.at {
 		if op.Until = q.timeOf(until); until == a.Snoozed {
 			op.Past.Scope = journal.OfKey
@@ -173,6 +173,9 @@ func (q *Queue) putOff(s *share, m *Message) bool {
 	}
 	q.remove(s, m)
 	q.decideOn(m, op)
+	if needsLock && until <= q.at {
+		q.locks.keepPlace(s, m)
+	}
 	q.refresh(s)
 	return true
 }
@@ -271,6 +274,13 @@ func (i *isolation) review(heard map[string]time.Time) {
 	case i.clock.at.Sub(d.since) >= d.patience():
 		d.failures++
 		d.blockers = i.heldSince(i.draining, d.since)
+		i.abandonDrain()
+	}
+}
+
+// abandonDrain ends the current drain, if there is one. It has cost a worker's time, so other jobs get theirs.
+func (i *isolation) abandonDrain() {
+	if i.draining != "" {
 		i.draining = ""
 		i.endStint()
 	}

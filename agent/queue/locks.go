@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/backlog"
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 	"github.com/fairlead/fairlead/agent/internal/locks"
+	"github.com/fairlead/fairlead/agent/internal/ordered"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/config"
 )
@@ -37,9 +38,10 @@ type LockGate struct {
 	backlog *backlog.Backlog // the queue replaces it, together with the table
 	table   *locks.Table
 
-	newest   uint64    // the newest message that may have a lock; 0 if there is none
-	scanned  int       // the cost of the jobs that were found blocked since all scans had ended
-	scanning list.List // the shares that have given up their turn
+	newest    uint64       // the newest message that may have a lock; 0 if there is none
+	unstarted ordered.Seqs // the jobs that were put off before their first start
+	scanned   int          // the cost of the jobs that were found blocked since all scans had ended
+	scanning  list.List    // the shares that have given up their turn
 }
 
 // Locks returns the queue's locks.
@@ -66,7 +68,7 @@ func (q *Queue) resumeScan() bool {
 
 // reset forgets the blocked jobs, for a new backlog.
 func (g *LockGate) reset(b *backlog.Backlog) {
-	g.backlog, g.table, g.scanned = b, locks.New(), 0
+	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(), ordered.Seqs{}, 0
 	g.scanning.Init()
 	for _, seq := range slices.Sorted(maps.Keys(g.state.Locks)) {
 		g.table.Hold(seq, g.state.Locks[seq])
@@ -85,11 +87,33 @@ func (g *LockGate) see(m *Message) {
 
 // InUse reports whether any unfinished job may have a lock.
 func (g *LockGate) InUse() bool {
-	if len(g.state.Locks)+g.table.Blocked() > 0 {
+	if len(g.state.Locks)+g.table.Blocked() > 0 || g.mayBePutOff() {
 		return true
 	}
 	mayWait := func(c *backlog.Class) bool { return g.backlog.Begin(c) <= g.newest }
 	return g.newest > 0 && (!g.backlog.Listed() || g.backlog.Known() < g.newest || slices.ContainsFunc(g.backlog.Classes(), mayWait))
+}
+
+// mayBePutOff reports whether a job with a lock may wait in the job table, because it was delayed or isolated before its first start.
+func (g *LockGate) mayBePutOff() bool {
+	return g.newest > 0 && (g.jobs.Loading() || g.unstarted.Len() > 0 && g.unstarted.Next(0) <= g.newest)
+}
+
+// awaitsFirstStart reports whether a job that was put off has never run, and holds no lock.
+func (g *LockGate) awaitsFirstStart(seq uint64) bool {
+	b := g.state.Back[seq]
+	return b.Attempt == 0 && b.From.Boot == "" && g.state.Locks[seq] == ""
+}
+
+// trackUnstarted updates the set of unstarted jobs after a job has changed, or was loaded into the job table.
+func (g *LockGate) trackUnstarted(seq uint64, is jobs.State) {
+	switch unstarted := (is == jobs.Ready || is == jobs.BackingOff) && g.awaitsFirstStart(seq); {
+	case unstarted == g.unstarted.Has(seq):
+	case unstarted:
+		g.unstarted.Add(seq)
+	default:
+		g.unstarted.Remove(seq)
+	}
 }
 
 // needs returns the lock that a job has yet to take, or "".
@@ -100,40 +124,58 @@ func (g *LockGate) needs(m *Message) string {
 	return m.Lock
 }
 
-func (g *LockGate) jobOf(m *Message, group *locks.Group) locks.Job {
-	return locks.Job{Seq: m.Seq, Lock: m.Lock, Limit: max(m.LockLimit, 1), Key: AddressOf(g.def, m.Line).Key, Group: group}
+func (g *LockGate) jobOf(s *share, m *Message) locks.Job {
+	if s.locks == nil {
+		s.locks = &locks.Group{Level: s.level, Owner: s}
+	}
+	return locks.Job{Seq: m.Seq, Lock: m.Lock, Limit: max(m.LockLimit, 1), Key: AddressOf(g.def, m.Line).Key, Group: s.locks}
+}
+
+// mayTake reports whether a job that needs a lock may take it now.
+func (g *LockGate) mayTake(s *share, m *Message) bool {
+	if !g.table.MayStart(g.jobOf(s, m)) {
+		return false
+	}
+	if !g.jobs.IsReady(m.Seq) {
+		return true
+	}
+	// A job that was put off comes before the backlog. Under a new leader, that can still have older jobs of its lock.
+	// An isolated job also comes before the jobs whose delay has just ended.
+	returned := s.returned()
+	return !s.mayHaveOlder(m.Seq) && (returned == 0 || returned >= m.Seq)
+}
+
+// keepPlace puts a job that waits to run alone into its lock's line, unless it is there already.
+func (g *LockGate) keepPlace(s *share, m *Message) {
+	if !g.table.IsBlocked(m.Seq) {
+		g.table.Block(g.jobOf(s, m))
+	}
 }
 
 // block sets the next job of a share aside if it cannot have its lock, and reports whether it did. The caller refreshes the share.
 func (g *LockGate) block(s *share, m *Message) bool {
-	if g.needs(m) == "" {
-		return false
-	}
-	if s.locks == nil {
-		s.locks = &locks.Group{Level: s.level, Owner: s}
-	}
-	job := g.jobOf(m, s.locks)
-	// A job that was put off comes before the backlog. Under a new leader, that can still have older jobs of its lock.
-	if g.table.MayStart(job) && (!g.jobs.IsReady(m.Seq) || !s.mayHaveOlder(m.Seq)) {
+	if g.needs(m) == "" || g.mayTake(s, m) {
 		return false
 	}
 	switch {
-	case g.table.IsBlocked(m.Seq): // another job has taken the room that was offered to it
 	case g.jobs.IsReady(m.Seq):
 		g.jobs.Park(m.Seq)
+	case g.table.IsBlocked(m.Seq): // another job has taken the room that was offered to it
 	default:
 		g.backlog.SetAside(s.firstLine())
 		g.scanned += 1 + m.Size/scanUnit
 		s.blockedLast = true
 	}
 	g.rereads.drop(m.Seq)
-	g.table.Block(job)
+	g.table.Block(g.jobOf(s, m))
 	return true
 }
 
 // follow brings the table in line with the journal after an operation on a job. held is the lock that the job had before.
-func (g *LockGate) follow(seq uint64, held string) {
+func (g *LockGate) follow(seq uint64, held string, is jobs.State) {
+	g.trackUnstarted(seq, is)
 	switch holds := g.state.Locks[seq]; {
+	case holds == held && is == jobs.Ready: // a change of its isolation does not cost a job its place
 	case holds == held:
 		g.table.Forget(seq)
 	case held == "":

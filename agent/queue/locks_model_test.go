@@ -81,17 +81,42 @@ func (o *lockModel) publish(t *rapid.T) {
 func (o *lockModel) pull(t *rapid.T) bool {
 	got := o.next(1)
 	for _, m := range o.all {
-		if o.ready(m) && (len(got) == 0 || o.address(m).Level < got[0].Level) {
+		if o.ready(m) && !o.waitsForIsolation(m, len(got) > 0) && (len(got) == 0 || o.address(m).Level < got[0].Level) {
 			t.Fatalf("%d (%s, lock %q) is ready, and the take got %d jobs", m.Seq, m.Line, m.Lock, len(got))
 		}
 	}
+	o.noteStarts(t, got)
+	return len(got) > 0
+}
+
+// waitsForIsolation reports whether crash isolation may keep a ready job from an idle worker. A quarantined tenant runs one job at a time
+// in each level. Isolated jobs also yield to others for a while, together with the jobs that are behind them.
+func (o *lockModel) waitsForIsolation(m *Message, anotherStarted bool) bool {
+	alone := o.count(func(other *Message) bool {
+		return o.out[other.Seq].Isolation == journal.Alone && o.address(other) == o.address(m)
+	})
+	return alone > 0 || anotherStarted && isolatedReady(o.q.jobs.Level(o.address(m).Level)) > 0
+}
+
+func (o *lockModel) noteStarts(t *rapid.T, got []Taken) {
 	for _, m := range got {
 		if !o.ready(o.all[m.Seq-1]) {
 			t.Fatalf("%d (%s, lock %q) has started, and is not ready", m.Seq, m.Line, m.Lock)
 		}
 		o.out[m.Seq], o.started[m.Seq] = m, true
 	}
-	return len(got) > 0
+}
+
+// isolate begins or ends a quarantine, or lets a worker pull that cannot take isolated jobs.
+func (o *lockModel) isolate(t *rapid.T) {
+	switch rapid.IntRange(0, 4).Draw(t, "isolation") {
+	case 0:
+		o.quarantine()
+	case 1:
+		o.q.saveAccount("a", journal.Account{})
+	default:
+		o.noteStarts(t, o.nextAtABusyWorker(1))
+	}
 }
 
 func (o *lockModel) end(seq uint64, result Result, delay time.Duration) {
@@ -178,13 +203,20 @@ func (o *lockModel) operate(t *rapid.T) {
 	}
 }
 
-func TestLocksAgainstAModel(t *testing.T) {
+func TestLocksAgainstAModel(t *testing.T) { checkLocks(t, false) }
+
+func TestLocksAndCrashIsolationAgainstAModel(t *testing.T) { checkLocks(t, true) }
+
+func checkLocks(t *testing.T, crashes bool) {
 	rapid.Check(t, func(t *rapid.T) {
 		def := fair(2)
 		def.AckWait, def.FairShare.Enabled, def.ConcurrencyPerKey = time.Minute, rapid.Bool().Draw(t, "fair"), rapid.IntRange(0, 2).Draw(t, "cap")
 		o := &lockModel{stream: newStream(t, def), def: def, out: map[uint64]Taken{}, started: map[uint64]bool{}, done: map[uint64]bool{},
 			until: map[uint64]time.Time{}}
 		for range rapid.IntRange(20, 120).Draw(t, "steps") {
+			if crashes {
+				o.isolate(t)
+			}
 			switch step := rapid.IntRange(0, 1009).Draw(t, "step") * 7 % 10; {
 			case step < 3:
 				o.publish(t)

@@ -21,6 +21,7 @@ type share struct {
 	scanning    *list.Element           // its place among the shares that have given up their turn; see LockGate
 	blockedLast bool                    // its latest job from the backlog was blocked
 	inLane      [journal.Alone + 1]bool // see isolation
+	recalledTo  uint64                  // see recallInherited
 	runnable    int                     // see census
 	awake       bool                    // takes part
 	unread      bool                    // its next message is in the backlog, and not in memory
@@ -37,10 +38,19 @@ func (s *share) toReread() uint64 {
 	if seq := s.returned(); seq != 0 {
 		return seq
 	}
-	if seq := s.locks.FirstOffer(); seq != 0 && !s.mayHaveOlder(seq) {
+	if seq := s.firstOffer(); seq != 0 && !s.mayHaveOlder(seq) {
 		return seq
 	}
 	return 0
+}
+
+// firstOffer returns the oldest job to which a lock is offered, apart from those that wait to run alone. 0 is none.
+func (s *share) firstOffer() uint64 {
+	seq := s.locks.NextOffer(0)
+	for seq != 0 && s.jobs.NextReady(journal.Alone, seq-1) == seq {
+		seq = s.locks.NextOffer(seq)
+	}
+	return seq
 }
 
 // mayHaveOlder reports whether the backlog may have an older job than one, which is not known to be blocked.

@@ -90,8 +90,10 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 			q.effects.Resume = true
 			return s, nil, degree
 		case q.followReload(s.tenant): // its new limits may hold it back
+		case m != nil && degree == journal.Alone && q.recallIfBlocked(s, m):
 		case m == nil || degree != journal.Shared:
 			return s, m, degree
+		case q.locks.needs(m) != "" && q.recallInherited(s):
 		case m.dueAt(&q.clock) <= q.at && q.locks.block(s, m):
 			q.refresh(s)
 			steps-- // this is cheap, and the window bounds it

@@ -63,7 +63,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		}
 		return // it is not about a job
 	}
-	q.locks.follow(op.Seq, lock)
+	q.locks.follow(op.Seq, lock, is)
 	if was.State == jobs.Fresh {
 		q.deadlines.Remove(op.Seq)
 	}
@@ -123,8 +123,9 @@ func (h host) Moved(subject string, from, to jobs.State) {
 	h.census.unkeyed.add(AddressOf(&h.def, subject).Key, change)
 }
 
-// Loaded counts a job that was started under an earlier leader or definition.
+// Loaded counts a job that was started or put off under an earlier leader or definition.
 func (h host) Loaded(j *jobs.Job) {
+	h.locks.trackUnstarted(j.Seq, j.State)
 	if !j.State.HasSlot() {
 		return
 	}

@@ -5,7 +5,8 @@
 // level and tenant.
 //
 // When a lock has room, the table makes an offer to the first job of a line. An offer reserves that room until the job's tenant has its
-// next turn in the queue's scheduler. So the table schedules nothing: it only says which jobs the scheduler may consider again.
+// next turn in the queue's scheduler. So the table schedules nothing: it only says which jobs the scheduler may consider again. A job
+// that must run alone stays in its line, and keeps its offer, while it waits for an idle worker.
 //
 // # Guarantees
 //

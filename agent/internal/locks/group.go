@@ -28,12 +28,12 @@ func (g *Group) Blocked() int {
 	return g.blocked - g.offers.Len()
 }
 
-// FirstOffer returns the group's oldest job that has an offer; 0 if there is none.
-func (g *Group) FirstOffer() uint64 {
+// NextOffer returns the group's oldest job above a sequence that has an offer; 0 if there is none.
+func (g *Group) NextOffer(after uint64) uint64 {
 	if g == nil {
 		return 0
 	}
-	return g.offers.Next(0)
+	return g.offers.Next(after)
 }
 
 // SetClosed says whether a limit or a pause keeps all of a group's jobs from starting. Its offers then go to other groups.
