@@ -4,10 +4,11 @@ package journal
 // whose lock is taken. So a leader names this feature only while the queue may have jobs with locks, and then always requires it.
 const FeatureLocks = "locks"
 
-// takeLock notes the lock that an operation names for an unfinished job.
+// takeLock notes the lock that an operation names for an unfinished job. It keeps the name as it is. Most locks have one holder, and
+// passing each name through [shared] would nearly double the time that the leader needs to start such a job.
 func (s *State) takeLock(op *Op) {
 	if op.Lock != "" {
-		s.Locks[op.Seq] = shared(op.Lock)
+		s.Locks[op.Seq] = op.Lock
 	}
 }
 
@@ -41,7 +42,7 @@ func appendLocks(b []byte, ops []Op) []byte {
 // lockAt returns the lock that one job of a group takes, or "".
 func (g *group) lockAt(i int) string {
 	if i < len(g.Locks) {
-		return g.Locks[i]
+		return shared(g.Locks[i])
 	}
 	return ""
 }

@@ -124,6 +124,9 @@ func (g *LockGate) needs(m *Message) string {
 	return m.Lock
 }
 
+// nameToHold is [LockGate.needs] for a job that starts. The journal's state and the table keep the result until the job ends.
+func (g *LockGate) nameToHold(m *Message) string { return g.table.Intern(g.needs(m)) }
+
 func (g *LockGate) jobOf(s *share, m *Message) locks.Job {
 	if s.locks == nil {
 		s.locks = &locks.Group{Level: s.level, Owner: s}

@@ -126,7 +126,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	q.remove(s, m)
 	q.decideOn(m, journal.Op{
 		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
-		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: m.expiry(), Lock: q.locks.needs(m),
+		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: m.expiry(), Lock: q.locks.nameToHold(m),
 	})
 	q.locks.started(s)
 	if ticket != (fairshare.Ticket{}) {

@@ -43,17 +43,26 @@ func (t *Table) nextSerial() int64 {
 	return t.serial
 }
 
-// lockNamed finds or adds a lock.
+// Intern returns a copy of a lock's name that is cheap to keep. The original may be a slice of a message's headers. While a lock is in
+// use, every call returns the same copy.
+func (t *Table) Intern(name string) string {
+	if k := t.locks[name]; k != nil {
+		return k.name
+	}
+	return strings.Clone(name)
+}
+
+// lockNamed finds or adds a lock. It keeps the name of a new lock as it is.
 func (t *Table) lockNamed(name string) *lock {
 	k := t.locks[name]
 	if k == nil {
-		k = &lock{name: strings.Clone(name), id: t.nextSerial()} // the name may be a slice of a message's headers
+		k = &lock{name: name, id: t.nextSerial()}
 		t.locks[k.name] = k
 	}
 	return k
 }
 
-// Hold makes a job a holder. If the job was blocked, its tenant has had its turn.
+// Hold makes a job a holder. If the job was blocked, its tenant has had its turn. The table keeps the name; see [Table.Intern].
 func (t *Table) Hold(seq uint64, name string) {
 	k := t.lockNamed(name)
 	k.holders++
@@ -90,7 +99,7 @@ func (t *Table) MayStart(j Job) bool {
 
 // Block has a job wait for its lock. A job that is blocked already loses its offer, and keeps its place.
 func (t *Table) Block(j Job) {
-	k := t.lockNamed(j.Lock)
+	k := t.lockNamed(t.Intern(j.Lock))
 	l := t.lineOf(k, j)
 	t.detach(l)
 	if !t.IsBlocked(j.Seq) {
