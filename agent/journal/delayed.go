@@ -25,7 +25,7 @@ type Delayed struct {
 	// Overwrite is true if its tenant is erased, so that it must not stay on the server's disk.
 	Overwrite bool `json:"overwrite,omitempty"`
 
-	// Doubt is true if a copy may turn up that the leader does not know of.
+	// Doubt is true if a copy may turn up that the leader does not know of, or the publisher's claim to the id may still arrive.
 	Doubt bool `json:"doubt,omitempty"`
 	// At and Rank are the time of the latest decision, and the queue's newest sequence then. They are 0 where nothing depends on them.
 	At   Instant `json:"at,omitempty"`

@@ -234,3 +234,37 @@ func TestAMarkFreesAnID(t *testing.T) {
 		t.Errorf("behind the same mark again: %+v", claim)
 	}
 }
+
+// A publisher repeats its request through changes of leader, so a job with a short delay can run before any leader has heard the claim.
+func TestAJobThatHasEnteredIsNotEndedByItsLateClaim(t *testing.T) {
+	for name, meanwhile := range map[string]func(*stream){
+		"a new leader":      (*stream).restart,
+		"ten seconds later": (*stream).forgetRecentDelays,
+	} {
+		t.Run(name, func(t *testing.T) {
+			def := fair(1)
+			def.DedupWindow = 2 * time.Minute
+			s := newStream(t, def)
+			s.q.Publish(s.now, s.later(nil), 0)
+			second := s.later(nil) // JetStream has forgotten the id
+			second.Due = true
+			if !s.q.Enter(s.now, second) {
+				t.Fatal("it does not enter")
+			}
+			s.runs("its copy", s.copyIn(second))
+			s.q.Delayed(s.now).Moved(second.Handle)
+			meanwhile(s)
+			if claim, d := s.q.Publish(s.now, second, 0), s.q.Delayed(s.now).Get(second.Handle); claim.Taken || d.Why != "" {
+				t.Errorf("its publisher hears %+v, and its entry is %+v", claim, d)
+			}
+		})
+	}
+}
+
+// forgetRecentDelays lets so much time pass that only the journal can know of a delayed job that was removed.
+func (s *stream) forgetRecentDelays() {
+	for range 2 {
+		s.now = s.now.Add(delayed.Memory)
+		s.q.Delayed(s.now).Upkeep(turnSteps)
+	}
+}

@@ -33,6 +33,13 @@ func (t *Table) vacant(job *Job) bool {
 	return job.ID != "" && !job.Loose && holder == ""
 }
 
+// mayBeClaimedLate reports whether a job's publisher may yet ask for an id that another job holds. That request would end the job as a
+// duplicate. So if the job enters first, its entry must stay to show that it is too late for that.
+func (t *Table) mayBeClaimedLate(job *Job) bool {
+	inWindow := job.ID != "" && !job.Loose && t.holdsUntil(journal.InstantOf(job.Published)) != 0
+	return inWindow && t.Get(job.Handle).Line == "" && !t.vacant(job)
+}
+
 // Hold passes an id to a job that was just published. The window counts from the id's first publish.
 func (t *Table) Hold(job *Job) {
 	if job.ID == "" || job.Loose || t.Get(job.Handle).Line != "" {

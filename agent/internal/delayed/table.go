@@ -117,7 +117,7 @@ func (t *Table) Enter(job *Job) bool {
 		return false
 	}
 	d := t.entryOf(job)
-	d.Doubt = d.Doubt || d.Removed || t.inherited[job.Handle] || !job.Due
+	d.Doubt = d.Doubt || d.Removed || t.inherited[job.Handle] || !job.Due || t.mayBeClaimedLate(job)
 	d.Entering, d.Removed = true, false
 	delete(t.inherited, job.Handle)
 	if d != before {

@@ -62,6 +62,23 @@ func TestAJobThatEntersLeavesNoEntry(t *testing.T) {
 	}
 }
 
+func TestOnlyAJobThatMayBeClaimedLateKeepsItsEntryForThat(t *testing.T) {
+	r := newRig()
+	old := r.job("x", 0)
+	r.pass(window)
+	holder, unclaimed, loose := r.job("x", 0), r.job("x", 0), r.job("x", 0)
+	loose.Loose = true
+	r.Hold(holder)
+	for i, job := range []*Job{old, holder, unclaimed, loose} {
+		r.Enter(job)
+		r.Admit(job.Handle, job.Line, uint64(i+1))
+		r.Moved(job.Handle)
+	}
+	if r.pass(window); len(r.state.Delayed) != 1 || r.state.Delayed[unclaimed.Handle].Seq != 3 {
+		t.Errorf("the entries are %+v", r.state.Delayed)
+	}
+}
+
 func TestAnOriginalIsRemovedUnderAnyLeader(t *testing.T) {
 	r := newRig()
 	cancelled, entered := r.job("", time.Hour), r.job("", 0)
