@@ -127,6 +127,9 @@ func (s *sim) start(name int) {
 	if s.w.mixed {
 		a.move()
 	}
+	for _, x := range s.srv.schedules {
+		a.runSchedule(x, a.Now())
+	}
 }
 
 // logger has what an agent says in the log of the run.

@@ -21,7 +21,7 @@ const (
 // mixed is a weather in which jobs are delayed, have ids and TTLs, replace each other, and are cancelled while they are delayed.
 func mixed(w *weather) {
 	w.mixed, w.messages = true, 2
-	w.define = func(def *config.Queue) { def.DedupWindow = simDedup }
+	w.alsoDefine(func(def *config.Queue) { def.DedupWindow = simDedup })
 }
 
 // simOriginal is a job in the stream of delayed ones.

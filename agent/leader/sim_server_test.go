@@ -24,6 +24,8 @@ type simServer struct {
 	syncedQ func()           // goes back to what was synced
 	syncedJ func()
 
+	schedules []*simSchedule
+
 	source  simSource
 	delayed []*simOriginal
 	copied  map[*fate]time.Duration // when: the window of ids

@@ -8,10 +8,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// sourced is a weather in which all jobs come from another stream. That is created anew now and then.
+// sourced is a weather in which jobs come from another stream. That is created anew now and then.
 func sourced(w *weather) {
 	w.sourced, w.messages = true, 2
-	w.define = func(def *config.Queue) { def.Sources = []config.Source{{Stream: "EVENTS", Subject: "events.>"}} }
+	w.alsoDefine(func(def *config.Queue) { def.Sources = []config.Source{{Stream: "EVENTS", Subject: "events.>"}} })
 }
 
 // simSource is a stream that feeds the queue. Its sequences begin at 1.
@@ -57,7 +57,7 @@ func (v *simServer) copyEvents() {
 func (v *simServer) forgetPosition() {
 	v.source.copied = 0
 	for _, m := range v.msgs {
-		if m.gone == 0 {
+		if m.gone == 0 && m.origin.Seq > 0 {
 			v.source.copied = int(m.origin.Seq)
 		}
 	}

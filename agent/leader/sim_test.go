@@ -64,6 +64,7 @@ type weather struct {
 	unruly          bool    // see the function of that name
 	mixed           bool    // likewise
 	sourced         bool    // likewise
+	scheduled       bool    // likewise
 	locked          bool    // many jobs have one of a few locks
 	unreadable      float64 // reads of messages that fail
 	leaf            bool    // connections outlive the server
@@ -80,6 +81,17 @@ func (w *weather) losesJobs() bool {
 	return w.power || w.script != nil || w.only == "none" && !w.steady
 }
 
+// alsoDefine adds a change of the queue's definition to those that a weather has already.
+func (w *weather) alsoDefine(change func(*config.Queue)) {
+	earlier := w.define
+	w.define = func(def *config.Queue) {
+		if earlier != nil {
+			earlier(def)
+		}
+		change(def)
+	}
+}
+
 // fair is the weather of most runs.
 func fair() weather {
 	return weather{tempo: fast, messages: 1, credit: 3, nack: 0.12, slow: 0.05, loss: 0.003, late: 0.002, busy: 0.001, orphans: 0.3, stale: true}
@@ -88,6 +100,14 @@ func fair() weather {
 // calm is a weather in which nothing goes wrong.
 func calm(w *weather) {
 	*w = weather{tempo: real, messages: 4, credit: 3, calm: true, steady: true, only: "none"}
+}
+
+// combined is a weather with schedules, events and locks, beside all kinds of published jobs and all ways in which a delivery can end.
+func combined(w *weather) {
+	for _, add := range []func(*weather){mixed, sourced, scheduled, unruly} {
+		add(w)
+	}
+	w.locked = true
 }
 
 // weathers are those in which everything must hold.
@@ -136,6 +156,12 @@ var weathers = []struct {
 	{"sourced, locked, restarts", func(w *weather) { sourced(w); w.locked, w.only = true, "server" }},
 	{"sourced, locked, operators", func(w *weather) { sourced(w); w.locked, w.operators, w.plans = true, true, true }},
 	{"sourced, locked, plans", func(w *weather) { sourced(w); w.locked, w.plans, w.total = true, true, 6 }},
+	{"scheduled, restarts", func(w *weather) { scheduled(w); w.only = "server" }},
+	{"scheduled, locked, operators", func(w *weather) { scheduled(w); w.locked, w.operators, w.plans = true, true, true }},
+	{"scheduled, locked, power", func(w *weather) { scheduled(w); w.locked, w.power = true, true }},
+	{"combined", combined},
+	{"combined, restarts", func(w *weather) { combined(w); w.only = "server" }},
+	{"combined, plans", func(w *weather) { combined(w); w.plans, w.total = true, 6 }},
 	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *weather) { w.sac = true }},
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
@@ -218,17 +244,13 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 	s.srv = newServer(s)
 	s.lease.s = s
 	count := (60 + s.r.Intn(60)) * w.messages
-	publishOn := s.publish
-	if w.mixed {
-		publishOn = s.publishMixed
-	} else if w.sourced {
-		publishOn = s.publishEvent
-	}
-	publish := func() { publishOn(fmt.Sprintf("p%d.k%d", s.r.Intn(2), s.r.Intn(4))) }
 	if w.backlog {
 		for range count {
-			publish()
+			s.publishAny()
 		}
+	}
+	if w.scheduled {
+		s.drawSchedules()
 	}
 	for i := range 4 {
 		s.start(i)
@@ -238,7 +260,7 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 	}
 	for range count {
 		if !w.backlog {
-			s.at(s.between(0, faultsEnd), publish)
+			s.at(s.between(0, faultsEnd), s.publishAny)
 		}
 	}
 	s.at(s.between(100*ms, 3*sec), s.fault)
@@ -261,6 +283,21 @@ func simulate(seed int64, broken rule, w weather, trace func(string)) *check {
 	return s.check
 }
 
+// drawLine returns one of two levels and one of four tenants.
+func (s *sim) drawLine() string { return fmt.Sprintf("p%d.k%d", s.r.Intn(2), s.r.Intn(4)) }
+
+// publishAny publishes one job, in a way that the weather has.
+func (s *sim) publishAny() {
+	switch line := s.drawLine(); {
+	case s.w.sourced && (!s.w.mixed || s.p(0.4)):
+		s.publishEvent(line)
+	case s.w.mixed:
+		s.publishMixed(line)
+	default:
+		s.publish(line)
+	}
+}
+
 // play lets everything happen, until all messages are finished, or something is wrong.
 func (s *sim) play() {
 	c, look := s.check, faultsEnd+sec
@@ -270,7 +307,7 @@ func (s *sim) play() {
 		}
 		e := heap.Pop(&s.q).(event)
 		if e.at > look {
-			if look = e.at + 100*ms; len(c.left()) == 0 {
+			if look = e.at + 100*ms; len(c.left()) == 0 && !s.srv.ticksLeft() {
 				return
 			}
 		}
@@ -279,6 +316,9 @@ func (s *sim) play() {
 	}
 	if left := c.left(); len(c.fails) == 0 && len(left) > 0 {
 		c.fail("waits for ever", "messages %v", left)
+	}
+	if len(c.fails) == 0 && s.srv.ticksLeft() {
+		c.fail("schedule stalls", "its last tick was not published")
 	}
 }
 

@@ -13,7 +13,7 @@ const simTimeout = 500 * ms
 // overlaps and caps show that they keep their slots.
 func unruly(w *weather) {
 	w.unruly, w.slow = true, 0.15
-	w.define = func(def *config.Queue) { def.Timeout, def.FairShare.By = simTimeout, config.ShareByTime }
+	w.alsoDefine(func(def *config.Queue) { def.Timeout, def.FairShare.By = simTimeout, config.ShareByTime })
 }
 
 // misbehave may change what becomes of a delivery.
