@@ -121,6 +121,22 @@ func TestReplaceDelayed(t *testing.T) {
 	s.runs("only the newest one", 2)
 }
 
+// A handle rounds its time up to a microsecond. A version that comes in that gap must not begin the wait again.
+func TestADelayedVersionIsSparedFromTheInstantAtWhichItsLongestWaitEnds(t *testing.T) {
+	for _, offset := range []time.Duration{0, 1, 999} {
+		for waited, replaced := range map[time.Duration]int{time.Second - 1: 1, time.Second: 0, time.Second + 1: 0} {
+			s := newStream(t, fair(1))
+			for _, pause := range []time.Duration{offset, waited} {
+				s.now = s.now.Add(pause)
+				s.q.IDs(s.now).Published(s.later(s.nextVersion("p0.a", time.Second)).Replaces)
+			}
+			if got := len(s.effects().Removals); got != replaced {
+				t.Errorf("%v after a microsecond, and %v later: %d are replaced, want %d", offset, waited, got, replaced)
+			}
+		}
+	}
+}
+
 func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
 	for _, oldDelayed := range []bool{false, true} {
 		for _, newDelayed := range []bool{false, true} {

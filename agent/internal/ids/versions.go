@@ -165,7 +165,7 @@ func overdue(since, now time.Time, within time.Duration) bool {
 // run after the version.
 func spared(old *Job, since, now time.Time, within time.Duration) bool {
 	due, _ := names.ParseHandle(old.Handle)
-	return overdue(since, now, within) && !due.After(now)
+	return overdue(since, now, within) && due.Before(now.Add(time.Microsecond)) // a handle rounds its time up
 }
 
 // sweep replaces a job that is no version, if a sweep is under way and the job is older than its version.

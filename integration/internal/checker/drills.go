@@ -70,6 +70,7 @@ func (s *session) shareIDs() {
 func (s *session) keepEditing() {
 	wait := min(max(s.drill.editWait, s.now().Round(wallDrift)), longestEditWait)
 	target := selector{key: new(editingTenant), id: "document"}
+	time.Sleep(time.Nanosecond) // the longest wait then ends between two microseconds, and handles round that up
 	edit := func() {
 		m := s.drillMessage(editingTenant)
 		m.id, m.replace, m.delay, m.maxWait = target.id, true, wait*9/10, wait
