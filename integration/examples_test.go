@@ -55,7 +55,7 @@ func TestExampleWorkers(t *testing.T) {
 			if _, err := exec.LookPath(cmd.Args[0]); err != nil {
 				t.Skipf("no %s on this machine", cmd.Args[0])
 			}
-			s := settings{dir: folder(t), yaml: strings.NewReplacer("main", "default").Replace(fairLevels)}
+			s := settings{dir: folder(t), probes: fmt.Sprintf("127.0.0.1:%d", freePort(t)), yaml: strings.NewReplacer("main", "default").Replace(fairLevels)}
 			a := startAgent(t, s)
 			a.batch("jobs", notes(5, "low", note{Priority: "low", Key: "acme"})...)
 			a.batch("jobs", notes(5, "high", note{Priority: "high", Key: "acme"})...)
@@ -75,6 +75,8 @@ func TestExampleWorkers(t *testing.T) {
 				q := a.queue("jobs")
 				return q.Waiting == 0 && q.InFlight == 0
 			})
+			// The status shows an ack before the journal has it. A kill in between would rightly bring its job back.
+			a.shows(s.probes, numbers{"fairlead_settled_total{queue=jobs,result=ack}": 10})
 
 			a.kill()
 			a = startAgent(t, s)
