@@ -44,11 +44,11 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		return
 	}
 	j := &publishing{Publication: p, c: c, queue: q, inlet: c.inletOf(q.Name), token: token, now: now}
-	arrival := lanes.Publish{Lane: laneOf(q, token), Ordered: !p.single, Steps: p.Replace || j.unique() || p.ID != "" && j.isDelayed()}
-	if arrival.Steps || p.ID != "" && p.Dedup != api.DedupNone {
+	arrival := lanes.Publish{Lane: laneOf(q, token), Ordered: !p.single, Exclusive: p.Replace || j.unique() || p.ID != "" && j.isDelayed()}
+	if p.ID != "" {
 		arrival.ID = j.name()
 	}
-	arrival.Steps = arrival.Steps || p.Lock != "" && !j.inlet.locks.valid()
+	arrival.Steps = arrival.Exclusive || p.Lock != "" && !j.inlet.locks.valid()
 	var straight bool
 	if j.ticket, straight = j.inlet.Arrive(arrival); straight {
 		j.sendStraight(done)
@@ -74,13 +74,14 @@ func (j *publishing) isDelayed() bool { return j.At.After(j.now) }
 
 // run takes all steps of a publish that cannot go straight. It blocks.
 func (j *publishing) run() (Receipt, error) {
+	var err error
 	if j.Lock != "" {
-		if err := j.inlet.locks.await(); err != nil {
-			return Receipt{}, err
-		}
+		err = j.inlet.locks.await()
 	}
-	j.ticket.AwaitID()
+	j.ticket.AwaitID() // also after a refusal, or the next publish of the id would begin too early
 	switch {
+	case err != nil:
+		return Receipt{}, err
 	case j.Replace:
 		return j.replace()
 	case j.unique():
@@ -102,7 +103,7 @@ func (j *publishing) end(r Receipt, err error) (Receipt, error) {
 func (j *publishing) sendStraight(done func(Receipt, error)) {
 	m, err := j.newMessage()
 	if err != nil {
-		done(Receipt{}, err)
+		done(j.end(Receipt{}, err))
 		return
 	}
 	j.send(m, func(w written) {
@@ -110,7 +111,7 @@ func (j *publishing) sendStraight(done func(Receipt, error)) {
 			go func() { done(j.end(j.awaitStream(j.complete(m, w)))) }()
 			return
 		}
-		done(j.awaitStream(j.complete(m, w))) // neither has anything to wait for
+		done(j.end(j.awaitStream(j.complete(m, w)))) // neither has anything to wait for
 	})
 }
 

@@ -36,7 +36,7 @@ func (c *Client) RetryDead(ctx context.Context, q *config.Queue, d *deadletters.
 		return Receipt{}, err
 	}
 	j := &publishing{Publication: Publication{Key: d.Key, ID: d.ID}, c: c, queue: q, token: token}
-	j.ticket, _ = c.inletOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, token), ID: j.name(), Steps: true})
+	j.ticket, _ = c.inletOf(q.Name).Arrive(lanes.Publish{Lane: laneOf(q, token), ID: j.name(), Exclusive: true, Steps: true})
 	r, err := wire.Await(ctx, func(done func(Receipt, error)) {
 		go func() {
 			defer j.ticket.End()

@@ -16,7 +16,9 @@
 // # Guarantees
 //
 //   - The ordered publishes of a lane are first sent in the order of their arrival.
-//   - Publishes that take several steps under one id run one after the other, and no later publish of the id overtakes them.
+//   - An exclusive publish begins when all earlier publishes of its id have ended, and later ones begin when it has ended. So its
+//     questions see every earlier job of the id, even one that has needed a second write.
+//   - The other publishes of an id do not wait for each other's outcome.
 //   - While a write waits for room, no later write of its tenant is sent. If the whole queue is full, that holds for all tenants.
 //   - A tenant that has reached max_messages_per_key holds up no other lane.
 //   - Each write is answered exactly once.

@@ -91,7 +91,7 @@ func TestEachLaneKeepsItsOrder(t *testing.T) {
 			for i := range 200 {
 				of := Publish{Lane: fmt.Sprint("t", random.IntN(3)), Ordered: true, Steps: random.IntN(4) == 0}
 				if random.IntN(2) == 0 {
-					of.ID = fmt.Sprint(of.Lane, ":", random.IntN(5))
+					of.ID, of.Exclusive = fmt.Sprint(of.Lane, ":", random.IntN(5)), of.Steps
 				}
 				publish(p, &all, of, time.Duration(random.IntN(20))*time.Millisecond, fmt.Sprintf("%s %03d", of.Lane, i))
 				time.Sleep(time.Duration(random.IntN(3)) * time.Millisecond)
@@ -115,7 +115,7 @@ func TestWhoWaitsForASlowPublish(t *testing.T) {
 		s := new(fakeStream)
 		p := New(s, s, "")
 		var all sync.WaitGroup
-		publish(p, &all, Publish{Lane: "a", ID: "a:1", Ordered: true, Steps: true}, time.Second, "slow")
+		publish(p, &all, Publish{Lane: "a", ID: "a:1", Exclusive: true, Ordered: true, Steps: true}, time.Second, "slow")
 		publish(p, &all, Publish{Lane: "a", Ordered: true}, 0, "next line")
 		publish(p, &all, Publish{Lane: "b", Ordered: true}, 0, "other tenant")
 		publish(p, &all, Publish{Lane: "a"}, 0, "single")

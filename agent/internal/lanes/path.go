@@ -29,9 +29,9 @@ type Path struct {
 
 	mu       sync.Mutex
 	arrivals uint64
-	lanes    map[string]*lane   // by name; only those in which somebody waits
-	shared   roomLine           // writes that wait for room in the whole queue
-	lastOfID map[string]*Ticket // the latest ticket of each id that takes several steps
+	lanes    map[string]*lane    // by name; only those in which somebody waits
+	shared   roomLine            // writes that wait for room in the whole queue
+	lastOfID map[string]*idGroup // the latest group of each id that is being published
 }
 
 // lane is what waits of one tenant.
@@ -42,15 +42,16 @@ type lane struct {
 
 // New returns the path into a queue whose subjects begin with a prefix.
 func New(writer Writer, leader Leader, prefix string) *Path {
-	return &Path{writer: writer, leader: leader, prefix: prefix, lanes: map[string]*lane{}, lastOfID: map[string]*Ticket{}}
+	return &Path{writer: writer, leader: leader, prefix: prefix, lanes: map[string]*lane{}, lastOfID: map[string]*idGroup{}}
 }
 
 // Publish describes a publish that arrives.
 type Publish struct {
-	Lane    string // usually its tenant
-	ID      string // with its tenant; "" if its id concerns no other publish
-	Ordered bool   // it must be sent after earlier ordered publishes of its lane, and before later ones
-	Steps   bool   // it needs an answer from somewhere before it can be sent
+	Lane      string // usually its tenant
+	ID        string // with its tenant; "" is none
+	Exclusive bool   // it must not run beside any other publish of its id
+	Ordered   bool   // it must be sent after earlier ordered publishes of its lane, and before later ones
+	Steps     bool   // it needs an answer from somewhere before it can be sent
 }
 
 // Arrive gives a publish its ticket. If straight is true, nothing is in its way, and the caller must call [Ticket.Store] before its next
@@ -64,15 +65,12 @@ func (p *Path) Arrive(of Publish) (t *Ticket, straight bool) {
 	t.arrival = p.arrivals
 	l := p.lanes[of.Lane]
 	behindLine := of.Ordered && l != nil && len(l.holders) > 0
-	if !of.Steps && !behindLine && p.lastOfID[of.ID] == nil {
-		return t, true
-	}
 	if of.ID != "" {
-		t.id, t.ended = of.ID, make(chan struct{})
-		if before := p.lastOfID[of.ID]; before != nil {
-			t.idFree = before.ended
-		}
-		p.lastOfID[of.ID] = t
+		t.group = p.joinGroupLocked(of)
+		t.idFree = t.group.blocked
+	}
+	if !of.Steps && !behindLine && t.idFree == nil {
+		return t, true
 	}
 	if behindLine && len(l.holders) >= lookAhead {
 		t.near = l.holders[len(l.holders)-lookAhead].turn

@@ -20,9 +20,8 @@ type Ticket struct {
 	ordered bool
 	arrival uint64
 
-	id     string
-	idFree <-chan struct{} // closed when the previous publish of the id has ended; nil if there was none
-	ended  chan struct{}   // closed by End; nil without an id
+	group  *idGroup        // nil without an id
+	idFree <-chan struct{} // closed when the previous group of the id has ended; nil if there was none
 	near   <-chan struct{} // the turn of the ticket that was lookAhead places in front; nil if there was none
 
 	// Guarded by the path's mutex.
@@ -31,7 +30,7 @@ type Ticket struct {
 	granted bool          // turn is closed
 }
 
-// AwaitID waits until the earlier publishes of the ticket's id have ended.
+// AwaitID waits until the earlier publishes of the ticket's id have ended, except for those that it may run beside.
 func (t *Ticket) AwaitID() {
 	if t.idFree != nil {
 		<-t.idFree
@@ -149,18 +148,15 @@ func (l *lane) placeOf(t *Ticket) int {
 	return at
 }
 
-// End leaves the lane, and lets the next publish of the id begin. Call it once. A straight publish that has never held may skip it.
+// End leaves the lane, and lets the next publish of the id begin. Call it once, and not before [Ticket.AwaitID] would return.
+// A straight publish without an id may skip it if it has never held.
 func (t *Ticket) End() {
 	p := t.path
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.leaveLocked()
-	if t.ended == nil {
-		return
-	}
-	close(t.ended)
-	if p.lastOfID[t.id] == t {
-		delete(p.lastOfID, t.id)
+	if t.group != nil {
+		p.leaveGroupLocked(t.group)
 	}
 }
 

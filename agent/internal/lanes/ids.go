@@ -1,0 +1,39 @@
+package lanes
+
+// idGroup is publishes of one id that may run side by side: either one exclusive publish, or consecutive ones that are not exclusive.
+// The groups of an id run one after the other. The path's mutex guards every field.
+type idGroup struct {
+	id         string
+	exclusive  bool
+	unfinished int           // its publishes that have not ended
+	blocked    chan struct{} // closed when the previous group has ended; nil from then on, and if there was none
+	next       *idGroup
+}
+
+// joinGroupLocked adds a publish to the latest group of its id, or to a new one behind that.
+func (p *Path) joinGroupLocked(of Publish) *idGroup {
+	g := p.lastOfID[of.ID]
+	if g == nil || g.exclusive || of.Exclusive {
+		previous := g
+		g = &idGroup{id: of.ID, exclusive: of.Exclusive}
+		if previous != nil {
+			previous.next, g.blocked = g, make(chan struct{})
+		}
+		p.lastOfID[of.ID] = g
+	}
+	g.unfinished++
+	return g
+}
+
+// leaveGroupLocked notes that a publish has ended. The last one of a group lets the next group begin.
+func (p *Path) leaveGroupLocked(g *idGroup) {
+	g.unfinished--
+	switch {
+	case g.unfinished > 0:
+	case g.next == nil:
+		delete(p.lastOfID, g.id)
+	default:
+		close(g.next.blocked)
+		g.next.blocked = nil
+	}
+}

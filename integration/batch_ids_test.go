@@ -1,0 +1,53 @@
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+)
+
+// An ordinary line needs a second write if its id belongs to a cancelled job, or if finished jobs fill the queue.
+// A later line of the same id must take it into account all the same.
+func TestALineOfABatchSeesTheEarlierLinesOfItsID(t *testing.T) {
+	cancelID := func(a *agent, id string) {
+		a.publish("q", "cancelled", api.HeaderID, id)
+		a.operate("POST", "/v1/queues/q/cancel", fmt.Sprintf(`{"id":%q}`, id), new(api.Cancelled))
+	}
+	fillQueue := func(a *agent, id string) {
+		a.publish("q", strings.Repeat("x", 6000), api.HeaderID, "finished-"+id)
+		a.say(a.app("q").hold(1)[0], api.Settlement{Result: api.Ack})
+	}
+	large := fmt.Sprintf(`"headers":{"padding":%q}`, strings.Repeat("x", 3000))
+	for name, c := range map[string]struct {
+		obstacle            func(a *agent, id string)
+		first, second, runs string
+	}{
+		"a version after a reused id":           {cancelID, `"kind":"any"`, `"replace":true`, "second"},
+		"a delayed version after a reused id":   {cancelID, `"kind":"any"`, `"replace":true,"delay":"200ms"`, "second"},
+		"a unique job after a reused id":        {cancelID, `"kind":"any"`, `"dedup":"unfinished"`, "first"},
+		"a version in a full queue":             {fillQueue, large, `"replace":true`, "second"},
+		"a delayed version in a full queue":     {fillQueue, large, `"replace":true,"delay":"200ms"`, "second"},
+		"a unique job in a full queue":          {fillQueue, large, `"dedup":"unfinished"`, "first"},
+		"a delayed version after dedup none":    {fillQueue, large + `,"dedup":"none"`, `"replace":true,"delay":"200ms"`, "second"},
+		"a job with dedup none after a version": {cancelID, `"replace":true`, `"dedup":"none"`, "first second"},
+	} {
+		runVirtually(t, name, func(t *testing.T) {
+			a := startDistantLeader(t, "dedup_window: 1h, limits: {max_bytes: 8192}").member
+			for round := range 3 {
+				id := fmt.Sprint("job-", round)
+				c.obstacle(a, id)
+				lines := fmt.Sprintf(`{"data":"first","id":%q,%s}`+"\n"+`{"data":"second","id":%[1]q,%[3]s}`, id, c.first, c.second)
+				for _, result := range a.batchText("q", []byte(lines)) {
+					equal(t, "the error of a line", result.Error, nil)
+				}
+				time.Sleep(time.Second)
+				for _, d := range a.wantStarts("after the batch", c.runs) {
+					a.say(d, api.Settlement{Result: api.Ack})
+				}
+			}
+		})
+	}
+}
