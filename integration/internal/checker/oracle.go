@@ -22,6 +22,8 @@ type job struct {
 	schedule *scheduleRef // that has published it
 	seq      uint64
 	handle   string
+	// exclusive says that it takes effect after the earlier lines of its id in its batch, and before the later ones.
+	exclusive bool
 
 	deliveries []*delivery // by the end of their pulls
 	sightings  []sighting
@@ -103,6 +105,7 @@ func (o *oracle) addPublished() {
 		}
 		stored := p.outcome == confirmed && !p.duplicate
 		j := &job{message: p.message, origin: p.call, publish: p, certain: stored && !p.event, promised: stored && p.event}
+		j.exclusive = !o.queue.older && (j.replace || j.unique())
 		if j.certain {
 			if other := o.bySeq(p.seq); other != nil {
 				o.report(promiseStored, p.to, j, "got the sequence of %v", other)
@@ -204,12 +207,12 @@ func (j *job) born() span {
 	return born
 }
 
-// before reports whether j was surely stored before other. The lines of a batch can overtake each other, but one that replaces is newer
-// than the earlier lines of its id.
+// before reports whether j was surely stored before other. The lines of a batch can overtake each other, unless one of them is
+// exclusive. A line that replaces is newer than the earlier lines of its id in older releases too.
 func (j *job) before(other *job) bool {
 	published := j.certain && other.certain && j.parent == nil && other.parent == nil
 	if published && j.publish.request == other.publish.request && j.sharesID(other) {
-		return j.publish.line < other.publish.line && other.replace
+		return j.publish.line < other.publish.line && (other.replace || j.exclusive || other.exclusive)
 	}
 	return j.born().to < other.born().from
 }

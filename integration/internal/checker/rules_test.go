@@ -163,6 +163,19 @@ var stories = []struct {
 		s.meanwhile(legal)
 		s.deliver(old, 1)
 	}},
+	{"a unique line ignores an earlier line of its batch", promiseIDOnce, func(s *story, legal bool) {
+		s.publish(message{id: "x", dedup: api.DedupNone})
+		s.nextLine(message{id: either(legal, "y", "x"), dedup: api.DedupUnfinished})
+	}},
+	{"a version replaces a later line of its batch", promiseCause, func(s *story, legal bool) {
+		version := message{id: "x", replace: true, delay: far}
+		s.publish(version)
+		later := s.nextLine(message{id: "x", dedup: api.DedupNone})
+		if legal {
+			s.publish(version)
+		}
+		s.show(later, api.JobReplaced)
+	}},
 	{"a version is spared too soon", promiseReplaced, func(s *story, legal bool) {
 		old := s.publish(message{id: "x"})
 		s.sleep(either(legal, time.Second, time.Second/2))

@@ -45,6 +45,13 @@ func (s *story) publish(m message) *publish {
 	return p
 }
 
+// nextLine publishes a message in the same batch as the previous one.
+func (s *story) nextLine(m message) *publish {
+	previous, p := s.publishes[len(s.publishes)-1], s.publish(m)
+	p.span, p.request, p.line = previous.span, previous.request, previous.line+1
+	return p
+}
+
 func (s *story) emit(m message) *publish {
 	m.event, m.dedup = true, api.DedupNone
 	p := s.publish(m)
