@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -117,6 +118,29 @@ func TestDeadRetrySkipsReplacedVersions(t *testing.T) {
 		if left := a.listJobs("state=waiting"); len(left) != 1 || left[0].Seq != newer.Seq {
 			t.Errorf("a retried version was not replaced: %+v", left)
 		}
+	})
+}
+
+// A delayed version gets its sequence when it falls due. That does not make it newer than the jobs that were published during its delay.
+func TestADelayedVersionSupersedesOnlyEarlierDeadLetters(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		a, reject := startTracked(t, "fair_share: true").member, api.Settlement{Result: api.Reject}
+		earlier := a.submit("report")
+		a.runNext(reject)
+		a.submit("report", api.HeaderReplace, "true", api.HeaderDelay, "5s")
+		later := a.submit("report", api.HeaderDedup, "none")
+		a.runNext(reject)
+		a.awaitDead("q", 2)
+		time.Sleep(10 * time.Second)
+
+		retry := func(seq uint64) *api.Error {
+			return a.operate("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"seqs":[%d]}`, seq), new(api.DeadRetried))
+		}
+		if e := retry(earlier.Seq); e == nil || e.Code != api.CodeReplaced {
+			t.Errorf("retry of the earlier job: %v", e)
+		}
+		equal(t, "retry of the later job", retry(later.Seq), nil)
+		equal(t, "waiting jobs", a.queue("q").Waiting, 2)
 	})
 }
 

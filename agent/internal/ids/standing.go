@@ -1,6 +1,7 @@
 package ids
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 
@@ -35,7 +36,7 @@ type Standing struct {
 func (r *Registry) StandingOf(h Holder) Standing {
 	state := r.state
 	newest := state.Newest[h.ID]
-	s := Standing{Turn: newest.Turn, Superseded: newest.Seq > h.Seq || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
+	s := Standing{Turn: newest.Turn, Superseded: follows(&newest, h.Seq) || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
 	switch last := max(h.Seq, newest.Seq); {
 	case r.erased(h.ID, h.Seq): // first, because the answer must not change when later jobs of the id get versions
 		s.Withdrawn = h.Seq
@@ -51,6 +52,18 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	}
 	s.Expected = s.Withdrawn > 0 && !s.Delayed.Taken && r.expects(h.ID)
 	return s
+}
+
+// follows reports whether the sequences show that a version was published after a message. A delayed version gets its sequence only
+// when it falls due. So once its sweep has marked the older messages, only those marks count.
+func follows(version *journal.Newest, seq uint64) bool {
+	switch {
+	case version.Handle == "", version.Published == 0: // a leader that did not note the time did not sweep either
+		return version.Seq > seq
+	case version.Sweep != nil:
+		return cmp.Or(version.Sweep.Below, version.Seq) > seq
+	}
+	return false
 }
 
 // erasedTo returns up to which sequence the tenant of an id was erased; 0 if it was not.
