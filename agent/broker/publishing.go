@@ -108,11 +108,16 @@ func (j *publishing) sendStraight(done func(Receipt, error)) {
 	}
 	j.send(m, func(w written) {
 		if w.err != nil || w.ack.Duplicate || j.isDelayed() && j.Plan != "" {
-			go func() { done(j.end(j.awaitStream(j.complete(m, w)))) }()
+			go j.finishStraight(m, w, done)
 			return
 		}
-		done(j.end(j.awaitStream(j.complete(m, w)))) // neither has anything to wait for
+		j.finishStraight(m, w, done) // it has nothing to wait for
 	})
+}
+
+// finishStraight answers the publisher after the write of sendStraight.
+func (j *publishing) finishStraight(m *nats.Msg, w written, done func(Receipt, error)) {
+	done(j.end(j.awaitStream(j.complete(m, w))))
 }
 
 // storeNew stores the publication as it is.

@@ -24,17 +24,21 @@ type sourceScan struct {
 func (l *leader) followSources() {
 	table := l.q.Sources()
 	if question, open := table.Ask(l.q.Known()); open {
-		l.w.SourceSince(question.Stream, question.After, func(reply sources.Reply, err error) {
-			if l.stopped() {
-				return
-			}
-			l.logRestart(question.Stream, table.Answer(&question, reply), err)
-			l.pump()
-		})
+		l.askSource(table, new(question)) // with &question, every call would allocate one
 	}
 	if next := table.Next(); next > 0 && next <= l.q.Known() && !table.Waiting() && !l.scan.reading {
 		l.readForScan(next)
 	}
+}
+
+func (l *leader) askSource(table *sources.Table, question *sources.Question) {
+	l.w.SourceSince(question.Stream, question.After, func(reply sources.Reply, err error) {
+		if l.stopped() {
+			return
+		}
+		l.logRestart(question.Stream, table.Answer(question, reply), err)
+		l.pump()
+	})
 }
 
 func (l *leader) readForScan(from uint64) {

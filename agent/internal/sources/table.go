@@ -179,7 +179,7 @@ func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 		if origin.Event {
 			p.Copies++
 		}
-		t.set(key, &p)
+		t.set(key, new(p)) // with &p, every message of every queue would allocate a position
 	}
 	t.state.Apply(&journal.Op{Kind: journal.Scanned, Seq: m.Seq})
 }
