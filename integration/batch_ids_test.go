@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -43,7 +42,7 @@ func TestALineOfABatchSeesTheEarlierLinesOfItsID(t *testing.T) {
 				for _, result := range a.batchText("q", []byte(lines)) {
 					equal(t, "the error of a line", result.Error, nil)
 				}
-				time.Sleep(time.Second)
+				eventually(t, "no job is delayed", patience, func() bool { return a.queue("q").Delayed == 0 })
 				for _, d := range a.wantStarts("after the batch", c.runs) {
 					a.say(d, api.Settlement{Result: api.Ack})
 				}

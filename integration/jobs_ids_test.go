@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 )
@@ -131,7 +130,7 @@ func TestADelayedVersionSupersedesOnlyEarlierDeadLetters(t *testing.T) {
 		later := a.submit("report", api.HeaderDedup, "none")
 		a.runNext(reject)
 		a.awaitDead("q", 2)
-		time.Sleep(10 * time.Second)
+		eventually(t, "the version enters the queue", patience, func() bool { return a.states("state=waiting") == "report:waiting" })
 
 		retry := func(seq uint64) *api.Error {
 			return a.operate("POST", "/v1/queues/q/dead/retry", fmt.Sprintf(`{"seqs":[%d]}`, seq), new(api.DeadRetried))
