@@ -2,6 +2,7 @@ package integration
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -23,9 +24,16 @@ type streamOperator struct {
 	nc *nats.Conn
 }
 
+// request repeats a request that nobody received. In a cluster, a server can name a subject, such as the one for the chunks
+// of a restore, before its subscription to that subject has reached the connected server.
 func (o streamOperator) request(subject string, body []byte) map[string]json.RawMessage {
 	o.t.Helper()
-	m, err := o.nc.Request(subject, body, patience)
+	var m *nats.Msg
+	var err error
+	eventually(o.t, "a server receives "+subject, patience, func() bool {
+		m, err = o.nc.Request(subject, body, patience)
+		return !errors.Is(err, nats.ErrNoResponders)
+	})
 	if err != nil {
 		o.t.Fatalf("%s: %v", subject, err)
 	}
