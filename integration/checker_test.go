@@ -105,7 +105,13 @@ func startCheckedFleet(t *testing.T, plan checker.Plan, binary string) *checkedF
 		t.Fatal(err)
 	}
 	for i := range f.agents {
-		f.files[i] = settings{nats: f.server.url, dir: folder(t), binary: binary,
+		url := f.server.url
+		if plan.Distance > 0 {
+			network := f.server.link(t)
+			network.change(linkState{delay: plan.Distance})
+			url = network.url
+		}
+		f.files[i] = settings{nats: url, dir: folder(t), binary: binary,
 			yaml: fmt.Sprintf("agent: {id: %s, drain_timeout: 100ms}\n%s", checker.AgentID(i), plan.Settings())}
 		f.agents[i] = startAgent(t, f.files[i])
 	}

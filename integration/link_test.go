@@ -1,10 +1,12 @@
 package integration
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -12,10 +14,11 @@ import (
 // A link is a network between one agent and the server, or from one server of a cluster to another: a proxy that can lose what goes one way, or both, without
 // telling anybody, and refuse connections.
 type link struct {
-	t      *testing.T
-	url    string
-	target string
-	listen net.Listener
+	t       *testing.T
+	url     string
+	target  string
+	listen  net.Listener
+	virtual bool
 
 	mu      sync.Mutex
 	state   linkState
@@ -38,7 +41,7 @@ func newLink(t *testing.T, target string) *link {
 	t.Helper()
 	listen, address := listenOnLoopback(t)
 	l := &link{
-		t: t, url: "nats://" + address, target: target, listen: listen,
+		t: t, url: "nats://" + address, target: target, listen: listen, virtual: isVirtual(),
 		changed: make(chan struct{}), conns: map[net.Conn]bool{},
 	}
 	go l.accept()
@@ -111,34 +114,57 @@ func (l *link) accept() {
 			l.conns[agent], l.conns[server] = true, true
 		}
 		l.mu.Unlock()
-		go l.pipe(agent, server, func(s linkState) bool { return s.toServer })
-		go l.pipe(server, agent, func(s linkState) bool { return s.toAgent })
+		// nats.go holds a mutex until the server has answered its first PING. Waiting for a mutex would stop a virtual clock.
+		greeting := new(atomic.Bool)
+		greeting.Store(l.virtual)
+		go l.pipe(agent, server, greeting, func(s linkState) bool { return s.toServer })
+		go l.pipe(server, agent, greeting, func(s linkState) bool { return s.toAgent })
 	}
 }
 
-// pipe passes on what comes, unless it is held up.
-func (l *link) pipe(from, to net.Conn, held func(linkState) bool) {
-	defer func() {
-		_ = from.Close()
-		_ = to.Close()
-		l.mu.Lock()
-		delete(l.conns, from)
-		l.mu.Unlock()
-	}()
+// A packet is what a link has read at once.
+type packet struct {
+	data    []byte
+	arrives time.Time
+}
+
+// pipe passes on what comes, unless it is held up. Several packets can be in transit, so a delay does not limit the throughput.
+// Nothing is delayed while greeting is true.
+func (l *link) pipe(from, to net.Conn, greeting *atomic.Bool, held func(linkState) bool) {
+	transit := make(chan packet, 64)
+	go l.deliver(transit, from, to)
+	defer close(transit)
 	buffer := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buffer)
-		time.Sleep(l.slowness()) // what the network needs
 		for l.heldUp(held) {
 		}
-		if n > 0 {
-			if _, err := to.Write(buffer[:n]); err != nil {
-				return
-			}
+		p := packet{data: bytes.Clone(buffer[:n]), arrives: time.Now().Add(l.slowness())}
+		if greeting.Load() {
+			p.arrives = time.Time{}
+			greeting.Store(!bytes.Contains(p.data, []byte("PONG\r\n")))
 		}
+		transit <- p
 		if err != nil {
 			return
 		}
+	}
+}
+
+// deliver writes each packet when its time has come. It closes both connections when either has ended.
+func (l *link) deliver(transit <-chan packet, from, to net.Conn) {
+	for p := range transit {
+		time.Sleep(time.Until(p.arrives))
+		if _, err := to.Write(p.data); err != nil {
+			break
+		}
+	}
+	_ = from.Close()
+	_ = to.Close()
+	l.mu.Lock()
+	delete(l.conns, from)
+	l.mu.Unlock()
+	for range transit { // lets pipe return
 	}
 }
 

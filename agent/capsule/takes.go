@@ -134,5 +134,9 @@ func (c *Capsule) answeredBy(s *source, r *leader.TakeResult, called bool, now t
 		s.dry = now.Add(max(c.o.PollInterval, 2*others))
 	case r.State == leader.Wait || r.State == leader.LeaseLost:
 		s.dry = now.Add(again)
+	default:
+		// The leader announces work only to members that it has just told "dry". A parked take is sent during the pause after such an
+		// answer, so that pause has to end here, or the capsule would wait for its next poll.
+		s.dry = time.Time{}
 	}
 }

@@ -31,7 +31,7 @@ func (c *batchCache) read(seq uint64, fetch func() (*wire.Stored, error)) (*wire
 			c.recent = slices.Delete(c.recent, 0, 1)
 		}
 		i = len(c.recent)
-		c.recent = append(c.recent, cachedBatch{seq, sync.OnceValues(fetch)})
+		c.recent = append(c.recent, cachedBatch{seq, once(fetch)})
 	}
 	read := c.recent[i].read
 	c.mu.Unlock()

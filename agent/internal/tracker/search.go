@@ -3,7 +3,6 @@ package tracker
 import (
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -54,7 +53,11 @@ func (s *search) run() Result {
 		return Result{Next: &s.After}
 	}
 	s.Max = min(max(s.Max, 1), pageJobs)
-	s.catalogued = sync.OnceValue(func() error { return s.syncHistory(s.deadline) })
+	synced := once(func() (struct{}, error) { return struct{}{}, s.syncHistory(s.deadline) })
+	s.catalogued = func() error {
+		_, err := synced()
+		return err
+	}
 	r, err := s.answer()
 	switch {
 	case errors.Is(err, follow.ErrAskAgain), errors.Is(err, idkeeper.ErrMoved):

@@ -4,8 +4,10 @@
 // scripts. Some operations stop or kill a leader, or restart or freeze NATS. [Plan.Run] records every call with its start, its end and its
 // answer in a history. In the end it works each queue empty, and reads it once more. The rules then judge the history.
 //
-// Drills (drills.go) add what chance rarely produces. Before the script, they share ids between delayed and undelayed jobs, and debounce
-// an id. After it, they leave state with the leader, restart both agents, and try what that state forbids.
+// Drills (drills.go) add what chance rarely produces. Before the script, they feed idle workers, share ids between delayed and undelayed
+// jobs, and debounce an id. After it, they leave state with the leader, restart both agents, and try what that state forbids.
+//
+// Most plans put a distance between the agents and NATS, because agents behave differently when their leader is far away.
 //
 // In virtual time, the rules allow for no drift of the clock. [DrawDay] (day.go) then gives a plan that spans a day, and probes dedup
 // windows, delays, backoffs, TTLs and longest waits a few milliseconds before and after they end.

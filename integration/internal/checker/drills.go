@@ -3,6 +3,7 @@ package checker
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"pgregory.net/rapid"
@@ -16,12 +17,14 @@ import (
 const (
 	// editGap is the pause between two versions of a debounced job, and editTime how long they come at least.
 	editGap, editTime = 50 * time.Millisecond, time.Second
+	// idleGap is how long a worker waits before its jobs are published.
+	idleGap = 20 * time.Millisecond
 	// longestEditWait stays far below the patience with which the ending waits for the last version.
 	longestEditWait = 8 * time.Second
 
 	editingTenant, remindingTenant             = "editing", "reminding"
 	plannedTenant, snoozedTenant, pausedTenant = "planned", "snoozed", "paused"
-	otherTenant                                = "other"
+	otherTenant, busyTenant                    = "other", "busy"
 )
 
 // A drill is what a seed decides about the drills of one queue.
@@ -45,6 +48,30 @@ var drillQueue = definition{name: "drills", levels: 1, fair: true, plans: true, 
 func (s *session) drillMessage(key string) message {
 	s.drilled++
 	return message{name: fmt.Sprint("d", s.drilled), key: key, drill: true}
+}
+
+// feedIdleWorkers sends small bursts to a waiting worker with one slot, at each agent in turn. One of them is not the leader, and parks its
+// takes there if the fleet has a distance. The worker acks each job before its next pull, so no limit of the queue holds a job back.
+func (s *session) feedIdleWorkers() {
+	for agent := range Agents {
+		for _, burst := range []int{1, 3, 1} {
+			messages := make([]message, burst)
+			for i := range messages {
+				messages[i] = s.drillMessage(busyTenant)
+				messages[i].free = true
+			}
+			var worker sync.WaitGroup
+			worker.Go(func() {
+				for range burst {
+					s.pull(agent, 1, time.Second, far)
+					s.ackHeld(agent)
+				}
+			})
+			time.Sleep(idleGap)
+			s.publishBatch(s.drill.agent, messages)
+			worker.Wait()
+		}
+	}
 }
 
 // shareIDs publishes ids with and without a delay, in both orders and under each rule for duplicates.

@@ -31,6 +31,7 @@ type message struct {
 	event   bool          // it is emitted, and kind is its topic
 	tick    bool          // a schedule publishes it
 	drill   bool          // it belongs to a drill, and not to the script
+	free    bool          // its drill makes sure that no limit holds it back while a worker is idle
 }
 
 // A style says what the messages of one script are like. Its odds are those of [chance].

@@ -20,6 +20,8 @@ type Plan struct {
 	scripts []script
 	// restarts says how each agent ends in the finale.
 	restarts [Agents]faultKind
+	// Distance is how long the network takes from an agent to NATS, and back as well. A request to another agent passes it four times.
+	Distance time.Duration
 }
 
 // A script is what happens to one queue.
@@ -61,6 +63,7 @@ func draw(seed int, older bool) Plan {
 			p.scripts = append(p.scripts, drawScript(t, fmt.Sprint("q", i), older))
 		}
 		p.scripts = append(p.scripts, script{queue: drillQueue, drill: drawDrill(t)})
+		p.Distance = oneOf(t, 0, 250*time.Microsecond, time.Millisecond)
 		return p
 	}).Example(seed)
 }

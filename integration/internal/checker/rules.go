@@ -19,6 +19,7 @@ const (
 	promiseRetry       = "a dead letter is retried once, unless it was replaced"
 	promiseNotEarly    = "no delay, backoff or snooze is cut short"
 	promisePunctual    = "a job is available as soon as it is due"
+	promiseIdleWorker  = "no job waits beside an idle worker"
 	promiseTTL         = "no job is delivered after its TTL"
 	promiseOneHolder   = "one app holds a job at a time"
 	promiseAttempts    = "attempts count the starts"
@@ -53,6 +54,7 @@ var jobRules = []func(*oracle, *job){
 	(*oracle).checkIDOnce,
 	(*oracle).checkTimes,
 	(*oracle).checkPunctual,
+	(*oracle).checkIdleWorkers,
 	(*oracle).checkRedeliveries,
 	(*oracle).checkExcuses,
 	(*oracle).checkErased,

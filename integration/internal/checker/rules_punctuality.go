@@ -7,12 +7,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// These bounds hold in virtual time, where work takes none.
+// These bounds hold in virtual time, where only the network takes time.
 const (
 	// moverPoll is how long after its due time a delayed job enters its queue at the latest.
 	moverPoll = 750 * time.Millisecond
 	// windowSweep is how long after its dedup_window NATS forgets an id at the latest.
 	windowSweep = 50 * time.Millisecond
+	// wakeTime is how long a waiting pull and a ready job need to meet. It covers the round trips, and one member that is woken in vain.
+	// It is far below the poll_interval, which would hide a lost wake-up.
+	wakeTime = 100 * time.Millisecond
 	// recovery is how long after a fault the queue serves again at the latest.
 	recovery = 20 * time.Second
 )
@@ -28,6 +31,26 @@ func (o *oracle) checkPunctual(j *job) {
 		}
 		if ready := o.readyBy(j, p.to); ready < p.from && o.unfinished(j, p.to) {
 			o.report(promisePunctual, p.to, j, "was ready by %s, but a pull at %s got nothing", clock(ready), clock(p.from))
+			return
+		}
+	}
+}
+
+// checkIdleWorkers reports a pull that has waited beside the job for longer than wakeTime. It judges only jobs that nothing holds back.
+func (o *oracle) checkIdleWorkers(j *job) {
+	if !o.virtual || !j.certain || !j.free && (!o.queue.punctual || j.drill) {
+		return
+	}
+	for _, p := range o.pulls {
+		if p.outcome != confirmed || o.disturbed(span{p.from - recovery, p.to}) {
+			continue
+		}
+		// The pull's own delivery ends the wait, so the job is judged as it was just before the pull began.
+		since := max(o.readyBy(j, p.taken.from-1), p.from)
+		late := since + wakeTime
+		deliveredInTime := slices.ContainsFunc(j.deliveries, func(d *delivery) bool { return d.pull.to >= p.taken.from && d.pull.to <= late })
+		if since < forever && p.to > late && !deliveredInTime && o.unfinished(j, late) {
+			o.report(promiseIdleWorker, late, j, "waited beside a pull from %s until %s", clock(since), clock(p.to))
 			return
 		}
 	}

@@ -97,6 +97,12 @@ var stories = []struct {
 		s.sleep(either(legal, time.Minute-20*time.Millisecond, time.Minute))
 		s.pulls = append(s.pulls, &pull{call: s.call()})
 	}},
+	{"a worker is woken late", promiseIdleWorker, func(s *story, legal bool) {
+		s.virtual = true
+		p := s.publish(message{free: true})
+		s.sleep(either(legal, wakeTime/2, 2*wakeTime))
+		s.deliver(p, 1).pull.from = p.from
+	}},
 	{"an id outlasts its window", promiseDuplicate, func(s *story, legal bool) {
 		s.virtual = true
 		s.publish(message{id: "a"})

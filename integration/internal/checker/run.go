@@ -79,6 +79,7 @@ func (p Plan) Run(ctx context.Context, fleet Fleet) []Report {
 		all.Wait()
 	}
 	inAll((*session).awaitLeader)
+	inAll((*session).feedIdleWorkers)
 	inAll((*session).shareIDs)
 	inAll((*session).keepEditing)
 	inAll((*session).play)

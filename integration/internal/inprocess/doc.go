@@ -23,7 +23,7 @@
 //
 //   - "fairlead run" itself does not run, so signals, exit codes, tracing and systemd need the binary.
 //   - Connections have no peer credentials, so an allow list admits nobody.
-//   - An agent must not start or reconnect behind a link with a delay. nats.go holds a mutex while it creates a bucket's watcher,
-//     and the clock can then stand still for ever.
+//   - A link must not delay the greeting of a connection, or separate packets that were sent at the same time. nats.go holds a mutex
+//     while it connects and while it creates a bucket's watcher, and the clock would then stand still for ever.
 //   - An agent cannot be suspended, and one with an embedded server cannot be killed.
 package inprocess
