@@ -127,7 +127,7 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	}
 	q.Chores(now)
 	q.isolation.review(q.heard)
-	q.locks.dropPayloads()
+	q.locks.tick()
 	q.recount()
 	return silent
 }

@@ -57,6 +57,17 @@ func (q *Queue) followLocks() {
 	}
 }
 
+// lockState tells the lock table whether a share can use a lock, and if not, whether it is worth waiting for.
+func (q *Queue) lockState(s *share, open bool) locks.State {
+	switch {
+	case open:
+		return locks.Open
+	case s.locks != nil && q.pausedKey(s.key):
+		return locks.Paused
+	}
+	return locks.Limited
+}
+
 // resumeScan gives a share its turns back that has given them up, and reports whether there was one that can go on.
 func (q *Queue) resumeScan() bool {
 	s := q.locks.takeScan()
@@ -68,7 +79,7 @@ func (q *Queue) resumeScan() bool {
 
 // reset forgets the blocked jobs, for a new backlog.
 func (g *LockGate) reset(b *backlog.Backlog) {
-	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(), ordered.Seqs{}, 0
+	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard), ordered.Seqs{}, 0
 	g.scanning.Init()
 	for _, seq := range slices.Sorted(maps.Keys(g.state.Locks)) {
 		g.table.Hold(seq, g.state.Locks[seq])
@@ -174,8 +185,8 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	return true
 }
 
-// follow brings the table in line with the journal after an operation on a job. held is the lock that the job had before.
-func (g *LockGate) follow(seq uint64, held string, is jobs.State) {
+// follow brings the table in line with the journal after an operation on a job. was is the job before, and held the lock that it had.
+func (g *LockGate) follow(seq uint64, was *jobs.Job, held string, is jobs.State) {
 	g.trackUnstarted(seq, is)
 	switch holds := g.state.Locks[seq]; {
 	case holds == held && is == jobs.Ready: // a change of its isolation does not cost a job its place
@@ -184,7 +195,7 @@ func (g *LockGate) follow(seq uint64, held string, is jobs.State) {
 	case held == "":
 		g.table.Hold(seq, holds)
 	default:
-		g.table.Free(seq, held)
+		g.table.Free(seq, held, was.Group.Level)
 	}
 }
 
@@ -211,7 +222,13 @@ func (g *LockGate) dropLostBelow(first uint64) bool {
 	return left > 0
 }
 
-// dropPayloads lets go of the blocked jobs that were read again in vain. Call it once a second.
+// tick does the gate's periodic work. Call it once a second.
+func (g *LockGate) tick() {
+	g.table.Tick()
+	g.dropPayloads()
+}
+
+// dropPayloads lets go of the blocked jobs that were read again in vain.
 func (g *LockGate) dropPayloads() {
 	r := g.rereads
 	if r.evicting || g.table.Blocked() == 0 {
@@ -225,8 +242,10 @@ func (g *LockGate) dropPayloads() {
 	}
 }
 
-// started notes that a share has started a job.
-func (g *LockGate) started(s *share) {
+// started notes that a share has started a job. waiting is how many shares of its level have work. Twice that many starts are a round,
+// which leaves room for a share that has just had its turn.
+func (g *LockGate) started(s *share, waiting int) {
+	g.table.Started(s.locks, s.level, 2*waiting)
 	s.blockedLast = false
 	if g.scanning.Len() == 0 {
 		g.scanned = 0

@@ -81,12 +81,23 @@ func (o *lockModel) publish(t *rapid.T) {
 func (o *lockModel) pull(t *rapid.T) bool {
 	got := o.next(1)
 	for _, m := range o.all {
-		if o.ready(m) && !o.waitsForIsolation(m, len(got) > 0) && (len(got) == 0 || o.address(m).Level < got[0].Level) {
+		if o.ready(m) && !o.waitsForIsolation(m, len(got) > 0) && !o.reservedForAnother(m) && (len(got) == 0 || o.address(m).Level < got[0].Level) {
 			t.Fatalf("%d (%s, lock %q) is ready, and the take got %d jobs", m.Seq, m.Line, m.Lock, len(got))
 		}
 	}
 	o.noteStarts(t, got)
 	return len(got) > 0
+}
+
+// reservedForAnother reports whether a job's lock waits for a tenant that is at a limit, but not paused, and has started a job before.
+// The tests in locks_turns_test.go bound how long that lasts.
+func (o *lockModel) reservedForAnother(m *Message) bool {
+	return m.Lock != "" && !o.started[m.Seq] && o.count(func(other *Message) bool {
+		at := o.address(other)
+		limited := (!o.ready(other) || o.waitsForIsolation(other, false)) && (!o.paused || at.Key != "a")
+		busy := o.count(func(own *Message) bool { return o.started[own.Seq] && o.address(own) == at }) > 0
+		return other.Lock == m.Lock && at != o.address(m) && o.q.locks.table.HasOffer(other.Seq) && limited && busy
+	}) > 0
 }
 
 // waitsForIsolation reports whether crash isolation may keep a ready job from an idle worker. A quarantined tenant runs one job at a time

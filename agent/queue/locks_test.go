@@ -39,7 +39,6 @@ func (s *stream) drain() string {
 
 func TestAFreedLockGoesToTheHighestLevelAndThereByTurns(t *testing.T) {
 	for _, def := range []config.Queue{fair(2), {Levels: 2}} {
-		def.StarvationGuard = 1 // it must not give the lock to a lower level
 		s := newStream(t, def)
 		s.locked(2, "p1.low", "x", 0)
 		holder := s.next(9)

@@ -71,14 +71,19 @@ func (c *scheduler) hasWork(level int) bool {
 
 // waiting counts the shares that have work, in the highest level that has any.
 func (c *scheduler) waiting() int {
-	switch level, ok := c.levels.Next(c.hasWork); {
-	case !ok:
+	level, ok := c.levels.Next(c.hasWork)
+	if !ok {
 		return 0
-	case c.times != nil:
-		return c.times[level].Waiting()
-	default:
-		return c.turns[level].Waiting()
 	}
+	return c.waitingIn(level)
+}
+
+// waitingIn counts the shares of a level that have work.
+func (c *scheduler) waitingIn(level int) int {
+	if c.times != nil {
+		return c.times[level].Waiting()
+	}
+	return c.turns[level].Waiting()
 }
 
 // next returns the tenant whose turn it is in a level that has work.

@@ -135,7 +135,7 @@ func (q *Queue) refresh(s *share) {
 	q.census.mark(s.tenant)
 	open := q.open(s)
 	q.isolation.refreshLanes(s, open)
-	q.locks.table.SetClosed(s.locks, !open)
+	q.locks.table.SetState(s.locks, q.lockState(s, open))
 	ready := open && q.ready(s)
 	if q.locks.yields(s, ready) {
 		ready = false

@@ -128,7 +128,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
 		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: m.expiry(), Lock: q.locks.nameToHold(m),
 	})
-	q.locks.started(s)
+	q.locks.started(s, q.sched.waitingIn(s.level))
 	if ticket != (fairshare.Ticket{}) {
 		q.jobs.Get(m.Seq).Ticket = ticket
 	}

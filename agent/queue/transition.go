@@ -63,7 +63,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		}
 		return // it is not about a job
 	}
-	q.locks.follow(op.Seq, lock, is)
+	q.locks.follow(op.Seq, &was, lock, is)
 	if was.State == jobs.Fresh {
 		q.deadlines.Remove(op.Seq)
 	}

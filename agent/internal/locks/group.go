@@ -7,6 +7,20 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/ordered"
 )
 
+// readmitted is how many offers an open group needs before its passed-over lines stop coming back. A group starts one job at a time, so
+// more offers would only have to be withdrawn when it closes again.
+const readmitted = 8
+
+// State says whether the jobs of a group can start.
+type State uint8
+
+// The states of a group. Limited and Paused groups are called closed.
+const (
+	Open    State = iota
+	Limited       // a limit holds it back, and will let it go on by itself
+	Paused        // only an operator lets it go on
+)
+
 // Group is jobs of one level that are scheduled together, usually a tenant's. The table's owner makes groups, and the table fills them.
 // A nil group has no blocked jobs.
 type Group struct {
@@ -15,9 +29,17 @@ type Group struct {
 
 	blocked   int
 	offers    ordered.Seqs
-	contested list.List // its lines whose lock has had another line too
-	closed    bool
-	changed   bool // it is in Table.changed
+	contested list.List // its lines that have an offer of a contested lock
+	passed    list.List // its lines that were passed over while it was closed, the oldest first
+	state     State
+	changed   bool   // it is in Table.changed
+	starts    uint64 // of its jobs, with or without a lock
+
+	reserved      *line // nil if it has no reservation
+	reservedUntil int64 // in Table.ticks
+
+	awaited      *list.Element // its place in round.awaited; nil unless it has contested offers
+	awaitedSince uint64        // in round.starts
 }
 
 // Blocked returns the number of the group's blocked jobs that have no offer.
@@ -36,15 +58,25 @@ func (g *Group) NextOffer(after uint64) uint64 {
 	return g.offers.Next(after)
 }
 
-// SetClosed says whether a limit or a pause keeps all of a group's jobs from starting. Its offers then go to other groups.
-func (t *Table) SetClosed(g *Group, closed bool) {
-	if g == nil || g.closed == closed {
+// SetState says whether a group's jobs can start. The offers of a closed group go to other groups. Call it also when
+// [Table.TakeChanged] has returned the group, so that its passed-over lines come back as its offers are used up.
+func (t *Table) SetState(g *Group, state State) {
+	if g == nil {
 		return
 	}
-	g.closed = closed
-	for e := g.contested.Front(); e != nil; e = e.Next() {
-		l := e.Value.(*line)
-		t.followGroup(l)
+	if g.state != state {
+		g.state = state
+		for e := g.contested.Front(); e != nil && state != Open; {
+			l := e.Value.(*line)
+			e = e.Next()
+			t.passOverIfClosed(l)
+			t.settle(l.lock)
+		}
+	}
+	for state == Open && g.passed.Len() > 0 && g.offers.Len() < readmitted {
+		l := g.passed.Front().Value.(*line)
+		t.detach(l)
+		t.attach(l)
 		t.settle(l.lock)
 	}
 }

@@ -1,46 +1,12 @@
 package locks
 
-import (
-	"container/heap"
-	"container/list"
-	"strings"
-
-	"github.com/fairlead/fairlead/agent/internal/ordered"
-)
-
-type lineKey struct {
-	lock  *lock
-	group *Group
-	key   string
-}
-
-// line is the blocked jobs of one lock, level and tenant. It has an offer, or is a candidate for one, or is neither because its group is
-// closed.
-type line struct {
-	lineKey
-	jobs      ordered.Seqs
-	turn      int64         // within a level, the lowest gets the next offer
-	offer     uint64        // the sequence of its first job while that has an offer; otherwise 0
-	place     int           // among the lock's candidates; -1 if it is none
-	contested *list.Element // its place in Group.contested; nil while it is the only line that its lock has had
-}
-
-func (l *line) first() uint64 { return l.jobs.Next(0) }
-
-// waiters is the lines of one lock.
-type waiters struct {
-	lines      int
-	blocked    int
-	only       *line // the first line, until there is a second one
-	offers     []int // by level
-	candidates candidates
-	mostLimit  int // no candidate's first job has a higher limit
-}
-
-// offersAbove counts the offers to the levels that are higher than one.
+// offersAbove counts the offers that come before those of a level.
 func (w *waiters) offersAbove(level int) (n int) {
-	for _, offers := range w.offers[:min(level, len(w.offers))] {
-		n += offers
+	for i := range min(level, len(w.levels)) {
+		n += w.levels[i].offers
+	}
+	if w.promoted != nil && w.promoted.group.Level >= level {
+		n++
 	}
 	return n
 }
@@ -50,127 +16,72 @@ func (k *lock) hasRoom(level, limit int) bool {
 	return k.holders+k.waiters.offersAbove(level+1) < limit
 }
 
-// lineOf finds or adds the line of a job. A new line is empty and detached.
-func (t *Table) lineOf(k *lock, j Job) *line {
-	if l := t.lines[lineKey{k, j.Group, j.Key}]; l != nil {
-		return l
-	}
-	l := &line{lineKey: lineKey{k, j.Group, strings.Clone(j.Key)}, turn: t.nextSerial(), place: -1}
-	t.lines[l.lineKey] = l
-	if k.waiters == nil {
-		k.waiters = &waiters{only: l}
-	} else {
-		l.contested = l.group.contested.PushBack(l)
-	}
-	w := k.waiters
-	w.lines++
-	for len(w.offers) <= j.Group.Level {
-		w.offers = append(w.offers, 0)
-	}
-	if first := w.only; first != nil && first != l {
-		w.only, first.contested = nil, first.group.contested.PushBack(first)
-		t.followGroup(first)
-	}
-	return l
-}
-
-// dropLine removes a line that is empty and detached.
-func (t *Table) dropLine(l *line) {
-	delete(t.lines, l.lineKey)
-	if l.contested != nil {
-		l.group.contested.Remove(l.contested)
-	}
-	if l.lock.waiters.lines--; l.lock.waiters.lines == 0 {
-		l.lock.waiters = nil
-	}
-}
-
-// detach takes a line's offer back, or removes it from the candidates.
-func (t *Table) detach(l *line) {
-	w := l.lock.waiters
-	if l.place >= 0 {
-		heap.Remove(&w.candidates, l.place)
-	}
-	if l.offer != 0 {
-		l.group.offers.Remove(l.offer)
-		w.offers[l.group.Level]--
-		l.offer = 0
-		t.markChanged(l.group)
-	}
-}
-
-// attach makes a detached line a candidate, unless it has to leave the lock to others.
-func (t *Table) attach(l *line) {
-	if w := l.lock.waiters; l.contested == nil || !l.group.closed {
-		heap.Push(&w.candidates, l)
-		w.mostLimit = max(w.mostLimit, t.blocked.get(l.first()).limit)
-	}
-}
-
-// followGroup detaches a contested line if its group is closed, and otherwise makes sure that it takes part.
-func (t *Table) followGroup(l *line) {
-	if l.group.closed {
-		t.detach(l)
-	} else if l.place < 0 && l.offer == 0 {
-		t.attach(l)
-	}
+// hasWork reports whether any line of a level has an offer or is a candidate for one.
+func (w *waiters) hasWork(level int) bool {
+	return level < len(w.levels) && w.levels[level].offers+len(w.levels[level].candidates) > 0
 }
 
 // settle makes the offers that a lock has room for, and forgets a lock that nobody uses. Every change of a lock ends with it.
 func (t *Table) settle(k *lock) {
-	w := k.waiters
-	if w == nil {
+	if k.waiters == nil {
 		if k.holders == 0 {
 			delete(t.locks, k.name)
 		}
 		return
 	}
-	var passed []*line
-	for len(w.candidates) > 0 && k.hasRoom(w.candidates[0].group.Level, w.mostLimit) {
-		l := heap.Pop(&w.candidates).(*line)
-		if !k.hasRoom(l.group.Level, t.blocked.get(l.first()).limit) {
-			passed = append(passed, l)
+	t.promote(k)
+	for level := range k.waiters.levels {
+		t.offerWithin(k, level)
+	}
+}
+
+// offerWithin makes offers to the candidates of one level, in the order of their turns.
+func (t *Table) offerWithin(k *lock, level int) {
+	var tooLow []*line // their own limit leaves no room
+	waiting := &k.waiters.levels[level]
+	for len(waiting.candidates) > 0 && k.hasRoom(level, waiting.mostLimit) {
+		l := waiting.candidates[0]
+		t.detach(l)
+		if !k.hasRoom(level, t.limitOf(l)) {
+			tooLow = append(tooLow, l)
 			continue
 		}
-		l.offer = l.first()
-		l.group.offers.Add(l.offer)
-		w.offers[l.group.Level]++
-		t.markChanged(l.group)
+		t.makeOffer(l)
+		t.passOverIfClosed(l)
 	}
-	if len(w.candidates) == 0 { // attach finds the exact value again
-		w.mostLimit = 0
+	if len(waiting.candidates) == 0 { // attach finds the exact value again
+		waiting.mostLimit = 0
 	}
-	for _, l := range passed {
+	for _, l := range tooLow {
 		t.attach(l)
 	}
 }
 
-// candidates is a heap of lines: the highest level first, and then by turn.
-type candidates []*line
-
-func (c candidates) Len() int { return len(c) }
-
-func (c candidates) Less(i, j int) bool {
-	if a, b := c[i].group.Level, c[j].group.Level; a != b {
-		return a < b
+// makeOffer offers its lock to a detached line.
+func (t *Table) makeOffer(l *line) {
+	l.offer = l.first()
+	l.group.offers.Add(l.offer)
+	l.lock.waiters.levels[l.group.Level].offers++
+	if l.contested() {
+		t.addContested(l)
 	}
-	return c[i].turn < c[j].turn
+	t.markChanged(l.group)
 }
 
-func (c candidates) Swap(i, j int) {
-	c[i], c[j] = c[j], c[i]
-	c[i].place, c[j].place = i, j
-}
-
-func (c *candidates) Push(x any) {
-	l := x.(*line)
-	l.place = len(*c)
-	*c = append(*c, l)
-}
-
-func (c *candidates) Pop() any {
-	last := len(*c) - 1
-	l := (*c)[last]
-	(*c)[last], *c, l.place = nil, (*c)[:last], -1
-	return l
+// withdrawOffer undoes makeOffer, and ends the line's reservation.
+func (t *Table) withdrawOffer(l *line) {
+	g, w := l.group, l.lock.waiters
+	if g.reserved == l {
+		t.endReservation(g)
+	}
+	if w.promoted == l {
+		w.promoted = nil
+	}
+	if l.element != nil {
+		t.removeContested(l)
+	}
+	g.offers.Remove(l.offer)
+	w.levels[g.Level].offers--
+	l.offer = 0
+	t.markChanged(g)
 }

@@ -23,6 +23,11 @@ type Table struct {
 	blocked blockedJobs
 	changed []*Group // see TakeChanged
 	serial  int64    // the latest id or turn
+	guard   int      // the queue's starvation guard; 0 is none
+
+	rounds       []round     // by level
+	ticks        int64       // see Tick
+	reservations ordered.Set // the offers that are reserved, tagged with the tick at which that ends
 }
 
 // lock is one name.
@@ -33,9 +38,12 @@ type lock struct {
 	waiters *waiters // nil if it has no lines
 }
 
-// New returns a table without holders.
-func New() *Table {
-	return &Table{locks: map[string]*lock{}, lines: map[lineKey]*line{}, blocked: blockedJobs{blocks: map[int64][]alike{}}}
+// New returns a table without holders, for a queue's number of levels and its starvation guard.
+func New(levels, guard int) *Table {
+	return &Table{
+		locks: map[string]*lock{}, lines: map[lineKey]*line{}, blocked: blockedJobs{blocks: map[int64][]alike{}},
+		guard: guard, rounds: make([]round, levels),
+	}
 }
 
 func (t *Table) nextSerial() int64 {
@@ -70,10 +78,11 @@ func (t *Table) Hold(seq uint64, name string) {
 	t.unblock(seq, true)
 }
 
-// Free removes a holder.
-func (t *Table) Free(seq uint64, name string) {
+// Free removes a holder, which is a job of a level.
+func (t *Table) Free(seq uint64, name string, level int) {
 	k := t.locks[name]
 	k.holders--
+	k.waiters.countHolder(level)
 	t.holders.Remove(ordered.Entry{Tag: k.id, Seq: seq})
 	t.settle(k)
 }
@@ -91,6 +100,8 @@ func (t *Table) MayStart(j Job) bool {
 	switch {
 	case own != nil && own.first() < j.Seq:
 		return false
+	case own != nil && own.first() == j.Seq && own == k.waiters.promoted:
+		return k.holders < j.Limit
 	case own != nil && own.first() == j.Seq && own.offer != 0: // the other offers of its level have left room for it
 		return k.holders+k.waiters.offersAbove(j.Group.Level) < j.Limit
 	}
@@ -127,7 +138,7 @@ func (t *Table) unblock(seq uint64, hadTurn bool) {
 	l.lock.waiters.blocked--
 	t.markChanged(l.group)
 	if hadTurn {
-		l.turn = t.nextSerial()
+		t.takeTurn(l)
 	}
 	if l.jobs.Len() == 0 {
 		t.dropLine(l)
