@@ -19,10 +19,6 @@ const (
 	defaultPage = 100
 	// pageBytes ends a page early whose jobs have large outputs.
 	pageBytes = 16 << 20
-	// queriesAtATime bounds the queries to one leader. A crowd of callers queues here, where it costs the leader nothing.
-	queriesAtATime = 8
-	// turnWithin is how long a query may queue.
-	turnWithin = 25 * time.Second
 	// stuckAfter is how long a query may stay at one place, while the leader builds an index.
 	stuckAfter = 2 * time.Minute
 	// stuckPause is the pause before it is asked again then.
@@ -43,20 +39,16 @@ type Finder struct {
 	Inbox string
 
 	waiters waiters
-	turns   sync.Map // queue -> chan struct{}, which holds one for each query under way
-	lobbies sync.Map // queue -> *lobby
-}
-
-func errCrowded(queue string) error {
-	return &api.Error{Code: api.CodeOverloaded, Message: "too many lookups are waiting for the leader of queue " + queue + ": try again"}
+	turns   sync.Map // queue -> *turns
 }
 
 // gatherLater is gather without blocking. It calls then once. Other callers need the goroutine, so then must not block.
 func (f *Finder) gatherLater(ctx context.Context, queue string, q func() tracker.Query, then func(tracker.Result, error)) {
-	found, _ := f.lobbies.LoadOrStore(queue, &lobby{})
-	found.(*lobby).enter(func(late bool) {
-		if late {
-			then(tracker.Result{}, errCrowded(queue))
+	turns := f.turnsOf(queue)
+	place := turns.arrive()
+	turns.lobby.enter(func() {
+		if err := turns.refusal(place); err != nil {
+			then(tracker.Result{}, err)
 			return
 		}
 		then(f.gather(ctx, queue, q()))
@@ -65,17 +57,11 @@ func (f *Finder) gatherLater(ctx context.Context, queue string, q func() tracker
 
 // ask sends one query to a queue's tracker.
 func (f *Finder) ask(ctx context.Context, queue string, q tracker.Query) (r tracker.Result, err error) {
-	found, _ := f.turns.LoadOrStore(queue, make(chan struct{}, queriesAtATime))
-	turns := found.(chan struct{})
-	select {
-	case turns <- struct{}{}:
-		defer func() { <-turns }()
-	case <-time.After(turnWithin):
-		return r, errCrowded(queue)
-	case <-ctx.Done():
-		return r, ctx.Err()
-	}
-	answer, err := f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
+	var answer *leader.Answer
+	err = f.turnsOf(queue).run(ctx, func() (err error) {
+		answer, err = f.Lead(ctx, queue, leader.Do{Jobs: tracker.Encode(q)}.Optional())
+		return err
+	})
 	if err != nil {
 		return r, err
 	}

@@ -1,9 +1,6 @@
 package finder
 
-import (
-	"sync"
-	"time"
-)
+import "sync"
 
 // followersAtATime bounds the followers of one queue that have a goroutine to ask its leader.
 const followersAtATime = 256
@@ -13,21 +10,14 @@ const followersAtATime = 256
 type lobby struct {
 	mu     sync.Mutex
 	asking int
-	line   []visit
+	line   []func()
 }
 
-// visit is one follower's wish to ask.
-type visit struct {
-	since time.Time
-	// ask runs on a goroutine that other visits need too. late says that the visit has waited for turnWithin.
-	ask func(late bool)
-}
-
-// enter calls ask on another goroutine, in the order of arrival. It does not block.
-func (l *lobby) enter(ask func(late bool)) {
+// enter calls ask in the order of arrival, on a goroutine that other followers need too. It does not block.
+func (l *lobby) enter(ask func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.line = append(l.line, visit{time.Now(), ask})
+	l.line = append(l.line, ask)
 	if l.asking < followersAtATime {
 		l.asking++
 		go l.serve()
@@ -35,20 +25,20 @@ func (l *lobby) enter(ask func(late bool)) {
 }
 
 func (l *lobby) serve() {
-	for v, ok := l.next(); ok; v, ok = l.next() {
-		v.ask(time.Since(v.since) >= turnWithin)
+	for ask := l.next(); ask != nil; ask = l.next() {
+		ask()
 	}
 }
 
-// next returns the oldest visit. If there is none, the calling goroutine must end.
-func (l *lobby) next() (v visit, ok bool) {
+// next returns the function of the oldest follower. If it returns nil, the calling goroutine must end.
+func (l *lobby) next() (ask func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.line) == 0 {
 		l.asking, l.line = l.asking-1, nil
-		return v, false
+		return nil
 	}
-	v, l.line[0] = l.line[0], visit{}
+	ask, l.line[0] = l.line[0], nil
 	l.line = l.line[1:]
-	return v, true
+	return ask
 }

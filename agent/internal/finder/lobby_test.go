@@ -69,3 +69,55 @@ func TestACrowdIsRefusedWhileTheLeaderIsSilent(t *testing.T) {
 		}
 	})
 }
+
+// While NATS is down, every request to the leader fails after four seconds.
+func TestACrowdLearnsTogetherThatThereIsNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := &api.Error{Code: api.CodeBroker}
+		f := &Finder{Lead: func(context.Context, string, leader.Do) (*leader.Answer, error) {
+			time.Sleep(4 * time.Second)
+			return nil, silent
+		}}
+		var told atomic.Int32
+		note := func(_ *api.Job, err error) {
+			if errors.Is(err, silent) {
+				told.Add(1)
+			}
+		}
+		for range crowd {
+			f.Follow(t.Context(), &config.Queue{Name: "q"}, &api.JobWait{Seq: 1}, 5*time.Second, note)
+			go func() { note(f.Job(t.Context(), config.Queue{Name: "q"}, 1, 0)) }()
+		}
+		time.Sleep(4 * time.Second)
+		synctest.Wait()
+		if told.Load() != 2*crowd {
+			t.Errorf("%d of %d callers know after four seconds", told.Load(), 2*crowd)
+		}
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestOneFailedQueryDoesNotFailTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked, failed atomic.Int32
+		f := &Finder{Lead: func(context.Context, string, leader.Do) (*leader.Answer, error) {
+			if asked.Add(1) == 1 {
+				time.Sleep(4 * time.Second)
+				return nil, &api.Error{Code: api.CodeBroker}
+			}
+			time.Sleep(time.Second)
+			return &leader.Answer{Jobs: []byte("{}")}, nil
+		}}
+		for range 100 {
+			go func() {
+				if _, err := f.Unfinished(t.Context(), "q", "", "id"); err != nil {
+					failed.Add(1)
+				}
+			}()
+		}
+		time.Sleep(time.Minute)
+		if failed.Load() != 1 {
+			t.Errorf("%d queries have failed", failed.Load())
+		}
+	})
+}
