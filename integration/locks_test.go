@@ -223,3 +223,19 @@ func TestNoLockIsIgnoredDuringARollingUpgrade(t *testing.T) {
 	a.stop()
 	leads(run("old", binary), "old") // nothing needs locks any more
 }
+
+func TestADelayedJobKeepsItsLockInTheHistory(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		a := startTracked(t, "history: 1h").member
+		later := []string{api.HeaderLock, "doc", api.HeaderLockLimit, "3", api.HeaderDelay, "1h"}
+		a.submit("cancelled", later...)
+		a.submit("replaced", append(later, api.HeaderReplace, "true")...)
+		a.submit("replaced", append(later, api.HeaderReplace, "true")...)
+		a.operate("POST", "/v1/queues/q/cancel", `{"id":"cancelled"}`, new(api.Cancelled))
+		for _, state := range []string{"cancelled", "replaced"} {
+			if jobs := a.listJobs("state=" + state); len(jobs) != 1 || jobs[0].Lock != "doc" || jobs[0].LockLimit != 3 {
+				t.Errorf("%s: %+v", state, jobs)
+			}
+		}
+	})
+}

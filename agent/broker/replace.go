@@ -24,6 +24,12 @@ import (
 func (j *publishing) replace() (Receipt, error) {
 	r := &queue.Replacement{ID: j.name(), Within: j.Within}
 	r.Kind = j.Kind
+	if j.isDelayed() { // the leader reads any other job itself
+		r.Lock = j.Lock
+		if j.LockLimit > 1 {
+			r.LockLimit = j.LockLimit
+		}
+	}
 	before, err := j.c.Lead(context.Background(), j.queue.Name, leader.Do{Newest: &r.ID})
 	if err != nil {
 		return Receipt{}, err

@@ -13,8 +13,10 @@ const Superfluous = "superfluous"
 // Versions without these entries skip them, and decide by the stream of delayed jobs alone.
 type Delayed struct {
 	Line      string  `json:"line"`
-	ID        string  `json:"id,omitempty"`        // its publisher's
-	Kind      string  `json:"kind,omitempty"`      // of one that has ended
+	ID        string  `json:"id,omitempty"`   // its publisher's
+	Kind      string  `json:"kind,omitempty"` // of one that has ended, as are Lock and LockLimit
+	Lock      string  `json:"lock,omitempty"`
+	LockLimit int     `json:"lock_limit,omitempty"`
 	Published Instant `json:"published,omitempty"` // 0: unknown, or not needed
 	Holds     Instant `json:"holds,omitempty"`     // until when it holds its id; 0: it does not
 

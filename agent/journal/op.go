@@ -94,10 +94,10 @@ const (
 func (op *Op) Size() int {
 	size := fixedBytes + textSize(op.Line, op.Why, op.Final, op.Boot, op.Origin.Boot, op.Lock) + seqBytes*len(op.Seqs) + op.isolationSize()
 	if n := op.Newest; n != nil {
-		size += 2*fixedBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind)
+		size += 2*fixedBytes + 2*seqBytes + textSize(n.Line, n.Handle, n.Kept, n.KeptBefore, n.Kind, n.Lock)
 	}
 	if d := op.Delayed; d != nil {
-		size += fixedBytes + textSize(d.Line, d.ID, d.Why, d.Kind)
+		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock)
 	}
 	if p := op.Position; p != nil {
 		size += fixedBytes + textSize(p.Identity)

@@ -64,7 +64,11 @@ type Named struct {
 
 // Newest is the newest message of an id whose publishers want it to replace the one that waits.
 type Newest struct {
-	Kind   string    `json:"kind,omitempty"`   // of a delayed one, for the history
+	// Kind, Lock and LockLimit are those of a delayed one, for the history.
+	Kind      string `json:"kind,omitempty"`
+	Lock      string `json:"lock,omitempty"`
+	LockLimit int    `json:"lock_limit,omitempty"`
+
 	Turn   uint64    `json:"turn"`             // grows with each message of the id
 	Seq    uint64    `json:"seq,omitempty"`    // 0 while it is delayed
 	Line   string    `json:"line,omitempty"`   // with Seq

@@ -45,7 +45,8 @@ func (r *Registry) Newest(key string) journal.Newest {
 // Published takes a version from its publisher, once or more. A version in the queue must be known to the leader.
 func (r *Registry) Published(v *Replacement) {
 	_, id, _ := strings.Cut(v.ID, ":")
-	job := &Job{Job: delayed.Job{Handle: v.Handle, Line: v.Line, ID: id, Kind: v.Kind, Published: v.Since}, Seq: v.Seq, Version: v}
+	job := jobOf(&v.Newest, id)
+	job.Published, job.Version = v.Since, v
 	if r.ended(job) {
 		return
 	}
@@ -80,7 +81,7 @@ func (r *Registry) version(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
 	if m.Seq == 0 {
-		m.Kind = job.Kind
+		m.Kind, m.Lock, m.LockLimit = job.Kind, job.Lock, job.LockLimit
 	}
 	had := r.state.Newest[key]
 	switch {
@@ -143,7 +144,8 @@ func jobOf(n *journal.Newest, id string) *Job {
 	if n.Published != 0 {
 		published = n.Published.Time()
 	}
-	return &Job{Job: delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Kind: n.Kind, Published: published}, Seq: n.Seq}
+	job := delayed.Job{Handle: n.Handle, Line: n.Line, ID: id, Kind: n.Kind, Lock: n.Lock, LockLimit: n.LockLimit, Published: published}
+	return &Job{Job: job, Seq: n.Seq}
 }
 
 // waitingSince returns from when a version's longest wait counts, once it has replaced a job that has waited since a time. If that

@@ -102,7 +102,9 @@ func (t *Tracker) DelayedEnded(r delayed.Removal, then func()) {
 }
 
 func endedDelayed(def *config.Queue, handle string, d *journal.Delayed) api.Job {
-	job := delays.Show(def, &delayed.Job{Handle: handle, Line: d.Line, ID: d.ID, Kind: d.Kind, Published: d.Published.Time()})
+	job := delays.Show(def, &delayed.Job{
+		Handle: handle, Line: d.Line, ID: d.ID, Kind: d.Kind, Lock: d.Lock, LockLimit: d.LockLimit, Published: d.Published.Time(),
+	})
 	job.State, job.NextAt, job.EndedAt = api.JobState(d.Why), time.Time{}, d.At.Time()
 	return job
 }
