@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -22,6 +23,8 @@ const (
 	// may stand still.
 	removalPoll  = 20 * time.Millisecond
 	removalStall = 5 * time.Second
+	// ticksStall is the same for the count of the ticks that are under way.
+	ticksStall = 15 * time.Second
 )
 
 var errOlderAgentsForget = &api.Error{Code: api.CodeBroker,
@@ -79,6 +82,32 @@ func (e engine) Erase(ctx context.Context, name, key string) (*api.Erased, error
 			"the tenant is erased (dead: %d, gone_by: %s), but the number of erased jobs is unknown, because the leader's response was lost", done.Dead, done.GoneBy.Format(time.RFC3339))}
 	}
 	return done, nil
+}
+
+// eraseSchedules deletes a tenant's schedules, and adds the outcome to done. When it returns, they publish no more jobs.
+func (e engine) eraseSchedules(ctx context.Context, done *api.Erased) (err error) {
+	store := e.client.Schedules(done.Queue)
+	done.Schedules, err = store.Erase(ctx, done.Key)
+	done.NotOverwritten = done.NotOverwritten || done.Schedules > 0 // each tick has left an earlier copy in the stream's files
+	if _, used := store.Summary(); err != nil || !used && done.Schedules == 0 {
+		return apierror.Schedule(&config.Queue{Name: done.Queue}, err)
+	}
+	return e.awaitTicks(ctx, done.Queue, done.Key)
+}
+
+// awaitTicks waits for the ticks that have read their schedule before it was deleted. They can wait for room in the queue.
+func (e engine) awaitTicks(ctx context.Context, name, key string) error {
+	fewest, shrank := math.MaxInt, time.Now()
+	for ; time.Since(shrank) < ticksStall; time.Sleep(removalPoll) {
+		answer, err := e.askAbout(ctx, name, leader.Tenant{TicksOf: &key})
+		if err != nil || answer.Ticks == 0 {
+			return err
+		}
+		if answer.Ticks < fewest {
+			fewest, shrank = answer.Ticks, time.Now()
+		}
+	}
+	return &api.Error{Code: api.CodeBroker, Message: "the tenant's schedules are deleted, but some of their jobs are still waiting to be stored"}
 }
 
 // eraseQueued cancels a tenant's waiting and running jobs, and adds them to done. It returns the last sequence that it has covered.

@@ -13,6 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/apierror"
 	"github.com/fairlead/fairlead/agent/internal/recurring"
 	"github.com/fairlead/fairlead/agent/internal/timetable"
+	"github.com/fairlead/fairlead/agent/leader"
+	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -26,6 +28,10 @@ func (e engine) SetSchedule(ctx context.Context, def *config.Queue, s recurring.
 	stored, err := e.client.Schedules(def.Name).Put(ctx, def, s)
 	if err != nil {
 		return nil, apierror.Schedule(def, err)
+	}
+	if p, err := socket.ParseStored(def, s.Header, s.Data); err == nil && p.Plan != "" {
+		named := &leader.SchedulePlan{Key: s.Key, Plan: p.Plan, SetAt: time.Now()}
+		_, _ = e.askAbout(ctx, def.Name, leader.Tenant{Plan: named}) // a schedule can be set without a leader, and its ticks repeat the plan
 	}
 	return new(showSchedule(def, stored, api.ScheduleFromAPI)), nil
 }
@@ -122,13 +128,6 @@ func parseScheduleCursor(cursor string) (schedulePlace, error) {
 			`after=%.64q is not a cursor of this list: pass the "next" value from the previous page`, cursor)}
 	}
 	return schedulePlace{timetable.Ref{Name: parts[1], Key: parts[2]}, parts[0]}, nil
-}
-
-// eraseSchedules deletes a tenant's schedules, and adds the outcome to done.
-func (e engine) eraseSchedules(ctx context.Context, done *api.Erased) (err error) {
-	done.Schedules, err = e.client.Schedules(done.Queue).Erase(ctx, done.Key)
-	done.NotOverwritten = done.NotOverwritten || done.Schedules > 0 // each tick has left an earlier copy in the stream's files
-	return apierror.Schedule(&config.Queue{Name: done.Queue}, err)
 }
 
 // showSchedule describes a schedule without its payload.

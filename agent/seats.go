@@ -8,6 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 	"github.com/fairlead/fairlead/agent/broker/world"
 	"github.com/fairlead/fairlead/agent/capsule"
+	"github.com/fairlead/fairlead/agent/internal/recurring"
 	"github.com/fairlead/fairlead/agent/journal"
 	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/loop"
@@ -19,7 +20,8 @@ import (
 type seat struct {
 	*leader.Seat
 	world    *world.World
-	counting sync.WaitGroup // counts of delayed messages that are under way
+	counting sync.WaitGroup     // counts of delayed messages that are under way
+	ticks    recurring.UnderWay // of the schedules that were set through the API
 
 	advising sync.Mutex
 	advice   queue.Advice // the leader's latest, for capsules that are made later
@@ -88,9 +90,10 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 				c.Advise(q.Name, advice)
 			}
 		},
-		Assigned: func(key string) string { return a.assignedPlan(q.Name, key).Plan },
-		Problem:  func(reason, message string) { a.problems.Report(q.Name, reason, message) },
-		Balance:  &a.balance, ReadAhead: &a.readAhead,
+		Assigned:      func(key string) string { return a.assignedPlan(q.Name, key).Plan },
+		TicksUnderWay: s.ticks.Of,
+		Problem:       func(reason, message string) { a.problems.Report(q.Name, reason, message) },
+		Balance:       &a.balance, ReadAhead: &a.readAhead,
 		Finished: func(why string, at queue.Address) {
 			a.counters.Finished.Add(1)
 			switch level := strconv.Itoa(at.Level); why {

@@ -10,6 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/internal/recurring"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/socket"
 	"github.com/fairlead/fairlead/config"
 )
@@ -30,7 +31,7 @@ func (a *Agent) runSchedules(queue string, led func() (config.Queue, bool)) {
 	stored := file
 	file.Open = func() recurring.Source { return recurring.NewFile(b, queue, warn) }
 	stored.Open = func() recurring.Source { return recurring.NewIndex(store, warn) }
-	stored.Report = a.scheduleReporter(store)
+	stored.Report, stored.UnderWay = a.scheduleReporter(store), &a.seat(queue).ticks
 	for _, r := range []*recurring.Runner{&file, &stored} {
 		a.loops.Go(func() {
 			select {
@@ -67,11 +68,14 @@ type refusedTick struct{ error }
 // Is makes errors.Is true for [recurring.ErrRefused].
 func (refusedTick) Is(target error) bool { return target == recurring.ErrRefused }
 
-// publishTick publishes the job of a tick as an app would.
+// publishTick publishes the job of a tick as an app would, except that the job names no plan: that has counted since the schedule was set.
 func (a *Agent) publishTick(ctx context.Context, def *config.Queue, s *recurring.Schedule, id string) error {
 	p, err := socket.ParseStored(def, s.Header, s.Data)
+	if err == nil && p.Plan != "" {
+		_, err = a.askAbout(ctx, def.Name, leader.Tenant{Plan: &leader.SchedulePlan{Key: s.Key, Plan: p.Plan, SetAt: s.SetAt, Tick: true}})
+	}
 	if err == nil {
-		p.Key, p.ID = s.Key, id
+		p.Key, p.ID, p.Plan = s.Key, id, ""
 		_, err = engine{a}.Publish(ctx, def.Name, p)
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code.HTTPStatus() < 500 {

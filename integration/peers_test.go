@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/fairlead/fairlead/agent/api"
 )
 
 // The web app publishes, the worker pulls, and neither can do what the other does; somebody else can only look at counts.
@@ -23,8 +25,8 @@ func TestUsersDoWhatTheyMay(t *testing.T) {
 	a := newAgent(t, dir, filepath.Join(dir, "agent.sock"))
 	file := filepath.Join(dir, "fairlead.yaml")
 	if err := os.WriteFile(file, fmt.Appendf(nil, `nats: {embedded: {store_dir: %s}}
-listen: {socket: %s, mode: "0666", probes_http: "", dashboard_http: "", allow_uids: [0, %d, %d, %d], publish_uids: [%d]}
-queues: [{name: jobs}]
+listen: {socket: %s, mode: "0666", probes_http: "", dashboard_http: "", allow_uids: [0, %d, %d, %d], publish_uids: [0, %d]}
+queues: [{name: jobs, limits: {max_schedules_per_key: 1}}]
 capsules: [{name: work, queues: [jobs], allow_gids: [%d]}]
 `, filepath.Join(dir, "jetstream"), a.socket, web, worker, stranger, web, worker), 0o600); err != nil {
 		t.Fatal(err)
@@ -66,4 +68,15 @@ capsules: [{name: work, queues: [jobs], allow_gids: [%d]}]
 			t.Errorf("%d, %s: %s %s, want %s and %q", c.user, c.call, code, body, c.code, c.says)
 		}
 	}
+
+	// A schedule's payload and application headers are those of its jobs, so they are for those who may pull.
+	a.setSchedule("", "sync", "secret", api.HeaderCron, "@yearly", api.HeaderPrefix+"Token", "secret", "Tracestate", "a=secret", api.HeaderKind, "export")
+	for _, call := range []string{"GET /v1/queues/jobs/schedules", "GET /v1/queues/jobs/schedules/sync"} {
+		if code, body := as(web, call); code != "200" || strings.Contains(body, "secret") || !strings.Contains(body, `"fairlead-kind":"export"`) {
+			t.Errorf("%s: %s %s", call, code, body)
+		}
+	}
+	var shown api.Schedule
+	a.operate("GET", "/v1/queues/jobs/schedules/sync", "", &shown)
+	equal(t, "what an operator sees", shown.Options["fairlead-header-token"], "secret")
 }

@@ -43,6 +43,11 @@ type Bucket interface {
 	Delete(ctx context.Context, key string) error
 }
 
+// durableBucket is a [Bucket] whose deletions can be made to outlast a crash of NATS. bucket.Bucket is one.
+type durableBucket interface {
+	KeepDeleted(prefixes ...string)
+}
+
 // Store is one agent's view of what is set, and its way to set something. It is safe for several goroutines.
 type Store struct {
 	bucket Bucket
@@ -59,6 +64,9 @@ type Store struct {
 // that changes; of several changes once, until it has asked for them by Queue. It must not block, nor call the store or the bucket.
 func New(b Bucket, agent string, log hclog.Logger, follow func(queue string)) *Store {
 	s := &Store{bucket: b, agent: agent, log: log, follow: follow}
+	if durable, ok := b.(durableBucket); ok {
+		durable.KeepDeleted(pausePrefix, weightPrefix, planPrefix)
+	}
 	b.Subscribe(pausePrefix, s.heard)
 	b.Subscribe(weightPrefix, s.heard)
 	return s

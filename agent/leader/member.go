@@ -38,6 +38,8 @@ type Options struct {
 	CountDelayed func(done func([]uint64))
 	// Assigned returns the plan that an operator has assigned to a tenant, or ""; nil is none. Any goroutine may call it. See [Member.Replan].
 	Assigned func(key string) string
+	// TicksUnderWay counts the ticks of a tenant's schedules that this agent may be about to publish; nil is none.
+	TicksUnderWay func(key string) int
 	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
 	Advised func(queue.Advice)
 

@@ -27,6 +27,19 @@ type Tenant struct {
 	Erasing *string `json:"erasing,omitempty"`
 	// Erase forgets the tenant, whose jobs up to this sequence have been cancelled.
 	Erase *uint64 `json:"erase,omitempty"`
+	// TicksOf is sent without Key, and asks how many ticks of a tenant's schedules are under way. Older leaders ignore it.
+	TicksOf *string `json:"ticks_of,omitempty"`
+	// Plan is sent without Key. Older leaders ignore it, because their ticks name the plan themselves.
+	Plan *SchedulePlan `json:"plan,omitempty"`
+}
+
+// SchedulePlan is a plan that a schedule names. Like a delayed job's, it counts from when the schedule was set, and not from each tick.
+type SchedulePlan struct {
+	Key   string    `json:"key"`
+	Plan  string    `json:"plan"`
+	SetAt time.Time `json:"set_at,omitzero"` // zero: unknown, so any other publish counts as later
+	// Tick is true if a tick repeats the plan, in case the leader was not told when the schedule was set.
+	Tick bool `json:"tick,omitempty"`
 }
 
 // TenantAnswer answers a [Tenant]. An older leader gives none.
@@ -40,6 +53,8 @@ type TenantAnswer struct {
 	GoneIn time.Duration `json:"gone_in,omitempty"`
 	// Overwrites is true if the erased tenant's messages will be overwritten on the server's disk.
 	Overwrites bool `json:"overwrites,omitempty"`
+	// Ticks answers TicksOf.
+	Ticks int `json:"ticks,omitempty"`
 }
 
 func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
@@ -51,6 +66,14 @@ func (l *leader) tenant(t *Tenant, reply func(*Answer)) {
 	case t.Unsnooze:
 		l.refuse() // a replaced leader must not answer before its successor
 		answer(TenantAnswer{Unsnoozed: l.q.Unsnooze(l.w.Now(), t.Key)})
+	case t.TicksOf != nil && l.m.o.TicksUnderWay != nil:
+		answer(TenantAnswer{Ticks: l.m.o.TicksUnderWay(*t.TicksOf)})
+	case t.Plan != nil && t.Plan.Tick:
+		l.q.RepeatPlan(l.w.Now(), t.Plan.Key, t.Plan.Plan, t.Plan.SetAt)
+		answer(TenantAnswer{})
+	case t.Plan != nil:
+		l.q.NamePlan(l.w.Now(), t.Plan.Key, t.Plan.Plan, t.Plan.SetAt, l.notices.last.Seq)
+		answer(TenantAnswer{})
 	case t.Key == nil:
 		older := l.fleet.lacking(knowsErasures)
 		if t.Erasing == nil || older > 0 {

@@ -31,8 +31,8 @@ func (q *Queue) Publish(now time.Time, job *DelayedJob, after uint64) (claim ids
 	if job.Replaces == nil {
 		claim = q.ids.Claim(&job.Job, job.Follows)
 	}
-	if !claim.Taken && q.namesPlan(job.Plan) {
-		q.setPlan(AddressOf(&q.def, job.Line).Key, journal.Named{Plan: job.Plan, Seq: max(after, q.Known()), At: journal.InstantOf(job.Published)})
+	if !claim.Taken {
+		q.NamePlan(now, AddressOf(&q.def, job.Line).Key, job.Plan, job.Published, after)
 	}
 	return claim
 }
@@ -51,9 +51,6 @@ func (q *Queue) Enter(now time.Time, job *DelayedJob) bool {
 	if !q.delayed.Enter(&job.Job) {
 		return false
 	}
-	key, published := AddressOf(&q.def, job.Line).Key, journal.InstantOf(job.Published)
-	if had := q.state.Plans[key]; q.namesPlan(job.Plan) && had.Plan != job.Plan && (had.Plan == "" || published > had.At) {
-		q.setPlan(key, journal.Named{Plan: job.Plan, Seq: q.Known(), At: published})
-	}
+	q.RepeatPlan(now, AddressOf(&q.def, job.Line).Key, job.Plan, job.Published)
 	return true
 }

@@ -28,6 +28,23 @@ func (q *Queue) learn(line string, at journal.Mark, plan string) {
 	}
 }
 
+// NamePlan gives a tenant the plan of a publish that was just stored outside the queue: a delayed job or a schedule. after is the newest
+// message that the leader has heard of. A name that the definition does not have is ignored.
+func (q *Queue) NamePlan(now time.Time, key, plan string, published time.Time, after uint64) {
+	q.advance(now)
+	if q.namesPlan(plan) {
+		q.setPlan(key, journal.Named{Plan: plan, Seq: max(after, q.Known()), At: journal.InstantOf(published)})
+	}
+}
+
+// RepeatPlan is [Queue.NamePlan] for when the job of such a publish enters the queue, because its publisher may not have told the leader.
+// It changes nothing if a later publish has named a plan.
+func (q *Queue) RepeatPlan(now time.Time, key, plan string, published time.Time) {
+	if had := q.state.Plans[key]; had.Plan != plan && (had.Plan == "" || journal.InstantOf(published) > had.At) {
+		q.NamePlan(now, key, plan, published, 0)
+	}
+}
+
 // setPlan gives a tenant the plan of its latest publish.
 func (q *Queue) setPlan(key string, latest journal.Named) {
 	// Notices come in order, reads do not. A plan that is named again has to be recorded again while a message between the two may

@@ -2,6 +2,7 @@ package socket
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -213,10 +214,18 @@ func (x *exchange) showSchedule() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.mayPeek() != nil { // payloads are for those who could pull them
-		s.Data, s.DataBase64 = nil, nil
+	if x.mayPeek() != nil {
+		hideContent(s)
 	}
 	return s, nil
+}
+
+// hideContent removes what only a worker sees of a schedule's jobs: the payload, and the application and trace headers.
+func hideContent(s *api.Schedule) {
+	s.Data, s.DataBase64 = nil, nil
+	maps.DeleteFunc(s.Options, func(name, _ string) bool {
+		return strings.HasPrefix(name, strings.ToLower(api.HeaderPrefix)) || name == "traceparent" || name == "tracestate"
+	})
 }
 
 func (x *exchange) deleteSchedule() (any, error) {
@@ -245,5 +254,14 @@ func (x *exchange) listSchedules() (any, error) {
 			return nil, err
 		}
 	}
-	return x.Schedules.ListSchedules(x.r.Context(), x.queue, q)
+	list, err := x.Schedules.ListSchedules(x.r.Context(), x.queue, q)
+	if err != nil {
+		return nil, err
+	}
+	if x.mayPeek() != nil {
+		for i := range list.Schedules {
+			hideContent(&list.Schedules[i])
+		}
+	}
+	return list, nil
 }

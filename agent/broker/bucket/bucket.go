@@ -62,6 +62,9 @@ type Bucket struct {
 
 	unsizedAt time.Time // when JetStream last said that the bucket has no size
 
+	keptDeleted []string // see KeepDeleted
+	revived     []Entry  // to be deleted again when the snapshot is complete
+
 	scope    scope
 	families map[string]bool // first tokens of the keys in use
 
@@ -226,10 +229,12 @@ func (b *Bucket) watch() error {
 				b.complete(snapshot, watched)
 				snapshot = nil
 			default:
+				e := Entry{Key: u.Key(), Value: u.Value(), Revision: u.Revision(), Deleted: u.Operation() != jetstream.KeyValuePut}
 				if snapshot != nil {
-					snapshot[u.Key()] = true
+					snapshot[e.Key] = true
+					b.noteOldMarker(e, u.Created())
 				}
-				b.apply(Entry{Key: u.Key(), Value: u.Value(), Revision: u.Revision(), Deleted: u.Operation() != jetstream.KeyValuePut}, watched)
+				b.apply(e, watched)
 			}
 		case <-b.restart:
 			return nil
@@ -243,6 +248,7 @@ func (b *Bucket) watch() error {
 func (b *Bucket) apply(e Entry, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.hideIfRevivedLocked(&e)
 	before := b.entries[e.Key]
 	b.entries[e.Key] = e
 	if e.Deleted {
@@ -280,6 +286,7 @@ func (b *Bucket) complete(snapshot map[string]bool, watched scope) {
 			b.tellLocked(Entry{Key: key, Revision: e.Revision, Deleted: true})
 		}
 	}
+	b.deleteRevivedLocked()
 	b.everLoaded, b.failure, b.givenUp = true, nil, 0
 	b.load()
 }
@@ -324,12 +331,6 @@ func (b *Bucket) Swap(ctx context.Context, key string, value []byte, revision ui
 func (b *Bucket) MaxValue() int {
 	const headerRoom = 512
 	return int(min(b.w.MaxPayload(), math.MaxInt32)) - headerRoom
-}
-
-// Delete removes a record.
-func (b *Bucket) Delete(ctx context.Context, key string) error {
-	_, err := b.write(ctx, key, nil, nats.Header{"KV-Operation": {"DEL"}, headers.TTL: {markAge.String()}})
-	return err
 }
 
 // write writes a record, and waits until the mirror shows it.

@@ -18,6 +18,7 @@
 //     while the watch was away, the last one. A record never goes back to an earlier revision, unless the bucket was made anew.
 //   - The watch is opened again when it breaks, when NATS is back, when it falls behind a confirmed write, and when nobody
 //     takes a write, because the bucket was deleted; what was deleted meanwhile is told then.
+//   - Under the prefixes of [Bucket.KeepDeleted], a deleted record stays deleted when a crash of NATS brings it back.
 //   - Revisions of a bucket made by Fairlead only grow, over restarts and a new bucket too.
 //
 // # Non-guarantees

@@ -20,6 +20,8 @@
 //   - After an outage, only the latest tick does. [timetable.Horizon] tells an outage from a change of leader.
 //   - A schedule that is new, or has other times than before, begins with its next tick. Setting it with the same times moves no tick.
 //   - A tick after an answered PUT has its payload, and none publishes after an answered DELETE.
+//   - A deleted schedule stays deleted through a crash of NATS, within the limits of package tombstones.
+//   - Progress is stored even when the stream is full. The text of an error may then be cut short.
 //   - A refused tick is tried again until the next one replaces it, and delays no other schedule.
 //   - Only the leader holds something for each schedule, and it holds no payload. A queue that has never had a schedule in the stream
 //     costs one request in each term.
@@ -28,7 +30,7 @@
 // # Non-guarantees
 //
 //   - A job comes twice if its leader dies between storing it and storing the progress, and no agent leads until the dedup window is over.
-//   - A tick that is being published while its schedule is deleted may still be stored.
+//   - A tick that is being published while its schedule is deleted may still be stored. [UnderWay] lets an erasure wait for it.
 //   - An older agent that leads publishes only the file's schedules. The others continue as after an outage.
 //   - The file's schedules wait until the bucket was read once. If it is deleted while no agent runs, what they missed is not made up for.
 //   - A limit above 512 can be exceeded when more than 512 schedules of one tenant are being created at the same moment.

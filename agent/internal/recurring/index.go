@@ -2,10 +2,12 @@ package recurring
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -28,6 +30,8 @@ type Index struct {
 	created    time.Time       // of the stream that cursor refers to
 	reconnects uint64          // of the connection at that time
 	cursor     uint64          // all messages up to this sequence are noted
+
+	room atomic.Int64 // the bytes by which progress may still grow, as of the last call of Changes
 
 	mu  sync.Mutex
 	own map[uint64]bool // sequences above the cursor that Advance has written
@@ -52,6 +56,7 @@ func (x *Index) Changes(ctx context.Context, def *config.Queue, note func(Hint))
 	if info == nil || x.idle {
 		return 0, nil
 	}
+	x.room.Store(roomIn(info))
 	x.followStorage(ctx, def)
 	// A stream that was restored, or has lost its end, gives the same sequences to other messages.
 	if reconnects := x.Wire.NC.Stats().Reconnects; !info.Created.Equal(x.created) || reconnects != x.reconnects || info.State.LastSeq < x.cursor {
@@ -80,7 +85,11 @@ func (x *Index) catchUp(ctx context.Context, last uint64, note func(Hint)) error
 	visit := func(m *wire.Stored) {
 		x.cursor = max(x.cursor, m.Seq)
 		if ref, ok := parseTokens(strings.TrimPrefix(m.Subject, x.prefix())); ok {
-			note(decodeHint(ref, m))
+			h := decodeHint(ref, m)
+			if x.revived(ref, m) {
+				h.Next = m.Time // it is read at once, which deletes it
+			}
+			note(h)
 		}
 	}
 	if x.unknownUpTo(last) >= scanFrom {
@@ -131,7 +140,18 @@ func (x *Index) Rewind() {
 
 // Advance implements [Source].
 func (x *Index) Advance(ctx context.Context, s *Schedule) error {
-	seq, err := x.write(ctx, s, wire.ExpectLast(s.revision))
+	subject, err := x.subject(s.Ref)
+	if err != nil {
+		return err
+	}
+	m := encode(subject, s, wire.ExpectLast(s.revision))
+	if growth := int64(s.growthTo(m)); growth > 0 && x.room.Add(-growth) < 0 {
+		m = encodeInPlace(subject, *s)
+	}
+	seq, err := x.write(ctx, m)
+	if errors.Is(err, wire.ErrQueueFull) { // a PUT has taken the room since it was measured
+		seq, err = x.write(ctx, encodeInPlace(subject, *s))
+	}
 	if err == nil {
 		x.mu.Lock()
 		defer x.mu.Unlock()

@@ -1,7 +1,9 @@
 package recurring
 
 import (
+	"bytes"
 	"encoding/json"
+	"maps"
 	"strings"
 	"time"
 
@@ -18,6 +20,9 @@ const (
 	headerNext    = "Fairlead-Next"
 	headerFailing = "Fairlead-Failing"
 )
+
+// headerExpected is the condition of [wire.ExpectLast]. Some servers store it with the message.
+const headerExpected = "Nats-Expected-Last-Subject-Sequence"
 
 // tokens returns the end of a schedule's subject. Errors wrap [names.ErrInvalidKey].
 func tokens(ref timetable.Ref) (string, error) {
@@ -50,17 +55,42 @@ func encode(subject string, s *Schedule, condition nats.Header) *nats.Msg {
 	return &nats.Msg{Subject: subject, Header: h, Data: data}
 }
 
+// growthTo returns how many more bytes a message takes than the one that the schedule was read from.
+func (s *Schedule) growthTo(m *nats.Msg) int {
+	kept := maps.Clone(m.Header)
+	if !s.keepsConditions {
+		delete(kept, headerExpected)
+	}
+	return wire.Size(&nats.Msg{Header: kept, Data: m.Data}) - s.storedSize
+}
+
+// encodeInPlace returns a message of the size of the one that the schedule was read from, for a stream without room. It leaves out the
+// hints, which frees more bytes than a tick can add, and as much of the error as it must. It pads the rest, so that the next tick fits too.
+func encodeInPlace(subject string, s Schedule) *nats.Msg {
+	m := &nats.Msg{Subject: subject, Header: wire.ExpectLast(s.revision)}
+	for {
+		m.Data, _ = json.Marshal(s) // cannot fail: strings, numbers and times
+		excess, why := s.growthTo(m), s.Progress.Error
+		if excess <= 0 || why == "" {
+			m.Data = append(m.Data, bytes.Repeat([]byte(" "), max(-excess, 0))...)
+			return m
+		}
+		s.Progress.Error = strings.ToValidUTF8(why[:max(len(why)-excess, 0)], "")
+	}
+}
+
 // decode reads a stored schedule. One that is damaged never ticks and says why, so that it can be listed, replaced and deleted.
 func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 	s := &Schedule{}
 	if err := json.Unmarshal(m.Data, s); err != nil {
 		s = &Schedule{Progress: timetable.Progress{Error: "the stored schedule cannot be read (" + err.Error() + "): set the schedule again"}}
 	}
-	s.Ref, s.revision = ref, m.Seq
+	s.Ref, s.revision, s.storedAt = ref, m.Seq, m.Time
+	s.storedSize, s.keepsConditions = wire.Size(&nats.Msg{Header: m.Header, Data: m.Data}), m.Header.Get(headerExpected) != ""
 	return s
 }
 
-// decodeHint reads the headers of a stored schedule. If they are damaged, the schedule is due at once, so that its body decides.
+// decodeHint reads the headers of a stored schedule. If they are missing or damaged, the schedule is due at once, so that its body decides.
 func decodeHint(ref timetable.Ref, m *wire.Stored) Hint {
 	h := Hint{Ref: ref, Failing: m.Header.Get(headerFailing) != ""}
 	h.Through, _ = time.Parse(time.RFC3339Nano, m.Header.Get(headerThrough))

@@ -37,6 +37,8 @@ type Runner struct {
 	Unfinished func(ctx context.Context, def *config.Queue, key, id string) (bool, error)
 	// Report, unless nil, is told the state of the source after each poll, and the zero value when the term ends.
 	Report func(ctx context.Context, s State)
+	// UnderWay, unless nil, counts the runs.
+	UnderWay *UnderWay
 	// Warn logs what can happen often.
 	Warn func(text string, args ...any)
 	// Started is when the agent was started. Ticks that were missed well before count as an outage.
@@ -164,6 +166,8 @@ func (t *term) report(ctx context.Context, s State) {
 
 // run looks at one schedule, and deals with one tick if any is due.
 func (t *term) run(ctx context.Context, def *config.Queue, run timetable.Run) timetable.Outcome {
+	t.UnderWay.add(run.Key, 1)
+	defer t.UnderWay.add(run.Key, -1)
 	now := wallClock() // before the read, which must be no older than the tick
 	s, err := t.source.Get(ctx, run.Ref)
 	if err != nil {

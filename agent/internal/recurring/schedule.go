@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/internal/timetable"
+	"github.com/fairlead/fairlead/agent/internal/tombstones"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -23,8 +25,14 @@ type Schedule struct {
 	// SkipWhileUnfinished is true if a tick publishes nothing while the previous job has not ended.
 	SkipWhileUnfinished bool               `json:"unfinished,omitempty"`
 	Progress            timetable.Progress `json:"progress"`
+	// SetAt is when the publish was stored, if it names a plan. It is zero if an older agent has written the schedule.
+	SetAt time.Time `json:"set_at,omitzero"`
 
-	revision uint64 // the sequence of the message that it was read from
+	// These describe the message that it was read from.
+	revision        uint64 // its sequence
+	storedAt        time.Time
+	storedSize      int  // of its headers and payload
+	keepsConditions bool // the server has stored the condition of the write among the headers
 }
 
 // JobID returns the id of a tick's job.
@@ -40,6 +48,9 @@ func (s *Schedule) NextAt(now time.Time) time.Time {
 // replacing returns s with the progress that it has when it is set now, in the place of old, which may be nil.
 // changed is false if old says the same already.
 func (s Schedule) replacing(old *Schedule, now time.Time) (next *Schedule, changed bool) {
+	if s.Header.Get(api.HeaderPlan) != "" {
+		s.SetAt = now
+	}
 	switch {
 	case old == nil:
 		s.Progress = timetable.Progress{Through: now}
@@ -83,4 +94,6 @@ type Bucket interface {
 	Loaded() <-chan struct{}
 	Get(key string) (bucket.Entry, bool)
 	Put(ctx context.Context, key string, value []byte) (revision uint64, err error)
+	PutTombstone(ctx context.Context, name tombstones.Name, upTo tombstones.Mark) error
+	Revived(name tombstones.Name, m tombstones.Mark) bool
 }

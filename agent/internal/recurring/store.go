@@ -90,6 +90,7 @@ func (s *Store) Get(ctx context.Context, ref timetable.Ref) (*Schedule, error) {
 	return found, s.unlessUnused(err)
 }
 
+// read is Get with all errors. If it finds a deleted schedule that NATS has revived, it deletes that again.
 func (s *Store) read(ctx context.Context, ref timetable.Ref) (*Schedule, error) {
 	subject, err := s.subject(ref)
 	if err != nil {
@@ -99,16 +100,16 @@ func (s *Store) read(ctx context.Context, ref timetable.Ref) (*Schedule, error) 
 	if m == nil {
 		return nil, err
 	}
+	if s.revived(ref, m) {
+		_, err = s.Wire.Delete(ctx, s.stream(), m.Seq)
+		return nil, err
+	}
 	return decode(ref, m), nil
 }
 
-// write stores a schedule if a condition holds, and returns its sequence.
-func (s *Store) write(ctx context.Context, schedule *Schedule, condition nats.Header) (uint64, error) {
-	subject, err := s.subject(schedule.Ref)
-	if err != nil {
-		return 0, err
-	}
-	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.Wire.Write(encode(subject, schedule, condition), done) })
+// write stores a message of encode, and returns its sequence.
+func (s *Store) write(ctx context.Context, m *nats.Msg) (uint64, error) {
+	ack, err := wire.Await(ctx, func(done func(wire.PubAck, error)) { s.Wire.Write(m, done) })
 	return ack.Sequence, err
 }
 
@@ -144,9 +145,15 @@ func (s *Store) putOnce(ctx context.Context, def *config.Queue, wanted Schedule)
 		return nil, err
 	}
 	next, changed := wanted.replacing(old, wallClock())
-	if changed {
-		_, err = s.write(ctx, next, condition)
+	if !changed {
+		return next, nil
 	}
+	subject, _ := s.subject(next.Ref) // cannot fail: read has checked it
+	m := encode(subject, next, condition)
+	if err := s.leaveReserve(ctx, def, m, old); err != nil {
+		return nil, err
+	}
+	_, err = s.write(ctx, m)
 	return next, err
 }
 
@@ -187,36 +194,6 @@ func (s *Store) admit(ctx context.Context, ref timetable.Ref, limit int64) (nats
 	condition := wire.ExpectLast(newest.Seq)
 	condition.Set("Nats-Expected-Last-Subject-Sequence-Subject", filter)
 	return condition, nil
-}
-
-// Delete removes a schedule, and reports whether there was one.
-func (s *Store) Delete(ctx context.Context, ref timetable.Ref) (found bool, err error) {
-	err = retryConflicts(ctx, func() error {
-		old, err := s.Get(ctx, ref)
-		if old == nil {
-			return err
-		}
-		found = true
-		removed, err := s.Wire.Delete(ctx, s.stream(), old.revision)
-		if err == nil && !removed { // a tick or a PUT has replaced the message
-			return wire.ErrConflict
-		}
-		return err
-	})
-	return found, err
-}
-
-// Erase removes all schedules of a tenant, and returns their number. It succeeds for an identity that may not use the stream, unless
-// the queue has used it.
-func (s *Store) Erase(ctx context.Context, key string) (uint64, error) {
-	filter, err := s.filter(key)
-	if err != nil {
-		return 0, err
-	}
-	if info, err := s.info(ctx); info == nil || info.State.Messages == 0 {
-		return 0, err
-	}
-	return s.Wire.Purge(ctx, s.stream(), 0, filter)
 }
 
 // retryConflicts repeats an attempt while it meets concurrent changes.
