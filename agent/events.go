@@ -111,7 +111,7 @@ func (a *Agent) watchSubscriptions() {
 	}
 }
 
-// ledSubscribers returns the subscribing queues that this agent leads, and their positions. Afterwards only those have a meter.
+// ledSubscribers returns the subscribing queues that this agent leads, and their positions. Other queues lose their meters.
 func (a *Agent) ledSubscribers(meters map[string]*events.Meter) (led []*config.Queue, positions []journal.SourcePosition) {
 	a.applied.Range(func(_, value any) bool { // order does not matter: the queues are independent
 		def := value.(*config.Queue)
@@ -120,12 +120,15 @@ func (a *Agent) ledSubscribers(meters map[string]*events.Meter) (led []*config.Q
 			position, ok = a.seat(def.Name).EventPosition()
 		}
 		if !ok {
-			delete(meters, def.Name)
+			if len(def.Subscribe) == 0 || !a.seat(def.Name).Position().Leads { // a leader whose scan is behind keeps what it has yet to check
+				delete(meters, def.Name)
+			}
 			return true
 		}
 		if meters[def.Name] == nil {
 			meters[def.Name] = new(events.Meter)
 		}
+		meters[def.Name].AddPauses(a.seat(def.Name).EventPauses())
 		led, positions = append(led, def), append(positions, position)
 		return true
 	})

@@ -89,5 +89,5 @@ func (c *Client) storeEvent(ctx context.Context, m *nats.Msg) (wire.PubAck, erro
 
 // Events returns the agent's view of the event stream.
 func (c *Client) Events() *events.Stream {
-	return &events.Stream{Wire: c.wire, Names: c.names, Bucket: c.bucket, Start: c.Streams.SubscriptionStart}
+	return &events.Stream{Wire: c.wire, Names: c.names, Bucket: c.bucket, Start: c.Streams.SubscriptionStart, Enter: c.enterAndWait}
 }

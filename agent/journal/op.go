@@ -100,7 +100,7 @@ func (op *Op) Size() int {
 		size += fixedBytes + 2*seqBytes + textSize(d.Line, d.ID, d.Why, d.Kind, d.Lock)
 	}
 	if p := op.Position; p != nil {
-		size += fixedBytes + textSize(p.Identity)
+		size += fixedBytes + 4*seqBytes + textSize(p.Identity)
 	}
 	if op.At != 0 {
 		size += 2 * seqBytes

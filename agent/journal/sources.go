@@ -27,6 +27,10 @@ type SourcePosition struct {
 	Defined bool `json:"defined,omitempty"`
 	// Copies counts the events that a subscription has copied. It is 0 for other sources.
 	Copies uint64 `json:"copies,omitempty"`
+	// EventID tells the event from a later one with its sequence. It is 0 for other sources, and if it is unknown.
+	EventID uint64 `json:"event_id,omitempty"`
+	// Restarts counts how often JetStream has gone back, and copied other messages under sequences that it had copied before.
+	Restarts uint64 `json:"restarts,omitempty"`
 }
 
 // Subscription is the key in [Sources.Positions] of the events that a queue subscribes to. All other keys have a space.

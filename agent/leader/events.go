@@ -18,3 +18,18 @@ func (s *Seat) EventPosition() (p journal.SourcePosition, ok bool) {
 	}
 	return p, ok
 }
+
+// EventPauses returns the positions at which the queue's subscription has paused since the last call, if this agent leads the queue.
+func (s *Seat) EventPauses() (pauses []journal.SourcePosition) {
+	done := make(chan struct{})
+	posted := s.Post(func(m *Member) {
+		defer close(done)
+		if m.Leads() {
+			pauses = m.lead.q.Sources().TakePauses()
+		}
+	})
+	if posted {
+		<-done
+	}
+	return pauses
+}

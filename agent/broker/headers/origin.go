@@ -1,6 +1,8 @@
 package headers
 
 import (
+	"cmp"
+	"hash/fnv"
 	"strconv"
 	"strings"
 
@@ -35,6 +37,7 @@ type Origin struct {
 	Seq             uint64
 	Identity        string // of the stream; "" if the server gives none
 	Event           bool   // the queue's subscription has brought it
+	EventID         uint64 // see [EventID]; 0 unless Event is true
 }
 
 // longestSource bounds the bytes of an [Origin]'s texts. A real source stays far below it.
@@ -57,6 +60,9 @@ func OriginOf(h nats.Header) Origin {
 	}
 	o := Origin{Stream: f[0], Subject: subject, Event: event}
 	o.Seq, _ = strconv.ParseUint(f[1], 10, 64)
+	if event {
+		o.EventID = EventID(h)
+	}
 	if len(f) > 5 {
 		o.Identity = strings.Clone(f[5]) // the journal keeps it
 	}
@@ -64,4 +70,24 @@ func OriginOf(h nats.Header) Origin {
 		return Origin{}
 	}
 	return o
+}
+
+// EventID returns a hash of the id under which JetStream has stored an event; 0 if it has none. The event's copies have the same one.
+func EventID(h nats.Header) uint64 {
+	id := h.Get(MsgID)
+	if id == "" {
+		return 0
+	}
+	sum := fnv.New64a()
+	sum.Write([]byte(id))
+	return sum.Sum64()
+}
+
+// CopyOfEvent returns the headers for a copy of an event that an agent makes in the place of JetStream. An application sees no
+// difference. The copy keeps the event's id, so that the queue drops a second one.
+func CopyOfEvent(stream string, seq uint64, subject string, h nats.Header) nats.Header {
+	c := Copy(h)
+	c[originPrefix+"stream"], c[originPrefix+"seq"], c[originPrefix+"subject"] = []string{stream}, []string{strconv.FormatUint(seq, 10)}, []string{subject}
+	c[MsgID] = []string{cmp.Or(h.Get(MsgID), "=copy:"+strconv.FormatUint(seq, 36))}
+	return c
 }

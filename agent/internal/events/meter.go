@@ -24,26 +24,41 @@ func Interval(maxAge time.Duration) time.Duration {
 type Meter struct {
 	start   uint64 // of the subscription; 0 before the first measurement
 	cleared uint64 // no event up to this sequence waits for the queue
+
+	pauses  []journal.SourcePosition // that findSkipped has yet to check
+	checked checkedState
+	unsaved *Skipped // the report may lack this, because it could not be written
 }
 
-// Measure compares a queue's position with the event stream, and updates the queue's report. Read the position before describing the
-// stream, so that it cannot be ahead.
+// Measure compares a queue's position with the event stream, and updates the queue's report. It also copies the events that JetStream
+// has skipped. Read the position and the pauses before describing the stream, so that they cannot be ahead.
 func (m *Meter) Measure(ctx context.Context, s *Stream, q *config.Queue, position journal.SourcePosition, stream *wire.StreamInfo) error {
 	before := s.Report(q.Name)
 	report := before
 	report.forgetOld(time.Now())
-	if m.start == 0 || m.cleared != stream.State.LastSeq || before.Backlog.Count > 0 || before.Rewound {
-		if err := m.update(ctx, s, q, &measurement{position, stream, &report}); err != nil {
+	report.Rewound = false
+	if m.unsaved != nil {
+		report.Skipped = *m.unsaved
+	}
+	now := &measurement{position, stream, &report}
+	if m.start == 0 || m.cleared != stream.State.LastSeq || before.Backlog.Count > 0 {
+		if err := m.update(ctx, s, q, now); err != nil {
 			return err
 		}
 	}
-	old, _ := json.Marshal(before) // cannot fail: numbers and times
-	text, _ := json.Marshal(report)
-	if bytes.Equal(old, text) {
-		return nil
+	if err := m.findSkipped(ctx, s, now); err != nil {
+		return err
 	}
-	_, err := s.Bucket.Put(ctx, reportKey(q.Name), text)
-	return err
+	copyErr := s.copySkipped(ctx, q, now)
+	m.unsaved = &report.Skipped
+	old, _ := json.Marshal(before) // cannot fail: numbers and times
+	if text, _ := json.Marshal(report); !bytes.Equal(old, text) {
+		if _, err := s.Bucket.Put(ctx, reportKey(q.Name), text); err != nil {
+			return err
+		}
+	}
+	m.unsaved = nil
+	return copyErr
 }
 
 // measurement holds what one call of [Meter.Measure] has read, and the report that it writes.
@@ -74,9 +89,7 @@ func (m *Meter) update(ctx context.Context, s *Stream, q *config.Queue, now *mea
 	if !watched {
 		m.start, m.cleared = start, 0
 	}
-	// A subscription starts at 1 only after the stream was created again. Then the position is about the earlier stream.
-	now.report.Rewound = copied > state.LastSeq && start > 1
-	if copied > state.LastSeq {
+	if copied > state.LastSeq { // see findSkipped
 		now.report.Backlog = Backlog{}
 		return nil
 	}

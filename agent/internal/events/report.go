@@ -21,7 +21,9 @@ type Report struct {
 	// Lost counts the events that were dropped before they were copied, and LostAt is when that was last seen or suspected.
 	Lost   uint64    `json:"lost,omitempty"`
 	LostAt time.Time `json:"lost_at,omitzero"`
-	// Rewound is true while the event stream ends before the queue's position.
+	// Skipped is about the latest time that the event stream has lost its end.
+	Skipped Skipped `json:"skipped,omitzero"`
+	// Rewound is set only by a leader before 0.6.0, which does not copy skipped events, while the stream ends before the queue's position.
 	Rewound bool `json:"rewound,omitempty"`
 }
 
@@ -75,6 +77,10 @@ func (r Report) Warnings(queue string, now time.Time) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("queue %s has lost events: %d aged out before they were copied into the queue; %s", queue, r.Lost, advice))
 	case !r.LostAt.IsZero():
 		warnings = append(warnings, fmt.Sprintf("queue %s may have lost events: some events aged out while the queue was behind; %s", queue, advice))
+	}
+	if at := r.Skipped.NoticedAt; !at.IsZero() && now.Sub(at) <= lossShown {
+		warnings = append(warnings, fmt.Sprintf("queue %s: the event stream has lost its newest events, as after a power cut, and reuses their "+
+			"sequence numbers. The queue still gets all new events, but some arrive late and out of order", queue))
 	}
 	if r.Rewound {
 		warnings = append(warnings, fmt.Sprintf("queue %s may miss new events, because the event stream has lost its newest messages "+

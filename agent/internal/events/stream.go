@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/bucket"
@@ -25,6 +26,8 @@ type Stream struct {
 	Bucket *bucket.Bucket
 	// Start returns the sequence at which a queue's subscription starts, or 0 if it is not set up.
 	Start func(context.Context, *config.Queue) (uint64, error)
+	// Enter stores a message in a queue, under its limits.
+	Enter func(context.Context, config.Queue, *nats.Msg) (wire.PubAck, error)
 }
 
 // Describe returns the bounds and the state of the event stream.

@@ -12,12 +12,21 @@ import (
 // mostPositions bounds the table. A definition has at most half as many sources, but servers before 2.15 let any publisher name one.
 const mostPositions = 200
 
+const (
+	// leastRestart is a pause between two copies in which the source's server may have restarted. JetStream waits for longer than this
+	// before it reads a source again.
+	leastRestart = 100 * time.Millisecond
+	// mostPauses bounds the positions that wait for [Table.TakePauses].
+	mostPauses = 256
+)
+
 // Origin says where a copy came from. The zero value belongs to a message that no source has brought.
 type Origin struct {
 	Stream, Subject string // as in the source's definition
 	Seq             uint64
 	Identity        string // see [journal.SourcePosition]
 	Event           bool   // the queue's subscription has brought it
+	EventID         uint64 // see [journal.SourcePosition]
 }
 
 // key names the source. A subscription has one position, whatever its patterns are.
@@ -71,6 +80,7 @@ type Table struct {
 	confirmed map[string]uint64
 	question  *Question // the doubt that is being settled; nil if there is none
 	asked     bool
+	pauses    []journal.SourcePosition // see TakePauses
 }
 
 // NewTable returns a table over a state. record keeps an operation for the journal; the table has applied it already.
@@ -147,6 +157,14 @@ func (t *Table) Events() journal.SourcePosition {
 	return t.state.Sources.Positions[journal.Subscription]
 }
 
+// TakePauses returns the positions at which the subscription has paused since the last call, the oldest first. If the event stream has
+// lost its end, the last event that was copied before is one of these, or is the present position.
+func (t *Table) TakePauses() []journal.SourcePosition {
+	pauses := t.pauses
+	t.pauses = nil
+	return pauses
+}
+
 // Next returns the sequence of the queue from which the scan goes on. It is 0 for a queue without sources, which is not scanned.
 func (t *Table) Next() uint64 {
 	if len(t.state.Sources.Positions) == 0 {
@@ -175,7 +193,10 @@ func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 		return
 	}
 	if m.Seq > p.Copy.Seq && origin.Seq > p.Seq {
-		p.Seq, p.Copy, p.Identity = origin.Seq, m, origin.Identity
+		if origin.Event && p.Seq > 0 && m.At.Sub(p.Copy.At).Abs() >= leastRestart && len(t.pauses) < mostPauses {
+			t.pauses = append(t.pauses, p)
+		}
+		p.Seq, p.Copy, p.Identity, p.EventID = origin.Seq, m, origin.Identity, origin.EventID
 		if origin.Event {
 			p.Copies++
 		}
@@ -213,7 +234,8 @@ func (t *Table) Answer(q *Question, r Reply) (renumbered bool) {
 		return false // the answer is about an earlier position, so the next verdict asks again
 	}
 	if renumbered = first > 0 && first <= p.Seq; renumbered {
-		p.Seq = first - 1
+		p.Seq, p.EventID = first-1, 0
+		p.Restarts++
 		t.set(q.key, &p)
 	}
 	t.confirmed[q.key] = q.upTo
