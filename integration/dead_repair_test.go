@@ -181,7 +181,7 @@ func TestABadFilterChangesNoDeadLetter(t *testing.T) {
 func TestOlderAgentsNeverIgnoreADeadLetterFilter(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
-	for _, commit := range append([]string{beforeJournal}, journalReleases...) {
+	for _, commit := range []string{beforeJournal, journalV1, withJobTable, withErasures} { // later releases have the filters
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			a := startAgent(t, settings{nats: startNATS(t).url, yaml: repairQueue, binary: releasedAgent(t, commit)})

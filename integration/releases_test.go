@@ -16,10 +16,11 @@ const (
 	journalV1     = "e89be54"
 	withJobTable  = "7565c45"
 	withErasures  = "faf87287"
+	withEvents    = "355ce08d"
 )
 
 // journalReleases can share a queue with the code under test. They are the commits of .ci/releases.
-var journalReleases = []string{journalV1, withJobTable, withErasures}
+var journalReleases = []string{journalV1, withJobTable, withErasures, withEvents}
 
 func TestEveryReleaseIsTested(t *testing.T) {
 	text, err := os.ReadFile("../.ci/releases")
