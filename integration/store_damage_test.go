@@ -175,6 +175,27 @@ func TestALostBlockIsReported(t *testing.T) {
 	}
 }
 
+func TestAMissingBlockIsFoundAndRepaired(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	q := startDamaged(t, startNATS(t), "")
+	q.fill()
+	q.agent.stop()
+	q.server.restart(func() {
+		wantStore(t, 0, []string{"check", q.server.dir})
+		injected(t, "damaged", "store")
+		if err := os.Remove(q.server.blocks("FL_Q_q")[1]); err != nil {
+			t.Fatal(err)
+		}
+		wantStore(t, 1, []string{"check", q.server.dir}, "FL_Q_q is damaged", "the block is missing")
+		wantStore(t, 0, []string{"repair", q.server.dir, "FL_Q_q", "--server-stopped"})
+	})
+	q.agent = startAgent(t, q.settings)
+	equal(t, "jobs are reported as lost", q.accountsForAll(map[uint64]bool{}) > 0, true)
+	q.server.kill()
+	wantStore(t, 0, []string{"check", q.server.dir})
+}
+
 // The record lies where a purge up to it would crash the server.
 func TestADamagedRecordCostsOneJob(t *testing.T) {
 	slow(t)

@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -32,8 +33,9 @@ func (a *app) storeCheckCommand() *cobra.Command {
 		Use:   "check FOLDER [STREAM...]",
 		Short: "Find damaged messages in the server's files",
 		Long: `Read every stored message (record) in FOLDER, and list the streams that are damaged. FOLDER is the
-NATS server's store_dir. The command does not change any files. The exit code is 1 if there is
-damage. On a running server, a half-written message can look damaged.`,
+NATS server's store_dir. The command also finds empty and missing files, and damaged settings. It
+does not change any files. The exit code is 1 if there is damage. On a running server, a
+half-written message can look damaged.`,
 		Example: `  fairlead store check /var/lib/nats`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -57,7 +59,10 @@ func (a *app) storeRepairCommand() *cobra.Command {
 		Long: `Remove the damaged messages (records) from the streams that you name. The jobs in those messages are
 lost. NATS stores messages in block files, and the command rewrites each damaged file. A copy of the
 original file stays in the stream's folder. Stop the NATS server before you run this command. After
-a repair, the server takes longer than usual to start.`,
+a repair, the server takes longer than usual to start.
+
+The command changes nothing if it finds that the store is in use, or if it does not know the format
+of a damaged file. It cannot detect every running server.`,
 		Example: `  fairlead store repair /var/lib/nats FL_Q_orders --server-stopped`,
 		Args:    cobra.MinimumNArgs(2),
 	}
@@ -67,22 +72,54 @@ a repair, the server takes longer than usual to start.`,
 			return usagef("a running server would overwrite the repair: stop the server, then pass --server-stopped")
 		}
 		streams, err := findStreams(args[0], args[1:])
-		for i := 0; i < len(streams) && err == nil; i++ {
-			err = streams[i].Repairable()
-		}
 		if err != nil {
 			return err
 		}
-		_, err = a.checkStreams(streams, func(s *store.Stream, d *store.Damage) error {
-			kept, err := s.Repair(d)
-			if err == nil {
-				fmt.Fprintf(a.out, "  repaired; the original is kept as %s\n", kept)
-			}
-			return err
-		})
-		return err
+		return a.repairStreams(streams)
 	}
 	return command
+}
+
+// repairStreams checks everything before it changes anything, so that a refusal leaves the store as it was.
+func (a *app) repairStreams(streams []store.Stream) error {
+	release, err := store.Reserve(streams)
+	if err != nil {
+		return err
+	}
+	defer release()
+	for i := range streams {
+		if err := streams[i].Repairable(); err != nil {
+			return err
+		}
+	}
+	var damaged []*store.Stream
+	_, err = a.checkStreams(streams, func(s *store.Stream, d *store.Damage) error {
+		damaged = append(damaged, s)
+		return d.Repairable()
+	})
+	if err != nil {
+		return err
+	}
+	for _, s := range slices.Compact(damaged) { // read again, because all damaged blocks together may not fit in memory
+		err := visitDamage(s, func() {}, func(d *store.Damage) error {
+			if d.Kind == store.Doubtful {
+				return nil
+			}
+			kept, err := s.Repair(d)
+			if err != nil {
+				return err
+			}
+			if kept != "" {
+				kept = "; the original is kept as " + kept
+			}
+			fmt.Fprintf(a.out, "repaired %s%s\n", d.File, kept)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // findStreams returns the streams of a store that have one of some names; all of them if there are no names.
@@ -102,32 +139,34 @@ func findStreams(folder string, names []string) ([]store.Stream, error) {
 	return slices.DeleteFunc(streams, func(s store.Stream) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
 }
 
-// checkStreams prints the damage of each block, calls found for it, and returns the number of damaged blocks.
+// checkStreams prints the damage of each file, calls found for it, and returns the number of damaged files.
 func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *store.Damage) error) (damaged int, err error) {
 	blocks, checked := 0, 0
 	for _, s := range streams {
 		blocks += len(s.Blocks)
 	}
 	bar := a.progress(int64(blocks), "checking")
+	advance := func() {
+		checked++
+		_ = bar.Add(1)
+	}
 	for i := range streams {
 		s := &streams[i]
 		if s.Encrypted {
 			fmt.Fprintf(a.out, "%s is encrypted, and cannot be checked\n", s.Name)
-			continue
 		}
-		for _, block := range s.Blocks {
-			d, err := s.Check(block)
-			if d != nil {
-				damaged++
-				_ = bar.Clear()
-				a.printDamage(s.Name, d)
-				err = found(s, d)
+		err := visitDamage(s, advance, func(d *store.Damage) error {
+			_ = bar.Clear()
+			if d.Kind == store.Doubtful {
+				fmt.Fprintf(a.out, "%s has no messages in %s. That is normal if the server was killed, so it does not count as damage\n", s.Name, d.File)
+				return nil
 			}
-			if err != nil {
-				return damaged, err
-			}
-			checked++
-			_ = bar.Add(1)
+			damaged++
+			a.printDamage(s.Name, d)
+			return found(s, d)
+		})
+		if err != nil {
+			return damaged, err
 		}
 	}
 	_ = bar.Finish()
@@ -135,8 +174,49 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 	return damaged, nil
 }
 
+// visitDamage calls visit for each finding in a stream, in the order in which they can be repaired. It calls advance after each block.
+func visitDamage(s *store.Stream, advance func(), visit func(*store.Damage) error) error {
+	files, err := s.CheckFiles()
+	for i := 0; i < len(files) && err == nil; i++ {
+		err = visit(files[i])
+	}
+	if err != nil || s.Encrypted {
+		return err
+	}
+	for _, block := range s.Blocks {
+		d, err := s.Check(block)
+		if errors.Is(err, fs.ErrNotExist) { // a repair or a running server has removed the block
+			continue
+		}
+		if d != nil {
+			err = visit(d)
+		}
+		if err != nil {
+			return err
+		}
+		advance()
+	}
+	return nil
+}
+
+// damageTexts explain the kinds of damage that concern a whole file.
+var damageTexts = map[store.Kind]string{
+	store.UnknownFormat: "the block's format is unknown: a newer nats-server wrote the block, or something has overwritten it",
+	store.Emptied:       "the block is empty",
+	store.Missing:       "the block is missing",
+	store.NoChecksum:    "the checksum of the stream's settings is empty or missing, so the server does not load the stream",
+	store.BadSettings:   "the stream's settings are unreadable or do not match their checksum, so the server does not load the stream",
+}
+
 func (a *app) printDamage(stream string, d *store.Damage) {
 	fmt.Fprintf(a.out, "%s is damaged in %s\n", stream, d.File)
+	if text, wholeFile := damageTexts[d.Kind]; wholeFile {
+		if d.Messages > 0 {
+			text += "; the server last counted " + count(int(d.Messages), "message") + " in it"
+		}
+		fmt.Fprintln(a.out, " ", text)
+		return
+	}
 	if len(d.Gaps) == 0 {
 		fmt.Fprintln(a.out, "  the server cannot decompress the block, but all its messages can be recovered")
 	}

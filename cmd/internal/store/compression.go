@@ -37,6 +37,13 @@ func expand(file []byte) (data []byte, whole bool) {
 	return append(salvage(body), checksum...), false
 }
 
+// otherCompression reports whether a block names another algorithm than S2. The length of a first record can look like such a mark.
+func otherCompression(file []byte, r *records) bool {
+	const anyAlgorithm = "cmp"
+	beginsWithRecord := bytes.HasPrefix(r.data, []byte(anyAlgorithm)) && r.at(0) != nil
+	return bytes.HasPrefix(file, []byte(anyAlgorithm)) && !bytes.HasPrefix(file, []byte(blockMark)) && !beginsWithRecord
+}
+
 // salvage expands the chunks of a damaged stream. What it makes of a damaged chunk may be wrong: the records' own checksums decide.
 func salvage(body []byte) (data []byte) {
 	begin := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMark))], []byte(streamMark))

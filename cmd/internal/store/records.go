@@ -17,8 +17,9 @@ const (
 	recordHead   = 22
 	checksumSize = 8
 	// hasHeaders is a flag in the length. The two highest bits of the sequence mark records that only stand for a deleted message.
-	hasHeaders  = 1 << 31
-	deletedBits = 3 << 62
+	hasHeaders   = 1 << 31
+	deletedBits  = 3 << 62
+	tombstoneBit = 1 << 62
 	// highestSequence is far above any that a stream reaches. It spares a search most checksums.
 	highestSequence = 1 << 56
 )
@@ -29,10 +30,33 @@ type records struct {
 	hash hash.Hash64
 }
 
-func newRecords(stream string, block int, data []byte) (*records, error) {
-	key := sha256.Sum256(fmt.Appendf(nil, "%s-%d", stream, block))
-	h, err := highwayhash.New64(key[:])
-	return &records{data, h}, err
+func newRecords(stream string, block int, data []byte) *records {
+	return &records{data, newHash(fmt.Sprintf("%s-%d", stream, block))}
+}
+
+// newHash returns the hash of the server's checksums, which is keyed with the name of what they protect.
+func newHash(name string) hash.Hash64 {
+	key := sha256.Sum256([]byte(name))
+	h, _ := highwayhash.New64(key[:]) // it fails only for a key of another size
+	return h
+}
+
+// checksum returns the checksum of a stream's settings or index.
+func checksum(stream string, content []byte) []byte {
+	h := newHash(stream)
+	h.Write(content)
+	return h.Sum(nil)
+}
+
+// tombstone returns the record by which the server remembers that a sequence has been used. stored is in nanoseconds since 1970.
+func (r *records) tombstone(seq uint64, stored int64) []byte {
+	record := make([]byte, recordHead)
+	binary.LittleEndian.PutUint32(record, recordHead+checksumSize)
+	binary.LittleEndian.PutUint64(record[4:], seq|tombstoneBit)
+	binary.LittleEndian.PutUint64(record[12:], uint64(stored))
+	r.hash.Reset()
+	r.hash.Write(record[4:20])
+	return r.hash.Sum(record)
 }
 
 // at returns the intact record that begins at an offset, or nil.
@@ -70,6 +94,8 @@ type Gap struct {
 	Bytes int
 	// After and Before are the sequences of the intact messages around it; 0 at an end of the block.
 	After, Before uint64
+
+	offset int
 }
 
 // sift returns the intact records, and the gaps between them.
@@ -80,7 +106,7 @@ func (r *records) sift() (intact []byte, gaps []Gap) {
 		record := r.at(offset)
 		if record == nil {
 			if !inGap {
-				gaps = append(gaps, Gap{After: last})
+				gaps = append(gaps, Gap{After: last, offset: offset})
 			}
 			gaps[len(gaps)-1].Bytes++
 			offset, inGap = offset+1, true
@@ -95,4 +121,35 @@ func (r *records) sift() (intact []byte, gaps []Gap) {
 		offset, inGap = offset+len(record), false
 	}
 	return intact, gaps
+}
+
+// mostDamagedInARow is how many neighbouring records can plausibly be damaged while all their lengths stay right.
+const mostDamagedInARow = 2
+
+// otherFormat reports whether the gaps look like records of another format rather than like damage. That is so if many records in a row
+// fit together but fail their checksums, or if nothing in the block resembles a record. Zeros are what a power cut leaves.
+func (r *records) otherFormat(gaps []Gap) bool {
+	for _, gap := range gaps {
+		stretch := r.data[gap.offset : gap.offset+gap.Bytes]
+		n := countByLength(stretch)
+		if n > mostDamagedInARow || n == 0 && len(stretch) == len(r.data) && !allZero(stretch) {
+			return true
+		}
+	}
+	return false
+}
+
+// countByLength returns how many records fill a stretch if only their lengths are trusted, or 0 if the lengths do not add up.
+func countByLength(stretch []byte) (n int) {
+	for ; len(stretch) >= recordHead+checksumSize; n++ {
+		length := int(binary.LittleEndian.Uint32(stretch) &^ hasHeaders)
+		if length < recordHead+checksumSize || length > len(stretch) {
+			return 0
+		}
+		stretch = stretch[length:]
+	}
+	if len(stretch) > 0 {
+		return 0
+	}
+	return n
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -74,10 +73,6 @@ func onlyStream(t *testing.T, folder string) Stream {
 		t.Fatalf("found %+v, %v", streams, err)
 	}
 	return streams[0]
-}
-
-func (s *Stream) file(block int) string {
-	return filepath.Join(s.Folder, blockFolder, fmt.Sprint(block, blockSuffix))
 }
 
 func flip(t *testing.T, file string, offset func(content []byte) int) {

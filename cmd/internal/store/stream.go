@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,15 +11,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
 	blockFolder = "msgs"
 	blockSuffix = ".blk"
+	// keptSuffix ends the names of the originals that a repair leaves in a stream's folder.
+	keptSuffix = ".damaged"
+
+	settingsFile    = "meta.inf"
+	settingsSumFile = "meta.sum"
 )
 
-// indexes are the files in which the server keeps what it has derived from the blocks. It rebuilds them if they are missing.
-var indexes = []string{"index.db", "thw.db", "sched.db"}
+// timerIndexes are the files besides indexFile in which the server keeps what it has derived from the blocks. It rebuilds all three if
+// they are missing.
+var timerIndexes = []string{"thw.db", "sched.db"}
 
 // Stream is the folder of one stream.
 type Stream struct {
@@ -26,6 +34,8 @@ type Stream struct {
 	Blocks       []int // their numbers, in order
 	Encrypted    bool  // its blocks cannot be checked
 	Replicas     int   // 0 if its settings cannot be read
+
+	maxAge time.Duration // 0 if its messages do not expire
 }
 
 // Find returns the streams in or below a folder, ordered by their paths.
@@ -37,6 +47,9 @@ func Find(folder string) (streams []Stream, err error) {
 		absolute, err := filepath.Abs(path)
 		if err != nil || filepath.Base(filepath.Dir(absolute)) != "streams" {
 			return err
+		}
+		if strings.HasPrefix(entry.Name(), ".") { // the server was deleting this stream, and finishes that when it starts
+			return filepath.SkipDir
 		}
 		s, err := open(absolute)
 		if errors.Is(err, fs.ErrNotExist) { // an account may have that name too
@@ -57,6 +70,9 @@ func Find(folder string) (streams []Stream, err error) {
 func open(folder string) (Stream, error) {
 	s := Stream{Name: filepath.Base(folder), Folder: folder}
 	files, err := os.ReadDir(filepath.Join(folder, blockFolder))
+	if errors.Is(err, fs.ErrNotExist) && exists(filepath.Join(folder, settingsFile)) {
+		err = nil // a stream that has lost all its blocks
+	}
 	if err != nil {
 		return s, err
 	}
@@ -67,42 +83,28 @@ func open(folder string) (Stream, error) {
 		}
 	}
 	slices.Sort(s.Blocks)
-	_, err = os.Stat(filepath.Join(folder, "meta.key"))
-	s.Encrypted = err == nil
+	s.Encrypted = exists(filepath.Join(folder, "meta.key"))
 	var settings struct {
-		Replicas int `json:"num_replicas"`
+		Replicas int           `json:"num_replicas"`
+		MaxAge   time.Duration `json:"max_age"`
 	}
-	if text, err := os.ReadFile(filepath.Join(folder, "meta.inf")); err == nil && json.Unmarshal(text, &settings) == nil {
-		s.Replicas = settings.Replicas
+	if text, err := os.ReadFile(filepath.Join(folder, settingsFile)); err == nil && json.Unmarshal(text, &settings) == nil {
+		s.Replicas, s.maxAge = settings.Replicas, settings.MaxAge
 	}
 	return s, nil
 }
 
-// Damage describes a block that the server cannot read in full.
-type Damage struct {
-	File string
-	// Gaps are what a repair drops. There are none if only the compression is damaged, and every record is intact.
-	Gaps []Gap
-
-	original, intact []byte
+func (s *Stream) file(block int) string {
+	return filepath.Join(s.Folder, blockFolder, strconv.Itoa(block)+blockSuffix)
 }
 
-// Check reads one block of a stream that is not encrypted. It returns nil if the block is intact.
-func (s *Stream) Check(block int) (*Damage, error) {
-	d := &Damage{File: filepath.Join(s.Folder, blockFolder, strconv.Itoa(block)+blockSuffix)}
-	var err error
-	if d.original, err = os.ReadFile(d.File); err != nil {
-		return nil, fmt.Errorf("store: %w", err)
-	}
-	data, whole := expand(d.original)
-	r, err := newRecords(s.Name, block, data)
+// serverFolder returns the folder that has all accounts of the stream's server: "jetstream" in its store_dir.
+func (s *Stream) serverFolder() string {
+	folder, err := filepath.EvalSymlinks(s.Folder)
 	if err != nil {
-		return nil, fmt.Errorf("store: %w", err)
+		folder = s.Folder
 	}
-	if d.intact, d.Gaps = r.sift(); whole && len(d.Gaps) == 0 {
-		return nil, nil
-	}
-	return d, nil
+	return filepath.Dir(filepath.Dir(filepath.Dir(folder)))
 }
 
 // Repairable returns an error that says what to do instead, if the stream's blocks must not be rewritten.
@@ -118,33 +120,72 @@ func (s *Stream) Repairable() error {
 	return nil
 }
 
-// Repair rewrites a damaged block with its intact records. It returns the file in which the original is kept.
+// Repair rewrites a damaged block with its intact records, makes the server forget a lost block, or restores the checksum of the settings.
+// It returns the file in which the original of a rewritten block is kept, or "". Call [Reserve] first.
 func (s *Stream) Repair(d *Damage) (kept string, err error) {
-	if err := s.Repairable(); err != nil {
+	if err := cmp.Or(s.Repairable(), d.Repairable()); err != nil {
 		return "", err
 	}
-	like, err := os.Stat(d.File)
-	if err == nil {
-		kept, err = writeNew(s.Folder, filepath.Base(d.File)+".*.damaged", d.original, like)
+	like, err := os.Stat(filepath.Join(s.Folder, settingsFile))
+	if err == nil && len(d.original) > 0 {
+		kept, err = writeNew(s.Folder, filepath.Base(d.File)+".*"+keptSuffix, d.original, like)
 	}
-	for _, name := range indexes { // they go first, so that they never describe another block than the one on disk
-		if err == nil {
-			if err = os.Remove(filepath.Join(s.Folder, blockFolder, name)); errors.Is(err, fs.ErrNotExist) {
-				err = nil
-			}
-		}
+	if err == nil && d.Kind != NoChecksum { // they go first, so that they never describe another block than the one on disk
+		err = s.dropIndexes(like)
 	}
-	var repaired string
-	if err == nil {
-		repaired, err = writeNew(s.Folder, filepath.Base(d.File)+".*.repaired", d.intact, like)
-	}
-	if err == nil {
-		err = os.Rename(repaired, d.File)
+	if err == nil && d.remove {
+		err = removeIfPresent(d.File)
+	} else if err == nil {
+		err = s.replace(d.File, d.intact, like)
 	}
 	if err != nil {
 		return "", fmt.Errorf("store: repairing %s: %w", d.File, err)
 	}
 	return kept, nil
+}
+
+// dropIndexes makes the server rebuild its indexes. The main index stays beside the blocks' folder, because it tells what was lost.
+func (s *Stream) dropIndexes(like fs.FileInfo) error {
+	folder := filepath.Join(s.Folder, blockFolder)
+	if !exists(folder) {
+		return makeFolder(folder, like)
+	}
+	err := os.Rename(filepath.Join(folder, indexFile), filepath.Join(s.Folder, indexFile+keptSuffix))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	for _, name := range timerIndexes {
+		err = errors.Join(err, removeIfPresent(filepath.Join(folder, name)))
+	}
+	return err
+}
+
+// replace gives a file its content in one step.
+func (s *Stream) replace(file string, content []byte, like fs.FileInfo) error {
+	repaired, err := writeNew(s.Folder, filepath.Base(file)+".*.repaired", content, like)
+	if err != nil {
+		return err
+	}
+	return os.Rename(repaired, file)
+}
+
+func removeIfPresent(file string) error {
+	if err := os.Remove(file); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// makeFolder creates a folder that belongs to the owner of a file.
+func makeFolder(folder string, like fs.FileInfo) error {
+	if err := os.Mkdir(folder, 0o700); err != nil {
+		return err
+	}
+	f, err := os.Open(folder)
+	if err != nil {
+		return err
+	}
+	return errors.Join(chownLike(f, like), f.Close())
 }
 
 // writeNew writes and syncs a file with a new name that matches a pattern. It gets the mode and the owner of another file, because the

@@ -1,0 +1,149 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server/avl"
+)
+
+// The index is a series of variable-length integers between a head of two bytes and a checksum: the stream's totals, its subjects, its
+// blocks, and the number and last checksum of the last block. The server writes it when it stops, after most purges, and every two minutes.
+const (
+	indexFile = "index.db"
+	indexMark = 11
+	// newestIndex is the version that nats-server 2.15 writes.
+	newestIndex = 4
+)
+
+// index is what the server knew of a stream's blocks when it last wrote its index.
+type index struct {
+	// newer means that the index is intact, but has a later version than newestIndex. The other fields are then empty.
+	newer bool
+
+	blocks       map[int]indexedBlock
+	lastBlock    int
+	lastChecksum []byte // of the last record of lastBlock; zeros if it had none
+	lastSequence uint64
+	lastTime     int64 // in nanoseconds since 1970
+}
+
+// indexedBlock is the index's entry for one block.
+type indexedBlock struct {
+	messages uint64 // without the deleted ones
+	withTTL  uint64 // how many messages were stored with a time to live
+	newest   time.Time
+}
+
+// readIndex returns nil if the stream has no intact index. That is no damage, because the server then rebuilds the index from the blocks.
+func (s *Stream) readIndex() *index {
+	file, err := os.ReadFile(filepath.Join(s.Folder, blockFolder, indexFile))
+	if err != nil || len(file) < 2+checksumSize || file[0] != indexMark {
+		return nil
+	}
+	content, sum := file[:len(file)-checksumSize], file[len(file)-checksumSize:]
+	if !bytes.Equal(checksum(s.Name, content), sum) {
+		return nil
+	}
+	if content[1] > newestIndex {
+		return &index{newer: true}
+	}
+	return (&indexReader{version: content[1], rest: content[2:]}).read()
+}
+
+// indexReader decodes the fields of an index. After a field that cannot be decoded, failed is true and all values are zero.
+type indexReader struct {
+	version byte
+	rest    []byte
+	failed  bool
+}
+
+func (r *indexReader) read() *index {
+	x := &index{blocks: map[int]indexedBlock{}}
+	r.skip(3) // messages, bytes and the first sequence
+	firstTime := r.signed()
+	x.lastSequence = r.unsigned()
+	x.lastTime = r.signed()
+	for n := r.unsigned(); n > 0 && !r.failed; n-- {
+		r.skipSubject()
+	}
+	for n := r.unsigned(); n > 0 && !r.failed; n-- {
+		number := int(r.unsigned())
+		x.blocks[number] = r.block(firstTime)
+	}
+	x.lastBlock = int(r.unsigned())
+	x.lastChecksum = r.take(checksumSize)
+	if r.failed {
+		return nil
+	}
+	return x
+}
+
+func (r *indexReader) skipSubject() {
+	r.take(r.unsigned())
+	messages := r.unsigned()
+	r.skip(1) // its first block
+	if messages > 1 || r.version >= 4 {
+		r.skip(1) // its last block
+	}
+}
+
+// block reads an entry after its number. The entry's times are relative to the stream's first message.
+func (r *indexReader) block(firstTime int64) (b indexedBlock) {
+	r.skip(1) // bytes
+	first := r.unsigned()
+	r.skip(1) // the time of the first message
+	last := r.unsigned()
+	b.newest = time.Unix(0, firstTime+r.signed())
+	deleted := r.unsigned()
+	if r.version >= 2 {
+		b.withTTL = r.unsigned()
+	}
+	if r.version >= 3 {
+		r.skip(1) // schedules
+	}
+	if deleted > 0 && !r.failed {
+		_, size, err := avl.Decode(r.rest)
+		r.failed = err != nil
+		r.take(uint64(size))
+	}
+	if last+1 > first+deleted {
+		b.messages = last + 1 - first - deleted
+	}
+	return b
+}
+
+func (r *indexReader) unsigned() uint64 {
+	value, size := binary.Uvarint(r.rest)
+	if size <= 0 {
+		r.failed = true
+	}
+	if r.take(uint64(size)) == nil {
+		return 0
+	}
+	return value
+}
+
+// signed undoes the zigzag encoding of [binary.AppendVarint].
+func (r *indexReader) signed() int64 {
+	value := r.unsigned()
+	return int64(value>>1) ^ -int64(value&1)
+}
+
+func (r *indexReader) skip(integers int) {
+	for range integers {
+		r.unsigned()
+	}
+}
+
+func (r *indexReader) take(size uint64) (taken []byte) {
+	if r.failed || size > uint64(len(r.rest)) {
+		r.failed = true
+		return nil
+	}
+	taken, r.rest = r.rest[:size], r.rest[size:]
+	return taken
+}

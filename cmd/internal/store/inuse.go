@@ -1,0 +1,50 @@
+package store
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/fairlead/fairlead/agent/broker/embedded"
+)
+
+// Reserve returns an error if it finds that a server uses the store of one of the streams. Otherwise no embedded server can start on
+// those stores until release is called.
+func Reserve(streams []Stream) (release func(), err error) {
+	var roots []string
+	for i := range streams {
+		roots = append(roots, streams[i].serverFolder())
+	}
+	slices.Sort(roots)
+	var unlocks []func()
+	release = func() {
+		for _, unlock := range unlocks {
+			unlock()
+		}
+	}
+	for _, root := range slices.Compact(roots) {
+		unlock, err := embedded.Reserve(filepath.Dir(root))
+		if err == nil {
+			unlocks = append(unlocks, unlock)
+			err = refuseOpenBlocks(root)
+		}
+		if err != nil {
+			release()
+			return nil, fmt.Errorf("store: %w", err)
+		}
+	}
+	return release, nil
+}
+
+// refuseOpenBlocks looks at all streams and replication logs of a server, because a server closes the files of an idle stream.
+func refuseOpenBlocks(root string) error {
+	blocks, _ := fs.Glob(os.DirFS(root), "*/*/*/"+blockFolder+"/*"+blockSuffix)
+	for _, block := range blocks {
+		if file := filepath.Join(root, block); openForWriting(file) {
+			return fmt.Errorf("the store is in use, because a process has %s open for writing: stop the NATS server first", file)
+		}
+	}
+	return nil
+}
