@@ -112,6 +112,29 @@ func (d *decoder) checkSubscribe(at string, q *Queue) {
 	d.warn(q.FairShare.KeyFrom != nil, at+".fair_share.key_from", "this setting does not apply to events: set the tenant's key when you emit each event")
 }
 
+// NATS stops copying into a stream when that is full, and starts again no sooner than copyRetry after its previous start
+// (sourceConsumerRetryThreshold in nats-server). So a backlog enters at one queue's capacity for each copyRetry, however fast workers are.
+const (
+	copyRetry = 2 * time.Second
+	// Queues below these sizes take fewer than about 1,000 small messages a second.
+	fewMessages = 2000
+	fewBytes    = 2 << 20
+)
+
+// warnOfSlowCopying warns of a size limit that slows down a queue's events or sources.
+func (d *decoder) warnOfSlowCopying(at string, q *Queue) {
+	what := "events"
+	if len(q.Subscribe) == 0 {
+		what = "source messages"
+	}
+	copies := len(q.Subscribe)+len(q.Sources) > 0
+	const text = "when this queue is full, NATS retries copying only every %s. A backlog of %s then enters at about %d %s every %[1]s, " +
+		"however fast the workers are: raise this limit if you need more"
+	messages, bytes := q.Limits.MaxMessages, q.Limits.MaxBytes
+	d.warn(copies && messages > 0 && messages < fewMessages, at+".limits.max_messages", text, copyRetry, what, messages, "jobs")
+	d.warn(copies && bytes > 0 && bytes < fewBytes, at+".limits.max_bytes", text, copyRetry, what, bytes, "bytes")
+}
+
 // checkEvents refuses a source that reads the event stream of a queue that also subscribes to it.
 func (d *decoder) checkEvents(c *Config) {
 	stream := strings.ToUpper(c.NATS.Prefix) + "_EVENTS"

@@ -55,3 +55,19 @@ func TestAnOpenPatternCoversEveryLength(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestASmallQueueThatNATSCopiesIntoIsAWarning(t *testing.T) {
+	const none = "<nil> []"
+	for queue, want := range map[string]string{
+		`subscribe: [a], limits: {max_messages: 100}`:                    "A backlog of events then enters at about 100 jobs every 2s",
+		`subscribe: [a], limits: {max_messages: 1999}`:                   "limits.max_messages",
+		`subscribe: [a], limits: {max_bytes: 1MiB}`:                      "1048576 bytes every 2s",
+		`sources: [{stream: S, subject: a}], limits: {max_messages: 10}`: "A backlog of source messages",
+		`subscribe: [a], limits: {max_messages: 2000, max_bytes: 2MiB}`:  none,
+		`limits: {max_messages: 100, max_bytes: 1MiB}`:                   none,
+	} {
+		if _, said := parseEvents("queues: [{name: q, " + queue + "}]"); !strings.Contains(said, want) {
+			t.Errorf("%s: %s, want %q", queue, said, want)
+		}
+	}
+}

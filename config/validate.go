@@ -103,6 +103,7 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.checkIsolation(at, q)
 	d.checkPlans(at, q)
 	d.checkSources(at, q)
+	d.warnOfSlowCopying(at, q)
 	d.checkSubscribe(at, q)
 	d.checkSchedules(at, q)
 }
