@@ -79,6 +79,7 @@ type Agent struct {
 	defs     *definer
 	leases   *candidacy.Set
 	storage  *durability.Monitor
+	refresh  replicaRefresh
 	roster   atomic.Pointer[roster.Roster[*seat]] // never nil; replaced under reloading
 
 	balance   agentwide.Balance   // shared by the seats
@@ -134,7 +135,8 @@ func New(cfg *config.Config, o Options) *Agent {
 	a.fatal, a.die = context.WithCancelCause(context.Background())
 	a.book = delivery.New(engine{a})
 	a.numbers = metrics.New(metrics.Options{
-		Source: engine{a}, Health: a.book.Health, Counters: &a.counters, TopKeys: cfg.Metrics.TopKeys, Version: o.Version, Queues: cfg.Queues, Logger: a.log.Named("metrics"),
+		Source: scraped{engine{a}}, Health: a.book.Health, Counters: &a.counters, TopKeys: cfg.Metrics.TopKeys, Version: o.Version, Queues: cfg.Queues, Logger: a.log.Named("metrics"),
+		Replicas: func(queue string) (int, int, bool) { return a.client.Streams.Replicas.Unhealthy(queue) },
 	})
 	a.overviews = overview.NewWatcher(engine{a}, &a.ledger)
 	observers := delivery.Observers{a.numbers, &a.ledger}

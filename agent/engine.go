@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// engine is the agent as its parts see it: a socket.Agent, a delivery.Leaders, an overview.Source and a metrics.Source, where its methods are
-// described. The sockets ask only for queues and capsules of the file, which loses none while the agent runs, and for ad hoc capsules of
+// engine is the agent as its parts see it: a socket.Agent, a delivery.Leaders, an overview.Source and most of a metrics.Source, where its methods
+// are described. The sockets ask only for queues and capsules of the file, which loses none while the agent runs, and for ad hoc capsules of
 // those queues.
 type engine struct{ *Agent }
 

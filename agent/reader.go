@@ -15,7 +15,12 @@ import (
 )
 
 func (e engine) Status() *api.AgentStatus {
-	a := e.Agent
+	e.refreshReplicas()
+	return e.knownStatus()
+}
+
+// knownStatus returns the status without asking a server.
+func (a *Agent) knownStatus() *api.AgentStatus {
 	s := &api.AgentStatus{
 		Agent: a.settings().Agent.ID, Version: a.o.Version, State: a.State(), PID: os.Getpid(), StartedAt: a.started.UTC(),
 		UptimeSeconds: time.Since(a.started).Seconds(),
@@ -50,6 +55,7 @@ func (e engine) Status() *api.AgentStatus {
 func (a *Agent) warnings() []string {
 	_, pending := a.client.Streams.Pending()
 	all := slices.Concat([]string{*a.warn.Load()}, a.addressWarnings, a.client.Missing(), []string{a.client.SubscriptionWarning(), a.client.OldServer()}, pending, a.group.Warnings())
+	all = append(all, a.client.Streams.Replicas.Warnings(a.group.Definitions())...)
 	for _, def := range a.group.Definitions() {
 		all = append(all, a.sourceProblems(def.Name)...)
 		if seat := a.seat(def.Name); seat != nil {

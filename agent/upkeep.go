@@ -69,6 +69,8 @@ func (a *Agent) auditQueue(def config.Queue) bool {
 	shared := a.client.Streams.CheckDomain(a.background, def.Name)
 	a.bar(def.Name, sharedPrefix, shared)
 	changed := len(a.client.Streams.Audit(a.background, def)) > 0
+	down, behind, _ := a.client.Streams.Replicas.Unhealthy(def.Name)
+	changed = changed || down+behind > 0
 	if changed {
 		a.storage.Inspect(a.background, def.Name) // it may have lost replicas
 	}

@@ -141,6 +141,17 @@ func (m *Metrics) collectHealth(out sink, problems []api.Problem) {
 		out.flag(serves, !troubled[def.Name], def.Name)
 		out.add(overdue, float64(health[def.Name].Overdue), def.Name)
 		out.add(silence, health[def.Name].Silence.Seconds(), def.Name)
+		m.collectReplicas(out, def.Name)
+	}
+}
+
+func (m *Metrics) collectReplicas(out sink, queue string) {
+	if m.o.Replicas == nil {
+		return
+	}
+	if down, behind, known := m.o.Replicas(queue); known {
+		out.add(replicas, float64(down), queue, "down")
+		out.add(replicas, float64(behind), queue, "behind")
 	}
 }
 

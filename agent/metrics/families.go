@@ -105,6 +105,7 @@ var (
 	peers       = gauge("fairlead_peers", "How many capsules serve this queue on other running agents.", "queue")
 	connected   = gauge("fairlead_broker_connected", "1 while NATS is connected.")
 	reconnects  = counter("fairlead_broker_reconnects_total", "Reconnections to NATS.")
+	replicas    = gauge("fairlead_unhealthy_replicas", "NATS replicas that are down or behind. The leader of a replicated queue reports it, so aggregate with max.", "queue", "state")
 	readiness   = gauge("fairlead_ready", "1 while /readyz answers 200.")
 	draining    = gauge("fairlead_draining", "1 while the agent drains.")
 	warnings    = gauge("fairlead_warnings", "Warnings in the agent's status.")

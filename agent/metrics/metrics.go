@@ -48,6 +48,8 @@ type Options struct {
 	Version  string
 	Queues   []config.Queue // of the file, whose counters begin at 0 instead of being absent
 	Logger   hclog.Logger
+	// Replicas counts a queue's unhealthy replicas without asking a server. It may be nil.
+	Replicas func(queue string) (down, behind int, known bool)
 }
 
 // Metrics are the numbers of one agent. It is the observer that counts deliveries, and safe for several goroutines.

@@ -208,6 +208,22 @@ func TestWhatIsShown(t *testing.T) {
 	})
 }
 
+func TestReplicasAreShownOnlyIfTheyAreKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := newMetrics(0)
+		m.o.Source = &fake{held()}
+		for _, known := range []bool{true, false} {
+			m.o.Replicas = func(string) (int, int, bool) { return 2, 1, known }
+			all, _ := scrape(t, m)
+			for state, want := range map[string]float64{"down": 2, "behind": 1} {
+				if got, shown := value(all, "fairlead_unhealthy_replicas", "queue=jobs", "state="+state); shown != known || shown && got != want {
+					t.Errorf("known: %t; %s is %v, shown: %t", known, state, got, shown)
+				}
+			}
+		}
+	})
+}
+
 // typeName returns the type's name in the format of Prometheus.
 func (f *family) typeName() string {
 	switch {
@@ -241,6 +257,7 @@ func TestTheDocumentationListsThemAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, b := newMetrics(2)
 		m.o.Source = &fake{held()}
+		m.o.Replicas = func(string) (int, int, bool) { return 0, 0, true }
 		b.Refused.Add("jobs", "max_messages")
 		b.Evicted.Add("jobs", "1")
 		b.Dead.Add("jobs", "rejected")

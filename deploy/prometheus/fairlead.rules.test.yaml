@@ -12,6 +12,8 @@ tests:
       - {series: 'fairlead_ready{job="fairlead",instance="a:9464"}', values: '1x360'}
       - {series: 'fairlead_draining{job="fairlead",instance="a:9464"}', values: '0x360'}
       - {series: 'fairlead_warnings{job="fairlead",instance="a:9464"}', values: '0x360'}
+      - {series: 'fairlead_unhealthy_replicas{job="fairlead",instance="a:9464",queue="jobs",state="down"}', values: '0x360'}
+      - {series: 'fairlead_unhealthy_replicas{job="fairlead",instance="a:9464",queue="jobs",state="behind"}', values: '0x360'}
       - {series: 'fairlead_reloads_total{job="fairlead",instance="a:9464",result="refused"}', values: '0x360'}
       - {series: 'fairlead_reloads_total{job="fairlead",instance="a:9464",result="applied"}', values: '2x360'}
       - {series: 'fairlead_sample_failures_total{job="fairlead",instance="a:9464"}', values: '0x360'}
@@ -434,6 +436,24 @@ tests:
         alertname: FairleadDamagedPayloads
         exp_alerts:
           - {exp_labels: {severity: "warning", job: "fairlead", instance: "a:9464"}, exp_annotations: {summary: 'The agent at a:9464 got payloads that cannot be decompressed', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleaddamagedpayloads'}}
+  - name: FairleadReplicaUnhealthy
+    interval: 1m
+    input_series:
+      # A server restarts, and later dies. Another agent takes over the queues meanwhile, and the server then catches up slowly.
+      - {series: 'fairlead_unhealthy_replicas{job="fairlead",instance="a:9464",queue="jobs",state="down"}', values: '0 1 1 0x7 1x2 stale'}
+      - {series: 'fairlead_unhealthy_replicas{job="fairlead",instance="a:9464",queue="mail",state="down"}', values: '0 1 1 0x7 1x2 stale'}
+      - {series: 'fairlead_unhealthy_replicas{job="fairlead",instance="b:9464",queue="jobs",state="down"}', values: '_x14 1x6 0x30'}
+      - {series: 'fairlead_unhealthy_replicas{job="fairlead",instance="b:9464",queue="jobs",state="behind"}', values: '_x14 0x6 1x30'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: FairleadReplicaUnhealthy, exp_alerts: []}
+      - eval_time: 17m
+        alertname: FairleadReplicaUnhealthy
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", state: "down"}, exp_annotations: {summary: 'A NATS replica is down', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreplicaunhealthy'}}
+      - eval_time: 30m
+        alertname: FairleadReplicaUnhealthy
+        exp_alerts:
+          - {exp_labels: {severity: "warning", job: "fairlead", state: "behind"}, exp_annotations: {summary: 'A NATS replica is behind', runbook_url: 'https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreplicaunhealthy'}}
   - name: FairleadJobsLost
     interval: 1m
     input_series:

@@ -82,6 +82,14 @@ groups:
         annotations:
           summary: Queue {{ $labels.queue }} cannot serve, {{ $labels.reason }}
           runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadqueuecannotserve
+      - alert: FairleadReplicaUnhealthy
+        # One server holds replicas of many queues, so they share one alert. The range bridges a change of leader.
+        expr: max by (job, namespace, state) (max_over_time(fairlead_unhealthy_replicas[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A NATS replica is {{ $labels.state }}
+          runbook_url: https://github.com/fairlead/fairlead/blob/main/docs/operations.md#fairleadreplicaunhealthy
       - alert: FairleadQueueStuck
         # Nothing is taken: apps that are only slow have something in flight. Paused and capped jobs are not runnable.
         # Older agents export only what waits.

@@ -13,9 +13,10 @@ import (
 
 // Audit looks for settings that make JetStream drop what a queue's streams have accepted, and takes them back. Limits
 // that refuse new messages stay. It returns a sentence for each stream that it may not or cannot repair, which
-// [Streams.Pending] repeats until the next audit, and one for a failed disk, which [Streams.DiskFailure] repeats.
+// [Streams.Pending] repeats until the next audit, and one for a failed disk, which [Streams.DiskFailure] repeats. It also
+// tells [Streams.Replicas] what it sees.
 func (s *Streams) Audit(ctx context.Context, q config.Queue) []string {
-	problems, found := s.audit(ctx, "queue "+q.Name, s.plans(q))
+	problems, found := s.audit(ctx, q.Name, s.plans(q))
 	if failure := s.auditDisk(ctx, q, found); failure != "" {
 		return append(slices.Clip(problems), failure)
 	}
@@ -28,17 +29,18 @@ func (s *Streams) AuditBucket(ctx context.Context, c config.Coordination) []stri
 	if !s.Fixed {
 		s.admitFleet(ctx, p.name, crowdedConsumers)
 	}
-	problems, _ := s.audit(ctx, "bucket", []plan{p})
+	problems, _ := s.audit(ctx, allQueues, []plan{p})
 	return problems
 }
 
 // audit also returns the configurations of the streams that it has found.
-func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
+func (s *Streams) audit(ctx context.Context, queue string, plans []plan) (problems []string, found []jetstream.StreamConfig) {
 	for _, p := range plans {
 		stream, err := s.wire.Stream(ctx, p.name)
 		if err != nil {
 			continue // the users of a stream report that it cannot be reached
 		}
+		s.Replicas.Observe(queue, stream.CachedInfo())
 		have := stream.CachedInfo().Config
 		found = append(found, have)
 		if want := p.fresh().Replicas; have.Replicas < want {
@@ -60,11 +62,11 @@ func (s *Streams) audit(ctx context.Context, owner string, plans []plan) (proble
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, problem := range problems {
-		if !slices.Contains(s.findings[owner], problem) {
+		if !slices.Contains(s.findings[queue], problem) {
 			s.log.Warn("a stream can lose data", "problem", problem)
 		}
 	}
-	s.findings[owner] = problems
+	s.findings[queue] = problems
 	return problems, found
 }
 

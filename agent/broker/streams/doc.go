@@ -17,6 +17,7 @@
 //   - What Fairlead does not decide, such as an operator's placement, stays as it is.
 //   - Settings that drop accepted data (max_age, discard: old, a retention other than limits) are taken back, or reported: see [Streams.Audit].
 //   - The audit finds a stream without replicas that its server can no longer write: see [Streams.DiskFailure].
+//   - The audit finds a replica that is down or behind, without a request of its own: see [Replicas].
 //   - In an account with max_bytes_required, a stream without a configured size gets a share of the account's bytes, once.
 //   - Sequences never start again, also not when a stream is deleted and made anew.
 //   - A missing stream is not created while the queue's journal knows of unfinished jobs, unless [Streams.Recreate] names the queue.
@@ -30,5 +31,6 @@
 //
 //   - An identity that may not read the journal, or purge the stream, creates it without those two precautions.
 //   - A stream that was purged and then deleted with the nats command can need [Streams.Recreate], although it held no jobs.
+//   - Nobody looks at the replicas of the event stream.
 //   - A source whose level or key is changed can bring what it takes in that instant twice.
 package streams

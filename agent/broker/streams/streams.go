@@ -28,13 +28,15 @@ type Streams struct {
 
 	Coordination config.Coordination // the bucket that Check expects
 
+	Replicas Replicas // as the audits and other requests last found them
+
 	wire  *wire.Wire
 	names names.Names
 	log   hclog.Logger
 
 	mu           sync.Mutex
 	pending      map[string]string   // by queue, see note
-	findings     map[string][]string // of the last audit, by stream owner
+	findings     map[string][]string // of the last audit, by queue or allQueues
 	diskFailures map[string]string   // of the last audit, by queue
 	queues       []config.Queue      // see Expect
 	eventBounds  *config.Events      // see ExpectEvents
