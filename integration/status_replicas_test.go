@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -35,7 +36,8 @@ func loseAServer(t *testing.T, c *cluster, frozen bool) {
 		t.Helper()
 		eventually(t, fmt.Sprint("both agents see ", down, " dead servers"), 4*patience, func() bool {
 			return !slices.ContainsFunc([]*agent{leader, follower}, func(a *agent) bool {
-				return a.warns("NATS server n3 is down") != (down > 0)
+				says := map[float64]string{0: "3 servers store each job", 1: "only 2 of 3 servers"}[down]
+				return a.warns("NATS server n3 is down") != (down > 0) || !strings.Contains(a.must("status"), says)
 			})
 		})
 		leader.shows(probes, numbers{

@@ -32,10 +32,11 @@ func (m *Monitor) Inspect(ctx context.Context, queue string) {
 	m.seen.Store(queue, found)
 }
 
-// Review inspects a stream again only if it is unknown or differs from its definition. A healthy fleet therefore sends no requests.
+// Review inspects a stream again only if it is unknown, lacks a usable replica or differs from its definition. A healthy fleet therefore
+// sends no requests.
 func (m *Monitor) Review(ctx context.Context, def config.Queue) {
 	found, known := m.storageOf(def.Name)
-	if !known || found.Replicas > 0 && found.Replicas != max(def.Storage.Replicas, 1) {
+	if !known || found.Lacking > 0 || found.Replicas > 0 && found.Replicas != max(def.Storage.Replicas, 1) {
 		m.Inspect(ctx, def.Name)
 	}
 }
@@ -74,12 +75,18 @@ func durabilityOf(s broker.Storage, embedded *config.Embedded) api.Durability {
 	case s.Memory && s.Replicas > 1:
 		d.Storage, d.AtRisk = "memory", api.RiskEverything
 		d.Says = fmt.Sprintf("jobs are stored in memory, so a power cut at all %d servers loses them", s.Replicas)
+		if s.Lacking > 0 {
+			d.Says = fmt.Sprintf("jobs are stored in memory, and only %d of %d servers can store them now, so a power cut there loses them", s.Replicas-s.Lacking, s.Replicas)
+		}
 	case s.Memory:
 		d.Storage, d.AtRisk = "memory", api.RiskEverything
 		d.Says = "jobs are stored in memory, so a power cut or a restart of the server loses them"
 	case s.Async:
 		d.AtRisk = api.RiskRecentWrites
 		d.Says = "a power cut or a crash of the server can lose recent writes, because the stream has persist_mode: async"
+	case s.Lacking > 0:
+		d.AtRisk = api.RiskUnknown
+		d.Says = fmt.Sprintf("only %d of %d servers can store jobs now. A power cut there can lose recent writes. The risk depends on their sync_interval, which the agent cannot see", s.Replicas-s.Lacking, s.Replicas)
 	case s.Replicas > 1:
 		d.AtRisk = api.RiskUnknown
 		d.Says = fmt.Sprintf("%d servers store each job. A power cut at several of them can lose recent writes. The risk depends on their sync_interval, which the agent cannot see", s.Replicas)

@@ -23,6 +23,8 @@ func TestWhatAPowerCutCanLose(t *testing.T) {
 		"async despite syncs":  {broker.Storage{Replicas: 1, Async: true}, always, "recent_writes", "persist_mode", 0},
 		"an outside server":    {broker.Storage{Replicas: 1}, nil, "unknown", "the server's default sync_interval", 0},
 		"replicas":             {broker.Storage{Replicas: 3}, nil, "unknown", "3 servers", 0},
+		"a dead server":        {broker.Storage{Replicas: 3, Lacking: 1}, nil, "unknown", "only 2 of 3 servers", 0},
+		"that, in memory":      {broker.Storage{Replicas: 3, Lacking: 1, Memory: true}, nil, "everything", "only 2 of 3 servers", 0},
 		"replicas in memory":   {broker.Storage{Replicas: 5, Memory: true}, nil, "everything", "all 5 servers", 0},
 	} {
 		d := durabilityOf(c.storage, c.embedded)
