@@ -22,6 +22,7 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/agentwide"
+	"github.com/fairlead/fairlead/agent/internal/backuphold"
 	"github.com/fairlead/fairlead/agent/internal/candidacy"
 	"github.com/fairlead/fairlead/agent/internal/durability"
 	"github.com/fairlead/fairlead/agent/internal/legacy"
@@ -84,6 +85,7 @@ type Agent struct {
 
 	balance   agentwide.Balance   // shared by the seats
 	readAhead agentwide.ReadAhead // likewise
+	backups   backuphold.Holds    // likewise
 
 	probes          *tcp.Server // nil without an address for it
 	addressWarnings []string    // of default addresses that other processes have; set by Start
@@ -198,6 +200,7 @@ func (a *Agent) start(ctx context.Context) error {
 	a.defs = &definer{a: a, ready: make(chan struct{}), changed: make(chan struct{}, 1), reachable: make(chan struct{}, 1), effective: map[string]string{}}
 	a.controls = controls.New(a.client.Bucket(), cfg.Agent.ID, a.log.Named("controls"), a.control)
 	a.controls.FollowPlans(a.replan)
+	a.followBackupHolds()
 	if err := a.joinQueues(); err != nil {
 		return err
 	}

@@ -8,9 +8,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/broker/embedded"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/backup"
+	"github.com/fairlead/fairlead/agent/internal/backuphold"
 	"github.com/fairlead/fairlead/config"
 )
 
@@ -19,6 +21,9 @@ type BackupSummary = backup.Summary
 
 // CreateBackup saves all streams under the configuration's prefix, and its bucket, into a folder. Agents can keep running. The folder must
 // be new or empty, or hold an interrupted backup. progress gets lines for the operator.
+//
+// Without an error, the backup holds everything that was accepted before it began. If that cannot be shown, the folder is still
+// completed and the summary is returned, together with an error that says so.
 func CreateBackup(ctx context.Context, cfg *config.Config, dir string, progress func(line string)) (BackupSummary, error) {
 	if e := cfg.NATS.Embedded; e != nil && embedded.InUse(e.StoreDir) {
 		_, port, _ := net.SplitHostPort(e.Listen)
@@ -42,7 +47,7 @@ func localAddress(listen string) string {
 }
 
 // RestoreBackup restores a folder of [CreateBackup]. It changes nothing if the backup is incomplete or damaged, if an agent is running,
-// or if a stream holds jobs and replace is false. After any other error, call it again before agents start.
+// if NATS is known to have no room for it, or if a stream holds jobs and replace is false. After any other error, call it again before agents start.
 func RestoreBackup(ctx context.Context, cfg *config.Config, dir string, replace bool, progress func(line string)) (BackupSummary, error) {
 	progress("checking " + dir)
 	verified, err := backup.Verify(ctx, dir)
@@ -62,10 +67,16 @@ func withInstallation(ctx context.Context, cfg *config.Config, progress func(str
 		return BackupSummary{}, err
 	}
 	defer client.Close()
-	summary, err := operation(backup.New(client.Wire(), cfg, progress))
+	summary, err := operation(backup.New(client.Wire(), client.Streams, cfg, progress))
 	if refusal, ok := errors.AsType[*wire.NotPermittedError](err); ok {
 		bare := wire.NotPermittedError{Direction: refusal.Direction, Subject: refusal.Subject} // without the advice for agents
 		err = fmt.Errorf("%s; \"fairlead permissions %s\" lists the permissions that the configured queues need", bare.Sentence(), flag)
 	}
 	return summary, err
+}
+
+// followBackupHolds has the queues that this agent leads keep their messages while a backup asks for that.
+func (a *Agent) followBackupHolds() {
+	a.client.Bucket().Subscribe(backuphold.Prefix, func(e bucket.Entry) { a.backups.Note(e.Key, e.Deleted) })
+	a.client.Delays.BackupHold = a.backups.Active
 }

@@ -92,6 +92,7 @@ func (a *Agent) newSeat(q config.Queue) (*seat, error) {
 		},
 		Assigned:      func(key string) string { return a.assignedPlan(q.Name, key).Plan },
 		TicksUnderWay: s.ticks.Of,
+		BackupHold:    a.backups.Active,
 		Problem:       func(reason, message string) { a.problems.Report(q.Name, reason, message) },
 		Balance:       &a.balance, ReadAhead: &a.readAhead,
 		Finished: func(why string, at queue.Address) {

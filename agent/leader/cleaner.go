@@ -48,6 +48,7 @@ func (l *leader) tidy() {
 	l.q.NoteBegins(l.m.o.Litter)
 	l.q.Audit()
 	l.sweepStream(l.q.BlocksASubject())
+	l.removeDelayed() // a backup's hold may have ended
 	l.askAges()
 	l.scrub()
 	l.commit(nil)
@@ -84,6 +85,10 @@ func (l *leader) sweepStream(all bool) {
 		l.again = l.again || all
 		return
 	}
+	if len(l.waiting) == 0 && l.heldForBackup() { // a publisher that waits for room goes before a backup
+		l.cleaned()
+		return
+	}
 	all, l.again = all || l.again, false
 	litter := queue.Litter{Some: l.m.o.Litter, Most: litterBound(l.ends), NoPurges: !l.mayPurge()}
 	batch := min(batchFor(l.q.State().Remains.Len(), litter.Most), litter.Some, journal.SeqsIn(l.log.OpBytes()))
@@ -103,6 +108,11 @@ func (l *leader) sweepStream(all bool) {
 			l.cleaned()
 		})
 	})
+}
+
+// heldForBackup reports whether removals are put off, so that a backup can read every message. A full store cannot wait for that.
+func (l *leader) heldForBackup() bool {
+	return l.m.o.BackupHold != nil && !l.log.StoreFull() && l.m.o.BackupHold()
 }
 
 // clean carries out a removal that the journal has, until it is done.

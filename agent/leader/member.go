@@ -40,6 +40,8 @@ type Options struct {
 	Assigned func(key string) string
 	// TicksUnderWay counts the ticks of a tenant's schedules that this agent may be about to publish; nil is none.
 	TicksUnderWay func(key string) int
+	// BackupHold reports whether a backup wants finished messages to stay for now; nil is never.
+	BackupHold func() bool
 	// Advised tells that the leader's advice about isolated jobs has changed; nil is nobody.
 	Advised func(queue.Advice)
 

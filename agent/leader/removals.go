@@ -83,7 +83,7 @@ func (l *leader) carryOut(then func()) {
 	for _, r := range l.collect().Removals {
 		c.handles = append(c.handles, r.Handle)
 	}
-	if len(c.handles) == 0 || then == nil {
+	if len(c.handles) == 0 || then == nil || l.heldForBackup() {
 		l.commit(then)
 		return
 	}
@@ -102,8 +102,10 @@ func (l *leader) beginRemovals(list []delayed.Removal) {
 
 // removeDelayed deletes originals. The history comes first: once the journal has the deletion, nobody tells it again.
 func (l *leader) removeDelayed() {
-	l.removeFrom(&l.removals.deletes, deletesAtOnce)
-	l.removeFrom(&l.removals.overwrites, overwritesAtOnce)
+	if len(l.removals.deletes.waiting) > 0 && !l.heldForBackup() {
+		l.removeFrom(&l.removals.deletes, deletesAtOnce)
+	}
+	l.removeFrom(&l.removals.overwrites, overwritesAtOnce) // an erasure goes before a backup
 }
 
 func (l *leader) removeFrom(lane *removalLane, atOnce int) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,8 +69,41 @@ func (m *mover) move(ctx context.Context, def config.Queue, list []pick) ([]tran
 		}
 	}
 	all.Wait()
-	m.deleteOriginals(ctx, batch)
+	if m.heldForBackup() {
+		m.keepOriginals(batch)
+	} else {
+		m.deleteOriginals(ctx, batch)
+	}
 	return batch, nil
+}
+
+func (m *mover) heldForBackup() bool { return m.BackupHold != nil && m.BackupHold() }
+
+// keepOriginals notes the moves of a batch for deleteKept. If this mover ends first, the leader deletes their originals itself, as it
+// does after a crash.
+func (m *mover) keepOriginals(batch []transfer) {
+	for i := range batch {
+		if t := &batch[i]; t.goesOn() {
+			m.kept[t.Handle] = transfer{pick: t.pick, original: &wire.Stored{Seq: t.original.Seq}} // without the payload
+		}
+	}
+}
+
+// deleteKept deletes the originals that were kept for a backup, once its hold has ended.
+func (m *mover) deleteKept(ctx context.Context) error {
+	if len(m.kept) == 0 || m.heldForBackup() {
+		return nil
+	}
+	for batch := range slices.Chunk(slices.Collect(maps.Values(m.kept)), atATime) { // order does not matter: all are in the queue
+		m.deleteOriginals(ctx, batch)
+		for i := range batch {
+			if batch[i].err != nil {
+				return batch[i].err
+			}
+		}
+	}
+	clear(m.kept)
+	return nil
 }
 
 // load reads a message, and makes its copy.

@@ -42,6 +42,8 @@ type Delays struct {
 	Enter func(q config.Queue, m *nats.Msg, done func(wire.PubAck, error))
 	// Ask asks a queue's leader, and waits for its ruling. That is nil if the leader is too old to give one.
 	Ask func(ctx context.Context, queue string, d leader.Delays) (*leader.Ruling, error)
+	// BackupHold reports whether a backup wants the originals of moved messages to stay for now; nil is never. Set it before any Move.
+	BackupHold func() bool
 	// Warn logs what can happen often.
 	Warn func(text string, args ...any)
 

@@ -84,12 +84,15 @@ type mover struct {
 	large   map[string]bool // handles of messages that would not fit into an empty queue; tried again with each sweep
 	// unreadable has the handles of messages that the server cannot read, and why. They too are tried again with each sweep.
 	unreadable map[string]error
+	// kept has the messages that are moved, and whose originals stay for a backup, by handle.
+	kept map[string]transfer
 }
 
 func (d *Delays) newMover(queue string, def config.Queue, stalled *stall) *mover {
 	return &mover{
 		Delays: d, queue: queue, backlog: newBacklog(def), arrivals: arrivals{ofClass: map[string]time.Time{}},
-		upcoming: map[string]upcoming{}, large: map[string]bool{}, unreadable: map[string]error{}, stalled: stalled,
+		upcoming: map[string]upcoming{}, large: map[string]bool{}, unreadable: map[string]error{}, kept: map[string]transfer{},
+		stalled: stalled,
 	}
 }
 
@@ -140,11 +143,15 @@ var errLarge = errors.New("some delayed jobs are larger than the queue's max_byt
 
 // skips reports whether a listed message is to stay out of the backlog.
 func (m *mover) skips(handle string) bool {
-	return m.large[handle] || m.unreadable[handle] != nil || m.room.waiting[handle]
+	_, moved := m.kept[handle]
+	return moved || m.large[handle] || m.unreadable[handle] != nil || m.room.waiting[handle]
 }
 
 // step looks what is due and moves one batch. It returns how long to wait before the next step.
 func (m *mover) step(ctx context.Context, def config.Queue) (time.Duration, error) {
+	if err := m.deleteKept(ctx); err != nil {
+		return 0, err
+	}
 	if err := m.look(ctx); err != nil {
 		return 0, err
 	}

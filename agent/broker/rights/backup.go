@@ -4,12 +4,14 @@ import (
 	"slices"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/internal/backuphold"
 	"github.com/fairlead/fairlead/config"
 )
 
 // OfBackup lists all that "fairlead backup create" needs for these queues. None of it can change a job.
 func OfBackup(n names.Names, queues []config.Queue) []Permission {
-	return forEachStream(n, queues, func(stream string) []Right {
+	hold := Permission{Subject: "$KV." + n.Bucket() + "." + backuphold.Prefix + "*", For: "bucket " + n.Bucket() + ": ask the agents to keep finished jobs for a moment"}
+	list := forEachStream(n, queues, func(stream string) []Right {
 		return []Right{
 			Call("STREAM.MSG.GET", stream, "read single messages"),
 			Call("DIRECT.GET", stream, "read single messages behind a leaf node"),
@@ -18,6 +20,7 @@ func OfBackup(n names.Names, queues []config.Queue) []Permission {
 			consumerCall("DELETE", stream, "stop reading them"),
 		}
 	})
+	return append([]Permission{hold}, list...)
 }
 
 // OfRestore lists all that "fairlead backup restore" needs for these queues.
@@ -26,6 +29,8 @@ func OfRestore(n names.Names, queues []config.Queue) []Permission {
 		rights := []Right{
 			Call("STREAM.DELETE", stream, "delete the stream"),
 			Call("STREAM.RESTORE", stream, "restore the stream"),
+			Call("STREAM.CREATE", stream, "check that the stream fits"),
+			Call("STREAM.UPDATE", stream, "check the stream's settings, and set its size"),
 			{Subject: "$JS.SNAPSHOT.RESTORE." + stream + ".*", May: "send its messages"},
 		}
 		if stream == "KV_"+n.Bucket() {

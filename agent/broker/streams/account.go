@@ -18,6 +18,23 @@ func (s *Streams) account(ctx context.Context) (a account, err error) {
 	return a, err
 }
 
+// release changes the account's use to what it is once a stream is deleted.
+func (a *account) release(c jetstream.StreamConfig) {
+	left := a.allowance(c)
+	reserved := &left.ReservedStore
+	if c.Storage == jetstream.MemoryStorage {
+		reserved = &left.ReservedMemory
+	}
+	*reserved -= min(*reserved, uint64(max(c.MaxBytes, 0)*left.copies))
+	left.Streams--
+	switch {
+	case left.tier == "":
+		a.Tier = left.Tier
+	case left.allowed:
+		a.Tiers[left.tier] = left.Tier
+	}
+}
+
 // allowance is what an account has left for streams of one storage type and number of replicas.
 type allowance struct {
 	jetstream.Tier

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -61,6 +62,8 @@ func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) strin
 	switch {
 	case !left.allowed:
 		return fmt.Sprintf("the account allows no streams with %d replicas: change storage.replicas", c.want.Replicas)
+	case c.want.MaxBytes > left.perStream:
+		return fmt.Sprintf("it needs max_bytes %d, but the account allows only %d for one stream", c.want.MaxBytes, left.perStream)
 	case c.have != nil && c.have.Storage != c.want.Storage:
 		return "the storage.type of an existing queue cannot be changed"
 	}
@@ -90,14 +93,19 @@ func (s *Streams) tryReserve(ctx context.Context, c jetstream.StreamConfig, byte
 // servers returns how many servers could hold a stream; 0 if they do not tell.
 func (s *Streams) servers(ctx context.Context, c jetstream.StreamConfig) int {
 	const impossible = 1 << 60
-	if refusedWith(s.tryReserve(ctx, c, impossible), codeNoStorage, codeNoMemory) {
+	err := s.tryReserve(ctx, c, impossible)
+	if refusedWith(err, codeNoStorage, codeNoMemory) {
 		return 1
 	}
 	nc := s.wire.NC.Current()
 	local, _ := nc.ConnectedServerJetStream()
 	domain := string(s.wire.NC.Domain())
-	if known := len(nc.Servers()); local && (domain == "" || domain == nc.ConnectedDomain()) && known > 1 {
+	switch known := len(nc.Servers()); {
+	case !local || domain != "" && domain != nc.ConnectedDomain():
+	case known > 1:
 		return known
+	case errors.Is(err, nats.ErrPermissionViolation) && nc.ConnectedClusterName() == "":
+		return 1
 	}
 	return 0
 }
@@ -136,13 +144,19 @@ func (s *Streams) tooBig(ctx context.Context, a account, changes []change, stora
 	if added <= 0 {
 		return ""
 	}
+	return s.lackOfRoom(ctx, a, *sample, added, 0)
+}
+
+// lackOfRoom says why the account or the server cannot provide some more bytes for streams like a sample, or returns "". The bytes
+// count each copy that the account counts. freed is how much the server has reserved for streams that will be deleted first.
+func (s *Streams) lackOfRoom(ctx context.Context, a account, sample jetstream.StreamConfig, added, freed int64) string {
 	const advice = "lower limits.max_bytes and the sizes in the queue's storage section, or raise the storage limit in NATS"
-	left := a.allowance(*sample)
+	left := a.allowance(sample)
 	if added > left.free {
-		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, storage, left.free, advice)
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS account has only %d left: %s", added, sample.Storage, left.free, advice)
 	}
-	if refusedWith(s.tryReserve(ctx, *sample, added/left.copies), codeNoStorage, codeNoMemory) {
-		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS server does not have that much: %s", added, storage, advice)
+	if beyond := added/left.copies - freed; (beyond > 0 || freed == 0) && refusedWith(s.tryReserve(ctx, sample, beyond), codeNoStorage, codeNoMemory) {
+		return fmt.Sprintf("the streams need %d more bytes of storage (%s), but the NATS server does not have that much: %s", added, sample.Storage, advice)
 	}
 	return ""
 }

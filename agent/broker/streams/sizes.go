@@ -110,9 +110,7 @@ func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, h
 		}
 		c.MaxBytes = max(c.MaxBytes, least)
 	}
-	metadata := map[string]string{sizedKey: "true"}
-	maps.Copy(metadata, c.Metadata)
-	c.Metadata = metadata
+	c.Metadata = withSizedKey(c.Metadata)
 	for ; ; c.MaxBytes = max(c.MaxBytes/4, least) { // the servers of a cluster do not tell how much room they have
 		stream, err = write(ctx, c)
 		if err == nil {
@@ -122,6 +120,13 @@ func (s *Streams) sized(ctx context.Context, p plan, c jetstream.StreamConfig, h
 			return stream, err
 		}
 	}
+}
+
+// withSizedKey returns a copy of a stream's metadata that marks its size as a default.
+func withSizedKey(metadata map[string]string) map[string]string {
+	marked := map[string]string{sizedKey: "true"}
+	maps.Copy(marked, metadata)
+	return marked
 }
 
 type writeStream func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// singleReads is how many messages are cheaper to read one by one than through a consumer.
-	singleReads = 64
+	// singleReads is how many messages take fewer round trips one by one than through a consumer.
+	singleReads = 4
 	// pullMessages and pullBytes bound one pull, and thereby the memory of a backup.
 	pullMessages, pullBytes = 4096, 4 << 20
 	// consumerTries is how often a cluster is asked for a consumer. It puts each on a replica of its own choice.
@@ -36,17 +36,18 @@ type copier struct {
 	out  *streamfile.Writer
 
 	position uint64 // every message up to this sequence is copied, or was removed
-	firstEnd uint64 // the position after the first pass
+	firstEnd uint64 // the stream's end when the first pass began
 	passFrom uint64 // the position before the latest pass
 	passes   int
-	missed   bool // the latest pass has found a sequence without its message
+	missed   uint64 // the sequences without a message that the latest pass has found, and cannot explain
+	delays   shortDelays
 	copied   uint64
 	newest   streamfile.Entry // only of a journal
 }
 
 // pass copies the messages that the stream holds now.
 func (c *copier) pass(ctx context.Context) error {
-	c.passFrom, c.missed = c.position, false
+	c.passFrom, c.missed, c.delays.unannounced = c.position, 0, 0
 	var now description
 	err := persist(ctx, func() (err error) {
 		now, err = c.in.describe(ctx, c.name)
@@ -64,19 +65,23 @@ func (c *copier) pass(ctx context.Context) error {
 			return nil // it has made progress, so patience starts over
 		})
 	}
+	if c.passes == 0 {
+		c.firstEnd = c.position
+	}
+	if err == nil && c.missed > 0 && c.supersedesItself() {
+		err = c.findSuccessors(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("stream %s cannot be copied: %w", c.name, err)
 	}
-	if c.passes++; c.passes == 1 {
-		c.firstEnd = c.position
-	}
+	c.passes++
 	return nil
 }
 
 // copyUpTo reads in bulk, and then asks the stream's leader for the rest. Only its answer proves that there is no more.
 func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
 	if end-c.position > singleReads {
-		if err := c.consume(ctx, end); err != nil {
+		if _, err := c.consume(ctx, end, time.Time{}); err != nil {
 			return err
 		}
 	}
@@ -95,10 +100,14 @@ func (c *copier) copyUpTo(ctx context.Context, end uint64) error {
 // add takes the stream's next message, or nil if there is none.
 func (c *copier) add(m *wire.Stored, end uint64) error {
 	if m == nil || m.Seq > end {
-		c.position, c.missed = end, true
+		c.missed += end - c.position
+		c.position = end
 		return nil
 	}
-	c.missed = c.missed || m.Seq != c.position+1
+	if c.role == roleDelayed {
+		c.delays.note(c.in.names.DelayPrefix(c.queue), m)
+	}
+	c.missed += m.Seq - c.position - 1
 	c.position = m.Seq
 	c.copied++
 	if c.in.reportDue() {
@@ -128,62 +137,75 @@ func entryOf(m *wire.Stored) streamfile.Entry {
 	return e
 }
 
-// consume copies messages through a consumer, until it reaches end or has no more.
-func (c *copier) consume(ctx context.Context, end uint64) error {
+// consume copies messages through a consumer, until it reaches end, has no more, or a deadline has passed; the zero time is none.
+// drained is true if the server has reached the end of the stream while it delivered them.
+func (c *copier) consume(ctx context.Context, end uint64, deadline time.Time) (drained bool, err error) {
 	name, err := c.createConsumer(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer c.deleteConsumer(name)
 	nc := c.in.wire.NC
 	sub, err := nc.SubscribeSync(nc.NewInbox())
 	if err != nil {
-		return wire.Translate(err)
+		return false, wire.Translate(err)
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	subject := "$JS.API.CONSUMER.MSG.NEXT." + c.name + "." + name
 	const largestMessage = 72 << 20 // the server's highest max_payload, and the subjects
-	for delivered, bytes := uint64(0), pullBytes; c.position < end; {
+	for delivered, bytes := uint64(0), pullBytes; c.position < end && (deadline.IsZero() || time.Now().Before(deadline)); {
 		request := fmt.Appendf(nil, `{"batch":%d,"max_bytes":%d,"no_wait":true}`, pullMessages, bytes)
 		if err := nc.PublishRequest(subject, sub.Subject, request); err != nil {
-			return wire.Translate(err)
+			return false, wire.Translate(err)
 		}
-		n, err := wire.Permitted(ctx, c.in.wire, subject, func(ctx context.Context) (uint64, error) { return c.receive(ctx, sub, delivered, end) })
-		switch delivered += n; {
+		got, err := wire.Permitted(ctx, c.in.wire, subject, func(ctx context.Context) (pulled, error) { return c.receive(ctx, sub, delivered, end) })
+		delivered += got.messages
+		switch {
 		case err != nil:
-			return wire.Translate(err)
-		case n > 0:
+			return false, wire.Translate(err)
+		case got.exhausted: // without any message, the server has only consulted a counter that can lag
+			return got.messages > 0, nil
+		case got.messages > 0:
 			bytes = pullBytes
 		case bytes == largestMessage:
-			return nil
+			return false, nil
 		default: // the next message may be larger than a pull
 			bytes = largestMessage
 		}
 	}
-	return nil
+	return false, nil
 }
 
-// receive copies the answer to one pull, and returns how many messages it had. delivered counts those of the earlier pulls.
-func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered, end uint64) (n uint64, err error) {
-	for n < pullMessages && c.position < end {
+// pulled describes the answer to one pull.
+type pulled struct {
+	messages  uint64
+	exhausted bool // it has ended because the consumer had no more messages
+}
+
+// receive copies the answer to one pull. delivered counts the messages of the earlier pulls.
+func (c *copier) receive(ctx context.Context, sub *nats.Subscription, delivered, end uint64) (got pulled, err error) {
+	for got.messages < pullMessages && c.position < end {
 		wait, cancel := context.WithTimeout(ctx, requestWait+wire.Wait(c.in.wire.NC.MaxPayload()))
 		m, err := sub.NextMsgWithContext(wait)
 		cancel()
 		if err != nil {
-			return n, err
+			return got, err
 		}
 		meta, err := m.Metadata()
 		if err != nil { // the status that ends a pull
-			return n, nil
+			status := m.Header.Get("Status")
+			got.exhausted = status == "404" || status == "408"
+			return got, nil
 		}
-		if n++; meta.Sequence.Consumer != delivered+n {
-			return n, wire.Explain(wire.ErrUnavailable, "a message was lost in transit from NATS")
+		got.messages++
+		if meta.Sequence.Consumer != delivered+got.messages {
+			return got, wire.Explain(wire.ErrUnavailable, "a message was lost in transit from NATS")
 		}
 		if err := c.add(&wire.Stored{Subject: m.Subject, Seq: meta.Sequence.Stream, Time: meta.Timestamp, Header: m.Header, Data: m.Data}, end); err != nil {
-			return n, err
+			return got, err
 		}
 	}
-	return n, nil
+	return got, nil
 }
 
 // createConsumer creates a consumer on the stream's leader, because another replica may lack messages.

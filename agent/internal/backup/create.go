@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -13,14 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-const (
-	// mostRounds bounds the search for a round that misses nothing.
-	mostRounds = 12
-	// leastRounds are done even if they do not get shorter, as happens when publishers are faster than the backup.
-	leastRounds = 4
-)
-
-// Create writes a backup into a folder. The folder must be new or empty, or hold an interrupted backup.
+// Create writes a backup into a folder. The folder must be new or empty, or hold an interrupted backup. If the backup cannot be shown
+// to be exact, Create completes it all the same, and returns its summary together with an error.
 func (in *Installation) Create(ctx context.Context, dir string) (Summary, error) {
 	f := folder(dir)
 	draft, err := f.claim()
@@ -29,42 +22,41 @@ func (in *Installation) Create(ctx context.Context, dir string) (Summary, error)
 	}
 	defer draft.Close()
 	m := &manifest{Format: manifestFormat, Began: time.Now().UTC(), Prefix: in.config.NATS.Prefix, Bucket: in.names.Bucket()}
-	if m.Streams, err = in.save(ctx, f); err == nil {
+	r := &rounds{in: in, folder: f}
+	if err = r.save(ctx, m); err == nil {
 		err = f.seal(ctx, m, draft)
 	}
 	if err != nil {
 		_ = f.clear() // frees the disk; the next try removes whatever is left
 		return Summary{}, fmt.Errorf("the backup failed: %w", err)
 	}
+	if len(m.Inexact) > 0 {
+		return m.summary(), fmt.Errorf("the backup in %s %s. %s. The folder is kept, and can be restored", dir, m.caveat(), r.advice())
+	}
 	return m.summary(), nil
 }
 
-// save writes the file of each stream.
-func (in *Installation) save(ctx context.Context, f folder) ([]saved, error) {
-	streams, err := in.streams(ctx)
-	if err == nil {
-		err = in.checkComplete(streams)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var all copiers
+// save writes the file of each stream, and describes them in the manifest.
+func (r *rounds) save(ctx context.Context, m *manifest) error {
 	defer func() {
-		for _, c := range all {
+		for _, c := range r.all {
 			c.file.Close()
 		}
 	}()
-	for _, s := range streams {
-		c, err := in.newCopier(ctx, f, s)
-		if err != nil {
-			return nil, fmt.Errorf("stream %s cannot be copied: %w", s.name, err)
-		}
-		all = append(all, c)
+	found, err := r.in.streams(ctx)
+	if err == nil {
+		err = r.in.checkComplete(found)
 	}
-	if err := all.copy(ctx); err != nil {
-		return nil, err
+	if err == nil {
+		err = r.add(ctx, found)
 	}
-	return reconcile(ctx, f, all)
+	if err == nil {
+		m.Inexact, err = r.copy(ctx)
+	}
+	if err == nil {
+		m.Streams, err = reconcile(ctx, r.folder, r.all)
+	}
+	return err
 }
 
 // checkComplete refuses an installation that lacks a stream whose absence may hide jobs.
@@ -115,54 +107,6 @@ func (c *copier) skipToSnapshot(ctx context.Context) error {
 
 // copiers are those of all streams, in the order of their roles.
 type copiers []*copier
-
-// copy runs the rounds that the package comment describes, and closes the files.
-func (all copiers) copy(ctx context.Context) error {
-	var previous time.Duration
-	for round := 1; round <= mostRounds; round++ {
-		began := time.Now()
-		if err := all.pass(ctx, roleJournal, roleBucket, roleOther, roleDead, roleDelayed, roleQueue); err != nil {
-			return err
-		}
-		took := time.Since(began)
-		if all.exact() || round >= leastRounds && took > reportEvery && took > previous {
-			break
-		}
-		previous = took
-		if round == 1 { // long histories must not stretch the time between the last two rounds
-			if err := all.pass(ctx, roleHistory); err != nil {
-				return err
-			}
-		}
-	}
-	err := all.pass(ctx, roleDead, roleHistory)
-	for _, c := range all {
-		err = errors.Join(err, c.out.Finish(), c.file.Close())
-	}
-	return err
-}
-
-// pass copies the new messages of the streams with some roles, in that order.
-func (all copiers) pass(ctx context.Context, roles ...role) error {
-	for _, r := range roles {
-		for _, c := range all {
-			if c.role != r {
-				continue
-			}
-			if err := c.pass(ctx); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// exact reports whether the latest round has copied every job that was stored since the previous one.
-func (all copiers) exact() bool {
-	return !slices.ContainsFunc(all, func(c *copier) bool {
-		return c.missed && (c.role == roleQueue || c.role == roleDelayed || c.role == roleDead)
-	})
-}
 
 func (all copiers) find(r role, queue string) *copier {
 	if i := slices.IndexFunc(all, func(c *copier) bool { return c.role == r && c.queue == queue }); i >= 0 {

@@ -37,6 +37,13 @@ type manifest struct {
 	Prefix  string    `json:"prefix"`
 	Bucket  string    `json:"bucket"`
 	Streams []saved   `json:"streams"` // in the order of restoring
+	// Inexact names the streams from which messages were removed before the last round could read them. Backups before 0.6.0 do not say.
+	Inexact []string `json:"inexact,omitempty"`
+}
+
+// caveat says what is wrong with a backup that is not exact.
+func (m *manifest) caveat() string {
+	return "may lack jobs, because messages were removed from " + strings.Join(m.Inexact, ", ") + " before they could be read"
 }
 
 // saved describes one stream of a backup.

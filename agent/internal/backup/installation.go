@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/fairlead/fairlead/agent/broker/names"
+	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/config"
 )
@@ -39,7 +41,8 @@ const (
 type role int
 
 const (
-	roleOther role = iota // such as a stream that feeds queues
+	roleOther role = iota // such as the events, or another stream that feeds queues
+	roleSchedules
 	roleJournal
 	roleDead
 	roleHistory
@@ -48,27 +51,36 @@ const (
 	roleBucket
 )
 
-// Installation is everything that Fairlead keeps in NATS under one prefix. It is not safe for several goroutines.
+// Installation is everything that Fairlead keeps in NATS under one prefix. It runs one operation at a time.
 type Installation struct {
-	wire     *wire.Wire
-	config   *config.Config
-	names    names.Names
-	progress func(line string)
-	reported time.Time
+	wire   *wire.Wire
+	plans  *streams.Streams
+	config *config.Config
+	names  names.Names
+
+	reporting sync.Mutex // streams are read together
+	progress  func(line string)
+	reported  time.Time
 }
 
-// New returns the installation that a configuration describes. progress gets lines for the operator.
-func New(w *wire.Wire, cfg *config.Config, progress func(line string)) *Installation {
-	return &Installation{wire: w, config: cfg, names: names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket), progress: progress, reported: time.Now()}
+// New returns the installation that a configuration describes. progress gets lines for the operator, one at a time.
+func New(w *wire.Wire, plans *streams.Streams, cfg *config.Config, progress func(line string)) *Installation {
+	return &Installation{wire: w, plans: plans, config: cfg, names: names.New(cfg.NATS.Prefix, cfg.Coordination.Bucket), progress: progress, reported: time.Now()}
 }
 
 func (in *Installation) report(format string, args ...any) {
+	in.reporting.Lock()
+	defer in.reporting.Unlock()
 	in.reported = time.Now()
 	in.progress(fmt.Sprintf(format, args...))
 }
 
 // reportDue reports whether the operator has heard nothing for a while.
-func (in *Installation) reportDue() bool { return time.Since(in.reported) >= reportEvery }
+func (in *Installation) reportDue() bool {
+	in.reporting.Lock()
+	defer in.reporting.Unlock()
+	return time.Since(in.reported) >= reportEvery
+}
 
 func (in *Installation) bucketStream() string { return "KV_" + in.names.Bucket() }
 
@@ -77,6 +89,7 @@ func (in *Installation) classify(stream string) (role, string) {
 	n := in.names
 	for r, prefix := range map[role]string{ // order does not matter: no prefix begins another
 		roleJournal: n.Journal(""), roleDead: n.DeadStream(""), roleHistory: n.History(""), roleDelayed: n.DelayStream(""), roleQueue: n.Stream(""),
+		roleSchedules: n.ScheduleStream(""),
 	} {
 		if queue, ok := strings.CutPrefix(stream, prefix); ok {
 			return r, queue
@@ -126,13 +139,26 @@ func (in *Installation) describe(ctx context.Context, name string) (d descriptio
 // streams describes the installation's streams, in the order of their roles. It asks the server instead of the configuration, so it also
 // finds the queues of other files, and the kinds of streams that this package does not know.
 func (in *Installation) streams(ctx context.Context) ([]stream, error) {
+	found, err := in.streamNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return in.describeAll(ctx, append(found, in.bucketStream()))
+}
+
+// streamNames lists the installation's streams, apart from the bucket.
+func (in *Installation) streamNames(ctx context.Context) ([]string, error) {
 	found, err := in.namesUnder(ctx, in.config.NATS.Prefix+".>")
 	if err != nil {
 		return nil, fmt.Errorf("the streams cannot be listed: %w", err)
 	}
-	found = slices.DeleteFunc(found, func(name string) bool { return !strings.HasPrefix(name, strings.ToUpper(in.config.NATS.Prefix)+"_") })
+	return slices.DeleteFunc(found, func(name string) bool { return !strings.HasPrefix(name, strings.ToUpper(in.config.NATS.Prefix)+"_") }), nil
+}
+
+// describeAll describes the streams with some names that exist, in the order of their roles.
+func (in *Installation) describeAll(ctx context.Context, list []string) ([]stream, error) {
 	var all []stream
-	for _, name := range append(found, in.bucketStream()) {
+	for _, name := range list {
 		s := stream{name: name}
 		s.role, s.queue = in.classify(name)
 		err := persist(ctx, func() (err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/group"
+	"github.com/fairlead/fairlead/agent/internal/backuphold"
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
@@ -79,11 +80,12 @@ func (r *reconciler) saveQueue(ctx context.Context, queue *copier) error {
 }
 
 // saveLatest writes a stream's file without the messages that later ones have superseded. It also leaves out the subjects that gone
-// reports, unless that is nil, and the bucket's records of running agents.
+// reports, unless that is nil, and the bucket's records of running agents and backups.
 func (r *reconciler) saveLatest(ctx context.Context, c *copier, gone func(subject string) bool) error {
 	if c.role == roleBucket {
 		gone = func(subject string) bool {
-			return group.IsPresence(strings.TrimPrefix(subject, "$KV."+c.in.names.Bucket()+"."))
+			key := strings.TrimPrefix(subject, "$KV."+c.in.names.Bucket()+".")
+			return group.IsPresence(key) || strings.HasPrefix(key, backuphold.Prefix)
 		}
 	}
 	newest, err := r.newestBySubject(ctx, c)

@@ -30,7 +30,7 @@ type scene struct {
 
 func newScene(t *testing.T) *scene {
 	cfg := &config.Config{NATS: config.NATS{Prefix: "fl"}, Coordination: config.Coordination{Bucket: "b"}}
-	return &scene{t: t, in: New(nil, cfg, func(string) {}), folder: folder(t.TempDir())}
+	return &scene{t: t, in: New(nil, nil, cfg, func(string) {}), folder: folder(t.TempDir())}
 }
 
 func (s *scene) check(err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
@@ -26,8 +27,8 @@ const (
 	catchUpWait = 2 * time.Second
 )
 
-// Restore replaces the installation's streams with those of a backup. It changes nothing if an agent is running, or if a stream holds
-// jobs and replace is false. Streams that the backup does not have stay as they are.
+// Restore replaces the installation's streams with those of a backup. It changes nothing if an agent is running, if NATS is known
+// to refuse the streams, or if a stream holds jobs and replace is false. Streams that the backup does not have stay as they are.
 func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) (Summary, error) {
 	uploads, obsolete, err := in.prepare(ctx, b, replace)
 	if err != nil {
@@ -35,6 +36,9 @@ func (in *Installation) Restore(ctx context.Context, b *Verified, replace bool) 
 	}
 	if err := in.overwrite(ctx, uploads, obsolete); err != nil {
 		return Summary{}, fmt.Errorf("%w; the restore is incomplete, so run it again before you start agents", err)
+	}
+	if len(b.Inexact) > 0 {
+		in.report("warning: this backup %s", b.caveat())
 	}
 	summary := Summary{Began: b.Began, Streams: len(uploads)}
 	for _, u := range uploads {
@@ -83,10 +87,13 @@ func (in *Installation) prepare(ctx context.Context, b *Verified, replace bool) 
 	for _, s := range existing {
 		obsolete = append(obsolete, s.name)
 	}
-	return uploads, obsolete, in.checkRights(ctx, uploads)
+	if err := in.checkRights(ctx, uploads); err != nil {
+		return nil, nil, err
+	}
+	return uploads, obsolete, in.adaptSettings(ctx, b, uploads, existing)
 }
 
-// plan decides how each stream is restored.
+// plan decides which streams are restored, in which format, and with which sequences.
 func (in *Installation) plan(ctx context.Context, b *Verified, existing []stream) (uploads []*upload, err error) {
 	var account jetstream.AccountInfo
 	if err := persist(ctx, func() error { return in.wire.API(ctx, requestWait, "INFO", struct{}{}, &account) }); err != nil {
@@ -95,8 +102,11 @@ func (in *Installation) plan(ctx context.Context, b *Verified, existing []stream
 	for _, s := range b.Streams {
 		u := &upload{saved: s, messages: b.folder.entries(ctx, s.Name+streamSuffix)}
 		// The archive format also refuses messages above the server's max_payload, which a header of the server's own can cause.
-		u.asBlocks = account.API.Level < archiveLevel || s.Largest > in.wire.MaxPayload()
-		if u.asBlocks && s.Config.Storage == jetstream.MemoryStorage {
+		u.oldServer = account.API.Level < archiveLevel
+		u.asBlocks = u.oldServer || s.Largest > in.wire.MaxPayload()
+		r, queue := in.classify(s.Name)
+		u.Config.Storage = in.storageOf(queue, s.Config.Storage)
+		if u.asBlocks && u.Config.Storage == jetstream.MemoryStorage {
 			in.report("warning: this server cannot restore %s into memory, so its %d messages are left out", s.Name, s.Messages)
 			continue
 		}
@@ -104,14 +114,10 @@ func (in *Installation) plan(ctx context.Context, b *Verified, existing []stream
 		if i := slices.IndexFunc(existing, func(e stream) bool { return e.name == s.Name }); i >= 0 {
 			next = max(next, existing[i].State.LastSeq+1)
 		}
-		r, queue := in.classify(s.Name)
 		u.continueAt(next, r)
-		u.replicas = in.replicas(queue)
-		u.Config.set("num_replicas", u.replicas)
 		if most := consumerLimit(account); most > 0 && s.Config.MaxConsumers > most { // the account would refuse the stream
 			u.Config.set("max_consumers", -1)
 		}
-		u.Config.setMetadata(restoredKey, fmt.Sprintf("%s %d", b.id(), u.LastSeq))
 		uploads = append(uploads, u)
 	}
 	return uploads, nil
@@ -143,7 +149,7 @@ func (u *upload) continueAt(next uint64, r role) {
 			})
 		}
 		u.FirstSeq, u.LastSeq = u.FirstSeq+skip, u.LastSeq+skip
-	case roleQueue, roleOther:
+	case roleQueue, roleSchedules, roleOther:
 		if u.Config.Storage == jetstream.MemoryStorage && u.Messages > 0 {
 			skip = min(skip, memorySkip)
 		}
@@ -151,14 +157,16 @@ func (u *upload) continueAt(next uint64, r role) {
 	}
 }
 
-// replicas returns the number that the configuration gives a queue's streams. Any other stream gets as many as the bucket.
-func (in *Installation) replicas(queue string) int {
-	for _, q := range in.config.Queues {
-		if q.Name == queue {
-			return max(q.Storage.Replicas, 1)
-		}
+// storageOf returns the type of storage that the configuration gives a queue's streams. Any other stream keeps the one that it has.
+func (in *Installation) storageOf(queue string, saved jetstream.StorageType) jetstream.StorageType {
+	i := slices.IndexFunc(in.config.Queues, func(q config.Queue) bool { return q.Name == queue })
+	switch {
+	case i < 0:
+		return saved
+	case in.config.Queues[i].Storage.Type == "memory":
+		return jetstream.MemoryStorage
 	}
-	return max(in.config.Coordination.Replicas, 1)
+	return jetstream.FileStorage
 }
 
 func (b *Verified) id() string { return b.Began.Format(time.RFC3339Nano) }
@@ -214,7 +222,12 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 			return fmt.Errorf("stream %s cannot be deleted: %w", name, err)
 		}
 	}
-	for _, u := range uploads {
+	for i, u := range uploads {
+		if i == len(uploads)-1 { // once the bucket is there, the restore counts as complete
+			if err := in.setFinalSizes(ctx, uploads[:i]); err != nil {
+				return err
+			}
+		}
 		messages, sent := u.messages, 0
 		u.messages = func(visit func(streamfile.Entry) error) error {
 			return messages(func(e streamfile.Entry) error {
@@ -229,13 +242,16 @@ func (in *Installation) overwrite(ctx context.Context, uploads []*upload, obsole
 		}
 		in.report("restored %s (messages: %d)", u.Name, u.Messages)
 	}
+	if err := in.setFinalSizes(ctx, uploads); err != nil {
+		return err
+	}
 	return in.confirmReplicas(ctx, uploads)
 }
 
 // confirmReplicas waits for the replicas once more, after a pause. A leader reports a replica as current until that replica has asked for
 // the messages, so the first answer can be wrong.
 func (in *Installation) confirmReplicas(ctx context.Context, uploads []*upload) error {
-	replicated := slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.replicas == 1 })
+	replicated := slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.Config.Replicas == 1 })
 	if len(replicated) == 0 {
 		return nil
 	}

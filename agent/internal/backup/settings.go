@@ -11,7 +11,7 @@ import (
 
 // settings is a stream's configuration. It keeps the fields that this version does not know, so that they are restored too.
 type settings struct {
-	jetstream.StreamConfig // as it was read; set does not change it
+	jetstream.StreamConfig // as it was read or adopted; set does not change it
 	fields                 map[string]json.RawMessage
 }
 
@@ -36,14 +36,30 @@ func (s settings) setMetadata(key, value string) {
 	s.set("metadata", metadata)
 }
 
-// makeRoom raises the limits that a copy exceeds. A copy spans some time, so it can hold more than the stream ever did, and the server
-// would drop the oldest messages in silence. The next setup lowers the limits again, and drops nothing.
-func (s settings) makeRoom(c *contents) {
+// adopt takes over what [streams.Streams.PlanRestore] has decided.
+func (s *settings) adopt(c jetstream.StreamConfig) {
+	s.StreamConfig = c
+	for field, value := range map[string]any{ // order does not matter: the fields are independent
+		"num_replicas": c.Replicas, "storage": c.Storage, "compression": c.Compression, "max_bytes": c.MaxBytes, "max_age": c.MaxAge,
+		"duplicate_window": c.Duplicates,
+	} {
+		s.set(field, value)
+	}
+}
+
+// leastSize returns the lowest max_bytes under which a stream keeps all of its contents.
+func (s settings) leastSize(c *contents) int64 {
 	bytes := int64(c.Bytes)
 	if s.AllowMsgSchedules { // a job that falls due is stored twice for a moment
 		bytes += bytes/16 + c.Largest
 	}
-	if s.MaxBytes > 0 && bytes > s.MaxBytes {
+	return bytes
+}
+
+// makeRoom raises the limits that a copy exceeds. A copy spans some time, so it can hold more than the stream ever did, and the server
+// would drop the oldest messages in silence. The next setup lowers the limits again, and drops nothing.
+func (s settings) makeRoom(c *contents) {
+	if bytes := s.leastSize(c); s.MaxBytes > 0 && bytes > s.MaxBytes {
 		s.set("max_bytes", bytes)
 	}
 	if s.MaxMsgs > 0 && int64(c.Messages) > s.MaxMsgs {

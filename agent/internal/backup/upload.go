@@ -27,9 +27,10 @@ const (
 // upload is one stream as it is sent to the server.
 type upload struct {
 	saved
-	messages streamfile.Entries
-	asBlocks bool
-	replicas int
+	messages   streamfile.Entries
+	asBlocks   bool
+	oldServer  bool // the server is older than 2.15
+	undersized bool // it is restored with a smaller size than Config's, and has yet to get that
 }
 
 func (u *upload) state() server.StreamState {

@@ -91,11 +91,12 @@ func decode(ref timetable.Ref, m *wire.Stored) *Schedule {
 }
 
 // decodeHint reads the headers of a stored schedule. If they are missing or damaged, the schedule is due at once, so that its body decides.
+// The same holds if they name no next tick, which an older agent writes for a cron expression that it cannot read.
 func decodeHint(ref timetable.Ref, m *wire.Stored) Hint {
 	h := Hint{Ref: ref, Failing: m.Header.Get(headerFailing) != ""}
 	h.Through, _ = time.Parse(time.RFC3339Nano, m.Header.Get(headerThrough))
 	var err error
-	if h.Next, err = time.Parse(time.RFC3339Nano, m.Header.Get(headerNext)); err != nil {
+	if h.Next, err = time.Parse(time.RFC3339Nano, m.Header.Get(headerNext)); err != nil || h.Next.IsZero() {
 		h.Next = m.Time
 	}
 	return h

@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/fairlead/fairlead/agent/broker/streams"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+)
+
+// adaptSettings gives the uploads the settings that suit the target, and returns an error if NATS would refuse them. replaced are the
+// streams that the restore deletes.
+func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads []*upload, replaced []stream) error {
+	list := make([]*streams.Restored, len(uploads))
+	for i, u := range uploads {
+		list[i] = &streams.Restored{Config: u.Config.StreamConfig, Bytes: int64(u.Bytes), LeastSize: u.Config.leastSize(&u.contents)}
+	}
+	var deleted []jetstream.StreamConfig
+	for _, s := range replaced {
+		deleted = append(deleted, s.Config.StreamConfig)
+	}
+	oldServer := slices.ContainsFunc(uploads, func(u *upload) bool { return u.oldServer })
+	if err := in.plans.PlanRestore(ctx, in.config, list, deleted, oldServer); err != nil {
+		return err
+	}
+	for i, u := range uploads {
+		u.Config.adopt(list[i].Config)
+		u.Config.setMetadata(restoredKey, fmt.Sprintf("%s %d", b.id(), u.LastSeq))
+		u.undersized = list[i].UploadSize != u.Config.MaxBytes
+		if !u.undersized {
+			continue
+		}
+		u.Config.set("max_bytes", list[i].UploadSize)
+		if err := in.request(ctx, wire.AnswerWait, "$JS.API.STREAM.UPDATE."+u.Name, []byte("-")); errors.Is(err, nats.ErrPermissionViolation) {
+			return err
+		}
+	}
+	if oldServer {
+		in.report("note: a restored queue skips many sequence numbers. On NATS before 2.15, that stalls a mirror with several replicas: " +
+			"delete any such mirror of these streams, and create it again once the restored jobs are gone")
+	}
+	return nil
+}
+
+// setFinalSizes gives streams their sizes that were restored with smaller ones, to leave room for the uploads.
+func (in *Installation) setFinalSizes(ctx context.Context, uploads []*upload) error {
+	for _, u := range uploads {
+		if !u.undersized {
+			continue
+		}
+		u.Config.set("max_bytes", u.Config.MaxBytes)
+		if err := persist(ctx, func() error { return in.wire.API(ctx, 2*requestWait, "STREAM.UPDATE."+u.Name, u.Config, &struct{}{}) }); err != nil {
+			return fmt.Errorf("stream %s cannot be given its size: %w", u.Name, err)
+		}
+		u.undersized = false
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+// Package backuphold lets a backup ask the leaders to remove nothing for a few seconds.
+//
+// A backup writes a record into the coordination bucket, and renews it. While an agent knows of such a record, the queues that it leads
+// keep their finished jobs, and the originals of delayed jobs that have moved or ended. Jobs run as usual meanwhile.
+//
+// The hold is only a request. The backup does not rely on it: it checks for itself that it has missed no message. So a leader need not
+// confirm a hold, and can ignore it when a publisher needs room.
+//
+// # Guarantees
+//
+//   - A hold ends within [Life] of its last renewal, by the agent's own clock, even if the agent hears nothing more from NATS.
+//
+// # Non-guarantees
+//
+//   - Agents before 0.6.0 ignore holds.
+package backuphold
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// Prefix begins the keys of holds. Each backup adds a token of its own. Every agent watches all keys with three tokens.
+	Prefix = "backup.hold."
+	// Life is how long a hold lasts unless it is renewed.
+	Life = 10 * time.Second
+)
+
+// Holds is the holds that an agent knows of. The zero value is none. It is safe for several goroutines.
+type Holds struct {
+	mu   sync.Mutex
+	ends map[string]time.Time // by key
+}
+
+// Note takes a change of a hold's record.
+func (h *Holds) Note(key string, released bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if released {
+		delete(h.ends, key)
+		return
+	}
+	if h.ends == nil {
+		h.ends = map[string]time.Time{}
+	}
+	h.ends[key] = time.Now().Add(Life)
+}
+
+// Active reports whether any backup wants messages to be kept.
+func (h *Holds) Active() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.ends, func(_ string, end time.Time) bool { return !time.Now().Before(end) })
+	return len(h.ends) > 0
+}
