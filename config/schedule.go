@@ -1,54 +1,11 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
-	"sync"
-	"time"
-
-	"github.com/netresearch/go-cron"
 )
-
-// cronParser reads crontabs as cron does. It has no cache, because apps can send any number of expressions.
-var cronParser = cron.MustNewParser(
-	cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom | cron.StepWildcard | cron.StrictDays)
-
-// zones holds the time zones that were loaded, by name. Loading one reads a file.
-var zones sync.Map
-
-func loadZone(name string) (*time.Location, error) {
-	name = path.Clean(name) // the system accepts any number of spellings, such as Europe//Berlin
-	if zone, ok := zones.Load(name); ok {
-		return zone.(*time.Location), nil
-	}
-	zone, err := time.LoadLocation(name)
-	if err == nil {
-		zones.Store(name, zone)
-	}
-	return zone, err
-}
-
-// Times parses Cron and Timezone.
-func (s Schedule) Times() (*cron.SpecSchedule, error) {
-	zone, err := loadZone(cmp.Or(s.Timezone, "UTC"))
-	if err != nil {
-		return nil, err
-	}
-	parsed, err := cronParser.Parse("TZ=UTC " + s.Cron)
-	if err != nil {
-		return nil, err
-	}
-	times, ok := parsed.(*cron.SpecSchedule)
-	if !ok { // @every and the like
-		return nil, fmt.Errorf("%s does not name fixed times", s.Cron)
-	}
-	times.Location = zone
-	return times, nil
-}
 
 func checkJobKind(kind string) error {
 	const most = 128

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/fairlead/fairlead/agent/broker"
+	"github.com/fairlead/fairlead/agent/internal/recurring"
+	"github.com/fairlead/fairlead/config"
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
@@ -50,6 +52,18 @@ func (x *exchange) noteLookalikes() {
 			x.throttled.Warn("a header of a publish has no effect: Fairlead's headers begin with Fairlead-", "queue", x.queue.Name, "header", fmt.Sprintf("%.64s", name))
 		}
 	}
+}
+
+// noteSurprisingTimes logs the warnings that the same times would get in the configuration file.
+func (x *exchange) noteSurprisingTimes(s *recurring.Schedule) {
+	ofCron, ofZone := config.Schedule{Cron: s.Times.Cron, Timezone: s.Times.Timezone}.Warnings()
+	warn := func(sentence, cause string) {
+		if cause != "" {
+			x.throttled.Warn(sentence, "queue", x.queue.Name, "key", s.Key, "schedule", s.Name, "cause", cause)
+		}
+	}
+	warn("the cron expression of a schedule is probably not what was meant", ofCron)
+	warn("the time zone of a schedule is probably not what was meant", ofZone)
 }
 
 // noteMissingKey warns of a message in which key_from found nothing: a wrong path would otherwise switch fair share off unnoticed.

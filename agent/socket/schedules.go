@@ -92,6 +92,7 @@ func (x *exchange) setSchedule() (any, error) {
 	if s.Times, err = timing.times(s.Ref); err != nil {
 		return nil, err
 	}
+	x.noteSurprisingTimes(&s)
 	s.SkipWhileUnfinished = timing.dedup == api.DedupUnfinished
 	return x.Schedules.SetSchedule(x.base, x.queue, s) // it is here as a whole: a client that leaves now does not take it back
 }

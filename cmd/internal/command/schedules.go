@@ -16,6 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/config"
 )
 
 func (a *app) schedulesCommand() *cobra.Command {
@@ -176,6 +177,12 @@ changed, the next jobs are still published at their original times.`,
 		s, err := c.Schedule(ctx, args[0], args[1], when, m)
 		if err != nil {
 			return err
+		}
+		ofCron, ofZone := config.Schedule{Cron: when.Cron, Timezone: when.Timezone}.Warnings()
+		for _, warning := range []string{ofCron, ofZone} {
+			if warning != "" {
+				a.complainf("warning: %s", warning)
+			}
 		}
 		return show(a, output, s, func(w io.Writer, s *api.Schedule) {
 			fmt.Fprintf(w, "schedule %s is set; its next tick is at %s\n", printable(s.Name), tickTime(s.NextAt))

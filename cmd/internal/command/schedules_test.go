@@ -37,3 +37,11 @@ func TestSchedulesAreSetListedAndDeleted(t *testing.T) {
 		t.Errorf("erase: %s", erased)
 	}
 }
+
+func TestSettingAScheduleWarnsOfSurprisingTimes(t *testing.T) {
+	s := newShell(t, clienttest.New(t))
+	s.must(0, "schedules", "set", "default", "report", "--cron", "*/90 * * * *", "--timezone", "EST")
+	if said := s.errs.String(); !strings.Contains(said, "once every hour") || !strings.Contains(said, "America/New_York") {
+		t.Errorf("the warnings are %q", said)
+	}
+}
