@@ -168,7 +168,8 @@ func TestTheJobsOfSchedulesShareALock(t *testing.T) {
 		inFile := `{name: file, every: 1s, key: acme, lock: "crm 100%", lock_limit: 2}, `
 		_, fleet := scheduledFleet(t, strings.Replace(scheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
 		a := fleet[0]
-		a.setSchedule("globex", "call", "", api.HeaderEvery, "1s", api.HeaderLock, "crm%20100%25", api.HeaderLockLimit, "2")
+		set := a.setSchedule("globex", "call", "", api.HeaderEvery, "1s", api.HeaderLock, "crm%20100%25", api.HeaderLockLimit, "2.0")
+		equal(t, "the stored limit, which older leaders must read", set.Options["fairlead-lock-limit"], "2")
 		a.awaitTick("globex", "call", time.Now().Add(3*time.Second))
 		held := a.app("main").hold(2)
 		a.app("main").empty()

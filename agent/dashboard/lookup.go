@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 const (
@@ -115,7 +115,7 @@ func (h *handler) find(ctx context.Context, query url.Values) (*api.JobList, err
 
 // findOne returns a list of one job, or an empty one that says why the job may be gone.
 func (h *handler) findOne(ctx context.Context, queue, number string) (*api.JobList, error) {
-	seq, err := strconv.ParseUint(number, 10, 64)
+	seq, err := parse.Sequence(number)
 	if err != nil {
 		return nil, badRequest("seq=%.64q is not a sequence number", number)
 	}

@@ -2,9 +2,9 @@ package socket
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // DeadLetters holds the calls for many dead letters that [Agent] lacks. It is safe for several goroutines. Errors that clients can act on
@@ -63,7 +63,7 @@ func (x *exchange) deadDrop() (any, error) {
 
 // deadSeq reads which dead letter the path names.
 func (x *exchange) deadSeq() (uint64, error) {
-	seq, err := strconv.ParseUint(x.names[1], 10, 64)
+	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
 		return 0, badRequest("%.64q is not the sequence number of a dead letter: use a seq from the list of dead letters", x.names[1])
 	}

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net/textproto"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // maxQueryID bounds an id that is asked for. A plain NATS publisher can give a longer one than an agent accepts.
@@ -31,7 +31,7 @@ type JobFinder interface {
 
 // job answers with one job.
 func (x *exchange) job() (any, error) {
-	seq, err := strconv.ParseUint(x.names[1], 10, 64)
+	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
 		return nil, badRequest("%.64q is not a sequence number: use the seq from the publish response, or look the job up by id with /jobs?id=", x.names[1])
 	}

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"math"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // drain starts draining. It answers when the agent has drained, or after wait that it goes on.
@@ -101,7 +101,7 @@ func (x *exchange) purge() (any, error) {
 	}
 	until, err := uint64(0), error(nil)
 	if text := x.query.Get("until"); text != "" {
-		if until, err = strconv.ParseUint(text, 10, 64); err != nil || until == 0 {
+		if until, err = parse.Sequence(text); err != nil || until == 0 {
 			return nil, badRequest("until=%.64q is not valid: use the value of \"until\" from the previous response", text)
 		}
 	}

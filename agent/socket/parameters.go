@@ -3,7 +3,6 @@ package socket
 import (
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -62,7 +61,7 @@ func (p *parameters) flag(name string) bool {
 	if !p.Has(name) {
 		return false
 	}
-	on, err := strconv.ParseBool(p.Get(name))
+	on, err := parse.Switch(p.Get(name))
 	if p.wrong == nil && err != nil {
 		p.wrong = badRequest("the parameter %s=%.64q is not valid: use true or false", name, p.Get(name))
 	}

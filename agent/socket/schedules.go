@@ -3,6 +3,7 @@ package socket
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -127,6 +128,9 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 		if name == api.HeaderKey || !strings.HasPrefix(name, "Fairlead-") && name != "Content-Type" && name != "Traceparent" && name != "Tracestate" {
 			delete(s.Header, name)
 		}
+	}
+	if d.hasLockLimit { // a leader of version 0.5.0 reads only digits
+		s.Header.Set(api.HeaderLockLimit, strconv.Itoa(max(d.LockLimit, 1)))
 	}
 	if d.Compress { // also if the body came compressed
 		s.Header.Set(api.HeaderCompress, "true")

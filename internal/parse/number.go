@@ -26,6 +26,8 @@ var (
 
 	errComma = errors.New("a comma can mean decimals or thousands: write 1.5 or 1500")
 	errPoint = errors.New("the point can mean decimals or thousands: write the number without it")
+
+	errRounded = errors.New("the number may have been rounded: write all its digits")
 )
 
 // tidy trims s and makes every run of white space, also the no-break kind, one
@@ -99,6 +101,24 @@ func Int(s string) (int64, error) {
 	return truncate(n)
 }
 
+// Sequence reads a sequence number: 17, 1_000, 17.0. It refuses 1.8e15 and 1k, because a rounded number would name another job.
+func Sequence(s string) (uint64, error) {
+	s = tidy(s)
+	if n, err := strconv.ParseUint(s, 10, 64); err == nil {
+		return n, nil
+	}
+	n, err := Int(s)
+	switch {
+	case err != nil:
+		return 0, err
+	case n < 0:
+		return 0, ErrRange
+	case strings.ContainsAny(s, "eEkKM"):
+		return 0, errRounded
+	}
+	return uint64(n), nil
+}
+
 // Float reads a finite number: 0.15, .15, 1.5e-1, 15%.
 func Float(s string) (float64, error) {
 	digits, percent := strings.CutSuffix(tidy(s), "%")
@@ -142,4 +162,12 @@ func Bool(s string) (bool, error) {
 		return false, nil
 	}
 	return false, syntaxError("true or false")
+}
+
+// Switch is [Bool] for flags and query parameters, which also take Go's t and f.
+func Switch(s string) (bool, error) {
+	if on, err := strconv.ParseBool(s); err == nil {
+		return on, nil
+	}
+	return Bool(s)
 }

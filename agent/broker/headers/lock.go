@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // The headers of a job's lock. They are the same on the socket and in the stream.
@@ -47,14 +48,14 @@ func ParseLock(value string) (string, error) {
 
 // ParseLockLimit reads the value of [LockLimit]. It returns 0 for the default of 1, and after an error.
 func ParseLockLimit(value string) (int, error) {
-	limit, err := strconv.Atoi(textproto.TrimString(value))
+	limit, err := parse.Int(value)
 	if err != nil || limit < 1 || limit > api.MaxLockLimit {
-		return 0, fmt.Errorf("the lock limit %.32q is not valid: use a whole number from 1 to %d", value, api.MaxLockLimit)
+		return 0, unusable("lock limit", value, err, fmt.Sprintf("a whole number from 1 to %d", api.MaxLockLimit))
 	}
 	if limit == 1 {
 		return 0, nil
 	}
-	return limit, nil
+	return int(limit), nil
 }
 
 // SetLock writes a job's lock, if it has one.

@@ -106,6 +106,7 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 	root.AddCommand(a.initCommand())
 	root.AddCommand(a.schedulesCommand())
 	acceptTenantFlag(root)
+	acceptBooleanWords(root)
 	groupCommands(root)
 	a.noteStart(root.Commands())
 	return root

@@ -141,7 +141,8 @@ add the amount that you skipped before. For example, to skip 1000 more after --b
   fairlead backup skip backup/queue restore/queue-again --by 200000000`,
 		Args: cobra.ExactArgs(2),
 	}
-	by := command.Flags().Uint64("by", usualSkip, "how many sequence numbers to skip")
+	by := new(uint64(usualSkip))
+	command.Flags().Var(unsigned{by, readAmount}, "by", "how many sequence numbers to skip")
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		if *by == 0 || *by > backup.MostSkipped {
 			return usagef("--by must be from 1 to %d", backup.MostSkipped)

@@ -21,9 +21,9 @@ func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.C
 	profiles := flags.StringSlice("profile", nil, `run these benchmark profiles instead of the cases above; use --list to see the names, or pass "all"`)
 	pull := addNumberFlag(command, "pull", 64, maxPull, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many jobs each pull requests")
 	flood := addNumberFlag(command, "flood", 5000, math.MaxInt, "in the noisy-neighbour profile, how many jobs the noisy tenant publishes")
-	flags.IntSliceVar(&shape.Connections, "connections", []int{1, 4}, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many connections pull at once")
-	flags.IntSliceVar(&shape.Waiting, "waiting", []int{1000, 100_000}, "in the latency profile, how many jobs are waiting in the queue during a pull")
-	flags.IntSliceVar(&shape.Agents, "agents", []int{1, 2, 4, 8}, "in the many-agents profile, how many agents serve the queue")
+	addNumbersFlag(command, &shape.Connections, "connections", []int{1, 4}, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many connections pull at once")
+	addNumbersFlag(command, &shape.Waiting, "waiting", []int{1000, 100_000}, "in the latency profile, how many jobs are waiting in the queue during a pull")
+	addNumbersFlag(command, &shape.Agents, "agents", []int{1, 2, 4, 8}, "in the many-agents profile, how many agents serve the queue")
 	return func(givenServer bool) ([]bench.Case, error) {
 		names, err := regexp.Compile(*run)
 		if err != nil {

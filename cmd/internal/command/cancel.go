@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 func (a *app) cancelCommand() *cobra.Command {
@@ -30,7 +31,7 @@ same id.`,
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	var r api.CancelRequest
 	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
-	command.Flags().Uint64Var(&r.Seq, "seq", 0, "the job's sequence number, as printed by publish, pull and peek")
+	command.Flags().Var(unsigned{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
 	command.MarkFlagsOneRequired("id", "seq", "key")
 	command.MarkFlagsMutuallyExclusive("id", "seq")
 	command.MarkFlagsMutuallyExclusive("key", "seq")

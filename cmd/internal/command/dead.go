@@ -17,6 +17,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 func (a *app) deadCommand() *cobra.Command {
@@ -214,7 +215,7 @@ prints the reason and exits with 1.`,
 func sequences(args []string) ([]uint64, error) {
 	var seqs []uint64
 	for _, arg := range args {
-		n, err := strconv.ParseUint(arg, 10, 64)
+		n, err := parse.Sequence(arg)
 		if err != nil {
 			return nil, usagef(`%s is not a sequence number: use a number that "fairlead dead list" shows`, quote(arg))
 		}

@@ -76,6 +76,79 @@ func (f *number) Set(s string) error {
 	return fmt.Errorf("the value must be from 1 to %d", f.most)
 }
 
+// numbers is a flag with a list of whole numbers, separated by commas. Repeating the flag extends the list.
+type numbers struct {
+	values *[]int
+	given  bool // the default has been replaced
+}
+
+func addNumbersFlag(command *cobra.Command, values *[]int, name string, defaults []int, usage string) {
+	*values = defaults
+	command.Flags().Var(&numbers{values: values}, name, usage)
+}
+
+func (f *numbers) Type() string   { return "ints" }
+func (f *numbers) String() string { return strings.ReplaceAll(fmt.Sprint(*f.values), " ", ",") }
+func (f *numbers) Set(s string) error {
+	if !f.given {
+		*f.values, f.given = nil, true
+	}
+	for item := range strings.SplitSeq(s, ",") {
+		n, err := parse.Int(item)
+		if err != nil {
+			return err
+		}
+		*f.values = append(*f.values, int(n))
+	}
+	return nil
+}
+
+// unsigned is a flag with a whole number that need not fit into an int.
+type unsigned struct {
+	value *uint64
+	read  func(string) (uint64, error)
+}
+
+func (f unsigned) Type() string   { return "uint" }
+func (f unsigned) String() string { return strconv.FormatUint(*f.value, 10) }
+func (f unsigned) Set(s string) (err error) {
+	*f.value, err = f.read(s)
+	return err
+}
+
+// readAmount reads a whole number that is not negative.
+func readAmount(s string) (uint64, error) {
+	n, err := parse.Int(s)
+	if n < 0 {
+		return 0, parse.ErrRange
+	}
+	return uint64(n), err
+}
+
+// boolean wraps a boolean flag of pflag, so that it takes yes, no, on and off too.
+type boolean struct{ pflag.Value }
+
+func (f boolean) IsBoolFlag() bool { return true }
+func (f boolean) Set(s string) error {
+	on, err := parse.Switch(s)
+	if err != nil {
+		return err
+	}
+	return f.Value.Set(strconv.FormatBool(on))
+}
+
+// acceptBooleanWords wraps the boolean flags of command and of all commands under it.
+func acceptBooleanWords(command *cobra.Command) {
+	for _, child := range command.Commands() {
+		acceptBooleanWords(child)
+	}
+	command.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" {
+			f.Value = boolean{f.Value}
+		}
+	})
+}
+
 // span is a flag with a time span that is not less than least.
 type span struct {
 	value *time.Duration

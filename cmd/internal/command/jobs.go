@@ -13,6 +13,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
+	"github.com/fairlead/fairlead/internal/parse"
 )
 
 // indexTime bounds a call for which the queue's leader may first have to index a deep backlog.
@@ -66,7 +67,7 @@ func jobRef(args []string, id string, key *string) (client.JobRef, error) {
 	}
 	if id == "" {
 		var err error
-		if ref.Seq, err = strconv.ParseUint(args[0], 10, 64); err != nil || ref.Seq == 0 {
+		if ref.Seq, err = parse.Sequence(args[0]); err != nil || ref.Seq == 0 {
 			return ref, usagef(`%s is not a sequence number: use the number that "fairlead publish" printed, or use --id`, quote(args[0]))
 		}
 	}
