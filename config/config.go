@@ -57,15 +57,15 @@ type NATS struct {
 	// The JetStream domain that stores the queues, for agents behind a leaf node. Absent: the domain of the server at url.
 	Domain string `yaml:"domain" as:"domain"`
 	// Path of a credentials file, or env:NAME to read its content from an environment variable.
-	Creds string `yaml:"creds" as:"path"`
+	Creds string `yaml:"creds" as:"path" secret:"true"`
 	// Path of an NKey seed file, or env:NAME.
-	NKey string `yaml:"nkey" as:"path"`
+	NKey string `yaml:"nkey" as:"path" secret:"true"`
 	// The user's name. Also set `password_file`.
 	User string `yaml:"user" as:"user"`
 	// Path of a file that holds the user's password, or env:NAME.
-	PasswordFile string `yaml:"password_file" as:"path"`
+	PasswordFile string `yaml:"password_file" as:"path" secret:"true"`
 	// Path of a file that holds a token, or env:NAME.
-	TokenFile string `yaml:"token_file" as:"path"`
+	TokenFile string `yaml:"token_file" as:"path" secret:"true"`
 	// PEM files for TLS. Each is a path, or env:NAME.
 	TLS *TLS `yaml:"tls"` // nil: as the URL's scheme says, with the system's roots
 }
@@ -88,7 +88,8 @@ func (l URLs) String() string {
 	shown := make([]string, len(l))
 	for i, s := range l {
 		shown[i] = "an address that cannot be read"
-		if u, err := url.Parse(s); err == nil {
+		if u, err := url.Parse(s); err == nil && !hasStrayAt(u) {
+			u.RawQuery, u.Fragment = "", ""
 			if u.User != nil {
 				u.User = url.User("xxxxx")
 			}
@@ -98,17 +99,20 @@ func (l URLs) String() string {
 	return strings.Join(shown, ", ")
 }
 
+// hasStrayAt reports whether a URL has an @ after its host. That happens if a password contains /, ? or #.
+func hasStrayAt(u *url.URL) bool { return strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") }
+
 // SyncAlways is the SyncInterval with which every write reaches the disk before its acknowledgement.
 const SyncAlways time.Duration = -1
 
 // TLS has the paths of the PEM files for a TLS connection. All are optional.
 type TLS struct {
 	// Certificates of the authorities to trust.
-	CA string `yaml:"ca" as:"path"`
+	CA string `yaml:"ca" as:"path" secret:"true"`
 	// The client's certificate. Also set `key`.
-	Cert string `yaml:"cert" as:"path"`
+	Cert string `yaml:"cert" as:"path" secret:"true"`
 	// The client's private key. Also set `cert`.
-	Key string `yaml:"key" as:"path"`
+	Key string `yaml:"key" as:"path" secret:"true"`
 	// Starts TLS before the server's greeting, for servers with handshake_first.
 	HandshakeFirst bool `yaml:"handshake_first" default:"false"`
 }

@@ -14,6 +14,7 @@ import (
 type value struct {
 	yaml.Node
 	expanded bool // the text came from a variable
+	secret   bool // the text may be a credential
 }
 
 // describe names the type of a value, for "wants …, not …". Plain scalars are what the core
@@ -29,8 +30,13 @@ func (v value) describe() string {
 		return "an empty value"
 	case boolForm.MatchString(v.Value):
 		return v.Value
+	case numberForm.MatchString(v.Value) && v.secret:
+		return "a number"
 	case numberForm.MatchString(v.Value):
 		return "the number " + shorten(v.Value)
+	}
+	if v.secret {
+		return "text"
 	}
 	return "the text " + strconv.Quote(shorten(v.Value))
 }
@@ -88,11 +94,14 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	if d.lookup != nil {
 		v.Value, err = expand(n.Value, d.lookup)
 		v.expanded = v.Value != n.Value
+		v.secret = f.mayHoldSecret(v)
+		d.checkInlineSecret(n.Value, v.Value, at, f)
 		d.warnOfSpelling(n.Value, v.Value, at, f)
 		v.Value = d.resolvePath(v.Value, at, f)
 	}
 	section := f.kind == nil || into.Kind() == reflect.Slice && f.key != "url" || into.Kind() == reflect.Map
 	switch {
+	case v.secret && !d.sound(at):
 	case n.Style&yaml.TaggedStyle != 0 && !slices.Contains(coreTags, n.Tag):
 		d.problem(at, "the tag %s has no meaning here: remove it", n.Tag)
 	case err != nil:

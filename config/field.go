@@ -21,6 +21,7 @@ import (
 //	range     its least and its greatest value
 //	items     how many items a list or a mapping has, and of what they are
 //	keys      what kind of text the keys of a mapping are
+//	secret    set if problems must not repeat its value
 type field struct {
 	reflect.StructField
 	key    string

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -21,13 +22,20 @@ import (
 var foreignVariable = regexp.MustCompile(`(?:^|/)(\$[A-Z0-9_]+\b|\$\(\w+\)|%[A-Z_]{3,}%)`)
 
 // oddity says why a text, as written and as expanded, is probably not meant; "" if nothing is odd.
-func oddity(written, text string) string {
+// It does not repeat a secret text.
+func oddity(written, text string, secret bool) string {
+	name := func(shown string) string {
+		if secret {
+			return "the value"
+		}
+		return shown
+	}
 	if m := foreignVariable.FindStringSubmatch(written); m != nil {
-		return shorten(m[1]) + " is taken literally: write ${NAME} for a variable, or $$ for a dollar sign"
+		return name(shorten(m[1])) + " is taken literally: write ${NAME} for a variable, or $$ for a dollar sign"
 	}
 	switch {
 	case strings.TrimSpace(text) != text:
-		return fmt.Sprintf("%q begins or ends with white space, which becomes part of the value: remove the white space", shorten(text))
+		return name(strconv.Quote(shorten(text))) + " begins or ends with white space, which becomes part of the value: remove the white space"
 	case strings.TrimLeft(text, "“‘„") != text:
 		return `typographic quotes become part of the value: write plain quotes (")`
 	}
@@ -42,7 +50,7 @@ func (f field) is(names ...string) bool {
 func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 	switch {
 	case f.is("path", "folder", "socket", "user", "tenant", "template", "stream", "header", "field", "address"):
-		odd := oddity(written, text)
+		odd := oddity(written, text, f.isSecret())
 		d.warn(odd != "", at, "%s", odd)
 	case f.is("config.Rate", "config.CostRate"):
 		if r, err := parse.Rate(text); err == nil && r.Converted {
@@ -103,8 +111,8 @@ func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) stri
 	if strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") {
 		odd = "* is not a wildcard here, so this key names one tenant: use plans.default for all other tenants"
 	}
-	if odd = cmp.Or(odd, oddity(key.Value, name)); odd != "" && len(d.warnings) < maxProblems {
-		d.warnings = append(d.warnings, Problem{d.file, key.Line, key.Column, join(at, key.Value), odd})
+	if odd = cmp.Or(odd, oddity(key.Value, name, false)); odd != "" && len(d.warnings) < maxProblems {
+		d.warnings = append(d.warnings, d.newProblem(key, join(at, key.Value), "%s", odd))
 	}
 	return name
 }

@@ -226,6 +226,9 @@ func checkServer(s string) error {
 	if !slices.Contains([]string{"nats", "tls", "ws", "wss"}, u.Scheme) {
 		return fmt.Errorf("the scheme %s:// is not one of nats://, tls://, ws://, wss://", shorten(u.Scheme))
 	}
+	if hasStrayAt(u) && !strings.HasPrefix(u.Scheme, "ws") { // only WebSocket addresses have a path
+		return errors.New("the password or token has a character that ends the address: write / as %2F, ? as %3F and # as %23")
+	}
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/fairlead/fairlead/internal/safetext"
 )
 
 // maxProblems bounds what a hostile file can make us say.
@@ -28,7 +30,7 @@ func (p Problem) String() string {
 	if p.Path != "" {
 		p.Path += ": "
 	}
-	return fmt.Sprintf("%s:%d:%d: %s%s", p.File, p.Line, p.Column, p.Path, p.Message)
+	return fmt.Sprintf("%s:%d:%d: %s%s", safetext.Escape(safetext.HideUserinfo(p.File)), p.Line, p.Column, p.Path, p.Message)
 }
 
 // Invalid says that a file cannot be used, with everything that is wrong in
@@ -64,7 +66,16 @@ func (d *decoder) problemAt(n *yaml.Node, at, format string, args ...any) {
 	if d.stopped = len(d.problems) == maxProblems; d.stopped {
 		format, args = "there are more problems, which are not listed", nil
 	}
-	d.problems = append(d.problems, Problem{d.file, n.Line, n.Column, at, fmt.Sprintf(format, args...)})
+	d.problems = append(d.problems, d.newProblem(n, at, format, args...))
+}
+
+// newProblem escapes what the arguments repeat of the file. A message has several lines only if its format does.
+func (d *decoder) newProblem(n *yaml.Node, at, format string, args ...any) Problem {
+	escape := safetext.Escape
+	if strings.Contains(format, "\n") {
+		escape = safetext.EscapeLines
+	}
+	return Problem{d.file, n.Line, n.Column, at, escape(fmt.Sprintf(format, args...))}
 }
 
 // problem records what is wrong with the value at a path.
@@ -83,7 +94,7 @@ func (d *decoder) check(wrong bool, at, format string, args ...any) {
 // warn records something that is probably not meant.
 func (d *decoder) warn(odd bool, at, format string, args ...any) {
 	if n := d.position(at); odd && len(d.warnings) < maxProblems {
-		d.warnings = append(d.warnings, Problem{d.file, n.Line, n.Column, at, fmt.Sprintf(format, args...)})
+		d.warnings = append(d.warnings, d.newProblem(n, at, format, args...))
 	}
 }
 
@@ -119,9 +130,10 @@ func join(at, key string) string {
 // index names an item of the list at a path, counted from 0.
 func index(at string, i int) string { return at + "[" + strconv.Itoa(i) + "]" }
 
-// shorten keeps quoted values readable in a message.
+// shorten keeps quoted values readable in a message, and hides the password of a URL.
 func shorten(s string) string {
 	const most = 60
+	s = safetext.HideUserinfo(s) // first, because the cut may remove the @
 	if len(s) <= most {
 		return s
 	}

@@ -9,3 +9,10 @@ func TestAddressesAreShownWithoutSecrets(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestAddressesAreShownWithoutSecretsInOtherParts(t *testing.T) {
+	servers := URLs{"wss://nats/path?token=secret#secret", "wss://secret/secret@nats"}
+	if got, want := servers.String(), "wss://nats/path, an address that cannot be read"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

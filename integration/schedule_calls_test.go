@@ -353,6 +353,7 @@ func TestBadSchedulesAreRefused(t *testing.T) {
 			{"s", "", "Every|1m|Timezone|UTC", 400, "not to an interval"},
 			{"s", "", "Cron|* * * * * *", 400, "five fields"},
 			{"s", "", "Cron|0 0 30 2 *", 400, "cron"},
+			{"s", "", "Cron|0 8 * * 1 \u202e", 400, `found 6: [0 8 * * 1 \\u202e]`},
 			{"s", "", "Cron|@every 1m", 400, "interval"},
 			{"s", "", "Cron|TZ=Asia/Tokyo 0 8 * * *", 400, "cron"},
 			{"s", "", "Cron|@daily|Timezone|Mars/Olympus", 400, "time zone"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/safetext"
 )
 
 // exchange is one request and its answer.
@@ -139,7 +140,9 @@ func (x *exchange) apiError(err error) *api.Error {
 	var e *api.Error
 	switch {
 	case errors.As(err, &e):
-		return e
+		shown := *e // errors can be shared, and their messages repeat parts of the request
+		shown.Message = safetext.Escape(e.Message)
+		return &shown
 	case x.r.Context().Err() != nil && x.base.Err() == nil:
 		// The client is gone, or has closed its half of the connection, which looks the same: who still listens is told.
 		return badRequest("your client closed the connection during the call: keep the connection open until the response arrives")

@@ -2,7 +2,9 @@ package tracing
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"regexp"
 	"strings"
@@ -133,6 +135,9 @@ func (e environment) check(list []setting) error {
 		}
 		if s.valid == "" {
 			if _, err := os.ReadFile(value); err != nil {
+				if named, ok := errors.AsType[*fs.PathError](err); ok {
+					err = named.Err // without the path, which may be the key itself
+				}
 				problems = append(problems, fmt.Sprintf("%s names a file that cannot be read: %v", variable, err))
 			}
 		} else if !regexp.MustCompile(`^(` + s.valid + `)$`).MatchString(value) {

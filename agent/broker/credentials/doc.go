@@ -4,7 +4,7 @@
 // # Guarantees
 //
 //   - A file with a secret is used only when others than its owner and group have no access to it, and its group cannot change it.
-//   - No error, and nothing that is logged here, holds a secret.
+//   - No error, and nothing that is logged here, holds a secret, also if a setting has the secret in place of its path.
 //   - Password, token, credentials and certificate files are read again at each connect, so they can be rotated.
 //
 // # Non-guarantees

@@ -1,7 +1,6 @@
 package credentials
 
 import (
-	"fmt"
 	"os"
 	"strings"
 
@@ -16,7 +15,7 @@ const variablePrefix = "env:"
 func readVariable(name string) (string, error) {
 	value := strings.TrimSpace(os.Getenv(name))
 	if value == "" {
-		return "", fmt.Errorf("the environment variable %q is not set, or is empty", name)
+		return "", unsetError(name)
 	}
 	return value, nil
 }
@@ -27,12 +26,13 @@ func readPEM(path string) ([]byte, error) {
 		text, err := readVariable(name)
 		return []byte(text), err
 	}
-	return textfile.Read(path)
+	text, err := textfile.Read(path)
+	return text, fileError(path, err)
 }
 
 // variableOf returns the environment variable that a setting names. A file of that name wins, because released versions read it.
 func variableOf(setting string) (name string, ok bool) {
-	if _, err := os.Stat(setting); err == nil {
+	if exists(setting) {
 		return "", false
 	}
 	return strings.CutPrefix(setting, variablePrefix)

@@ -13,6 +13,7 @@ import (
 	"github.com/fairlead/fairlead/agent/tracing"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/config"
+	"github.com/fairlead/fairlead/internal/safetext"
 )
 
 // The exit codes. 69 and 78 are EX_UNAVAILABLE and EX_CONFIG of sysexits.h.
@@ -81,9 +82,9 @@ func (a *app) report(command *cobra.Command, err error) int {
 	return code
 }
 
-// complainf writes one message to stderr.
+// complainf writes one message to stderr. Messages repeat arguments and file names, so it escapes them and hides passwords in URLs.
 func (a *app) complainf(format string, args ...any) {
-	fmt.Fprintf(a.errs, "fairlead: "+format+"\n", args...)
+	fmt.Fprintln(a.errs, "fairlead:", safetext.EscapeLines(safetext.HideUserinfo(fmt.Sprintf(format, args...))))
 }
 
 // count says how many: "1 problem", "2 problems".

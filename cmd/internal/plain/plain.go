@@ -4,11 +4,12 @@ package plain
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/fairlead/fairlead/internal/safetext"
 )
 
 // Text returns s with everything that is not to be printed escaped as in Go: newlines, escape sequences, text that
@@ -17,8 +18,7 @@ func Text(s string) string {
 	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return s
 	}
-	quoted := strconv.Quote(s)
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+	return safetext.Escape(strings.ReplaceAll(s, `\`, `\\`))
 }
 
 // Key returns a key as it is shown. The absent key gets a text that no key can have. Make the result printable before you
