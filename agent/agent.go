@@ -47,6 +47,8 @@ type Options struct {
 	NoSetup bool
 	// CreateQueues is for development: a publish or a pull with an unknown name creates a queue and a capsule like those of [config.DevAgent].
 	CreateQueues bool
+	// CallerLogsReady is for a caller that waits for [Agent.Ready] after Start, and then logs "ready" itself. Start logs "listening" instead.
+	CallerLogsReady bool
 	// Tracer gets the spans of messages; nil is none. It is stopped by whoever made it, after the agent.
 	Tracer *tracing.Tracer
 	// InProcess replaces the agent's sockets, listeners and connections to NATS. Tests in virtual time need it; it may be nil.

@@ -91,7 +91,11 @@ func (a *Agent) serve() {
 	close(a.serving) // first, so that the probes agree with any answer; the sockets are bound, and callers wait
 	a.app.Start()
 	a.admin.Start()
-	a.log.Info("ready", "agent", a.settings().Agent.ID, "version", a.o.Version, "socket", a.settings().Listen.Socket)
+	state := "ready"
+	if a.o.CallerLogsReady {
+		state = "listening"
+	}
+	a.log.Info(state, "agent", a.settings().Agent.ID, "version", a.o.Version, "socket", a.settings().Listen.Socket)
 }
 
 // Ready returns nil if the agent is ready, by the rule of /readyz, and otherwise the reason. It does not block.

@@ -161,18 +161,7 @@ func TestRunCommandPublishesAndSettlesUntilItExits(t *testing.T) {
 func TestRunCommandCountsOneCtrlCOnce(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
-	if err != nil || unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0) != nil {
-		t.Fatal("the terminal cannot be unlocked", err)
-	}
-	terminal, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	terminal, keyboard := openTerminal(t)
 	w := wrapAppOn(t, terminal, keyboard, []string{"--ctty", fairlead, "run", "--dev"})
 	w.agent()
 	w.shell("true") // the app can read the terminal
@@ -245,7 +234,7 @@ func TestRunCommandWaitsForNATS(t *testing.T) {
 	file := configFile(t, "nats: {url: "+server.url+"}\nqueues: [{name: q}]")
 	patient, interrupted := wrapApp(t, "--config", file, "--ready-timeout", "5m"), wrapApp(t, "--config", file, "--ready-timeout", "5m")
 	for _, w := range []*wrappedApp{patient, interrupted} {
-		eventually(t, "the sockets answer", patience, func() bool { return strings.Contains(w.errs.String(), `"ready"`) })
+		eventually(t, "the sockets answer", patience, func() bool { return strings.Contains(w.errs.String(), `"listening"`) })
 	}
 	interrupted.signal(syscall.SIGTERM)
 	equal(t, "exit code after a signal", interrupted.wait(patience), 143)

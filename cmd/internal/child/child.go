@@ -12,6 +12,11 @@ import (
 // broadcastTime is how long a sender may take to signal the other processes after this one.
 const broadcastTime = 100 * time.Millisecond
 
+// appSignals are the signals that mean nothing to the agent, and that apps give a meaning. The others report a fault or a limit of
+// this process, belong to Go's runtime, or are handled by the caller.
+var appSignals = append(systemSignals(), syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGVTALRM,
+	syscall.SIGWINCH, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGCONT)
+
 // Process is a command that was started. Its methods are safe for several goroutines.
 type Process struct {
 	relayed    chan syscall.Signal // written by Relay, read by supervise
@@ -22,23 +27,24 @@ type Process struct {
 	// The goroutine that reaps is also the only one that signals, so no signal goes to a process id that was reused.
 	pid     int
 	witness witness
+	job     jobControl
 }
 
-// Start runs the program at path with this process's stdin, stdout and stderr. args begins with the program's name. SIGQUIT, SIGUSR1
-// and SIGUSR2 are relayed to it until it exits; the caller relays the signals that it handles itself.
+// Start runs the program at path with this process's stdin, stdout and stderr. args begins with the program's name. Signals are
+// relayed to it until it exits, except for SIGTERM, SIGINT and SIGHUP: the caller handles those, and relays them itself.
 func Start(path string, args, env []string) (*Process, error) {
 	p := &Process{relayed: make(chan syscall.Signal), terminated: make(chan struct{}), done: make(chan struct{})}
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // Linux sends the parent-death signal when the thread that started the command ends
 		defer runtime.UnlockOSThread()
-		exits, others := make(chan os.Signal, 1), make(chan os.Signal, 4)
+		exits, others := make(chan os.Signal, 1), make(chan os.Signal, 32)
 		signal.Notify(exits, syscall.SIGCHLD)
 		defer signal.Stop(exits)
-		signal.Notify(others, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2) // never stopped: a late SIGQUIT must not crash the agent
+		signal.Notify(others, appSignals...) // never stopped: a late SIGQUIT must not crash the agent
 		p.witness.start()
 		var err error
-		p.pid, err = syscall.ForkExec(path, args, &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: attributes()})
+		p.pid, err = spawn(path, args, env)
 		started <- err
 		if err == nil {
 			p.supervise(exits, others)
@@ -85,6 +91,7 @@ func SignalCode(s syscall.Signal) int { return 128 + int(s) }
 // supervise returns when the command has exited.
 func (p *Process) supervise(exits, others <-chan os.Signal) {
 	for !p.reap() {
+		p.job.follow(time.Now())
 		select {
 		case <-exits:
 		case s := <-p.relayed:
@@ -99,6 +106,13 @@ func (p *Process) supervise(exits, others <-chan os.Signal) {
 
 func (p *Process) relay(s syscall.Signal) {
 	received := time.Now()
+	if !p.job.receive(s, received) {
+		return
+	}
+	if s == syscall.SIGWINCH || s == syscall.SIGCONT { // they leave no trace on the witness, and a second one does no harm
+		_ = syscall.Kill(p.pid, s)
+		return
+	}
 	time.Sleep(broadcastTime)
 	// A command that has left the group did not get a signal to the group, whatever happened to the witness.
 	if group, _ := syscall.Getpgid(p.pid); !p.witness.saw(s, received) || group != syscall.Getpgrp() {
@@ -106,15 +120,17 @@ func (p *Process) relay(s syscall.Signal) {
 	}
 }
 
-// reap collects all children that have ended, and reports whether the command was among them.
+// reap collects all children that have ended, and reports whether the command was among them. It also notes which have stopped.
 func (p *Process) reap() (exited bool) {
 	for {
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG|syscall.WUNTRACED|syscall.WCONTINUED, nil)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case pid <= 0:
 			return exited
+		case !status.Exited() && !status.Signaled():
+			p.noteStop(pid, stopSignal(status))
 		case pid == p.pid && status.Signaled():
 			p.code, exited = SignalCode(status.Signal()), true
 		case pid == p.pid:
@@ -126,4 +142,22 @@ func (p *Process) reap() (exited bool) {
 			}
 		}
 	}
+}
+
+// noteStop records the signal that has stopped a child, or 0 if the child has continued.
+func (p *Process) noteStop(pid int, s syscall.Signal) {
+	switch {
+	case pid == p.pid:
+		p.job.stoppedBy = s
+	case pid == p.witness.pid && s != 0:
+		p.witness.stopped(s)
+	}
+}
+
+// stopSignal returns the signal that has stopped a process, or 0 if the status says something else.
+func stopSignal(status syscall.WaitStatus) syscall.Signal {
+	if status.Stopped() {
+		return status.StopSignal()
+	}
+	return 0
 }

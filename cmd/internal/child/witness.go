@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// sameSignal is how long after the witness's death a signal to this process still counts as part of the same broadcast.
+// sameSignal is how long after the witness was hit a signal to this process still counts as part of the same broadcast.
 const sameSignal = time.Second
 
-// witness is an idle process that handles no signal, so its exit status tells which one was sent to more than this process. It reads
+// witness is an idle process that handles no signal, so its status tells which one was sent to more than this process. It reads
 // a pipe, and therefore ends when this process does. The zero value does not run, and has seen nothing.
 type witness struct {
 	pid   int      // 0 while none runs
 	input *os.File // the writing end of its stdin
 
-	killedBy syscall.Signal
-	killedAt time.Time
+	hitBy syscall.Signal // the last signal that has killed or stopped it
+	hitAt time.Time
 }
 
 // start runs a new witness if it can. Without one, every signal is passed on.
@@ -49,7 +49,7 @@ func (w *witness) start() {
 func (w *witness) saw(s syscall.Signal, received time.Time) bool {
 	w.stop()
 	w.start()
-	return w.killedBy == s && received.Sub(w.killedAt) < sameSignal
+	return w.hitBy == s && received.Sub(w.hitAt) < sameSignal
 }
 
 // stop ends the witness, and waits for it.
@@ -58,14 +58,23 @@ func (w *witness) stop() {
 		return
 	}
 	_ = w.input.Close()
-	_ = syscall.Kill(w.pid, syscall.SIGCONT) // a stopped process would never exit
-	var status syscall.WaitStatus
 	for {
-		if _, err := syscall.Wait4(w.pid, &status, 0, nil); !errors.Is(err, syscall.EINTR) {
-			break
+		var status syscall.WaitStatus
+		switch _, err := syscall.Wait4(w.pid, &status, syscall.WUNTRACED, nil); {
+		case errors.Is(err, syscall.EINTR):
+		case err == nil && !status.Exited() && !status.Signaled():
+			w.stopped(stopSignal(status))
+		default:
+			w.ended(status)
+			return
 		}
 	}
-	w.ended(status)
+}
+
+// stopped records the signal that has stopped the witness, and lets it go on: a stopped process would never exit.
+func (w *witness) stopped(s syscall.Signal) {
+	w.hitBy, w.hitAt = s, time.Now()
+	_ = syscall.Kill(w.pid, syscall.SIGCONT)
 }
 
 // ended records the exit status of a witness that was reaped.
@@ -73,6 +82,6 @@ func (w *witness) ended(status syscall.WaitStatus) {
 	_ = w.input.Close()
 	w.pid = 0
 	if status.Signaled() {
-		w.killedBy, w.killedAt = status.Signal(), time.Now()
+		w.hitBy, w.hitAt = status.Signal(), time.Now()
 	}
 }

@@ -29,6 +29,8 @@ const (
 const (
 	// readyPoll is how often a starting agent is asked whether it is ready.
 	readyPoll = 10 * time.Millisecond
+	// statusTimeout is how long an agent that is not ready may take to say why.
+	statusTimeout = 5 * time.Second
 	// exitGrace is how long the agent waits, after the command has exited, for the jobs that the command held. In that time it sees
 	// the command's sessions end, and treats their jobs as it does those of any worker that died.
 	exitGrace = 2 * time.Second
@@ -54,15 +56,19 @@ func commandAfterDash(command *cobra.Command, args []string) error {
 
 // runWithCommand runs an agent and an app, until the app exits.
 func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) error {
-	path, err := exec.LookPath(args[0])
+	path, err := child.Find(args[0])
 	if err != nil {
 		return cannotRun(err)
 	}
-	dir, remove, err := a.trialFolder()
-	if err != nil {
-		return err
+	dir, remove, noFolder := a.trialFolder()
+	switch {
+	case noFolder == nil:
+		defer remove()
+	case f.dev:
+		return noFolder
+	default:
+		dir = os.DevNull // it stands in until the file shows whether a folder is needed
 	}
-	defer remove()
 	load := func(path string) (*config.Config, []config.Problem, error) { return config.LoadPrivate(path, dir) }
 	if f.dev {
 		t := trial{file: f.path, listen: f.listen}
@@ -74,6 +80,9 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 	cfg, err := a.loadWith(load, f.path)
 	if err != nil {
 		return err
+	}
+	if noFolder != nil && filepath.Dir(cfg.Listen.Socket) == dir {
+		return fmt.Errorf("%w; set TMPDIR to a writable folder, or set listen.socket", noFolder)
 	}
 	onTerminal := isTerminal(a.errs)
 	r := runner{
@@ -142,18 +151,37 @@ func (r *runner) startUntilReady(ctx context.Context, running instance) error {
 	for {
 		reason := running.Ready()
 		if reason == nil {
+			r.log.Info("ready", "agent", r.cfg.Agent.ID, "version", thisBuild().Version, "socket", r.cfg.Listen.Socket)
 			return nil
 		}
 		select {
 		case <-time.After(readyPoll):
 		case <-timeout:
-			return unavailable(fmt.Errorf("the command was not started, because the agent is not ready after %s (--ready-timeout): %w", r.command.readyTimeout, reason))
+			return r.notReady(ctx, reason)
 		case <-running.Done():
 			return running.Err()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// notReady returns the error for an agent that has not become ready in time. It includes the agent's warnings, because nobody can ask
+// for them once the agent has stopped.
+func (r *runner) notReady(ctx context.Context, reason error) error {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	var details strings.Builder
+	if status, err := r.status(ctx); err == nil {
+		for _, warning := range status.Warnings {
+			details.WriteString("\n  warning: " + warning)
+		}
+		if r.noSetup && status.Broker.Connected {
+			details.WriteString("\n  with --no-setup, the agent creates no streams: run fairlead setup first")
+		}
+	}
+	return unavailable(fmt.Errorf("the command was not started, because the agent is not ready after %s (--ready-timeout): %w%s",
+		r.command.readyTimeout, reason, details.String()))
 }
 
 // awaitExit returns when the command has exited. No signal stops the agent before that, because the command may still publish and
@@ -167,6 +195,8 @@ func (r *runner) awaitExit(running instance, process *child.Process, signals <-c
 		r.notify.Stopping("draining: waiting for the command to exit", r.cfg.Agent.DrainTimeout+2*stopTimeout)
 		drains.Go(func() { _ = running.Drain(draining) })
 	})
+	reloads, unsubscribe := r.reloadsUnderNohup()
+	defer unsubscribe()
 	died := running.Done()
 	for {
 		select {
@@ -177,6 +207,10 @@ func (r *runner) awaitExit(running instance, process *child.Process, signals <-c
 			r.log.Error("the agent has failed; sending SIGTERM to the command", "error", failure)
 			process.Terminate()
 			r.stop(running)
+		case <-reloads:
+			if failure == nil {
+				r.reload(running)
+			}
 		case s := <-signals:
 			if !r.asksToReload(s) {
 				drain()

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fairlead/fairlead/agent"
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/tracing"
 	"github.com/fairlead/fairlead/client"
 	"github.com/fairlead/fairlead/cmd/internal/systemd"
@@ -45,6 +46,7 @@ If you give a COMMAND, the agent starts that command as soon as the agent is rea
 and FAIRLEAD_ADMIN_SOCKET are set in the command's environment. On SIGTERM or SIGINT, the agent
 stops delivering jobs and passes the signal to the command. The command can still publish and
 acknowledge jobs until it exits. The agent then exits with the command's exit code.
+Other signals, such as SIGUSR1, SIGTSTP and SIGTTIN, are passed on to the command.
 
 By default, an agent that runs a COMMAND creates its sockets in a private folder and uses no fixed
 port. Several such agents can therefore run on the same machine.
@@ -180,7 +182,9 @@ func (r *runner) run(ctx context.Context) error {
 		r.log.Warn("cannot notify the service manager", "error", err)
 	}
 	defer r.notify.Close()
-	running := r.app.agents.new(r.cfg, agent.Options{Logger: r.log, Version: thisBuild().Version, NoSetup: r.noSetup, CreateQueues: r.path == "", Tracer: tracer})
+	running := r.app.agents.new(r.cfg, agent.Options{
+		Logger: r.log, Version: thisBuild().Version, NoSetup: r.noSetup, CreateQueues: r.path == "", Tracer: tracer, CallerLogsReady: r.command != nil,
+	})
 	if r.command != nil {
 		return r.serveCommand(ctx, running, signals)
 	}
@@ -189,6 +193,8 @@ func (r *runner) run(ctx context.Context) error {
 
 // serveAlone starts the agent, and runs it until a signal.
 func (r *runner) serveAlone(ctx context.Context, running instance, signals <-chan os.Signal) error {
+	reloads, unsubscribe := r.reloadsUnderNohup()
+	defer unsubscribe()
 	stopSignal, err := r.start(ctx, running.Start, signals)
 	switch {
 	case stopSignal != nil && err != nil:
@@ -211,6 +217,8 @@ func (r *runner) serveAlone(ctx context.Context, running instance, signals <-cha
 			return running.Err()
 		case <-ctx.Done():
 			return r.drain(running, signals)
+		case <-reloads:
+			r.reload(running)
 		case s := <-signals:
 			if !r.asksToReload(s) {
 				r.log.Info("draining", "signal", s.String(), "drain_timeout", r.cfg.Agent.DrainTimeout.String())
@@ -268,10 +276,14 @@ func (r *runner) serving() string {
 
 // answers reports whether the agent's admin socket answers, for which NATS need not be there.
 func (r *runner) answers(ctx context.Context) bool {
+	_, err := r.status(ctx)
+	return err == nil
+}
+
+func (r *runner) status(ctx context.Context) (*api.AgentStatus, error) {
 	c := client.New(r.cfg.Listen.AdminSocket)
 	defer c.Close()
-	_, err := c.Status(ctx)
-	return err == nil
+	return c.Status(ctx)
 }
 
 // reload brings the file into force, whole or not at all.

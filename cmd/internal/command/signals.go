@@ -10,11 +10,27 @@ import (
 	"time"
 )
 
-// subscribe returns the signals that ask to end, and SIGHUP.
+// underNohup is true if this process was started with SIGHUP ignored. It is read before anything subscribes to that signal.
+var underNohup = signal.Ignored(syscall.SIGHUP)
+
+// subscribe returns the signals that ask to end, and SIGHUP. Under nohup, SIGHUP stays ignored, so that children inherit that.
 func subscribe() (<-chan os.Signal, func()) {
 	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !underNohup {
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	return signals, func() { signal.Stop(signals) }
+}
+
+// reloadsUnderNohup returns the SIGHUPs that subscribe leaves out, if the agent has a file to reload. A child that is started
+// afterwards does not ignore SIGHUP.
+func (r *runner) reloadsUnderNohup() (_ <-chan os.Signal, unsubscribe func()) {
+	reloads := make(chan os.Signal, 1)
+	if underNohup && r.path != "" {
+		signal.Notify(reloads, syscall.SIGHUP)
+	}
+	return reloads, func() { signal.Stop(reloads) }
 }
 
 // untilSignal returns a context that ends at the first signal, which is its cause.
