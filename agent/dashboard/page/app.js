@@ -26,6 +26,18 @@ function pill(id, tone, words) {
   text(node, words);
 }
 
+/**
+ * Floating notices need room at the end of the page, so that the last row can be scrolled clear of them. That room never shrinks,
+ * because a shorter page would scroll by itself.
+ * @type {(floating: boolean) => void}
+ */
+function floatNotices(floating) {
+  const { style } = document.body;
+  const notices = byId('notices');
+  notices.classList.toggle('floating', floating);
+  style.paddingBottom = floating ? `${Math.max(parseFloat(style.paddingBottom) || 0, notices.offsetHeight)}px` : '';
+}
+
 function draw() {
   if (!overview) return;
   const { status, problem } = overview;
@@ -39,7 +51,9 @@ function draw() {
   patch(byId('notices'), h('div', {},
     problem && notice(problem, 'bad'),
     ...(status.warnings ?? []).map((warning) => notice(warning)),
-    Date.now() - restartedAt < RESTART_NOTICE_MS && notice('The agent has restarted.')));
+    Date.now() - restartedAt < RESTART_NOTICE_MS && notice('The agent has restarted.'),
+    ...(view.floating ?? [])));
+  floatNotices(Boolean(view.floating));
   patch(byId('view'), h('main', {}, h('div', { 'data-row': path }, ...view.body)));
 }
 
@@ -83,7 +97,7 @@ addEventListener('click', (event) => {
   go(href);
 });
 addEventListener('keydown', (event) => {
-  if (event.key !== '/' || event.target === search) return;
+  if (event.key !== '/' || (event.target instanceof HTMLInputElement && event.target.type === 'search')) return;
   event.preventDefault();
   search.focus();
 });

@@ -46,7 +46,7 @@ const purgeAll = (queue, filters) => deleting(async (deleted) => {
 export const groupError = (group) => visible(group.error) || '(no error)';
 
 /**
- * Counts a group again, and offers to act on it. The action is limited to the period that was counted, so it spares jobs that die later.
+ * Counts a group again, and offers to act on it. The action is limited to the filters and the period that were counted, so it spares jobs that die later.
  * @type {(verb: Verb, queue: string, filters: Record<string, string>) => Promise<void>}
  */
 export async function repairGroup(verb, queue, filters) {
@@ -66,10 +66,10 @@ export async function repairGroup(verb, queue, filters) {
     refresh();
     return;
   }
-  const counted = { group: group.id, since: group.first_at, until: group.last_at };
+  const counted = { ...filters, group: group.id, since: group.first_at, until: group.last_at };
   const facts = {
-    queue, error: groupError(group), kind: group.kind || '–', tenants: count(group.tenants),
-    first: new Date(group.first_at).toLocaleString(), last: new Date(group.last_at).toLocaleString(),
+    queue, error: groupError(group), ...(filters.error && { containing: visible(filters.error) }), kind: group.kind || '–',
+    tenants: count(group.tenants), first: new Date(group.first_at).toLocaleString(), last: new Date(group.last_at).toLocaleString(),
   };
   confirmRepair(verb, group.count, facts, () => (verb === 'Retry' ? retryAll(queue, counted) : purgeAll(queue, counted)));
 }

@@ -56,4 +56,5 @@ export interface JobPage { jobs: Job[]; next?: string; note?: string; withheld?:
 
 /** Content of an element. Strings become text; false and undefined are left out. */
 export type Child = Node | string | false | undefined;
-export interface View { title: string; body: Child[] }
+/** A view with `floating` shows those elements, and the agent's notices, over the bottom of the window instead of above its body. */
+export interface View { title: string; body: Child[]; floating?: Child[] }

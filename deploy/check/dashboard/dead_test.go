@@ -86,11 +86,11 @@ func TestGroupsAndSelectionsAreDeletedOrRetried(t *testing.T) {
 	b.listsDeadLetters("c d e f")
 
 	toggle := func(selector string) { b.text(fmt.Sprintf(`document.querySelector(%q).click(); ''`, selector)) }
-	toggle(".toolbar input")
+	toggle(".toolbar [type=checkbox]")
 	toggle("#letters tr:nth-child(2) input")
 	toggle("#letters tr:nth-child(4) input")
 	b.reads(".toolbar", "2 selected")
-	if got := b.text(`[...document.querySelectorAll('main input')].map((box) => Number(box.checked)).join('')`); got != "01010" {
+	if got := b.text(`[...document.querySelectorAll('main [type=checkbox]')].map((box) => Number(box.checked)).join('')`); got != "01010" {
 		t.Errorf("the boxes are %s", got)
 	}
 	for _, width := range []int64{phone, desktop} {

@@ -1,10 +1,10 @@
-// A queue's dead letters: the groups of their errors, and a list to select from. The period, the group and the page are part of the address.
+// A queue's dead letters: the groups of their errors, and a list to select from. The filters and the page are part of the address.
 /** @import { Child, DeadGroup, DeadLetter, DeadSummary } from '../types.js' */
 /** @import { Verb } from '../repairs.js' */
 import { openDead } from '../acts.js';
 import { findDeadGroups, findDeadLetters } from '../data.js';
 import { byId, h, redraw } from '../dom.js';
-import { hereWith, jobLink, queueURL, tenantLink } from '../links.js';
+import { go, hereWith, jobLink, queueURL, tenantLink } from '../links.js';
 import { between, button, card, empty, notice, tab } from '../parts.js';
 import { groupError, refresh, repairGroup, repairSelection } from '../repairs.js';
 import { figure, table } from '../table.js';
@@ -18,20 +18,24 @@ const LONGEST_ERROR = 160;
 
 /** The sequences of the selected dead letters. It is emptied when the address changes. @type {Set<number>} */
 const selected = new Set();
-addEventListener('popstate', () => selected.clear());
+addEventListener('popstate', () => {
+  selected.clear();
+  const box = document.getElementById('error-filter'); // it keeps what was typed into it, also after the Back button
+  if (box instanceof HTMLInputElement) box.value = new URLSearchParams(location.search).get('error') ?? '';
+});
 
 /** @type {(act: (verb: Verb) => unknown, suffix: string) => HTMLElement[]} */
 const repairButtons = (act, suffix) => [button(`Retry${suffix}…`, () => act('Retry')), button(`Delete${suffix}…`, () => act('Delete'), 'act.danger')];
 
-/** @type {(queue: string, groups: DeadGroup[], period: Record<string, string>, now: string) => HTMLElement} */
-const groupTable = (queue, groups, period, now) => table('groups', groups, [
+/** @type {(queue: string, groups: DeadGroup[], filters: Record<string, string>, now: string) => HTMLElement} */
+const groupTable = (queue, groups, filters, now) => table('groups', groups, [
   { name: 'Error', kind: 'name.wide', cell: (g) => h('a', { href: hereWith({ group: g.id, after: '' }) }, h('bdi', {}, short(groupError(g), LONGEST_ERROR))) },
   { name: 'Kind', kind: 'wide', cell: (g) => h('bdi', {}, visible(g.kind) || '–') },
   figure('Count', (g) => g.count, count),
   { name: 'Tenants', kind: 'num', sort: (g) => g.tenants, cell: (g) => (g.tenants === 1 ? tenantLink(queue, g.keys[0]) : count(g.tenants)) },
   { name: 'First', kind: 'num', sort: (g) => Date.parse(g.first_at), cell: (g) => `${between(g.first_at, now)} ago` },
   { name: 'Last', kind: 'num', sort: (g) => Date.parse(g.last_at), cell: (g) => `${between(g.last_at, now)} ago` },
-  { name: 'Act', kind: 'act.both', cell: (g) => repairButtons((verb) => repairGroup(verb, queue, { ...period, group: g.id }), '') },
+  { name: 'Act', kind: 'act.both', cell: (g) => repairButtons((verb) => repairGroup(verb, queue, { ...filters, group: g.id }), '') },
 ], (g) => ({ 'data-row': g.id }));
 
 /** @type {(summary: DeadSummary) => string} */
@@ -40,15 +44,29 @@ function totals({ groups, groups_total: total, matched }) {
   return `${plural(matched, 'dead letter')} in ${plural(total, 'group')}, by kind and first line of the error.${cut}`;
 }
 
+/** @type {(text: string) => HTMLElement} */
+function errorFilter(text) {
+  const label = 'Error contains…';
+  const box = /** @type {HTMLInputElement} */ (h('input', {
+    id: 'error-filter', type: 'search', value: text, placeholder: label, 'aria-label': label, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false',
+  }));
+  const form = h('form', {}, box, h('button', {}, 'Filter'));
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    go(hereWith({ error: box.value, after: '' }));
+  };
+  return form;
+}
+
 /** @type {(queue: string, filters: Record<string, string>, now: string) => HTMLElement} */
 function groupCard(queue, filters, now) {
   const { value: summary, error } = findDeadGroups(queue, { ...filters, max: GROUPS_SHOWN });
   const periods = Object.entries(PERIODS).map(([name, since]) => tab(hereWith({ since, after: '' }), name, since === (filters.since ?? '')));
   return card('Errors', summary?.matched ? totals(summary) : '',
-    h('div.toolbar', {}, h('nav.chips', { 'aria-label': 'Period' }, ...periods), button('Refresh', refresh)),
+    h('div.toolbar', {}, h('nav.chips', { 'aria-label': 'Period' }, ...periods), errorFilter(filters.error ?? ''), button('Refresh', refresh)),
     filters.group && h('p.hint', {}, 'Only this group is shown. ', h('a', { href: hereWith({ group: '', after: '' }) }, 'Show all groups')),
     error ? notice(error, 'bad') : !summary && empty('Counting…'),
-    summary && (summary.matched ? groupTable(queue, summary.groups, filters, now) : empty('No dead letters.')));
+    summary && (summary.matched ? groupTable(queue, summary.groups, filters, now) : empty(filters.error ? 'No dead letters match.' : 'No dead letters.')));
 }
 
 /** @type {(label: string, seqs: number[]) => HTMLElement} */
@@ -100,11 +118,11 @@ function letterCard(queue, filters, after, now) {
 }
 
 /** Errors are the app's data, so only an operator's browser gets the groups. @type {(queue: string, query: Record<string, string>, now: string) => Child[]} */
-export function deadLetterCards(queue, { since, group, after = '' }, now) {
+export function deadLetterCards(queue, { since, group, error, after = '' }, now) {
   if (!document.body.classList.contains('may-act')) {
     return [card('Errors', '', h('p.empty', {}, 'To see errors and to retry or delete jobs, open the link that fairlead dashboard prints. ',
       h('a', { href: `${queueURL(queue)}/jobs?state=dead` }, 'List the dead jobs')))];
   }
-  const filters = { ...(since && { since }), ...(group && { group }) };
+  const filters = { ...(since && { since }), ...(group && { group }), ...(error && { error }) };
   return [groupCard(queue, filters, now), letterCard(queue, filters, after, now)];
 }

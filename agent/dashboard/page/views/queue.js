@@ -33,18 +33,25 @@ export function verdict(queue, ...lead) {
   return h('p.verdict.warn', {}, ...lead, ...who, ` noisy: ${count(noisy.waiting)} waiting and ${used} (fair share: ${percent(noisy.fair_share)}).`, others);
 }
 
-/** @type {(overview: Overview, queue: Queue) => Child[]} */
-function top({ at, status }, queue) {
+/** @type {(overview: Overview, queue: Queue) => HTMLElement[]} */
+const queueNotices = ({ status }, queue) => [
+  ...(queue.warnings ?? []).filter((warning) => !status.warnings?.map(gist).includes(gist(warning))).map((warning) => notice(warning)),
+  ...queue.held_back.slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
+];
+
+/** @type {(queue: Queue, badges: Child[]) => Child[]} */
+function titleAndTabs(queue, badges) {
   const url = queueURL(queue.name);
   const tabs = { Summary: url, Jobs: `${url}/jobs`, 'Dead letters': `${url}/dead` };
   const sharing = badge(queue.share_by ? `fair share by ${queue.share_by}` : 'in order of arrival');
   return [
-    heading([], queue.name, [sharing, ...queueBadges(queue, at)], [button(queue.paused ? 'Resume…' : 'Pause…', () => changeQueue(queue))]),
+    heading([], queue.name, [sharing, ...badges], [button(queue.paused ? 'Resume…' : 'Pause…', () => changeQueue(queue))]),
     h('nav.tabs', { 'aria-label': 'Queue' }, ...Object.entries(tabs).map(([name, href]) => tab(href, name, location.pathname === href))),
-    ...(queue.warnings ?? []).filter((warning) => !status.warnings?.map(gist).includes(gist(warning))).map((warning) => notice(warning)),
-    ...queue.held_back.slice(0, LIMITS_SHOWN).map((limit) => notice(limit.says)),
   ];
 }
+
+/** @type {(overview: Overview, queue: Queue) => Child[]} */
+const top = (overview, queue) => [...titleAndTabs(queue, queueBadges(queue, overview.at)), ...queueNotices(overview, queue)];
 
 /** @type {(queue: Queue) => HTMLElement} */
 function levelTable(queue) {
@@ -99,8 +106,12 @@ export const queueView = (overview, queue) => ({
 /** @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View} */
 export const queueJobsView = (overview, queue, query) => ({ title: `Jobs of ${queue.name}`, body: [...top(overview, queue), jobList(queue, query, overview.at)] });
 
-/** @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View} */
+/**
+ * Whatever comes and goes floats over this page. Otherwise another row's Retry or Delete button could move under the pointer.
+ * @type {(overview: Overview, queue: Queue, query: Record<string, string>) => View}
+ */
 export const queueDeadView = (overview, queue, query) => ({
   title: `Dead letters of ${queue.name}`,
-  body: [...top(overview, queue), ...deadLetterCards(queue.name, query, overview.at)],
+  body: [...titleAndTabs(queue, []), ...deadLetterCards(queue.name, query, overview.at)],
+  floating: [h('div.choices', {}, ...queueBadges(queue, overview.at)), ...queueNotices(overview, queue)],
 });
