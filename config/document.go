@@ -115,6 +115,9 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 			return place(n, len(lines[n-1])-len(rest)+1), "a tab cannot indent YAML: use spaces"
 		}
 	}
+	if line > 1 && strings.Contains(lines[line-2], ":\u00a0") { // that key is read as a value, so the parser fails only in the next line
+		line--
+	}
 	message, content := "the file is not YAML: "+m[2], lines[line-1]
 	if before, _, ok := strings.Cut(content, "${"); ok && strings.ContainsAny(before, "{[") {
 		message += " (inside {…} and […], put \"${VAR}\" in quotes)"

@@ -134,3 +134,10 @@ func TestAStoreInAFolderNamedTildeIsKept(t *testing.T) {
 		t.Errorf("got %+v, %v, %v", c, warnings, err)
 	}
 }
+
+func TestANoBreakSpaceAfterAKeyIsFoundInItsOwnLine(t *testing.T) {
+	text := said("nats:\n  url:\u00a0nats://nats:4222\n  prefix: fl\nqueues: [{name: q}]\n", "")
+	if !strings.Contains(text, "f.yaml:2:") || !strings.Contains(text, "U+00A0") {
+		t.Error(text)
+	}
+}
