@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,8 +11,8 @@ import (
 // said returns all problems and warnings of a file whose only variable is SECRET.
 func said(text, secret string) string {
 	_, warnings, err := Parse("f.yaml", []byte(text), func(name string) (string, bool) { return secret, name == "SECRET" })
-	if err != nil {
-		warnings = append(warnings, err.(*Invalid).Problems...)
+	if invalid, ok := errors.AsType[*Invalid](err); ok {
+		warnings = append(warnings, invalid.Problems...)
 	}
 	return fmt.Sprint(warnings)
 }
