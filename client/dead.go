@@ -24,8 +24,8 @@ func (c *Client) DeadPage(ctx context.Context, queue string, q api.DeadQuery) (*
 	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?"+deadQuery(q))
 }
 
-// DeadSummary groups the dead letters that q selects by kind and by the first line of their error. q.Max bounds the groups, and q.After
-// must be empty.
+// DeadSummary groups the dead letters that q selects by kind and by the first line of their error, ignoring numbers and ids.
+// q.Max bounds the groups, and q.After must be empty.
 func (c *Client) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
 	return get[api.DeadSummary](ctx, c, queuePath(queue)+"/dead/summary?"+deadQuery(q))
 }

@@ -640,7 +640,7 @@ paths:
       operationId: deadSummary
       tags: [dead letters]
       x-fairlead-sockets: [admin]
-      summary: "Group dead letters by kind and by the first line of their error"
+      summary: "Group dead letters by kind and by the first line of their error, ignoring numbers and ids"
       parameters:
         - {$ref: "#/components/parameters/OfId"}
         - {$ref: "#/components/parameters/OfKey"}
@@ -1901,7 +1901,8 @@ components:
       properties:
         id: {type: string, description: selects exactly this group as the filter group}
         kind: {type: string, description: empty for jobs without a kind}
-        error: {type: string, description: "the first line of the last error, cut after 512 bytes"}
+        error: {type: string, description: "the first line of the last error of one of them, cut after 512 bytes"}
+        pattern: {type: string, description: "that line with <*> in place of numbers and ids; absent if all have the same line"}
         count: {type: integer}
         tenants: {type: integer}
         keys: {type: array, items: {type: string}, description: up to three of those tenants}

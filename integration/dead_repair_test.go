@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -118,6 +119,23 @@ func TestARetryThatContinuesKeepsToItsTimeLimit(t *testing.T) {
 	equal(t, "what is left", a.deadKeys(), "c")
 }
 
+func TestErrorsThatDifferInNumbersAreOneGroup(t *testing.T) {
+	t.Parallel()
+	a := startAgent(t, settings{nats: startNATS(t).url, yaml: repairQueue})
+	for i, why := range []string{"endpoint 17 not found", "endpoint 18 not found\n  at send", "endpoint 19 not found", "endpoint 17 not found in cache", "HTTP 404", "HTTP 503"} {
+		a.rejectOne(string(rune('a'+i)), "hook", why)
+	}
+	summary := a.deadSummary()
+	g := summary.Groups[0]
+	equal(t, "the groups", fmt.Sprintf("%d|%d|%s|%s", summary.GroupsTotal, g.Count, g.Error, g.Pattern), "4|3|endpoint 17 not found|endpoint <*> not found")
+	wantText(t, a.must("dead", "summary", "q"), "endpoint <*> not found")
+
+	ofOlderAgent := fmt.Sprintf("%.8x", sha256.Sum256([]byte("endpoint 17 not found\nhook")))
+	wantText(t, a.must("dead", "purge", "q", "--group", ofOlderAgent), `{"purged":1}`)
+	wantText(t, a.must("dead", "retry", "q", "--group", g.ID), `"retried":2,`)
+	equal(t, "what is left", strings.ReplaceAll(a.deadKeys(), " ", ""), "def")
+}
+
 func TestFilteredRepairsSpanPages(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -216,7 +234,7 @@ func TestASummaryOfManyDeadLetters(t *testing.T) {
 	writer := startAgent(t, s)
 	traceback := strings.Repeat("\n  File \"/app/billing/invoices.py\", line 170, in render_invoice", 60)
 	writer.rejectMany(letters, func(i int) (string, string, string) {
-		line := fmt.Sprint("LookupError: no order ", i)
+		line := "LookupError: no order " + strings.Map(func(digit rune) rune { return digit - '0' + 'g' }, fmt.Sprint(i)) // a number would be ignored
 		if i%2 == 0 {
 			line = "TimeoutError: the database does not answer"
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/errorpattern"
 )
 
 // Filter selects dead letters. The zero value selects all. [api.DeadQuery] describes the fields.
@@ -35,18 +36,34 @@ func (f Filter) Matches(d *api.DeadLetter) bool {
 		!d.DiedAt.Before(f.Since) &&
 		(f.Until.IsZero() || !d.DiedAt.After(f.Until)) &&
 		strings.Contains(d.LastError, f.Error) &&
-		(f.Group == "" || f.Group == GroupOf(d).String())
+		(f.Group == "" || f.Group == GroupOf(d).String() || f.Group == lineGroupOf(d).String())
 }
 
-// GroupID identifies the dead letters with one kind and one first line of the error. It is a hash, so a caller can count groups without
+// GroupID identifies the dead letters with one kind and one [Pattern]. It is a hash, so a caller can count groups without
 // keeping their text, and can name a group whose line is empty or too long to type.
 type GroupID [8]byte
 
 // GroupOf returns the group of a dead letter.
 func GroupOf(d *api.DeadLetter) GroupID {
-	sum := sha256.Sum256([]byte(FirstLine(d.LastError) + "\n" + d.Kind)) // the line has no newline, so the two cannot be confused
+	line := FirstLine(d.LastError)
+	if pattern := errorpattern.Of(line); pattern != line {
+		// The newline keeps a pattern apart from a line that reads the same. So no id names both a line and a pattern.
+		return groupID("\n"+pattern, d.Kind)
+	}
+	return groupID(line, d.Kind)
+}
+
+// lineGroupOf returns the id that version 0.5.0 gives a dead letter's group, which has exactly one first line. Such an id in a script,
+// or from an older agent's summary, still selects the same dead letters and no others.
+func lineGroupOf(d *api.DeadLetter) GroupID { return groupID(FirstLine(d.LastError), d.Kind) }
+
+func groupID(text, kind string) GroupID {
+	sum := sha256.Sum256([]byte(text + "\n" + kind)) // the kind has no newline, so the two cannot be confused
 	return GroupID(sum[:])
 }
+
+// Pattern returns the first line of an error without its numbers and ids.
+func Pattern(text string) string { return errorpattern.Of(FirstLine(text)) }
 
 // String returns the id as 16 hexadecimal digits.
 func (id GroupID) String() string { return hex.EncodeToString(id[:]) }

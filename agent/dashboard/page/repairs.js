@@ -43,7 +43,7 @@ const purgeAll = (queue, filters) => deleting(async (deleted) => {
 });
 
 /** @type {(group: DeadGroup) => string} */
-export const groupError = (group) => visible(group.error) || '(no error)';
+export const groupError = (group) => visible(group.pattern ?? group.error) || '(no error)';
 
 /**
  * Counts a group again, and offers to act on it. The action is limited to the filters and the period that were counted, so it spares jobs that die later.

@@ -23,7 +23,7 @@ export interface Tenants extends Shares { tenants: number; deliveries: number }
 export interface Level extends Figures { priority: number; name?: string; in_flight: number; delayed: number; retrying?: number; usage?: { failed: number } }
 export interface DeadLetter { queue: string; seq: number; id?: string; kind?: string; key: string; reason: string; last_error: string; died_at: string }
 export interface DeadPage { dead: DeadLetter[]; next?: string }
-export interface DeadGroup { id: string; kind: string; error: string; count: number; tenants: number; keys: string[]; first_at: string; last_at: string }
+export interface DeadGroup { id: string; kind: string; error: string; pattern?: string; count: number; tenants: number; keys: string[]; first_at: string; last_at: string }
 export interface DeadSummary { groups: DeadGroup[]; groups_total: number; matched: number }
 
 export interface Queue extends Figures {

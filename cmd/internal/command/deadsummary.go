@@ -20,8 +20,10 @@ func (a *app) deadSummaryCommand() *cobra.Command {
 		Use:   "summary QUEUE",
 		Short: "Group a queue's dead letters by kind and error",
 		Long: `Group a queue's dead letters by job kind and error message. The kind is a label that you set when
-you publish a job. Only the first line of each job's last error is compared. The largest group comes
-first. The output shows an id for each group. To retry one group, run "fairlead dead retry QUEUE
+you publish a job. Only the first line of each job's last error is compared, without its numbers and
+ids. If those differ within a group, they are shown as <*>. The largest group comes first.
+
+The output shows an id for each group. To retry one group, run "fairlead dead retry QUEUE
 --group ID". The "dead list" and "dead purge" commands also accept --group.`,
 		Example: `  fairlead dead summary orders
   fairlead dead summary orders --since 2h --key acme -o json`,
@@ -44,7 +46,7 @@ func printDeadSummary(w io.Writer, summary *api.DeadSummary) {
 	for i := range summary.Groups {
 		g := &summary.Groups[i]
 		t.row(g.ID, g.Count, cmp.Or(g.Kind, "-"), groupTenants(g), g.FirstAt.Format(time.RFC3339), g.LastAt.Format(time.RFC3339),
-			cmp.Or(shorten(g.Error, 120), "-"))
+			cmp.Or(shorten(cmp.Or(g.Pattern, g.Error), 120), "-"))
 		unlisted -= g.Count
 	}
 	t.flush()

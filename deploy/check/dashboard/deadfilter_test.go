@@ -96,3 +96,20 @@ func TestBannersDoNotMoveTheButtonsOfDeadLetters(t *testing.T) {
 		b.clean(a)
 	}
 }
+
+func TestAGroupWithVaryingNumbersIsRetriedAsAWhole(t *testing.T) {
+	a := newAgent(t)
+	a.fail("acme", "a", "hook", "endpoint 17 not found")
+	a.fail("acme", "other", "hook", "endpoint 17 not found in cache")
+	a.fail("globex", "b", "hook", "endpoint 18 not found")
+	b := open(t, a, "light")
+	b.visit(a.link())
+	b.show(a, "/queues/reports/dead")
+	b.reads("main", "3 dead letters in 2 groups")
+	b.click("#groups button", "Retry…")
+	b.reads("dialog", "endpoint <*> not found")
+	b.press("Retry 2 dead letters")
+	b.listsJobs("waiting", "a b")
+	b.listsDeadLetters("other")
+	b.clean(a)
+}

@@ -41,7 +41,7 @@ const groupTable = (queue, groups, filters, now) => table('groups', groups, [
 /** @type {(summary: DeadSummary) => string} */
 function totals({ groups, groups_total: total, matched }) {
   const cut = total > groups.length ? ` The ${groups.length} largest are shown.` : '';
-  return `${plural(matched, 'dead letter')} in ${plural(total, 'group')}, by kind and first line of the error.${cut}`;
+  return `${plural(matched, 'dead letter')} in ${plural(total, 'group')}, by kind and first line of the error, ignoring numbers and ids.${cut}`;
 }
 
 /** @type {(text: string) => HTMLElement} */
