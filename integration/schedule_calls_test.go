@@ -168,7 +168,8 @@ func TestTheJobsOfSchedulesShareALock(t *testing.T) {
 		inFile := `{name: file, every: 1s, key: acme, lock: "crm 100%", lock_limit: 2}, `
 		_, fleet := scheduledFleet(t, strings.Replace(scheduledQueue, "schedules: [", "schedules: ["+inFile, 1), 1)
 		a := fleet[0]
-		a.setSchedule("globex", "call", "", api.HeaderEvery, "1s", api.HeaderLock, "crm%20100%25", api.HeaderLockLimit, "2")
+		set := a.setSchedule("globex", "call", "", api.HeaderEvery, "1s", api.HeaderLock, "crm%20100%25", api.HeaderLockLimit, "2.0")
+		equal(t, "the stored limit, which older leaders must read", set.Options["fairlead-lock-limit"], "2")
 		a.awaitTick("globex", "call", time.Now().Add(3*time.Second))
 		held := a.app("main").hold(2)
 		a.app("main").empty()
@@ -352,6 +353,7 @@ func TestBadSchedulesAreRefused(t *testing.T) {
 			{"s", "", "Every|1m|Timezone|UTC", 400, "not to an interval"},
 			{"s", "", "Cron|* * * * * *", 400, "five fields"},
 			{"s", "", "Cron|0 0 30 2 *", 400, "cron"},
+			{"s", "", "Cron|0 8 * * 1 \u202e", 400, `found 6: [0 8 * * 1 \\u202e]`},
 			{"s", "", "Cron|@every 1m", 400, "interval"},
 			{"s", "", "Cron|TZ=Asia/Tokyo 0 8 * * *", 400, "cron"},
 			{"s", "", "Cron|@daily|Timezone|Mars/Olympus", 400, "time zone"},

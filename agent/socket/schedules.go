@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -93,6 +94,7 @@ func (x *exchange) setSchedule() (any, error) {
 	if s.Times, err = timing.times(s.Ref); err != nil {
 		return nil, err
 	}
+	x.noteSurprisingTimes(&s)
 	s.SkipWhileUnfinished = timing.dedup == api.DedupUnfinished
 	return x.Schedules.SetSchedule(x.base, x.queue, s) // it is here as a whole: a client that leaves now does not take it back
 }
@@ -127,6 +129,9 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 		if name == api.HeaderKey || !strings.HasPrefix(name, "Fairlead-") && name != "Content-Type" && name != "Traceparent" && name != "Tracestate" {
 			delete(s.Header, name)
 		}
+	}
+	if d.hasLockLimit { // a leader of version 0.5.0 reads only digits
+		s.Header.Set(api.HeaderLockLimit, strconv.Itoa(max(d.LockLimit, 1)))
 	}
 	if d.Compress { // also if the body came compressed
 		s.Header.Set(api.HeaderCompress, "true")
