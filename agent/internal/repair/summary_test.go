@@ -21,8 +21,8 @@ func TestGroupsHaveOneKindAndOneFirstLine(t *testing.T) {
 		{Key: "a", LastError: "timeout"},
 		{Kind: "mail", Key: "a", LastError: "timeout"},
 		{},
-		{LastError: long + "1"},
-		{LastError: long + "2"},
+		{LastError: long + "a"},
+		{LastError: long + "b"},
 	}
 	tally := newTally(100)
 	for i := range letters {
@@ -51,7 +51,7 @@ func TestGroupsHaveOneKindAndOneFirstLine(t *testing.T) {
 func TestALateLargeGroupIsFoundAmongUniqueErrors(t *testing.T) {
 	tally := newTally(2)
 	for i := range 1000 {
-		tally.add(&api.DeadLetter{LastError: fmt.Sprint("no order ", i)})
+		tally.add(&api.DeadLetter{LastError: "no order " + strings.Repeat("x", i+1)})
 	}
 	for i := range 50 {
 		tally.add(&api.DeadLetter{Key: fmt.Sprint(i % 10), LastError: "the database is down"})
@@ -63,10 +63,31 @@ func TestALateLargeGroupIsFoundAmongUniqueErrors(t *testing.T) {
 		}
 	}
 	s := tally.summary()
-	if withText != 3 || s.GroupsTotal != 1001 || len(s.Groups) != 2 || s.Groups[1].Error != "no order 0" {
+	if withText != 3 || s.GroupsTotal != 1001 || len(s.Groups) != 2 || s.Groups[1].Error != "no order x" {
 		t.Fatalf("the text of %d groups was kept; %+v", withText, s)
 	}
 	if g := s.Groups[0]; g.Error != "the database is down" || g.Count != 50 || g.Tenants != 10 || len(g.Keys) != sampleKeys {
 		t.Errorf("%+v", g)
+	}
+}
+
+func TestAGroupShowsAPatternOnlyIfItsLinesDiffer(t *testing.T) {
+	letters := []api.DeadLetter{
+		{LastError: "no order 1"}, {LastError: "no order 2"}, {LastError: "no order 1"},
+		{LastError: "timeout after 30 s"}, {LastError: "timeout after 30 s"},
+		{LastError: "no order <*>"},
+	}
+	tally := newTally(100)
+	for i := range letters {
+		tally.add(&letters[i])
+	}
+	var got []string
+	for _, g := range tally.summary().Groups {
+		filter := deadletters.Filter{Group: g.ID}
+		selected := slices.DeleteFunc(slices.Clone(letters), func(d api.DeadLetter) bool { return !filter.Matches(&d) })
+		got = append(got, fmt.Sprintf("%s|%s|%d|%d", g.Error, g.Pattern, g.Count, len(selected)))
+	}
+	if want := []string{"no order 1|no order <*>|3|3", "timeout after 30 s||2|2", "no order <*>||1|1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
