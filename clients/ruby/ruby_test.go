@@ -34,6 +34,7 @@ func TestRuby(t *testing.T) {
 		{"concurrency+before", "minitest activejob activerecord sqlite3", true, ""},
 		{"concurrency+after", "minitest activejob activerecord sqlite3", true, ""},
 		{"command", "minitest activejob bundler", true, ""},
+		{"upgrade", "minitest activejob activerecord", true, ""},
 		{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true, ""},
 	} {
 		t.Run(suite.name+suite.rails, func(t *testing.T) {
@@ -47,6 +48,9 @@ func TestRuby(t *testing.T) {
 			cmd.Env = append(os.Environ(), "FAIRLEAD_BINARY="+agent)
 			if solidQueue != "" { // says when to load it
 				cmd.Env = append(cmd.Env, "SOLID_QUEUE="+solidQueue)
+			}
+			if file == "upgrade" {
+				cmd.Env = append(cmd.Env, "FAIRLEAD_BINARY_0_4="+releasedAgent(t, "faf87287"))
 			}
 			if suite.rails != "" {
 				cmd.Env = append(cmd.Env, "RUBYLIB="+railsLoadPath(t, suite.rails))
@@ -65,6 +69,16 @@ func need(t *testing.T, gems string) {
 	if err != nil {
 		unavailable(t, "it needs Ruby with %s, which .ci/ruby installs: %v\n%.300s", gems, err, out)
 	}
+}
+
+// releasedAgent returns the binary of an earlier commit.
+func releasedAgent(t *testing.T, commit string) string {
+	t.Helper()
+	tree, err := exec.CommandContext(t.Context(), "../../.ci/release-tree", commit).Output()
+	if err != nil {
+		unavailable(t, "it needs commit %s, built by .ci/release-tree: %v", commit, err)
+	}
+	return filepath.Join(strings.TrimSpace(string(tree)), "fairlead")
 }
 
 // railsLoadPath returns the load path of a version of Rails that .ci/ruby has unpacked.

@@ -123,7 +123,7 @@ class RailsTest < Minitest::Test
     YAML
 
     assert_match(/vague: .*"now and then".*typo: NoSuchJob.*odd: .*colour/m, start.finish(78))
-    assert_match(/digest: .*max_schedules_per_key.*--skip-recurring/, start("--check", "-e", "test").finish(78))
+    assert_match(/WARN .*digest.*max_schedules_per_key.*--skip-recurring/, start("--check", "-e", "test").finish)
     start("--check", "--skip-recurring").finish
 
     assert_match(/cannot read .*broken.yml/, start("--check", "SOLID_QUEUE_RECURRING_SCHEDULE" => "config/broken.yml").finish(78))

@@ -10,20 +10,35 @@ class Agent
 
   attr_reader :socket, :client
 
-  # Each queue has the settings that are given for it.
-  def initialize(**queues)
+  # Each queue has the settings that are given for it. +nats+ has the settings for an external server.
+  def initialize(binary = BINARY, nats = nil, **queues)
+    @nats = nats
+    @binary = binary
     @folder = new_folder
     @socket = "#{@folder}/agent.sock"
     @client = Fairlead::Client.new(socket:)
-    @queues = queues
-    listen = { socket:, probes_http: "", dashboard_http: "" }
-    settings = { nats: { embedded: { store_dir: "#{@folder}/data" } }, listen:, queues: queues.map { |name, more| { name:, **more } } }
-    File.write("#{@folder}/fairlead.yaml", JSON.generate(settings))
+    configure(queues)
+    start
+  end
+
+  # Gives the running agent other queues.
+  def reload(**queues)
+    before = @program.output.scan("was reloaded").size
+    configure(queues)
+    @program.signal("HUP")
+    eventually("the agent reloads") { @program.output.scan("was reloaded").size > before }
+  end
+
+  # Replaces an older agent with today's.
+  def upgrade(**queues)
+    @program.stop
+    @binary = BINARY
+    configure(queues)
     start
   end
 
   def start
-    @program = Program.new(BINARY, "run", "--config", "#{@folder}/fairlead.yaml")
+    @program = Program.new(@binary, "run", "--config", "#{@folder}/fairlead.yaml")
     @queues.each_key do |name|
       eventually("the agent serves #{name}") { queue(name) }
     rescue Minitest::Assertion => e
@@ -34,6 +49,7 @@ class Agent
   def kill = @program.kill
   def env = { "FAIRLEAD_SOCKET" => "unix://#{socket}" }
   def dead(name) = get("admin", "/v1/queues/#{name}/dead?max=1000")["dead"]
+  def schedules(name) = get("admin", "/v1/queues/#{name}/schedules")["schedules"]
   def dead_letter(name, seq) = JSON.parse(get("admin", "/v1/queues/#{name}/dead/#{seq}")["data"])
   def retry_dead(name, id) = request("admin", "POST", "/v1/queues/#{name}/dead/retry", JSON.generate(id:))
 
@@ -48,6 +64,13 @@ class Agent
   end
 
   private
+
+  def configure(queues)
+    @queues = queues
+    listen = { socket:, probes_http: "", dashboard_http: "" }
+    settings = { nats: @nats || { embedded: { store_dir: "#{@folder}/data" } }, listen:, queues: queues.map { |name, more| { name:, **more } } }
+    File.write("#{@folder}/fairlead.yaml", JSON.generate(settings))
+  end
 
   def get(which, target) = request(which, "GET", target)
 

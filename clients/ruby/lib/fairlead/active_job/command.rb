@@ -26,6 +26,7 @@ module Fairlead
         @options = { concurrency: Integer(ENV.fetch("RAILS_MAX_THREADS", ""), exception: false) || 5 }
         @check_only = false
         @skip_recurring = false
+        @waiting = false
       end
 
       # Returns the exit code.
@@ -35,9 +36,10 @@ module Fairlead
         served = @options[:capsule] ? {} : queues
         load_for_checks
         check_foreign_settings
-        @recurring = Recurring.new unless @skip_recurring
         serve(with_recurring(served))
         0
+      rescue SignalException
+        @waiting ? 0 : raise
       rescue OptionParser::ParseError => e
         complain("#{e.message}\nSee fairlead-jobs --help.", USAGE)
       rescue Error => e
@@ -98,7 +100,7 @@ module Fairlead
       # The checks need every job class. A worker that was given its queues can still work if some file of the app does not load.
       def load_for_checks
         eager_load
-      rescue StandardError, ScriptError => e
+      rescue StandardError, ScriptError, SystemExit => e
         Fairlead.logger.warn("the settings of some jobs are not checked, because the app does not load in full: #{e.message}")
       end
 
@@ -112,13 +114,19 @@ module Fairlead
 
       # A worker that chooses its queues by itself also serves those of the recurring tasks.
       def with_recurring(served)
-        @recurring && @queues.empty? && !@options[:capsule] ? @recurring.queues.merge(served) : served
+        return served if @skip_recurring
+
+        @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
+        @recurring = Recurring.new
+        @recurring.check(served.keys, wait: @waiting)
+        @queues.empty? && !@options[:capsule] ? @recurring.queues.merge(served) : served
       end
 
       def serve(queues)
         worker = ActiveJob.worker(queues.keys.sort, **@options)
         check(queues)
-        @check_only ? @recurring&.check : @recurring&.load
+        @check_only ? @recurring&.preview : @recurring&.load
+        @waiting = false
         return Fairlead.logger.info("the agent has the queues #{queues.keys.sort.join(", ")}") if @check_only
 
         check_database_pool

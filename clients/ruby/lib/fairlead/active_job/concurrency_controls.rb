@@ -12,6 +12,7 @@ module Fairlead
       def self.included(base)
         base.extend(ClassMethods)
         base.class_attribute :concurrency_key, :concurrency_limit, :concurrency_group, :concurrency_on_conflict, instance_accessor: false
+        base.class_attribute :fairlead_limited, instance_accessor: false # an app may use the names above for something else
       end
 
       # The declaration in a job class.
@@ -23,6 +24,7 @@ module Fairlead
           self.concurrency_limit = to
           self.concurrency_group = group
           self.concurrency_on_conflict = on_conflict
+          self.fairlead_limited = !key.nil?
           Limits.check_options(self)
         end
       end

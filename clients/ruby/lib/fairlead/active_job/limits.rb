@@ -5,9 +5,25 @@ require_relative "routing"
 
 module Fairlead
   module ActiveJob
-    # Refuses the uses of +limits_concurrency+ that locks cannot enforce. Its checks raise Error.
+    # Finds the uses of +limits_concurrency+ that locks cannot enforce. Its checks raise Error, except in an app with Solid Queue. Such an
+    # app may have run on a version of this gem that ignored its limits, and an upgrade must not stop it. So it gets warnings.
     module Limits
+      @warned = {}
+
       class << self
+        def solid_queue? = defined?(::ActiveJob::ConcurrencyControls) ? true : false
+
+        # Whether the class, or one of its ancestors, calls limits_concurrency.
+        def declared?(job_class) = job_class.try(solid_queue? ? :concurrency_key : :fairlead_limited).present?
+
+        # Returns how many jobs of the class may hold a lock, or nil if the class names a number that no lock can have.
+        def limit_of(job_class) = (job_class.concurrency_limit || 1).then { |limit| limit if limit?(limit) }
+
+        def warn_once(text)
+          Fairlead.logger.warn(text) unless @warned.key?(text)
+          @warned[text] = true
+        end
+
         # Checks all loaded job classes that use Fairlead.
         def check
           classes = limited
@@ -26,7 +42,7 @@ module Fairlead
         # Checks what does not depend on a class's queue, which it may not have set yet.
         def check_options(job_class) = refuse(option_problems(job_class))
 
-        def discards?(job_class) = job_class.concurrency_on_conflict.to_s == "discard"
+        def discards?(job_class) = job_class.try(:concurrency_on_conflict).to_s == "discard"
 
         # Returns the agent's queue for the jobs of a class, or nil if that depends on their arguments.
         def queue_of(job_class)
@@ -37,9 +53,11 @@ module Fairlead
 
         private
 
-        def limited = Inventory.on_fairlead.select(&:concurrency_key)
+        def limited = Inventory.on_fairlead.select { |job_class| declared?(job_class) }
 
         def refuse(problems)
+          return problems.each { |problem| warn_once("#{problem}. Fairlead cannot fully enforce this limit") } if solid_queue?
+
           raise Error.new("unsupported_setting", problems.join("\n"), status: 400) unless problems.empty?
         end
 

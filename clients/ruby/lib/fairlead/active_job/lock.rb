@@ -10,6 +10,8 @@ module Fairlead
       DIGEST_DIGITS = 32
       PLAIN_ID = /\A[!-~]{1,128}\z/
       ADDRESS = /#<[\w:]+:0x\h+/ # what Object#to_s returns
+      # How an agent says that it, its queue or one of its peers has no locks. There is no error code for that.
+      NO_LOCKS = /"fairlead-lock(-limit)?" is unknown|unknown field "lock|its jobs cannot have locks|would ignore the locks/
 
       class << self
         # Returns the options, which are empty for a job without a limit.
@@ -20,16 +22,21 @@ module Fairlead
           return retry_options(job, running.message) if running&.runs?(job)
 
           name = name_of(job)
-          return {} unless name
+          limit = name && Limits.limit_of(job.class)
+          return {} unless limit
 
           warn_of_queue(job.class, queue)
-          lock = { lock: name, lock_limit: job.class.concurrency_limit || 1 }
-          return lock unless Limits.discards?(job.class)
+          lock = { lock: name, lock_limit: limit }
+          return lock unless Limits.discards?(job.class) && limit == 1
 
           # A job that enqueues its own successor for later must not make that a duplicate.
           id = PLAIN_ID.match?(name) ? name : digest(name)
           lock.merge(id:, dedup: delayed && running&.message&.lock == name ? :none : :unfinished)
         end
+
+        # Whether a job that the agent has refused with this Error should be published without its lock. That holds only in an app with
+        # Solid Queue (see Limits), and never for a passing cause such as a failover.
+        def dispensable?(error) = Limits.solid_queue? && NO_LOCKS.match?(error.detail)
 
         private
 
@@ -42,10 +49,10 @@ module Fairlead
 
         # Solid Queue also limits a class that only defines concurrency_key. Without that gem, such a method is the app's own.
         def name_of(job)
-          if job.class.concurrency_key
+          if Limits.declared?(job.class)
             Limits.check_once(job.class)
             job.send(:deserialize_arguments_if_needed)
-          elsif !defined?(::ActiveJob::ConcurrencyControls)
+          elsif !Limits.solid_queue?
             return
           end
           name = job.concurrency_key.presence
@@ -54,10 +61,18 @@ module Fairlead
 
         # Replaces the end of a long name with a digest. The adapters for Celery and Django give the same name.
         def fit(job, name)
-          raise ArgumentError, "limits_concurrency in #{job.class}: the key #{name} differs for each object. Use an id" if ADDRESS.match?(name)
+          return refuse_address(job.class, name) if ADDRESS.match?(name)
           return name if name.bytesize <= Draft::MAX_LOCK
 
           "#{name.byteslice(0, Draft::MAX_LOCK - DIGEST_DIGITS - 1).scrub("")}-#{digest(name)}"
+        end
+
+        # On Solid Queue, such a key limits nothing either.
+        def refuse_address(job_class, name)
+          raise ArgumentError, "limits_concurrency in #{job_class}: the key #{name} differs for each object. Use an id" unless Limits.solid_queue?
+
+          Limits.warn_once("limits_concurrency in #{job_class} has no effect: its key differs for each object. Use an id")
+          nil
         end
 
         def digest(name) = Digest::SHA256.hexdigest(name)[0, DIGEST_DIGITS]

@@ -1,91 +1,86 @@
 # frozen_string_literal: true
 
 require_relative "recurring_file"
+require_relative "schedule_loader"
 
 module Fairlead
   module ActiveJob
-    # Brings the agent's schedules in line with recurring.yml. Every worker does that when it starts, which moves no tick.
+    # Decides which tasks of recurring.yml a worker schedules, and whether the others stop its start.
+    #
+    # An app opts in to schedules by allowing them on one of its queues. Until then, the file may be meant for another scheduler, so
+    # nothing in it stops a worker. The worker and --check share #check, and no later step can fail the start. So they always agree.
     class Recurring
-      OWNER = "recurring-owner" # the application header that marks a schedule as one of the file
       RETRY_PAUSE = 1 # seconds
-      REMOVAL_WAIT = 5 # seconds: a queue with very many schedules takes longer to list, and the worker need not wait for that
 
       # An app that has no job on Fairlead any more is moving away, and the other backend runs its tasks.
       def initialize
         @file = RecurringFile.new
-        Rails.application&.eager_load! if @file.path.file? && defined?(Rails.application)
-        @tasks = Inventory.on_fairlead.any? || ::ActiveJob::Base.queue_adapter_name == "fairlead" ? @file.tasks : []
+        @tasks, @problems = Inventory.on_fairlead.any? || ::ActiveJob::Base.queue_adapter_name == "fairlead" ? @file.read : [[], {}]
+        @obstacles = {}
       end
 
-      # Returns the names of the tasks that use each queue.
+      # Raises Error if a task cannot be used although the app has opted in, and otherwise warns of such tasks. It changes nothing.
+      # +served+ are the names of the worker's queues. With +wait+, it waits for the agent.
+      def check(served, wait:)
+        @wait = wait
+        lost, @tasks = @tasks.partition { |task| obstacle(task.entry.queue)&.code == "unknown_queue" }
+        lost.each { |task| @problems[task.name] = "#{@file.path}, task #{task.name}: #{obstacle(task.entry.queue).detail}" }
+        return if @problems.empty?
+        raise refusal if app_queues(served).any? { |queue| allows_schedules?(queue) }
+
+        @problems.each_value { |problem| Fairlead.logger.warn("#{problem}. It is not scheduled: fix it, and restart the worker") }
+      end
+
+      # Returns the names of the tasks that use each queue, leaving out the queues that this user may not use. Call it after #check.
       def queues
-        @tasks.group_by(&:queue_name).transform_values { |tasks| tasks.map { |task| "the task #{task.name}" } }
+        usable = @tasks.reject { |task| access_error(task.entry.queue)&.final? }
+        usable.group_by(&:queue_name).transform_values { |tasks| tasks.map { |task| "the task #{task.name}" } }
       end
 
-      # Raises Error unless the agent lets this app manage the schedules of those queues. It changes nothing.
-      def check
-        @tasks.uniq(&:queue_name).each { |task| explained(task) { Fairlead.schedules(task.entry.queue, key: "").first } }
-      end
+      # Gives the warnings that #load would give about queues that take no schedules.
+      def preview = loader.report(@tasks.to_h { |task| [task, obstacle(task.entry.queue)] }.compact)
 
-      # Sets the schedules, and removes those whose tasks have gone. If there are tasks, it waits for the agent.
-      def load
-        kept = @tasks.map { |task| explained(task) { patiently(warn: true) { set(task) } } }
-        Fairlead.logger.info("scheduled #{@tasks.map(&:name).join(", ")} from #{@file.path}") unless @tasks.empty?
-        remover = Thread.new { remove_others(kept.map { |one| identity(one) }) }
-        remover.join(REMOVAL_WAIT) if @file.path.file?
-      end
+      # Sets the schedules, and removes those whose tasks have gone. It keeps trying in the background if the agent refuses some.
+      def load = loader.start
 
       private
 
-      # The payload leaves out what differs from one start to the next. Each job then takes its id from its tick.
-      def set(task)
-        message = task.entry.message { Fairlead.client.levels(task.entry.queue) }
-        data = JSON.parse(message[:data], max_nesting: false).except("job_id", "provider_job_id", "enqueued_at", "scheduled_at")
-        options = { **message.except(:data, :id, :at), **task.times, headers: { OWNER => @file.owner } }
-        Fairlead.schedule(task.entry.queue, task.name, JSON.generate(data, max_nesting: false), **options)
+      def loader = ScheduleLoader.new(@file, @tasks, @problems.keys)
+
+      def refusal
+        Error.new("unsupported_setting", [*@problems.values, ScheduleLoader::SKIP_HINT].join("\n"), status: 400)
       end
 
-      def identity(schedule) = [schedule.queue, schedule.key, schedule.name]
-
-      # A task may have moved away from a queue that the app no longer uses, so this looks at all of them.
-      def remove_others(kept)
-        patiently { Fairlead.client.queue_names }.each do |queue|
-          patiently { remove_from(queue, kept) }
-        rescue Error => e
-          Fairlead.logger.warn("cannot look for removed tasks in the queue #{queue}: #{e.message}") unless e.final?
-        end
-      rescue Error => e
-        Fairlead.logger.warn("cannot look for removed tasks: #{e.message}") unless e.final?
+      def app_queues(served)
+        of_classes = Inventory.on_fairlead.filter_map { |job_class| Limits.queue_of(job_class) }
+        of_classes | @tasks.map { |task| task.entry.queue } | served.map { |name| Routing.queue(name) }
       end
 
-      def remove_from(queue, kept)
-        Fairlead.schedules(queue).each do |one|
-          next if one.options["fairlead-header-#{OWNER}"] != @file.owner || kept.include?(identity(one))
+      # The agent checks the queue's setting before it asks NATS, so an error of NATS means that the queue allows schedules.
+      def allows_schedules?(queue) = !obstacle(queue)&.final?
 
-          Fairlead.unschedule(queue, one.name, key: one.key)
-          Fairlead.logger.info("removed the schedule #{one.name} of the queue #{queue}: #{@file.path} no longer has it")
+      # Returns the Error with which the agent refuses to manage this queue's schedules, or nil.
+      def obstacle(queue)
+        @obstacles.fetch(queue) do
+          denied = access_error(queue)
+          @obstacles[queue] = denied&.final? ? denied : error_of { Fairlead.schedules(queue, key: "").first }
         end
       end
 
-      # Repeats a call while the agent or NATS is away.
-      def patiently(warn: false)
-        yield
-      rescue Error => e
-        raise if e.status&.between?(400, 499)
+      def access_error(queue) = error_of { Fairlead.client.check(queue) }
 
-        Fairlead.logger.warn("#{e.message}; waiting to load #{@file.path}") if warn
-        warn = false
+      # Returns the Error that the agent answers the block's call with, or nil.
+      def error_of(warned: false, &call)
+        call.call
+        nil
+      rescue Error => e
+        return e if e.final? || e.status.positive?
+        raise unless @wait
+
+        Fairlead.logger.warn("#{e.message}; waiting to load #{@file.path}") unless warned
+        warned = true
         sleep RETRY_PAUSE
         retry
-      end
-
-      def explained(task)
-        yield
-      rescue Error => e
-        raise unless e.status&.between?(400, 499)
-
-        detail = "#{@file.path}, task #{task.name}: #{e.detail}. If something else runs these tasks, pass --skip-recurring"
-        raise Error.new(e.code, detail, status: 400)
       end
     end
   end

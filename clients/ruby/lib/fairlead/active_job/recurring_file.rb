@@ -24,16 +24,18 @@ module Fairlead
         @owner = "#{rails&.class&.name || "app"} #{@environment}"
       end
 
-      # Returns this environment's tasks. Raises Error with every entry that it cannot read.
-      def tasks
-        problems = []
-        found = entries.filter_map do |name, settings|
+      # Returns this environment's tasks, and the problem of each entry that it cannot use, by name. A problem of the whole file has the name nil.
+      def read
+        problems = {}
+        tasks = entries.filter_map do |name, settings|
           task(name, settings)
-        rescue StandardError => e
-          problems << "#{path}, task #{name}: #{e.message}"
+        rescue StandardError, ScriptError => e
+          problems[name] = "#{path}, task #{name}: #{e.message}"
           nil
         end
-        problems.empty? ? found : raise(Error.new("unsupported_setting", problems.join("\n"), status: 400))
+        [tasks, problems]
+      rescue Error => e
+        [[], { nil => e.detail }]
       end
 
       # Returns the Ruby code of a task, or nil.
@@ -48,7 +50,7 @@ module Fairlead
         require "active_support/configuration_file"
         all = section(ActiveSupport::ConfigurationFile.parse(path).deep_symbolize_keys)
         all.transform_keys(&:to_s).reject { |_, task| task.is_a?(Hash) && task[:command].to_s.start_with?("SolidQueue::") }
-      rescue StandardError, SyntaxError => e
+      rescue StandardError, ScriptError => e
         raise Error.new("unsupported_setting", "cannot read #{path}: #{e.message}", status: 400)
       end
 

@@ -1,0 +1,37 @@
+# frozen_string_literal: true
+
+require "json"
+require_relative "program"
+
+# A NATS server whose only user has the permissions that some release of the agent prints for the queue "default".
+class RestrictedNats
+  attr_reader :settings
+
+  def initialize(server, agent_binary)
+    @folder = new_folder
+    File.write("#{@folder}/password", "secret", perm: 0o600)
+    write_permissions(agent_binary)
+    @program = Program.new(server, "-c", "#{@folder}/nats.conf").await_output("Server is ready")
+    @settings = { url: "nats://#{@program.output[/client connections on (\S+)/, 1]}", user: "agent", password_file: "#{@folder}/password" }
+  end
+
+  def grant(agent_binary)
+    write_permissions(agent_binary)
+    @program.signal("HUP")
+    @program.await_output("Reloaded server configuration")
+  end
+
+  def kill = @program.kill
+
+  private
+
+  def write_permissions(binary)
+    File.write("#{@folder}/fairlead.yaml", JSON.generate(nats: { url: "nats://127.0.0.1:1" }, queues: [{ name: "default" }])) # nothing connects
+    lists = [[], ["--setup"]].map do |flags|
+      JSON.parse(Program.new(binary, "permissions", "--config", "#{@folder}/fairlead.yaml", "-o", "json", *flags).finish)
+    end
+    permissions = { publish: "pub", subscribe: "sub" }.transform_values { |name| lists.flat_map { |list| list.dig(name, "allow") }.uniq }
+    users = [{ user: "agent", password: "secret", permissions: }]
+    File.write("#{@folder}/nats.conf", JSON.generate(listen: "127.0.0.1:-1", jetstream: { store_dir: @folder }, authorization: { users: }))
+  end
+end

@@ -1,0 +1,163 @@
+# frozen_string_literal: true
+
+require_relative "support/agent"
+require_relative "support/restricted_nats"
+
+# An app that worked with the gem of 0.4.0 keeps working. That gem read neither recurring.yml nor limits_concurrency.
+class UpgradeTest < Minitest::Test
+  parallelize_me!
+  OLD_AGENT = ENV.fetch("FAIRLEAD_BINARY_0_4")
+  ALLOWED = { limits: { max_schedules_per_key: 10 } }.freeze
+  SOLID_QUEUE = %(require "#{__dir__}/support/solid_queue"\n).freeze
+  TICK = "tick: {class: SayJob, args: [tick], schedule: every second}\n"
+  APP = <<~'RUBY'
+    require "logger"
+    require "fairlead/active_job"
+    ActiveJob::Base.queue_adapter = :fairlead
+    ActiveJob::Base.logger = Logger.new(nil)
+
+    class SayJob < ActiveJob::Base
+      def perform(word) = $stdout.syswrite("said #{word}\n")
+    end
+  RUBY
+
+  def setup
+    @folder = new_folder
+    write(app: APP)
+  end
+
+  def teardown = @agent&.kill
+
+  def write(app: nil, recurring: nil)
+    FileUtils.mkdir_p("#{@folder}/config")
+    File.write("#{@folder}/app.rb", app) if app
+    File.write("#{@folder}/config/recurring.yml", recurring) if recurring
+  end
+
+  def ruby(*arguments) = Program.new(RbConfig.ruby, "-I#{GEM}/lib", *arguments, env: @agent.env, chdir: @folder)
+  def start(*arguments) = ruby("#{GEM}/exe/fairlead-jobs", "-r", "./app.rb", *arguments)
+  def runner(code) = ruby("-r./app.rb", "-e", code).finish
+  def scheduled = @agent.schedules("default").map { |schedule| schedule["name"] }
+
+  # Returns a worker that has run a job. Both it and --check have given the warning.
+  def serving(warning)
+    assert_match warning, start("--check").finish
+    runner("SayJob.perform_later('hello')")
+    start.await_output("said hello").tap { |worker| eventually("it warns: #{warning}") { worker.output.match?(warning) } }
+  end
+
+  def test_schedules_are_loaded_once_the_queue_allows_them
+    @agent = Agent.new(default: {})
+    write(recurring: TICK)
+    worker = serving(/WARN .*not scheduled yet: tick.*max_schedules_per_key/)
+    @agent.reload(default: ALLOWED)
+
+    assert_equal 1, worker.await_output("said tick").stop.scan("not scheduled yet").size
+  end
+
+  def test_schedules_are_loaded_once_the_agent_is_upgraded
+    @agent = Agent.new(OLD_AGENT, default: {})
+    write(recurring: TICK)
+    worker = serving(/WARN .*not scheduled yet: tick.*older than 0.5.0/)
+    @agent.upgrade(default: ALLOWED)
+    worker.await_output("said tick").stop
+  end
+
+  def test_schedules_are_loaded_once_nats_permits_them
+    nats = RestrictedNats.new(ENV.fetch("NATS_SERVER_OLDEST") { skip "it needs NATS_SERVER_OLDEST" }, OLD_AGENT)
+    @agent = Agent.new(Agent::BINARY, nats.settings, default: ALLOWED)
+    write(recurring: TICK)
+    runner("SayJob.perform_later('hello')")
+    worker = start.await_output("said hello").await_output("not scheduled yet: tick")
+
+    assert_match(/not scheduled yet: tick.*permission/i, worker.output)
+    nats.grant(Agent::BINARY)
+    worker.await_output("said tick").stop
+  ensure
+    nats&.kill
+  end
+
+  def test_a_task_that_finds_no_room_holds_up_no_other
+    @agent = Agent.new(default: { limits: { max_schedules_per_key: 1 } }, other: ALLOWED)
+    @agent.client.schedule("default", "own", cron: "@yearly")
+    write(recurring: "#{TICK}tock: {class: SayJob, args: [tock], queue: other, schedule: every second}")
+    worker = start.await_output("said tock").await_output("not scheduled yet: tick")
+    @agent.client.unschedule("default", "own")
+    worker.await_output("said tick").stop
+  end
+
+  def test_unusable_tasks_stop_the_start_only_once_a_queue_allows_schedules
+    @agent = Agent.new(default: {})
+    write(recurring: "vague: {class: SayJob, schedule: now and then}\nlost: {class: SayJob, queue: gone, schedule: every day}")
+    serving(/WARN .*task vague: .*now and then.*WARN .*task lost: .*gone/m).stop
+    @agent.reload(default: ALLOWED)
+
+    [start, start("--check")].each { |program| assert_match(/task vague: .*task lost: .*--skip-recurring/m, program.finish(78)) }
+  end
+
+  def test_a_file_that_cannot_be_read_removes_no_schedule
+    @agent = Agent.new(default: ALLOWED, other: {})
+    write(recurring: "digest: {class: SayJob, args: [digest], schedule: every year}")
+    start.await_output("serving").stop
+    write(app: "#{APP}SayJob.queue_as :other", recurring: "digest: [")
+    serving(/WARN .*cannot read .*recurring.yml/).stop
+
+    assert_equal %w[digest], scheduled
+  end
+
+  def test_a_task_keeps_its_schedule_until_its_new_queue_allows_one
+    @agent = Agent.new(default: ALLOWED, other: {})
+    write(recurring: "digest: {class: SayJob, args: [digest], schedule: every year}")
+    start.await_output("serving").stop
+    write(recurring: "digest: {class: SayJob, args: [digest], queue: other, schedule: every year}")
+    worker = start.await_output("serving")
+
+    assert_equal %w[digest], scheduled
+    @agent.reload(default: ALLOWED, other: ALLOWED)
+    worker.await_output("removed the schedule digest of the queue default").stop
+  end
+
+  def test_a_worker_that_waits_for_its_agent_stops_cleanly
+    @agent = Agent.new(default: {})
+    @agent.kill
+    write(recurring: TICK)
+    start.await_output("no agent answers").stop
+  end
+
+  def test_limits_of_solid_queue_that_cannot_be_enforced_get_a_warning
+    @agent = Agent.new(default: {}, other: {})
+    write(app: <<~RUBY)
+      #{APP}#{SOLID_QUEUE}
+      SayJob.limits_concurrency key: :one, group: "Shared"
+      class OtherJob < SayJob; queue_as :other; end
+      class NeverJob < SayJob; limits_concurrency key: :one, to: 0; end
+    RUBY
+    runner("OtherJob.perform_later('other'); NeverJob.perform_later('never')")
+    serving(/WARN .*to: is 0.*WARN .*spans the queues default, other/m).await_output("said other").await_output("said never").stop
+  end
+
+  def test_limits_of_solid_queue_get_a_warning_where_the_agent_takes_no_locks
+    write(app: "#{APP}#{SOLID_QUEUE}SayJob.limits_concurrency key: :one")
+    without_locks = [{ fair_share: true, ordered_keys: true }, { single_active_consumer: true }]
+    [[OLD_AGENT, {}], *[Agent::BINARY].product(without_locks)].each do |binary, queue|
+      @agent&.kill
+      @agent = Agent.new(binary, default: queue)
+      output = runner("SayJob.perform_later('a'); ActiveJob.perform_all_later(SayJob.new('b'), SayJob.new('c'))")
+
+      assert_equal 1, output.scan(/WARN .*limits_concurrency has no effect in the queue default/).size, output
+      assert_equal 3, @agent.client.jobs("default").count
+    end
+  end
+
+  def test_methods_of_the_app_are_not_taken_for_limits
+    @agent = Agent.new(default: {})
+    own = ["class SayJob; def self.concurrency_key(account) = account; end", "SayJob.class_attribute :concurrency_key, default: 17"]
+    shim = %(require "logger"\nrequire "active_job"\nclass ActiveJob::Base; def self.limits_concurrency(**) = nil; end\n)
+    [*own.map { |code| APP + code }, shim + APP].each do |app|
+      write(app:)
+      runner("SayJob.perform_later('hello'); Fairlead::ActiveJob.worker")
+    end
+
+    assert_equal [nil] * 3, @agent.client.jobs("default").map(&:lock)
+  end
+end
