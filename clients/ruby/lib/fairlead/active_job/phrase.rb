@@ -9,7 +9,7 @@ module Fairlead
       CLOCK = /\A(?<hour>\d{1,2})(?::(?<minute>[0-5]\d))? ?(?<half>am|pm)?\z/
       # For each unit: the largest step, and the expression with a place for it.
       INTERVALS = {
-        "second" => [59, "%s * * * * *"], "minute" => [59, "%s * * * *"], "hour" => [23, "0 %s * * *"],
+        "second" => [60, "%s * * * * *"], "minute" => [60, "%s * * * *"], "hour" => [24, "0 %s * * *"],
         "day" => [31, "0 0 %s * *"], "week" => [1, "0 0 %s * 0"], "month" => [12, "0 0 1 %s *"]
       }.freeze
 

@@ -1,56 +1,76 @@
 # frozen_string_literal: true
 
+require "tzinfo"
+require_relative "cron"
 require_relative "phrase"
 
 module Fairlead
   module ActiveJob
-    # Reads the schedule of a task in recurring.yml.
+    # Reads the schedule of a task in recurring.yml, so that it ticks when it would on Solid Queue.
     module Recurrence
-      ZONE = %r{ (?:in |on )?(UTC|[A-Z][A-Za-z_]+(?:/[A-Za-z][\w+-]*)+)\z}
-      CRON = %r{\A(?:@[a-z]+|[\d*][\d*,/-]*(?: [\w*,/?-]+){4,5})\z}
+      LAST_WORD = / (?:in |on )?(\S+)\z/
+      OFFSET = /\A([-+])(\d\d):?(\d\d)\z/
 
       class << self
         # Returns the times as options of Fairlead.schedule. Raises ArgumentError for a schedule that the agent cannot keep.
         def times(schedule)
           text = schedule.to_s.split.join(" ")
-          cron = translate(text.sub(ZONE, ""))
-          raise ArgumentError, "the schedule #{text.inspect} cannot be read: write it as a cron expression, such as \"0 9 * * 1\"" unless cron
-
-          seconds, *rest = cron.split
-          return every(seconds, rest, text) if rest.size == 5 && seconds != "0"
-
-          { cron: rest.size == 5 ? rest.join(" ") : cron, timezone: text[ZONE, 1] || default_zone }
+          cron, zone = translate(text) || raise(ArgumentError, 'write it as a cron expression, such as "0 9 * * 1"')
+          options = Cron.new(cron).options
+          options.key?(:cron) ? options.merge(timezone: zone || default_zone) : options
+        rescue ArgumentError => e
+          raise ArgumentError, "the schedule #{text.inspect} cannot be used: #{e.message}"
         end
 
         private
 
+        # Returns a cron expression and its zone, or nil.
         def translate(text)
-          return text if CRON.match?(text)
-
-          Phrase.cron(text) || with_fugit(text)
+          rest, zone = split_zone(text)
+          cron = Cron::SHAPE.match?(rest) ? rest : Phrase.cron(rest)
+          cron ? [cron, zone] : with_fugit(text)
         end
 
         # Fugit is Solid Queue's own reader, and knows more phrases. An app may still have it.
         def with_fugit(text)
           require "fugit"
           cron = ::Fugit.parse(text, multi: :fail)
-          cron.original if cron.instance_of?(::Fugit::Cron) && CRON.match?(cron.original)
+          split_zone(cron.original) if cron.instance_of?(::Fugit::Cron)
         rescue LoadError
           nil
         end
 
-        # The agent's cron has no seconds, but a step that divides a minute is an interval.
-        def every(seconds, rest, text)
-          step = seconds == "*" ? 1 : seconds[%r{\A\*/([1-9]\d*)\z}, 1]&.to_i
-          return { every: step } if step && (60 % step).zero? && rest.all?("*")
+        def split_zone(text)
+          word = text[LAST_WORD, 1].to_s
+          zone = zone_named(word)
+          raise ArgumentError, "#{word} is not a time zone" if zone.nil? && word.match?(%r{\A[A-Z][A-Za-z_]+/[A-Za-z]})
 
-          raise ArgumentError, "the schedule #{text.inspect} names seconds: use whole minutes, or an interval that divides a minute"
+          zone ? [text.sub(LAST_WORD, ""), zone] : [text, nil]
         end
 
-        # Solid Queue looks at TZ first, and then at the app's time zone.
+        def zone_named(word)
+          return word if ::TZInfo::Timezone.all_identifiers.include?(word)
+
+          sign, hours, minutes = OFFSET.match(word)&.captures
+          return unless sign
+
+          zone = "Etc/GMT#{sign == "+" ? "-" : "+"}#{hours.to_i}" # these names have the opposite sign
+          (minutes == "00" && zone_named(zone)) || raise(ArgumentError, "write the offset #{word} as a time zone, such as Asia/Kolkata")
+        end
+
         def default_zone
+          require "active_support"
           require "active_support/time"
-          (ActiveSupport::TimeZone[ENV.fetch("TZ", "")] || Time.zone)&.tzinfo&.identifier
+          name = configured_zone
+          zone = name && (ActiveSupport::TimeZone[name] || raise(ArgumentError, "#{name} is not a time zone"))
+          (zone || ActiveSupport::TimeZone[ENV.fetch("TZ", "")] || Time.zone)&.tzinfo&.identifier
+        end
+
+        # Solid Queue has a setting since 1.5, which is the app's zone by default. Without one, it looks at TZ before the app's zone.
+        def configured_zone
+          return (::SolidQueue.time_zone if ::SolidQueue.respond_to?(:time_zone)) if defined?(::SolidQueue)
+
+          Rails.application&.config&.time_zone if defined?(Rails.application)
         end
       end
     end
