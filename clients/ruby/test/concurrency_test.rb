@@ -139,12 +139,42 @@ class ConcurrencyTest < Minitest::Test
     assert_equal %w[done waiting], stored(SyncJob.perform_later("acme")).map(&:state).sort
   end
 
-  def test_discard_keeps_a_retry_and_a_later_successor
+  def test_discard_lets_a_job_for_later_and_one_for_now_both_run
+    SyncJob.set(wait: 86_400).perform_later("acme")
+    today = SyncJob.perform_later("acme")
+    SyncJob.set(wait: 86_400).perform_later("acme")
+    working(worker) { eventually("today's job runs") { RUNS.size == 1 } }
+
+    assert_equal [today.job_id], runs
+    assert_equal [["SyncJob/acme", 1]] * 2, Fairlead.jobs("default", state: "delayed").map { |job| [job.lock, job.lock_limit] }
+  end
+
+  def test_discard_keeps_a_retry_and_a_later_successor_and_neither_drops_a_job
     jobs = %w[fail again].map { |how| SyncJob.perform_later(how, how) }
     working(worker) { eventually("both have run") { jobs.all? { |job| stored(job).any?(&:ended?) } } }
     %w[fail again].each { |how| SyncJob.perform_later(how) }
+    locks = %w[delayed waiting].map { |state| Fairlead.jobs("default", state:).map(&:lock).sort }
 
-    assert_equal([%w[delayed done]] * 2, jobs.map { |job| stored(job).map(&:state).sort })
+    assert_equal [%w[SyncJob/again SyncJob/fail]] * 2, locks
+  end
+
+  def test_a_dropped_job_is_logged
+    SyncJob.logger = Logger.new(log = StringIO.new)
+    dropped = Array.new(2) { SyncJob.perform_later("acme") }.last
+
+    assert_equal [dropped.job_id], log.string.scan(/Discarded SyncJob \(Job ID: (\S+)\)/).flatten
+  ensure
+    SyncJob.logger = Logger.new(nil)
+  end
+
+  def test_a_key_can_take_an_argument_that_serialize_adds
+    job = define(:AccountJob) do
+      limits_concurrency key: ->(_document, account) { account }, on_conflict: :discard
+      define_method(:serialize) { (arguments << "acme") && super() }
+    end.perform_later(17)
+    found = Fairlead.job("default", id: job.provider_job_id, payload: true)
+
+    assert_equal ["AccountJob/acme", [17, "acme"], found.id], [found.lock, *JSON.parse(found.data).values_at("arguments", "provider_job_id")]
   end
 
   def test_names

@@ -14,17 +14,23 @@ module Fairlead
 
       attr_reader :job, :queue
 
+      # The payload, as a hash.
+      attr_reader :data
+
       # +timestamp+ is the Unix time before which it must not start, or nil.
+      #
+      # As in Solid Queue, the job is serialized before its concurrency key is computed, because serialize may add to its arguments.
       def initialize(job, timestamp)
         Execution.current&.check_retry(job)
         @job = job
         place = Execution.current&.place_of(job)
         @queue = place ? place.queue : Routing.queue(job.queue_name)
         @priority = priority_of(job) || place&.priority
-        identity = identity_of(job, timestamp)
-        job.provider_job_id = identity[:id]
+        job.provider_job_id = job.job_id
         tenant = Tenant.of(job)
-        data = job.serialize.merge({ WEIGHT => tenant.weight, PLACED => (true if place) }.compact)
+        @data = job.serialize.merge({ WEIGHT => tenant.weight, PLACED => (true if place) }.compact)
+        identity = identity_of(job, timestamp)
+        job.provider_job_id = @data["provider_job_id"] = identity[:id]
         @message = {
           data: JSON.generate(data, max_nesting: false), content_type: "application/json",
           **identity, kind: Failure.cut(job.class.name.to_s, MAX_KIND), at: timestamp, **tenant.to_h
@@ -55,6 +61,7 @@ module Fairlead
       # Notes on the job whether it was stored, where Active Job has the attributes for it.
       def record(error, duplicate: false)
         @discarded = duplicate
+        job.logger&.info("Discarded #{job.class} (Job ID: #{job.job_id}), because an unfinished job has its concurrency key") if duplicate
         job.successfully_enqueued = error.nil? && !duplicate if job.respond_to?(:successfully_enqueued=)
         job.enqueue_error = error if job.respond_to?(:enqueue_error=)
       end

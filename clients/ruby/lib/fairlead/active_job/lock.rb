@@ -17,9 +17,12 @@ module Fairlead
         # Returns the options, which are empty for a job without a limit.
         #
         # A retry keeps the lock of its running attempt: the key may depend on a record that has changed, or that could not be loaded.
+        #
+        # With on_conflict: :discard, the lock's name is also the job's id, which makes the agent drop duplicates. A delayed job keeps its
+        # own id instead. As in Solid Queue, it must not be in conflict with other jobs before it is due.
         def options(job, queue, delayed:)
           running = Execution.current
-          return retry_options(job, running.message) if running&.runs?(job)
+          return retry_options(job, running.message, delayed) if running&.runs?(job)
 
           name = name_of(job)
           limit = name && Limits.limit_of(job.class)
@@ -27,11 +30,9 @@ module Fairlead
 
           warn_of_queue(job.class, queue)
           lock = { lock: name, lock_limit: limit }
-          return lock unless Limits.discards?(job.class) && limit == 1
+          return lock if delayed || limit > 1 || !Limits.discards?(job.class)
 
-          # A job that enqueues its own successor for later must not make that a duplicate.
-          id = PLAIN_ID.match?(name) ? name : digest(name)
-          lock.merge(id:, dedup: delayed && running&.message&.lock == name ? :none : :unfinished)
+          lock.merge(id: PLAIN_ID.match?(name) ? name : digest(name), dedup: :unfinished)
         end
 
         # Whether a job that the agent has refused with this Error should be published without its lock. That holds only in an app with
@@ -40,11 +41,11 @@ module Fairlead
 
         private
 
-        # With on_conflict: :discard, the retry keeps the id too, so that other jobs are still discarded while it waits.
-        def retry_options(job, message)
+        # With on_conflict: :discard, an immediate retry keeps the id too, so that other jobs are still discarded while it waits.
+        def retry_options(job, message, delayed)
           return {} unless message.lock
 
-          { lock: message.lock, lock_limit: message.lock_limit, id: (message.id if Limits.discards?(job.class)) }.compact
+          { lock: message.lock, lock_limit: message.lock_limit, id: (message.id if Limits.discards?(job.class) && !delayed) }.compact
         end
 
         # Solid Queue also limits a class that only defines concurrency_key. Without that gem, such a method is the app's own.
