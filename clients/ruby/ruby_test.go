@@ -34,6 +34,8 @@ func TestRuby(t *testing.T) {
 		{"concurrency+before", "minitest activejob activerecord sqlite3", true, ""},
 		{"concurrency+after", "minitest activejob activerecord sqlite3", true, ""},
 		{"command", "minitest activejob bundler", true, ""},
+		{"solid_queue", "minitest railties activejob", true, ""},
+		{"move", "minitest activejob activerecord sqlite3 delayed_job_active_record", true, ""},
 		{"upgrade", "minitest activejob activerecord", true, ""},
 		{"rails", "minitest railties activerecord actionmailer sqlite3 bundler", true, ""},
 	} {

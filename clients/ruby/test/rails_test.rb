@@ -130,6 +130,22 @@ class RailsTest < Minitest::Test
     assert_equal [[], []], scheduled
   end
 
+  def test_check_and_the_worker_agree_on_each_task
+    {
+      "daily: {class: ProbeJob, schedule: every 24 hours}" => nil, "last: {class: ProbeJob, schedule: 0 9 L * *}" => nil,
+      "#{"n" * 129}: {class: ProbeJob, schedule: every day}" => /its name/, "late: {class: ProbeJob, schedule: 0 25 * * *}" => /between 0 and 23/,
+      "big: {class: ProbeJob, args: [#{"x" * 16_384}], schedule: every day}" => /its payload/
+    }.partition { |_, refusal| refusal }.each do |cases|
+      add_files("config/recurring.yml" => cases.map(&:first).join("\n"))
+      refusals = cases.filter_map(&:last)
+      outputs = refusals.empty? ? [start("--check").finish, start.await_output("serving").stop] : [start("--check"), start].map { _1.finish(78) }
+      outputs.product(refusals) { |output, refusal| assert_match refusal, output }
+      outputs.each { |output| refute_match(/WARN/, output) }
+    end
+
+    assert_equal ["0 0 * * *", "0 9 L * *"], @agent.client.schedules("default").map(&:cron)
+  end
+
   def test_settings_of_good_job_and_sidekiq_get_a_warning
     add_files("config/initializers/cron.rb" => <<~CRON, "app/jobs/tuned_job.rb" => <<~JOB)
       Rails.configuration.good_job = ActiveSupport::OrderedOptions.new.update(cron: { digest: { cron: "0 3 * * *", class: "ReportJob" } })

@@ -7,6 +7,8 @@ require_relative "database"
 require_relative "foreign_settings"
 require_relative "inventory"
 require_relative "recurring"
+require_relative "solid_queue_settings"
+require_relative "solid_queue_workers"
 
 module Fairlead
   module ActiveJob
@@ -25,7 +27,8 @@ module Fairlead
         @queues = []
         @options = { concurrency: Integer(ENV.fetch("RAILS_MAX_THREADS", ""), exception: false) || 5 }
         @check_only = false
-        @skip_recurring = false
+        @skip_recurring = nil
+        @concurrency_given = false
         @waiting = false
       end
 
@@ -55,9 +58,20 @@ module Fairlead
           flags.on("-e", "--environment NAME", "the Rails environment (default: RAILS_ENV)") { |name| ENV["RAILS_ENV"] = name }
           flags.on("-q", "--queue NAMES", Array, "serve these queues in turns (default: those of the app's jobs)") { |names| @queues += names }
           flags.on("--capsule NAME", "serve this capsule (a list of queues in the agent's configuration)") { |name| @options[:capsule] = name }
-          flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") { |n| @options[:concurrency] = n }
-          flags.on("--skip-recurring", "ignore config/recurring.yml, because another scheduler runs it") { @skip_recurring = true }
+          flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") do |number|
+            @options[:concurrency] = number
+            @concurrency_given = true
+          end
+          recurring_flags(flags)
           flags.on("--check", "only check the app's settings, and that the agent has the queues") { @check_only = true }
+        end
+      end
+
+      # These have the names of Solid Queue's flags, and override its variables.
+      def recurring_flags(flags)
+        flags.on("--[no-]skip-recurring", "ignore the recurring tasks (default: SOLID_QUEUE_SKIP_RECURRING)") { |skip| @skip_recurring = skip }
+        flags.on("--recurring-schedule-file FILE", "their file (default: SOLID_QUEUE_RECURRING_SCHEDULE, or config/recurring.yml)") do |file|
+          ENV["SOLID_QUEUE_RECURRING_SCHEDULE"] = file
         end
       end
 
@@ -94,7 +108,21 @@ module Fairlead
       end
 
       def check_foreign_settings
-        ForeignSettings.new(Inventory.on_fairlead).warnings.each { |text| Fairlead.logger.warn(text) }
+        warnings = ForeignSettings.new(Inventory.on_fairlead).warnings
+        if Inventory.app_on_fairlead?
+          workers = SolidQueueWorkers.new(capsule: @options.key?(:capsule), queues: @queues.any?, concurrency: @concurrency_given)
+          warnings += SolidQueueSettings.warnings + workers.warnings
+        end
+        warnings.each { |text| Fairlead.logger.warn(text) }
+      rescue StandardError, ScriptError => e # this reads the insides of other gems, which may change
+        Fairlead.logger.warn("the settings of other backends are not checked: #{e.message}")
+      end
+
+      def skip_recurring?
+        return @skip_recurring unless @skip_recurring.nil? && SolidQueueFiles.skip_recurring?
+
+        Fairlead.logger.info("SOLID_QUEUE_SKIP_RECURRING is set, so this worker neither sets nor removes the schedules of recurring tasks")
+        true
       end
 
       # The checks need every job class. A worker that was given its queues can still work if some file of the app does not load.
@@ -114,7 +142,7 @@ module Fairlead
 
       # A worker that chooses its queues by itself also serves those of the recurring tasks.
       def with_recurring(served)
-        return served if @skip_recurring
+        return served if skip_recurring?
 
         @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
         @recurring = Recurring.new

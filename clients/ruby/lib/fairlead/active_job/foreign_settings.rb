@@ -23,9 +23,8 @@ module Fairlead
 
       private
 
-      # Returns the Rails app, unless it has no job on Fairlead: its workers then only finish what is left, and the other backend is running.
       def rails
-        Rails.application if defined?(Rails.application) && (@classes.any? || ::ActiveJob::Base.queue_adapter_name == "fairlead")
+        Rails.application if defined?(Rails.application) && Inventory.app_on_fairlead?
       end
 
       def used(what, attributes, cure)

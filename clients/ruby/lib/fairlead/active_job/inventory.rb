@@ -19,6 +19,11 @@ module Fairlead
           classes.select { |job_class| job_class.queue_adapter.is_a?(::ActiveJob::QueueAdapters::FairleadAdapter) }
         end
 
+        # An app without any job on Fairlead is moving away. Its workers only finish what is left, and the other backend is running.
+        def app_on_fairlead?
+          ::ActiveJob::Base.queue_adapter_name == "fairlead" || on_fairlead.any? { |job_class| job_class.name != "Fairlead::ActiveJob::CommandJob" }
+        end
+
         private
 
         def classes

@@ -12,10 +12,10 @@ module Fairlead
     class Recurring
       RETRY_PAUSE = 1 # seconds
 
-      # An app that has no job on Fairlead any more is moving away, and the other backend runs its tasks.
+      # If the app is moving away from Fairlead, the other backend runs its tasks.
       def initialize
         @file = RecurringFile.new
-        @tasks, @problems = Inventory.on_fairlead.any? || ::ActiveJob::Base.queue_adapter_name == "fairlead" ? @file.read : [[], {}]
+        @tasks, @problems = Inventory.app_on_fairlead? ? @file.read : [[], {}]
         @obstacles = {}
       end
 

@@ -1,16 +1,22 @@
 # frozen_string_literal: true
 
-require "pathname"
 require_relative "recurrence"
+require_relative "solid_queue_files"
+require_relative "tenant"
 
 module Fairlead
   module ActiveJob
     # Solid Queue's config/recurring.yml.
     class RecurringFile
       SETTINGS = %i[schedule class command args queue priority description].freeze
+      MAX_PAYLOAD = 16_384 # bytes that the agent takes for a schedule
+      CLEANUP = /\ASolidQueue::Job\.clear_finished/ # a new Rails app has this task, which only cleans Solid Queue's own tables
 
       # One entry, ready to be set as a schedule. +queue_name+ is Active Job's name for the queue.
-      Task = Struct.new(:name, :queue_name, :entry, :times)
+      Task = Struct.new(:name, :queue_name, :entry, :times) do
+        # Leaves out what differs from one start to the next. Each job then takes its id from its tick.
+        def payload = JSON.generate(entry.data.except("job_id", "provider_job_id", "enqueued_at", "scheduled_at"), max_nesting: false)
+      end
 
       attr_reader :path
 
@@ -18,17 +24,15 @@ module Fairlead
       attr_reader :owner
 
       def initialize
-        rails = Rails.application if defined?(Rails.application)
-        @path = (rails&.root || Pathname.pwd).join(ENV.fetch("SOLID_QUEUE_RECURRING_SCHEDULE", "config/recurring.yml"))
-        @environment = rails ? Rails.env.to_s : ENV.fetch("RAILS_ENV", "development")
-        @owner = "#{rails&.class&.name || "app"} #{@environment}"
+        @path = SolidQueueFiles.path("SOLID_QUEUE_RECURRING_SCHEDULE")
+        @owner = "#{SolidQueueFiles.rails&.class&.name || "app"} #{SolidQueueFiles.environment}"
       end
 
       # Returns this environment's tasks, and the problem of each entry that it cannot use, by name. A problem of the whole file has the name nil.
       def read
         problems = {}
         tasks = entries.filter_map do |name, settings|
-          task(name, settings)
+          task(name, settings) unless left_out?(name, settings)
         rescue StandardError, ScriptError => e
           problems[name] = "#{path}, task #{name}: #{e.message}"
           nil
@@ -43,20 +47,20 @@ module Fairlead
 
       private
 
-      # Returns the settings by name. A new Rails app has a task that only cleans Solid Queue's own tables.
+      # Returns the settings by name. The file has either a section for each environment, or only tasks.
       def entries
-        return {} unless path.file?
-
-        require "active_support/configuration_file"
-        all = section(ActiveSupport::ConfigurationFile.parse(path).deep_symbolize_keys)
-        all.transform_keys(&:to_s).reject { |_, task| task.is_a?(Hash) && task[:command].to_s.start_with?("SolidQueue::") }
+        section = SolidQueueFiles.read(path) { |all| all.select { |_, task| task.is_a?(Hash) && task.slice(:schedule, :class, :command).any? } }
+        section.transform_keys(&:to_s)
       rescue StandardError, ScriptError => e
         raise Error.new("unsupported_setting", "cannot read #{path}: #{e.message}", status: 400)
       end
 
-      # The file has either a section for each environment, or only tasks.
-      def section(all)
-        all.fetch(@environment.to_sym) { all.select { |_, task| task.is_a?(Hash) && task.slice(:schedule, :class, :command).any? } } || {}
+      def left_out?(name, settings)
+        code = settings.is_a?(Hash) ? settings[:command].to_s : ""
+        return false unless code.start_with?("SolidQueue::")
+
+        Fairlead.logger.warn("#{path}, task #{name}: its command manages Solid Queue, so it is not scheduled") unless CLEANUP.match?(code)
+        true
       end
 
       def task(name, settings)
@@ -64,7 +68,17 @@ module Fairlead
         job = job_of(name, settings)
         job.queue_name = settings[:queue].to_s if settings[:queue].present?
         job.priority = settings[:priority] if settings[:priority].present?
-        Task.new(name, job.queue_name.to_s, Entry.new(job, nil), Recurrence.times(settings[:schedule]))
+        Task.new(name, job.queue_name.to_s, Entry.new(job, nil), Recurrence.times(settings[:schedule])).tap { |task| check_sizes(task) }
+      end
+
+      # The agent checks these too, but only when a worker sets the schedule, which --check does not do.
+      def check_sizes(task)
+        unless task.name.match?(/\A[[:graph:]](?:[^[:cntrl:]]*[[:graph:]])?\z/) && Tenant.encoded_size(task.name) <= Tenant::MAX_KEY
+          raise ArgumentError, "its name must have 1 to #{Tenant::MAX_KEY} bytes, with no control characters and no space at either end. " \
+                               "Any byte outside [A-Za-z0-9_-] counts three times"
+        end
+        size = task.payload.bytesize
+        raise ArgumentError, "its payload has #{size} bytes, but the limit is #{MAX_PAYLOAD}: shorten args" if size > MAX_PAYLOAD
       end
 
       def check(settings)

@@ -55,13 +55,11 @@ module Fairlead
         @cleaned && @pending.empty?
       end
 
-      # Returns the agent's Error, or nil. The payload leaves out what differs from one start to the next. Each job then takes its id
-      # from its tick.
+      # Returns the agent's Error, or nil.
       def set(task)
         message = task.entry.message { Fairlead.client.levels(task.entry.queue) }
-        data = JSON.parse(message[:data], max_nesting: false).except("job_id", "provider_job_id", "enqueued_at", "scheduled_at")
         options = { **message.except(:data, :id, :at), **task.times, headers: { OWNER => @file.owner } }
-        @kept << identity(Fairlead.schedule(task.entry.queue, task.name, JSON.generate(data, max_nesting: false), **options))
+        @kept << identity(Fairlead.schedule(task.entry.queue, task.name, task.payload, **options))
         nil
       rescue Error => e
         retry if task.entry.drop_lock(e)

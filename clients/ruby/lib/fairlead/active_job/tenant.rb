@@ -75,7 +75,7 @@ module Fairlead
         value.is_a?(Numeric) && value.positive? && value <= 1000
       end
 
-      private_class_method :completed, :named_by, :key_of, :shorten, :encoded_size, :weight?
+      private_class_method :completed, :named_by, :key_of, :shorten, :weight?
     end
   end
 end
