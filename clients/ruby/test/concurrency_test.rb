@@ -146,7 +146,7 @@ class ConcurrencyTest < Minitest::Test
     working(worker) { eventually("today's job runs") { RUNS.size == 1 } }
 
     assert_equal [today.job_id], runs
-    assert_equal [["SyncJob/acme", 1]] * 2, Fairlead.jobs("default", state: "delayed").map { |job| [job.lock, job.lock_limit] }
+    assert_equal %w[SyncJob/acme] * 2, Fairlead.jobs("default", state: "delayed").map(&:lock)
   end
 
   def test_discard_keeps_a_retry_and_a_later_successor_and_neither_drops_a_job

@@ -97,7 +97,7 @@ class RailsTest < Minitest::Test
       end
     JOB
     @agent.client.schedule("default", "own", cron: "@yearly")
-    start.await_output("greeted ada 7 as greet@").await_output("command ran").stop
+    start.await_output("greeted ada 7 as greet@").await_output("command ran").await_output("scheduled greet, note, digest").stop
 
     assert_equal [%w[digest note own], %w[greet]], scheduled
     add_files("config/recurring.yml" => "digest: {class: GreetJob, queue: post, schedule: every day}")
@@ -105,11 +105,12 @@ class RailsTest < Minitest::Test
     start("--skip-recurring").await_output("serving").stop
 
     assert_equal [%w[digest note own], %w[greet]], scheduled
-    start.await_output("serving").stop
+    await_schedules("digest").tap { eventually("the others are gone") { scheduled.flatten.size == 2 } }.stop
 
     assert_equal [%w[own], %w[digest]], scheduled
   end
 
+  def await_schedules(names) = start.await_output("scheduled #{names}").await_output("serving")
   def scheduled = %w[default post].map { |queue| @agent.client.schedules(queue).map(&:name) }
 
   def test_recurring_tasks_that_cannot_run_stop_the_start
@@ -134,16 +135,24 @@ class RailsTest < Minitest::Test
     {
       "daily: {class: ProbeJob, schedule: every 24 hours}" => nil, "last: {class: ProbeJob, schedule: 0 9 L * *}" => nil,
       "#{"n" * 129}: {class: ProbeJob, schedule: every day}" => /its name/, "late: {class: ProbeJob, schedule: 0 25 * * *}" => /between 0 and 23/,
+      "odd: {class: ProbeJob, priority: [1], schedule: every day}" => /odd: priority is \[1\]/,
       "big: {class: ProbeJob, args: [#{"x" * 16_384}], schedule: every day}" => /its payload/
     }.partition { |_, refusal| refusal }.each do |cases|
       add_files("config/recurring.yml" => cases.map(&:first).join("\n"))
       refusals = cases.filter_map(&:last)
-      outputs = refusals.empty? ? [start("--check").finish, start.await_output("serving").stop] : [start("--check"), start].map { _1.finish(78) }
+      code = refusals.empty? ? 0 : 78
+      outputs = [start("--check").finish(code), code.zero? ? await_schedules("daily, last").stop : start.finish(code)]
       outputs.product(refusals) { |output, refusal| assert_match refusal, output }
       outputs.each { |output| refute_match(/WARN/, output) }
     end
 
     assert_equal ["0 0 * * *", "0 9 L * *"], @agent.client.schedules("default").map(&:cron)
+  end
+
+  def test_the_tasks_that_move_jobs_take_arguments_and_fail_with_the_cause
+    { "move_back[post,default]" => /^fairlead: .*post.*app_cancel/, "move_over[1s]" => /^fairlead: after is "1s"/ }.each do |task, cause|
+      assert_match cause, Program.new("bin/rails", "fairlead:#{task}", env: @env.merge("ADAPTER" => "inline"), chdir: @app).finish(1)
+    end
   end
 
   def test_settings_of_good_job_and_sidekiq_get_a_warning

@@ -37,6 +37,7 @@ class SolidQueueTest < Minitest::Test
   def app(before: "", settings: "") = write("app.rb", format(APP, before:, settings:))
   def scheduled = @agent.client.schedules("default").to_h { |schedule| [schedule.name, schedule.timezone] }
   def serve(...) = start(...).await_output("serving").stop
+  def schedule(...) = start(...).await_output("scheduled digest").await_output("serving").stop
   def warnings(*flags, **env) = start("--check", *flags, **env).finish.lines.grep(/WARN/)
 
   def start(*flags, **env)
@@ -54,7 +55,7 @@ class SolidQueueTest < Minitest::Test
     assert_match(/SOLID_QUEUE_SKIP_RECURRING is set/, serve("SOLID_QUEUE_SKIP_RECURRING" => "true"))
     assert_empty scheduled
     [[[], "off"], [["--no-skip-recurring"], "1"]].each do |flags, value|
-      serve(*flags, "SOLID_QUEUE_SKIP_RECURRING" => value)
+      schedule(*flags, "SOLID_QUEUE_SKIP_RECURRING" => value)
 
       assert @agent.client.unschedule("default", "digest"), "#{flags} with #{value}"
     end
@@ -62,7 +63,7 @@ class SolidQueueTest < Minitest::Test
 
   def test_another_recurring_file_with_an_empty_section
     write("other.yml", "development:\n#{DIGEST}")
-    serve("--recurring_schedule_file", "other.yml")
+    schedule("--recurring_schedule_file", "other.yml")
 
     assert_equal %w[digest], scheduled.keys
   end
@@ -75,17 +76,26 @@ class SolidQueueTest < Minitest::Test
     }.each do |(before, settings), zone|
       app(before:, settings:)
 
-      refute_match(/WARN/, serve("TZ" => "America/Lima"))
+      refute_match(/WARN/, schedule("TZ" => "America/Lima"))
       assert_equal({ "digest" => zone }, scheduled)
     end
   end
 
   def test_the_files_of_a_new_app_get_no_warning
-    app(before: ENGINE, settings: "config.solid_queue.connects_to = { database: { writing: :queue } }")
+    app(before: ENGINE, settings: "config.solid_queue.connects_to = { database: { writing: :development } }")
     write("config/queue.yml", "development: {dispatchers: [{polling_interval: 1}], workers: [{queues: '*', threads: 3, processes: <%= 1 %>}]}")
     write("config/recurring.yml", "clear: {command: 'SolidQueue::Job.clear_finished_in_batches(sleep_between_batches: 0.3)', schedule: every hour}")
 
     assert_empty warnings
+  end
+
+  def test_the_queue_of_its_commands_is_served_only_if_it_is_declared
+    app(before: ENGINE)
+
+    assert_includes serve, "serving queues:default, concurrency"
+    @agent.reload(default: {}, solid_queue_recurring: {})
+
+    assert_includes serve, "serving queues:default,solid_queue_recurring,"
   end
 
   def test_queue_yml

@@ -98,7 +98,7 @@ class UpgradeTest < Minitest::Test
   def test_a_file_that_cannot_be_read_removes_no_schedule
     @agent = Agent.new(default: ALLOWED, other: {})
     write(recurring: "digest: {class: SayJob, args: [digest], schedule: every year}")
-    start.await_output("serving").stop
+    start.await_output("scheduled digest").await_output("serving").stop
     write(app: "#{APP}SayJob.queue_as :other", recurring: "digest: [")
     serving(/WARN .*cannot read .*recurring.yml/).stop
 
@@ -108,9 +108,9 @@ class UpgradeTest < Minitest::Test
   def test_a_task_keeps_its_schedule_until_its_new_queue_allows_one
     @agent = Agent.new(default: ALLOWED, other: {})
     write(recurring: "digest: {class: SayJob, args: [digest], schedule: every year}")
-    start.await_output("serving").stop
+    start.await_output("scheduled digest").await_output("serving").stop
     write(recurring: "digest: {class: SayJob, args: [digest], queue: other, schedule: every year}")
-    worker = start.await_output("serving")
+    worker = start.await_output("not scheduled yet").await_output("serving")
 
     assert_equal %w[digest], scheduled
     @agent.reload(default: ALLOWED, other: ALLOWED)

@@ -7,6 +7,8 @@ require_relative "active_job/bulk"
 require_relative "active_job/concurrency_controls"
 require_relative "active_job/early_tenant"
 require_relative "active_job/iteration"
+require_relative "active_job/move_back"
+require_relative "active_job/move_over"
 require_relative "active_job/recurring_file"
 require_relative "active_job/verdicts"
 
@@ -22,6 +24,15 @@ module Fairlead
       capsule ||= "queues:#{queues.map { |name| Routing.queue(name) }.uniq.join(",")}"
       worker = Worker.new(capsule, concurrency:, **options) { |message| Execution.new(message, worker).run }
     end
+
+    # Moves the jobs that Solid Queue or Delayed Job has scheduled for more than +after+ seconds from now to Fairlead, and returns their
+    # number. The old workers may keep running. It logs each job that it cannot move, and then raises Error.
+    def self.move_over(after: 3600) = MoveOver.new(after).run
+
+    # Removes the schedules of recurring.yml, moves the unfinished jobs to the adapters that their classes now use, and returns their number.
+    # +queues+ are the agent's names, by default those that the app uses. They need app_cancel, and Fairlead's workers must be stopped.
+    # It logs each job that it cannot move, and then raises Error.
+    def self.move_back(*queues) = MoveBack.new(queues).run
   end
 end
 

@@ -11,7 +11,10 @@ else
   module SolidQueue
     DEFAULTS = { shutdown_timeout: 5, preserve_finished_jobs: true, clear_finished_jobs_after: 86_400 }.freeze
     singleton_class.attr_accessor :time_zone, :connects_to, :on_thread_error, :app_executor, :supervisor_pidfile, *DEFAULTS.keys
-    RecurringJob = Class.new
+    RecurringJob = Class.new(ActiveJob::Base) do
+      queue_as :solid_queue_recurring
+      def perform(_command) = nil
+    end
     RecurringTask = Struct.new(:default_job_class).new(RecurringJob)
     Worker = Struct.new(:lifecycle_hooks).new({ start: [], stop: [-> {}] })
 

@@ -21,6 +21,7 @@ module Fairlead
       CONFIGURATION = 78
 
       RAILS_APP = "config/environment.rb"
+      DEFAULT_QUEUES = { "default" => ["Active Job"] }.freeze # for an app without job classes
 
       def initialize
         @files = []
@@ -39,7 +40,9 @@ module Fairlead
         served = @options[:capsule] ? {} : queues
         load_for_checks
         check_foreign_settings
-        serve(with_recurring(served))
+        @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
+        probe = AgentProbe.new(wait: @waiting)
+        serve(with_recurring(without_unneeded(served, probe), probe))
         0
       rescue SignalException
         @waiting ? 0 : raise
@@ -137,16 +140,21 @@ module Fairlead
         return @queues.to_h { |name| [name, ["--queue"]] } unless @queues.empty?
 
         eager_load
-        Inventory.queues.presence || { "default" => ["Active Job"] }
+        Inventory.queues.presence || DEFAULT_QUEUES
+      end
+
+      # Solid Queue brings a job class for its scheduler's commands. An app that does not run that scheduler need not declare its queue.
+      def without_unneeded(served, probe)
+        needed = served.reject { |name, users| users == ["SolidQueue::RecurringJob"] && probe.unknown?(Routing.queue(name)) }
+        needed.empty? && served.any? ? DEFAULT_QUEUES : needed
       end
 
       # A worker that chooses its queues by itself also serves those of the recurring tasks.
-      def with_recurring(served)
+      def with_recurring(served, probe)
         return served if skip_recurring?
 
-        @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
-        @recurring = Recurring.new
-        @recurring.check(served.keys, wait: @waiting)
+        @recurring = Recurring.new(probe)
+        @recurring.check(served.keys)
         @queues.empty? && !@options[:capsule] ? @recurring.queues.merge(served) : served
       end
 

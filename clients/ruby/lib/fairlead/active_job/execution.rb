@@ -2,6 +2,7 @@
 
 require "active_support/core_ext/object/deep_dup"
 require_relative "entry"
+require_relative "stored_job"
 
 module Fairlead
   module ActiveJob
@@ -80,13 +81,9 @@ module Fairlead
         data.is_a?(Hash) && data["job_class"] ? data : reject("the job was not enqueued by Active Job: give other publishers their own queue")
       end
 
-      # A payload that Active Job did not write, such as a schedule's, may have only a class and arguments. The rest comes from the delivery.
       # A dead letter's payload has the counts with which it was given up, so they start again when an operator retries it.
       def complete(data)
-        data["job_id"] = data["job_id"].presence || @message.id.presence || "#{@message.queue}-#{@message.seq}"
-        data["provider_job_id"] ||= data["job_id"]
-        data["exception_executions"] ||= {}
-        data.update("queue_name" => @message.queue, Entry::PLACED => true) if data["queue_name"].blank?
+        data = StoredJob.complete(data, @message)
         @message.dead_retry? ? data.merge(NO_ATTEMPTS.deep_dup) : data
       end
 

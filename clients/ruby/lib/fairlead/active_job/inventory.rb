@@ -20,7 +20,9 @@ module Fairlead
         end
 
         # An app without any job on Fairlead is moving away. Its workers only finish what is left, and the other backend is running.
-        def app_on_fairlead?
+        # With +eager+, it first loads all classes of a Rails app.
+        def app_on_fairlead?(eager: false)
+          Rails.application&.eager_load! if eager && defined?(Rails.application)
           ::ActiveJob::Base.queue_adapter_name == "fairlead" || on_fairlead.any? { |job_class| job_class.name != "Fairlead::ActiveJob::CommandJob" }
         end
 

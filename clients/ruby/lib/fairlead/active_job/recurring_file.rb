@@ -9,6 +9,7 @@ module Fairlead
     # Solid Queue's config/recurring.yml.
     class RecurringFile
       SETTINGS = %i[schedule class command args queue priority description].freeze
+      OWNER = "recurring-owner" # the application header that marks a schedule as one of the file
       MAX_PAYLOAD = 16_384 # bytes that the agent takes for a schedule
       CLEANUP = /\ASolidQueue::Job\.clear_finished/ # a new Rails app has this task, which only cleans Solid Queue's own tables
 
@@ -45,6 +46,15 @@ module Fairlead
       # Returns the Ruby code of a task, or nil.
       def command(name) = entries.dig(name, :command)
 
+      # Whether this app has set the Schedule from its file.
+      def owns?(schedule) = schedule.options["fairlead-header-#{OWNER}"] == owner
+
+      # Returns Active Job's names for the queues that the tasks choose themselves. A command's default queue is among them.
+      def queue_names
+        tasks = entries.values.grep(Hash).reject { |task| task[:command].to_s.start_with?("SolidQueue::") }
+        tasks.filter_map { |task| task[:queue].presence || (::ActiveJob::Base.new.queue_name if task[:command]) }.map(&:to_s).uniq
+      end
+
       private
 
       # Returns the settings by name. The file has either a section for each environment, or only tasks.
@@ -68,16 +78,16 @@ module Fairlead
         job = job_of(name, settings)
         job.queue_name = settings[:queue].to_s if settings[:queue].present?
         job.priority = settings[:priority] if settings[:priority].present?
-        Task.new(name, job.queue_name.to_s, Entry.new(job, nil), Recurrence.times(settings[:schedule])).tap { |task| check_sizes(task) }
+        Task.new(name, job.queue_name.to_s, Entry.new(job, nil), Recurrence.times(settings[:schedule])).tap { |task| check_schedule(task) }
       end
 
-      # The agent checks these too, but only when a worker sets the schedule, which --check does not do.
-      def check_sizes(task)
+      # The client and the agent check these too, but only when a worker sets the schedule, which --check does not do.
+      def check_schedule(task)
         unless task.name.match?(/\A[[:graph:]](?:[^[:cntrl:]]*[[:graph:]])?\z/) && Tenant.encoded_size(task.name) <= Tenant::MAX_KEY
           raise ArgumentError, "its name must have 1 to #{Tenant::MAX_KEY} bytes, with no control characters and no space at either end. " \
                                "Any byte outside [A-Za-z0-9_-] counts three times"
         end
-        size = task.payload.bytesize
+        size = Draft.new(task.payload, **task.entry.message { nil }.except(:data)).data.bytesize
         raise ArgumentError, "its payload has #{size} bytes, but the limit is #{MAX_PAYLOAD}: shorten args" if size > MAX_PAYLOAD
       end
 

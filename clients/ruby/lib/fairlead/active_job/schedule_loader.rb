@@ -5,7 +5,6 @@ module Fairlead
     # Brings the agent's schedules in line with the tasks of recurring.yml. Every worker does that when it starts, which moves no tick.
     # It works in a thread of its own, and repeats what the agent refuses, because an operator can remove the cause at any time.
     class ScheduleLoader
-      OWNER = "recurring-owner" # the application header that marks a schedule as one of the file
       SKIP_HINT = "If something else runs these tasks, pass --skip-recurring"
       PAUSES = [1, 2, 5].freeze # seconds between rounds; the last one repeats
       START_WAIT = 5 # seconds: a slow agent, or a queue with very many schedules, does not hold up the worker for longer
@@ -58,7 +57,7 @@ module Fairlead
       # Returns the agent's Error, or nil.
       def set(task)
         message = task.entry.message { Fairlead.client.levels(task.entry.queue) }
-        options = { **message.except(:data, :id, :at), **task.times, headers: { OWNER => @file.owner } }
+        options = { **message.except(:data, :id, :at), **task.times, headers: { RecurringFile::OWNER => @file.owner } }
         @kept << identity(Fairlead.schedule(task.entry.queue, task.name, task.payload, **options))
         nil
       rescue Error => e
@@ -92,7 +91,7 @@ module Fairlead
 
       # A task keeps its earlier schedule until its new one is set.
       def obsolete?(schedule)
-        schedule.options["fairlead-header-#{OWNER}"] == @file.owner && !@kept.include?(identity(schedule)) &&
+        @file.owns?(schedule) && !@kept.include?(identity(schedule)) &&
           !@unusable.include?(schedule.name) && @pending.none? { |task| task.name == schedule.name }
       end
 
