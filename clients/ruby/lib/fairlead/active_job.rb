@@ -7,6 +7,8 @@ require_relative "active_job/bulk"
 require_relative "active_job/concurrency_controls"
 require_relative "active_job/early_tenant"
 require_relative "active_job/iteration"
+require_relative "active_job/move_back"
+require_relative "active_job/move_over"
 require_relative "active_job/recurring_file"
 require_relative "active_job/verdicts"
 
@@ -16,12 +18,21 @@ module Fairlead
     autoload :CommandJob, "#{__dir__}/active_job/command_job" # once loaded, it would count among the app's job classes
 
     # Returns a Worker for these Active Job queues, which it serves in turns. With +capsule+, it serves that capsule of the agent's file.
-    # The other options are those of Worker.new. It raises Error if a loaded class has a concurrency limit that cannot be enforced.
+    # The other options are those of Worker.new. It checks the concurrency limits of the loaded classes: see Limits.
     def self.worker(queues = ["default"], capsule: nil, concurrency: 5, **options)
       Limits.check
       capsule ||= "queues:#{queues.map { |name| Routing.queue(name) }.uniq.join(",")}"
       worker = Worker.new(capsule, concurrency:, **options) { |message| Execution.new(message, worker).run }
     end
+
+    # Moves the jobs that Solid Queue or Delayed Job has scheduled for more than +after+ seconds from now to Fairlead, and returns their
+    # number. The old workers may keep running. It logs each job that it cannot move, and then raises Error.
+    def self.move_over(after: 3600) = MoveOver.new(after).run
+
+    # Removes the schedules of recurring.yml, moves the unfinished jobs to the adapters that their classes now use, and returns their number.
+    # +queues+ are the agent's names, by default those that the app uses. They need app_cancel, and Fairlead's workers must be stopped.
+    # It logs each job that it cannot move, and then raises Error.
+    def self.move_back(*queues) = MoveBack.new(queues).run
   end
 end
 

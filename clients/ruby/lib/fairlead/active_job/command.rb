@@ -7,6 +7,8 @@ require_relative "database"
 require_relative "foreign_settings"
 require_relative "inventory"
 require_relative "recurring"
+require_relative "solid_queue_settings"
+require_relative "solid_queue_workers"
 
 module Fairlead
   module ActiveJob
@@ -19,13 +21,16 @@ module Fairlead
       CONFIGURATION = 78
 
       RAILS_APP = "config/environment.rb"
+      DEFAULT_QUEUES = { "default" => ["Active Job"] }.freeze # for an app without job classes
 
       def initialize
         @files = []
         @queues = []
         @options = { concurrency: Integer(ENV.fetch("RAILS_MAX_THREADS", ""), exception: false) || 5 }
         @check_only = false
-        @skip_recurring = false
+        @skip_recurring = nil
+        @concurrency_given = false
+        @waiting = false
       end
 
       # Returns the exit code.
@@ -35,9 +40,12 @@ module Fairlead
         served = @options[:capsule] ? {} : queues
         load_for_checks
         check_foreign_settings
-        @recurring = Recurring.new unless @skip_recurring
-        serve(with_recurring(served))
+        @waiting = !@check_only # a signal may end the wait for the agent, and that is no failure
+        probe = AgentProbe.new(wait: @waiting)
+        serve(with_recurring(without_unneeded(served, probe), probe))
         0
+      rescue SignalException
+        @waiting ? 0 : raise
       rescue OptionParser::ParseError => e
         complain("#{e.message}\nSee fairlead-jobs --help.", USAGE)
       rescue Error => e
@@ -53,9 +61,20 @@ module Fairlead
           flags.on("-e", "--environment NAME", "the Rails environment (default: RAILS_ENV)") { |name| ENV["RAILS_ENV"] = name }
           flags.on("-q", "--queue NAMES", Array, "serve these queues in turns (default: those of the app's jobs)") { |names| @queues += names }
           flags.on("--capsule NAME", "serve this capsule (a list of queues in the agent's configuration)") { |name| @options[:capsule] = name }
-          flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") { |n| @options[:concurrency] = n }
-          flags.on("--skip-recurring", "ignore config/recurring.yml, because another scheduler runs it") { @skip_recurring = true }
+          flags.on("-c", "--concurrency N", Integer, "jobs at once (default: RAILS_MAX_THREADS, or 5)") do |number|
+            @options[:concurrency] = number
+            @concurrency_given = true
+          end
+          recurring_flags(flags)
           flags.on("--check", "only check the app's settings, and that the agent has the queues") { @check_only = true }
+        end
+      end
+
+      # These have the names of Solid Queue's flags, and override its variables.
+      def recurring_flags(flags)
+        flags.on("--[no-]skip-recurring", "ignore the recurring tasks (default: SOLID_QUEUE_SKIP_RECURRING)") { |skip| @skip_recurring = skip }
+        flags.on("--recurring-schedule-file FILE", "their file (default: SOLID_QUEUE_RECURRING_SCHEDULE, or config/recurring.yml)") do |file|
+          ENV["SOLID_QUEUE_RECURRING_SCHEDULE"] = file
         end
       end
 
@@ -92,13 +111,27 @@ module Fairlead
       end
 
       def check_foreign_settings
-        ForeignSettings.new(Inventory.on_fairlead).warnings.each { |text| Fairlead.logger.warn(text) }
+        warnings = ForeignSettings.new(Inventory.on_fairlead).warnings
+        if Inventory.app_on_fairlead?
+          workers = SolidQueueWorkers.new(capsule: @options.key?(:capsule), queues: @queues.any?, concurrency: @concurrency_given)
+          warnings += SolidQueueSettings.warnings + workers.warnings
+        end
+        warnings.each { |text| Fairlead.logger.warn(text) }
+      rescue StandardError, ScriptError => e # this reads the insides of other gems, which may change
+        Fairlead.logger.warn("the settings of other backends are not checked: #{e.message}")
+      end
+
+      def skip_recurring?
+        return @skip_recurring unless @skip_recurring.nil? && SolidQueueFiles.skip_recurring?
+
+        Fairlead.logger.info("SOLID_QUEUE_SKIP_RECURRING is set, so this worker neither sets nor removes the schedules of recurring tasks")
+        true
       end
 
       # The checks need every job class. A worker that was given its queues can still work if some file of the app does not load.
       def load_for_checks
         eager_load
-      rescue StandardError, ScriptError => e
+      rescue StandardError, ScriptError, SystemExit => e
         Fairlead.logger.warn("the settings of some jobs are not checked, because the app does not load in full: #{e.message}")
       end
 
@@ -107,18 +140,29 @@ module Fairlead
         return @queues.to_h { |name| [name, ["--queue"]] } unless @queues.empty?
 
         eager_load
-        Inventory.queues.presence || { "default" => ["Active Job"] }
+        Inventory.queues.presence || DEFAULT_QUEUES
+      end
+
+      # Solid Queue brings a job class for its scheduler's commands. An app that does not run that scheduler need not declare its queue.
+      def without_unneeded(served, probe)
+        needed = served.reject { |name, users| users == ["SolidQueue::RecurringJob"] && probe.unknown?(Routing.queue(name)) }
+        needed.empty? && served.any? ? DEFAULT_QUEUES : needed
       end
 
       # A worker that chooses its queues by itself also serves those of the recurring tasks.
-      def with_recurring(served)
-        @recurring && @queues.empty? && !@options[:capsule] ? @recurring.queues.merge(served) : served
+      def with_recurring(served, probe)
+        return served if skip_recurring?
+
+        @recurring = Recurring.new(probe)
+        @recurring.check(served.keys)
+        @queues.empty? && !@options[:capsule] ? @recurring.queues.merge(served) : served
       end
 
       def serve(queues)
         worker = ActiveJob.worker(queues.keys.sort, **@options)
         check(queues)
-        @check_only ? @recurring&.check : @recurring&.load
+        @check_only ? @recurring&.preview : @recurring&.load
+        @waiting = false
         return Fairlead.logger.info("the agent has the queues #{queues.keys.sort.join(", ")}") if @check_only
 
         check_database_pool

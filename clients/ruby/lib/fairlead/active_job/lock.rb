@@ -10,42 +10,50 @@ module Fairlead
       DIGEST_DIGITS = 32
       PLAIN_ID = /\A[!-~]{1,128}\z/
       ADDRESS = /#<[\w:]+:0x\h+/ # what Object#to_s returns
+      # How an agent says that it, its queue or one of its peers has no locks. There is no error code for that.
+      NO_LOCKS = /"fairlead-lock(-limit)?" is unknown|unknown field "lock|its jobs cannot have locks|would ignore the locks/
 
       class << self
         # Returns the options, which are empty for a job without a limit.
         #
         # A retry keeps the lock of its running attempt: the key may depend on a record that has changed, or that could not be loaded.
+        #
+        # With on_conflict: :discard, the lock's name is also the job's id, which makes the agent drop duplicates. A delayed job keeps its
+        # own id instead. As in Solid Queue, it must not be in conflict with other jobs before it is due.
         def options(job, queue, delayed:)
           running = Execution.current
-          return retry_options(job, running.message) if running&.runs?(job)
+          return retry_options(job, running.message, delayed) if running&.runs?(job)
 
           name = name_of(job)
-          return {} unless name
+          limit = name && Limits.limit_of(job.class)
+          return {} unless limit
 
           warn_of_queue(job.class, queue)
-          lock = { lock: name, lock_limit: job.class.concurrency_limit || 1 }
-          return lock unless Limits.discards?(job.class)
+          lock = { lock: name, lock_limit: limit }
+          return lock if delayed || limit > 1 || !Limits.discards?(job.class)
 
-          # A job that enqueues its own successor for later must not make that a duplicate.
-          id = PLAIN_ID.match?(name) ? name : digest(name)
-          lock.merge(id:, dedup: delayed && running&.message&.lock == name ? :none : :unfinished)
+          lock.merge(id: PLAIN_ID.match?(name) ? name : digest(name), dedup: :unfinished)
         end
+
+        # Whether a job that the agent has refused with this Error should be published without its lock. That holds only in an app with
+        # Solid Queue (see Limits), and never for a passing cause such as a failover.
+        def dispensable?(error) = Limits.solid_queue? && NO_LOCKS.match?(error.detail)
 
         private
 
-        # With on_conflict: :discard, the retry keeps the id too, so that other jobs are still discarded while it waits.
-        def retry_options(job, message)
+        # With on_conflict: :discard, an immediate retry keeps the id too, so that other jobs are still discarded while it waits.
+        def retry_options(job, message, delayed)
           return {} unless message.lock
 
-          { lock: message.lock, lock_limit: message.lock_limit, id: (message.id if Limits.discards?(job.class)) }.compact
+          { lock: message.lock, lock_limit: message.lock_limit, id: (message.id if Limits.discards?(job.class) && !delayed) }.compact
         end
 
         # Solid Queue also limits a class that only defines concurrency_key. Without that gem, such a method is the app's own.
         def name_of(job)
-          if job.class.concurrency_key
+          if Limits.declared?(job.class)
             Limits.check_once(job.class)
             job.send(:deserialize_arguments_if_needed)
-          elsif !defined?(::ActiveJob::ConcurrencyControls)
+          elsif !Limits.solid_queue?
             return
           end
           name = job.concurrency_key.presence
@@ -54,10 +62,18 @@ module Fairlead
 
         # Replaces the end of a long name with a digest. The adapters for Celery and Django give the same name.
         def fit(job, name)
-          raise ArgumentError, "limits_concurrency in #{job.class}: the key #{name} differs for each object. Use an id" if ADDRESS.match?(name)
+          return refuse_address(job.class, name) if ADDRESS.match?(name)
           return name if name.bytesize <= Draft::MAX_LOCK
 
           "#{name.byteslice(0, Draft::MAX_LOCK - DIGEST_DIGITS - 1).scrub("")}-#{digest(name)}"
+        end
+
+        # On Solid Queue, such a key limits nothing either.
+        def refuse_address(job_class, name)
+          raise ArgumentError, "limits_concurrency in #{job_class}: the key #{name} differs for each object. Use an id" unless Limits.solid_queue?
+
+          Limits.warn_once("limits_concurrency in #{job_class} has no effect: its key differs for each object. Use an id")
+          nil
         end
 
         def digest(name) = Digest::SHA256.hexdigest(name)[0, DIGEST_DIGITS]
