@@ -68,7 +68,7 @@ func (e engine) ListSchedules(ctx context.Context, def *config.Queue, q api.Sche
 		return nil, err
 	}
 	store, most := e.client.Schedules(def.Name), cmp.Or(q.Max, defaultSchedulesPage)
-	refs, err := store.Refs(ctx, q.Key, after.Ref, most+1) // one more shows whether there is a next page
+	refs, err := e.seat(def.Name).pages.Refs(ctx, store, q.Key, after.Ref, most+1) // one more shows whether there is a next page
 	if err != nil {
 		return nil, apierror.Schedule(def, err)
 	}

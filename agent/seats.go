@@ -22,6 +22,7 @@ type seat struct {
 	world    *world.World
 	counting sync.WaitGroup     // counts of delayed messages that are under way
 	ticks    recurring.UnderWay // of the schedules that were set through the API
+	pages    recurring.Pager    // of those schedules
 
 	advising sync.Mutex
 	advice   queue.Advice // the leader's latest, for capsules that are made later

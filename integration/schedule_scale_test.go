@@ -3,9 +3,13 @@ package integration
 import (
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fairlead/fairlead/agent/api"
@@ -82,4 +86,39 @@ func TestManySchedulesAreDueAtOnce(t *testing.T) {
 	equal(t, "the leaders stay under 200 MiB", max(first, second) < 200, true)
 	equal(t, "the other agent grew by at most 5 MiB", otherAfter <= otherBefore+5, true)
 	equal(t, "idle traffic grew by at most 30%", withAll <= 1.3*withOne, true)
+}
+
+// NATS lists subjects only from the beginning, so a listing for each page would take quadratic time.
+func TestPagingThroughSchedulesListsThemOnlyTwice(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		server := startNATS(t)
+		a := startAgent(t, settings{nats: server.url, yaml: manySchedules})
+		a.setMany(200, "@yearly")
+		var listings atomic.Int32
+		if _, err := server.connect().Subscribe("$JS.API.STREAM.INFO.FL_SCHEDULES_jobs", func(m *nats.Msg) {
+			if strings.Contains(string(m.Data), "fl.schedule.jobs.") {
+				listings.Add(1)
+			}
+		}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		listed := strings.Fields(a.listSchedules("max=7"))
+		time.Sleep(time.Second)
+		equal(t, "listings", listings.Load(), 2)
+		equal(t, "schedules in order", len(listed) == 200 && slices.IsSortedFunc(listed, func(a, b string) int {
+			return strings.Compare(strings.TrimSuffix(a, "/report"), strings.TrimSuffix(b, "/report"))
+		}), true)
+		a.get("/v1/queues/jobs/schedules?max=7&after="+firstCursor(a), new(api.ScheduleList)) // a walk that is abandoned
+		a.setSchedule("customer-999", "report", "", api.HeaderCron, "@yearly")
+		a.deleteSchedule("customer-99", "report")
+		again := a.listSchedules("max=7")
+		equal(t, "the next walk sees changes", strings.Contains(again, "customer-999/") && !strings.Contains(again, "customer-99/"), true)
+	})
+}
+
+func firstCursor(a *agent) string {
+	var page api.ScheduleList
+	a.get("/v1/queues/jobs/schedules?max=7", &page)
+	return page.Next
 }

@@ -26,7 +26,7 @@ func Compare(a, b timetable.Ref) int {
 }
 
 // Refs returns the first most schedules behind after, in the order of [Compare]. A nil key means all tenants, and the zero Ref is
-// before all schedules. It needs memory only for those that it returns.
+// before all schedules. It needs memory for twice as many as it returns.
 func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, most int) (refs []timetable.Ref, err error) {
 	if _, used := s.Summary(); !used { // an identity of an older release may not ask, and then has none
 		if info, err := s.info(ctx); info == nil {
@@ -45,8 +45,9 @@ func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, most
 		if !ok || Compare(ref, after) <= 0 {
 			return
 		}
-		if at, known := slices.BinarySearchFunc(refs, ref, Compare); !known && at < most {
-			refs = slices.Insert(refs[:min(len(refs), most-1)], at, ref)
+		refs = append(refs, ref)
+		if len(refs) >= 2*most {
+			refs = firstOf(refs, most)
 		}
 	}
 	for offset := 0; ; {
@@ -55,10 +56,17 @@ func (s *Store) Refs(ctx context.Context, key *string, after timetable.Ref, most
 			return nil, s.unlessUnused(err)
 		}
 		if limit <= pageOverlap || offset+limit >= total {
-			return refs, nil
+			return firstOf(refs, most), nil
 		}
 		offset += limit - pageOverlap
 	}
+}
+
+// firstOf sorts refs, and returns the first most different ones.
+func firstOf(refs []timetable.Ref, most int) []timetable.Ref {
+	slices.SortFunc(refs, Compare)
+	refs = slices.Compact(refs)
+	return refs[:min(len(refs), most)]
 }
 
 // Describe returns schedules without their payloads, in the order of refs. Those that do not exist are nil.
