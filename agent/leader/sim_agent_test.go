@@ -121,6 +121,7 @@ func (s *sim) start(name int) {
 	a.member = NewMember(Options{
 		Definition: s.def, Agent: a.boot, Boot: a.boot, World: a, Beat: s.w.beat, Patience: s.w.patience, Sync: s.w.sync, Snapshot: 2000, Litter: 3,
 		Watch: s.w.sole && name > 0, Revoked: a.revoke, Work: a.work, broken: s.broken, Logger: s.logger(a),
+		BackupHold: func() bool { return s.w.backups && s.now/(3*s.w.beat)%2 == 1 },
 	})
 	a.member.Control(s.controls)
 	a.after(s.between(0, 5*ms), a.pull)

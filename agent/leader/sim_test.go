@@ -66,6 +66,7 @@ type weather struct {
 	sourced         bool    // likewise
 	scheduled       bool    // likewise
 	locked          bool    // many jobs have one of a few locks
+	backups         bool    // a backup's hold is in force for half of the time
 	unreadable      float64 // reads of messages that fail
 	leaf            bool    // connections outlive the server
 	clock           bool    // the server's clock steps when its power fails
@@ -162,6 +163,9 @@ var weathers = []struct {
 	{"combined", combined},
 	{"combined, restarts", func(w *weather) { combined(w); w.only = "server" }},
 	{"combined, plans", func(w *weather) { combined(w); w.plans, w.total = true, 6 }},
+	{"combined, backups", func(w *weather) { combined(w); w.backups = true }},
+	{"backups, ring", func(w *weather) { w.backups, w.ring, w.slow, w.messages = true, 8, 0.3, 3 }},
+	{"backups, full", func(w *weather) { w.backups, w.room, w.messages, w.loss, w.late, w.only = true, 12, 4, 0, 0, "none" }},
 	{"unreadable", func(w *weather) { w.unreadable, w.nack = 0.5, 0.4 }},
 	{"single", func(w *weather) { w.sac = true }},
 	{"single banned", func(w *weather) { w.sac, w.ban = true, true }},
