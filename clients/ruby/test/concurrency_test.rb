@@ -86,14 +86,6 @@ class ConcurrencyTest < Minitest::Test
   def stored(job, queue = "default") = Fairlead.jobs(queue, id: job.provider_job_id).to_a
   def locks(job) = stored(job).map { |one| [one.lock, one.lock_limit] }
 
-  # Returns the message of the block's error. With Solid Queue, the block must only warn.
-  def complaint(error, &)
-    return assert_raises(error, &).message unless SOLID_QUEUE
-
-    yield
-    Fairlead.logger.join("\n")
-  end
-
   def define(name, &)
     @defined << name
     Object.const_set(name, Class.new(ActiveJob::Base) { def perform(*) = nil }).tap { |job_class| job_class.class_eval(&) }
@@ -188,7 +180,7 @@ class ConcurrencyTest < Minitest::Test
     assert_equal [["#{long[0, 116]}-#{Digest::SHA256.hexdigest(long)[0, 32]}", 2]], locks(ExportJob.perform_later("é" * 200))
     unstable = define(:UnstableJob) { limits_concurrency key: -> { Object.new } }
 
-    assert_match(/differs for each object/, complaint(ArgumentError) { unstable.perform_later })
+    assert_match(/differs for each object/, assert_raises(ArgumentError) { unstable.perform_later }.message)
   end
 
   def test_a_method_named_concurrency_key_is_a_limit_only_with_solid_queue
@@ -210,7 +202,7 @@ class ConcurrencyTest < Minitest::Test
     /key: must be/ => proc { limits_concurrency key: 17 },
     /mixes on_conflict/ => proc { limits_concurrency key: :a, group: :SyncJob },
     /ExportJob, PrintJob: their group spans the queues default, other/ => proc do
-      limits_concurrency key: :a, group: ->(*) { "ExportJob" }
+      limits_concurrency key: :a, group: -> { "ExportJob" }
       queue_as :other
     end,
     /queue_as must not need arguments/ => proc do
@@ -219,14 +211,14 @@ class ConcurrencyTest < Minitest::Test
     end
   }.freeze
 
-  def test_what_cannot_be_enforced_stops_a_worker_and_a_publisher_or_with_solid_queue_warns
+  def test_what_cannot_be_enforced_stops_a_worker_and_a_publisher
     REFUSED.each_with_index do |(refusal, body), index|
       name = :"Bad#{index}Job"
 
-      assert_match refusal, complaint(Fairlead::Error) { define(name, &body) && worker }
-      assert_match refusal, complaint(Fairlead::Error) { Object.const_get(name).perform_later("default") }
+      assert_match refusal, assert_raises(Fairlead::Error) { define(name, &body) && worker }.message
+      assert_match refusal, assert_raises(Fairlead::Error) { Object.const_get(name).perform_later("default") }.message
       Object.const_get(name).queue_adapter = :test
     end
-    assert_equal(SOLID_QUEUE ? REFUSED.size : 0, %w[default other].sum { |queue| Fairlead.jobs(queue).count })
+    assert_empty Fairlead.jobs("default").to_a
   end
 end

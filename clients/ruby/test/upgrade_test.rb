@@ -3,7 +3,8 @@
 require_relative "support/agent"
 require_relative "support/restricted_nats"
 
-# An app that worked with the gem of 0.4.0 keeps working. That gem read neither recurring.yml nor limits_concurrency.
+# The gem of 0.4.0 read neither recurring.yml nor limits_concurrency. After an upgrade, a task that cannot be scheduled yet gets a warning,
+# and a limit that cannot be enforced raises.
 class UpgradeTest < Minitest::Test
   parallelize_me!
   OLD_AGENT = ENV.fetch("FAIRLEAD_BINARY_0_4")
@@ -36,7 +37,7 @@ class UpgradeTest < Minitest::Test
 
   def ruby(*arguments) = Program.new(RbConfig.ruby, "-I#{GEM}/lib", *arguments, env: @agent.env, chdir: @folder)
   def start(*arguments) = ruby("#{GEM}/exe/fairlead-jobs", "-r", "./app.rb", *arguments)
-  def runner(code) = ruby("-r./app.rb", "-e", code).finish
+  def runner(code, status = 0) = ruby("-r./app.rb", "-e", code).finish(status)
   def scheduled = @agent.schedules("default").map { |schedule| schedule["name"] }
 
   # Returns a worker that has run a job. Both it and --check have given the warning.
@@ -124,29 +125,38 @@ class UpgradeTest < Minitest::Test
     start.await_output("no agent answers").stop
   end
 
-  def test_limits_of_solid_queue_that_cannot_be_enforced_get_a_warning
+  def test_a_group_of_solid_queue_that_spans_queues_raises
     @agent = Agent.new(default: {}, other: {})
     write(app: <<~RUBY)
       #{APP}#{SOLID_QUEUE}
       SayJob.limits_concurrency key: :one, group: "Shared"
       class OtherJob < SayJob; queue_as :other; end
-      class NeverJob < SayJob; limits_concurrency key: :one, to: 0; end
     RUBY
-    runner("OtherJob.perform_later('other'); NeverJob.perform_later('never')")
-    serving(/WARN .*to: is 0.*WARN .*spans the queues default, other/m).await_output("said other").await_output("said never").stop
+
+    [start.finish(78), runner("OtherJob.perform_later('other')", 1)].each { |output| assert_match(/spans the queues default, other/, output) }
+    assert_empty @agent.client.jobs("other").to_a
   end
 
-  def test_limits_of_solid_queue_get_a_warning_where_the_agent_takes_no_locks
+  def test_a_lock_of_solid_queue_that_the_agent_refuses_raises
     write(app: "#{APP}#{SOLID_QUEUE}SayJob.limits_concurrency key: :one")
     without_locks = [{ fair_share: true, ordered_keys: true }, { single_active_consumer: true }]
     [[OLD_AGENT, {}], *[Agent::BINARY].product(without_locks)].each do |binary, queue|
       @agent&.kill
       @agent = Agent.new(binary, default: queue)
-      output = runner("SayJob.perform_later('a'); ActiveJob.perform_all_later(SayJob.new('b'), SayJob.new('c'))")
+      ["SayJob.perform_later('a')", "ActiveJob.perform_all_later(SayJob.new('b'), SayJob.new('c'))"].each do |code|
+        assert_match(/\block.*\(Fairlead::Error\)/, runner(code, 1))
+      end
 
-      assert_equal 1, output.scan(/WARN .*limits_concurrency has no effect in the queue default/).size, output
-      assert_equal 3, @agent.client.jobs("default").count
+      assert_empty @agent.client.jobs("default").to_a
     end
+  end
+
+  def test_a_task_whose_lock_the_agent_refuses_is_not_scheduled
+    @agent = Agent.new(default: { **ALLOWED, fair_share: true, ordered_keys: true })
+    write(app: "#{APP}#{SOLID_QUEUE}SayJob.limits_concurrency key: :one", recurring: TICK)
+
+    assert_match(/not scheduled yet: tick.*cannot have locks/, start.await_output("not scheduled yet").await_output("serving").stop)
+    assert_empty scheduled
   end
 
   def test_methods_of_the_app_are_not_taken_for_limits

@@ -18,7 +18,7 @@ module Fairlead
     autoload :CommandJob, "#{__dir__}/active_job/command_job" # once loaded, it would count among the app's job classes
 
     # Returns a Worker for these Active Job queues, which it serves in turns. With +capsule+, it serves that capsule of the agent's file.
-    # The other options are those of Worker.new. It checks the concurrency limits of the loaded classes: see Limits.
+    # The other options are those of Worker.new. It raises Error if a loaded class has a concurrency limit that cannot be enforced.
     def self.worker(queues = ["default"], capsule: nil, concurrency: 5, **options)
       Limits.check
       capsule ||= "queues:#{queues.map { |name| Routing.queue(name) }.uniq.join(",")}"

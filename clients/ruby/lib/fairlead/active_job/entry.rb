@@ -45,16 +45,6 @@ module Fairlead
         @message.merge(priority: @priority.clamp(0, levels - 1).floor)
       end
 
-      # Removes the lock if +error+ says that the queue cannot have one, and the job may do without. Returns whether it did.
-      def drop_lock(error)
-        return false unless @message.key?(:lock) && Lock.dispensable?(error)
-
-        Limits.warn_once("limits_concurrency has no effect in the queue #{queue}, which takes no locks. Locks need agents of 0.5.0 or later, " \
-                         "and a queue without ordered_keys or single_active_consumer")
-        @message = @message.except(:lock, :lock_limit)
-        true
-      end
-
       # Whether on_conflict: :discard has dropped the job.
       def discarded? = @discarded || false
 

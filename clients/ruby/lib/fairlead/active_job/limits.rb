@@ -5,24 +5,13 @@ require_relative "routing"
 
 module Fairlead
   module ActiveJob
-    # Finds the uses of +limits_concurrency+ that locks cannot enforce. Its checks raise Error, except in an app with Solid Queue. Such an
-    # app may have run on a version of this gem that ignored its limits, and an upgrade must not stop it. So it gets warnings.
+    # Refuses the uses of +limits_concurrency+ that locks cannot enforce. Its checks raise Error.
     module Limits
-      @warned = {}
-
       class << self
         def solid_queue? = defined?(::ActiveJob::ConcurrencyControls) ? true : false
 
         # Whether the class, or one of its ancestors, calls limits_concurrency.
         def declared?(job_class) = job_class.try(solid_queue? ? :concurrency_key : :fairlead_limited).present?
-
-        # Returns how many jobs of the class may hold a lock, or nil if the class names a number that no lock can have.
-        def limit_of(job_class) = (job_class.concurrency_limit || 1).then { |limit| limit if limit?(limit) }
-
-        def warn_once(text)
-          Fairlead.logger.warn(text) unless @warned.key?(text)
-          @warned[text] = true
-        end
 
         # Checks all loaded job classes that use Fairlead.
         def check
@@ -56,8 +45,6 @@ module Fairlead
         def limited = Inventory.on_fairlead.select { |job_class| declared?(job_class) }
 
         def refuse(problems)
-          return problems.each { |problem| warn_once("#{problem}. Fairlead cannot fully enforce this limit") } if solid_queue?
-
           raise Error.new("unsupported_setting", problems.join("\n"), status: 400) unless problems.empty?
         end
 

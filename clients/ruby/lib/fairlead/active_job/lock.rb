@@ -10,8 +10,6 @@ module Fairlead
       DIGEST_DIGITS = 32
       PLAIN_ID = /\A[!-~]{1,128}\z/
       ADDRESS = /#<[\w:]+:0x\h+/ # what Object#to_s returns
-      # How an agent says that it, its queue or one of its peers has no locks. There is no error code for that.
-      NO_LOCKS = /"fairlead-lock(-limit)?" is unknown|unknown field "lock|its jobs cannot have locks|would ignore the locks/
 
       class << self
         # Returns the options, which are empty for a job without a limit.
@@ -25,19 +23,14 @@ module Fairlead
           return retry_options(job, running.message, delayed) if running&.runs?(job)
 
           name = name_of(job)
-          limit = name && Limits.limit_of(job.class)
-          return {} unless limit
+          return {} unless name
 
           warn_of_queue(job.class, queue)
-          lock = { lock: name, lock_limit: limit }
-          return lock if delayed || limit > 1 || !Limits.discards?(job.class)
+          lock = { lock: name, lock_limit: job.class.concurrency_limit || 1 }
+          return lock if delayed || !Limits.discards?(job.class)
 
           lock.merge(id: PLAIN_ID.match?(name) ? name : digest(name), dedup: :unfinished)
         end
-
-        # Whether a job that the agent has refused with this Error should be published without its lock. That holds only in an app with
-        # Solid Queue (see Limits), and never for a passing cause such as a failover.
-        def dispensable?(error) = Limits.solid_queue? && NO_LOCKS.match?(error.detail)
 
         private
 
@@ -62,18 +55,10 @@ module Fairlead
 
         # Replaces the end of a long name with a digest. The adapters for Celery and Django give the same name.
         def fit(job, name)
-          return refuse_address(job.class, name) if ADDRESS.match?(name)
+          raise ArgumentError, "limits_concurrency in #{job.class}: the key #{name} differs for each object. Use an id" if ADDRESS.match?(name)
           return name if name.bytesize <= Draft::MAX_LOCK
 
           "#{name.byteslice(0, Draft::MAX_LOCK - DIGEST_DIGITS - 1).scrub("")}-#{digest(name)}"
-        end
-
-        # On Solid Queue, such a key limits nothing either.
-        def refuse_address(job_class, name)
-          raise ArgumentError, "limits_concurrency in #{job_class}: the key #{name} differs for each object. Use an id" unless Limits.solid_queue?
-
-          Limits.warn_once("limits_concurrency in #{job_class} has no effect: its key differs for each object. Use an id")
-          nil
         end
 
         def digest(name) = Digest::SHA256.hexdigest(name)[0, DIGEST_DIGITS]

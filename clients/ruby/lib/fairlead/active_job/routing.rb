@@ -45,16 +45,12 @@ module Fairlead
       # Returns a BatchResult for each job. A level is out of range if the queue is new, or has lost levels: then it asks again.
       def store(queue, entries)
         results = attempt(queue, entries)
-        repeat(queue, entries, results) { |entry, error| entry.drop_lock(error) }
-        @levels.delete(queue) if results.any? { |result| result.error&.code == "priority_out_of_range" }
-        repeat(queue, entries, results) { |_, error| error.code == "priority_out_of_range" }
-        results
-      end
+        stale = results.each_index.select { |index| results[index].error&.code == "priority_out_of_range" }
+        return results if stale.empty?
 
-      # Publishes the refused jobs that the block selects once more, and replaces their results.
-      def repeat(queue, entries, results)
-        again = results.each_index.select { |index| results[index].error && yield(entries[index], results[index].error) }
-        again.zip(attempt(queue, entries.values_at(*again))) { |index, result| results[index] = result } unless again.empty?
+        @levels.delete(queue)
+        stale.zip(attempt(queue, entries.values_at(*stale))) { |index, result| results[index] = result }
+        results
       end
 
       def attempt(queue, entries)

@@ -61,7 +61,6 @@ module Fairlead
         @kept << identity(Fairlead.schedule(task.entry.queue, task.name, task.payload, **options))
         nil
       rescue Error => e
-        retry if task.entry.drop_lock(e)
         e
       end
 
