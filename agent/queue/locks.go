@@ -79,11 +79,17 @@ func (q *Queue) resumeScan() bool {
 
 // reset forgets the blocked jobs, for a new backlog.
 func (g *LockGate) reset(b *backlog.Backlog) {
-	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard), ordered.Seqs{}, 0
+	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard, g.heldBack), ordered.Seqs{}, 0
 	g.scanning.Init()
 	for _, seq := range slices.Sorted(maps.Keys(g.state.Locks)) {
 		g.table.Hold(seq, g.state.Locks[seq])
 	}
+}
+
+// heldBack reports whether the lower levels already use all slots that are not headroom.
+func (g *LockGate) heldBack(level int) bool {
+	limits := &g.def.Limits
+	return level > 0 && limits.Headroom > 0 && g.jobs.InFlight()-g.jobs.Level(0).InFlight() >= limits.InFlight-limits.Headroom
 }
 
 // Expect says that the messages up to a sequence may have locks.

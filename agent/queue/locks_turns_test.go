@@ -152,15 +152,28 @@ func TestTheGuardDoesNotKeepALockForALevelThatCannotStart(t *testing.T) {
 	def := fair(2)
 	def.StarvationGuard, def.Limits.InFlight, def.Limits.Headroom = 2, 3, 1
 	s := newStream(t, def)
-	s.locked(300, "p0.h", "x", 0)
+	s.locked(1, "p1.first", "x", 0)
 	s.locked(1, "p1.l", "x", 0)
 	holder := s.next(9)
-	s.publish("p1.l", "p1.l")
+	s.publish("p1.long", "p1.long")
+	long := s.next(9)
+	s.locked(300, "p0.h", "x", 0)
 	s.ack(holder)
-	holder = s.next(1)
-	s.next(9)
+	holder = s.next(9) // this finds the other jobs of level 0 blocked
+	for len(long) < 2 { // only the guard lets the second one start beside a job of level 0
+		s.publish("p0.other", "p0.other")
+		if next := s.next(1); next[0].Key == "long" {
+			long = append(long, next...)
+		} else {
+			s.ack(next)
+		}
+	}
 	s.ack(holder)
-	if got := s.lockStarts(9, 20, time.Second); strings.Count(got, "h") < 5 {
-		t.Errorf("the lock went to %q", got)
+	if got := s.lockStarts(9, 100, time.Second); strings.Count(got, "h") < 90 {
+		t.Errorf("while long jobs left only the headroom, the lock went to %q", got)
+	}
+	s.ack(long)
+	if got := s.lockStarts(9, 4, time.Second); !strings.Contains(got, "l") {
+		t.Errorf("afterwards, the lock went to %q", got)
 	}
 }

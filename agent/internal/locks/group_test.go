@@ -9,7 +9,7 @@ import (
 func TestOpeningAndClosingAGroupTouchesFewLines(t *testing.T) {
 	const locks = 5000
 	for _, held := range []bool{true, false} {
-		table, limited, rival := New(1, 0), new(Group), new(Group)
+		table, limited, rival := New(1, 0, nil), new(Group), new(Group)
 		for i := range uint64(locks) {
 			name := fmt.Sprint(i)
 			table.Hold(1+i, name)

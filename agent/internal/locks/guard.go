@@ -4,7 +4,7 @@ package locks
 // applies the same rule to its own lines.
 
 // promote offers a lock to a lower level ahead of the higher ones, if the guard says that it is that level's turn. The offer is a
-// reservation, because the level may be unable to start a job: headroom can hold it back.
+// reservation, because no worker may ask for the level's job. A level that headroom holds back keeps its turn for later.
 func (t *Table) promote(k *lock) {
 	w := k.waiters
 	if w.guard == nil || w.promoted != nil {
@@ -12,7 +12,7 @@ func (t *Table) promote(k *lock) {
 	}
 	for {
 		level, ok := w.guard.Next(w.hasWork)
-		if !ok || !w.hasWorkAbove(level) || w.levels[level].offers > 0 {
+		if !ok || !w.hasWorkAbove(level) || w.levels[level].offers > 0 || t.heldBack(level) {
 			return
 		}
 		l := w.levels[level].candidates[0]

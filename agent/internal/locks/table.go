@@ -23,7 +23,9 @@ type Table struct {
 	blocked blockedJobs
 	changed []*Group // see TakeChanged
 	serial  int64    // the latest id or turn
-	guard   int      // the queue's starvation guard; 0 is none
+
+	guard    int                  // the queue's starvation guard; 0 is none
+	heldBack func(level int) bool // see New
 
 	rounds       []round     // by level
 	ticks        int64       // see Tick
@@ -38,11 +40,12 @@ type lock struct {
 	waiters *waiters // nil if it has no lines
 }
 
-// New returns a table without holders, for a queue's number of levels and its starvation guard.
-func New(levels, guard int) *Table {
+// New returns a table without holders, for a queue's number of levels and its starvation guard. heldBack reports whether a level
+// cannot start a job now, even in a turn that the guard gives it. Only a guard needs it.
+func New(levels, guard int, heldBack func(level int) bool) *Table {
 	return &Table{
 		locks: map[string]*lock{}, lines: map[lineKey]*line{}, blocked: blockedJobs{blocks: map[int64][]alike{}},
-		guard: guard, rounds: make([]round, levels),
+		guard: guard, heldBack: heldBack, rounds: make([]round, levels),
 	}
 }
 
