@@ -218,7 +218,8 @@ func (b *Bucket) watch() error {
 	b.mu.Lock()
 	b.seen = 0
 	b.mu.Unlock()
-	snapshot := map[string]bool{} // nil once complete
+	snapshot := map[string]bool{}  // nil once complete
+	suspects := map[string]Entry{} // covered by a tombstone that NATS may have lost, so they wait until the snapshot is complete
 	for {
 		select {
 		case u, ok := <-w.Updates():
@@ -226,13 +227,21 @@ func (b *Bucket) watch() error {
 			case !ok:
 				return errors.New("NATS stopped sending the bucket's changes")
 			case u == nil:
-				b.complete(snapshot, watched)
-				snapshot = nil
+				b.dropMissing(snapshot, watched)
+				for _, e := range suspects { // order does not matter: the records are independent
+					b.apply(e, watched)
+				}
+				b.complete()
+				snapshot, suspects = nil, nil
 			default:
 				e := Entry{Key: u.Key(), Value: u.Value(), Revision: u.Revision(), Deleted: u.Operation() != jetstream.KeyValuePut}
 				if snapshot != nil {
 					snapshot[e.Key] = true
 					b.noteOldMarker(e, u.Created())
+					if delete(suspects, e.Key); b.looksRevived(e) {
+						suspects[e.Key] = e
+						continue
+					}
 				}
 				b.apply(e, watched)
 			}
@@ -274,8 +283,8 @@ func (b *Bucket) tellLocked(e Entry) {
 	}
 }
 
-// complete ends a snapshot: what is not in it was deleted while nobody watched, or the whole bucket was made anew.
-func (b *Bucket) complete(snapshot map[string]bool, watched scope) {
+// dropMissing forgets what is not in a snapshot: it was deleted while nobody watched, or the whole bucket was made anew.
+func (b *Bucket) dropMissing(snapshot map[string]bool, watched scope) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key, e := range b.entries {
@@ -286,6 +295,12 @@ func (b *Bucket) complete(snapshot map[string]bool, watched scope) {
 			b.tellLocked(Entry{Key: key, Revision: e.Revision, Deleted: true})
 		}
 	}
+}
+
+// complete ends a snapshot.
+func (b *Bucket) complete() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.deleteRevivedLocked()
 	b.everLoaded, b.failure, b.givenUp = true, nil, 0
 	b.load()

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fairlead/fairlead/agent/internal/tombstones"
 	"github.com/fairlead/fairlead/internal/bubble"
 )
 
@@ -36,5 +37,24 @@ func TestRecordsExpire(t *testing.T) {
 		}
 		until(t, "the other agent sees it", func() bool { return other.get("x") == "v" })
 		until(t, "it has gone", func() bool { return r.get("x")+other.get("x") == "--" })
+	})
+}
+
+// A power cut can take a tombstone, and NATS then gives its revision and earlier ones again.
+func TestATombstoneThatNATSHasLostDeletesNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.KeepDeleted("pause.")
+		r.put("pause.q", "set after the power cut")
+		name := tombstones.NameIn(ownTable, "pause.q")
+		r.mu.Lock()
+		r.entries[name.Key] = Entry{Key: name.Key, Value: name.Add(nil, tombstones.Mark{Seq: 1 << 62}, true), Revision: 1<<62 + 1}
+		r.mu.Unlock()
+		r.reopen()
+		time.Sleep(time.Second)
+		stored, err := r.Read(within(t), "pause.q")
+		if _, mirrored := r.Get("pause.q"); err != nil || stored.Deleted || !mirrored {
+			t.Errorf("NATS has %+v (%v), and the mirror has the record: %v", stored, err, mirrored)
+		}
 	})
 }

@@ -97,13 +97,24 @@ func (b *Bucket) Revived(name tombstones.Name, m tombstones.Mark) bool {
 	return name.Covers(b.entries[name.Key].Value, m)
 }
 
-// hideIfRevivedLocked turns a record into the marker of its deletion if a tombstone covers it, and reports whether it did.
-func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
+// looksRevived reports whether a tombstone in the mirror covers a record.
+func (b *Bucket) looksRevived(e Entry) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.looksRevivedLocked(e)
+}
+
+func (b *Bucket) looksRevivedLocked(e Entry) bool {
 	if e.Deleted || !b.keepsDeletedLocked(e.Key) {
 		return false
 	}
 	name := tombstones.NameIn(ownTable, e.Key)
-	if !name.Covers(b.entries[name.Key].Value, tombstones.Mark{Seq: e.Revision}) {
+	return name.Covers(b.entries[name.Key].Value, tombstones.Mark{Seq: e.Revision})
+}
+
+// hideIfRevivedLocked turns a record into the marker of its deletion if a tombstone covers it, and reports whether it did.
+func (b *Bucket) hideIfRevivedLocked(e *Entry) bool {
+	if !b.looksRevivedLocked(*e) {
 		return false
 	}
 	e.Value, e.Deleted = nil, true
