@@ -10,6 +10,9 @@ import (
 
 // Each tick overwrites its schedule, and a crash of NATS can revive those earlier versions. So every deletion leaves a tombstone.
 
+// On a cluster, a tick's conditional write can also succeed together with a deletion: the stream's leader checks the condition before the
+// deletion is applied. So every deletion is sent twice. The second one is applied after any such write.
+
 // tombstoneOf names a schedule, or all schedules of a tenant if the ref has no name.
 func (s *Store) tombstoneOf(ref timetable.Ref) tombstones.Name {
 	return tombstones.NameIn("schedules."+s.Queue, ref.Name+"\n"+ref.Key) // only a key can contain a newline
@@ -33,8 +36,13 @@ func (s *Store) Delete(ctx context.Context, ref timetable.Ref) (found bool, err 
 		if err := s.Bucket.PutTombstone(ctx, s.tombstoneOf(ref), tombstones.Mark{Seq: old.revision, Time: old.storedAt}); err != nil {
 			return err
 		}
-		removed, err := s.Wire.Delete(ctx, s.stream(), old.revision)
-		if err == nil && !removed { // a tick or a PUT has replaced the message
+		for range 2 {
+			if _, err := s.Wire.Delete(ctx, s.stream(), old.revision); err != nil {
+				return err
+			}
+		}
+		newer, err := s.Get(ctx, ref)
+		if newer != nil { // a tick or a PUT has replaced the message
 			return wire.ErrConflict
 		}
 		return err
@@ -53,6 +61,9 @@ func (s *Store) Erase(ctx context.Context, key string) (uint64, error) {
 		return 0, err
 	}
 	erased, err := s.Wire.Purge(ctx, s.stream(), 0, filter)
+	if err == nil {
+		_, err = s.Wire.Purge(ctx, s.stream(), 0, filter)
+	}
 	if err != nil {
 		return erased, err
 	}

@@ -89,11 +89,16 @@ type Source interface {
 	Advance(ctx context.Context, s *Schedule) error
 }
 
-// Bucket is the part of the coordination bucket that this package uses. [bucket.Bucket] is one.
+// Bucket is the part of the coordination bucket that stores the progress of schedules. [bucket.Bucket] is one.
 type Bucket interface {
 	Loaded() <-chan struct{}
 	Get(key string) (bucket.Entry, bool)
 	Put(ctx context.Context, key string, value []byte) (revision uint64, err error)
+}
+
+// TombstoneBucket is a [Bucket] that also remembers deletions.
+type TombstoneBucket interface {
+	Bucket
 	PutTombstone(ctx context.Context, name tombstones.Name, upTo tombstones.Mark) error
 	Revived(name tombstones.Name, m tombstones.Mark) bool
 }

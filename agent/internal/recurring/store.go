@@ -37,7 +37,7 @@ var (
 type Store struct {
 	Wire   *wire.Wire
 	Names  names.Names
-	Bucket Bucket
+	Bucket TombstoneBucket
 	Queue  string
 	// Ensure creates the stream, or brings it to what the definition says.
 	Ensure func(ctx context.Context, def config.Queue) error
