@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // withAccount starts an empty server of the same version, whose account has some limits. server has more of its JetStream settings.
@@ -107,4 +108,49 @@ func TestARestoreThatCannotSucceedDeletesNothing(t *testing.T) {
 			target.kill()
 		}
 	})
+}
+
+func TestARestoreCountsWhatOtherStreamsUse(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	onEachServer(t, func(t *testing.T, server *natsServer) {
+		dir := server.backUp(unsizedQueue)
+		target := server.withAccount("max_file: 8MB", "")
+		s := target.setUp(unsizedQueue, 1)
+		target.operator().request("$JS.API.STREAM.CREATE.OTHER", []byte(`{"name":"OTHER","subjects":["other"]}`))
+		target.flood(2*backedUpJobs, func(int) string { return "other" }, func(int) string { return strings.Repeat("x", 10_000) })
+		wantRefusal(t, "other streams use", "backup", "restore", dir, "--replace", "--config", configFor(t, s))
+		target.awaitStored("FL_Q_q", 1)
+	})
+}
+
+func TestARestoreDoesNotLoseJobsOnTheirWayIntoMemory(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	onEachServer(t, func(t *testing.T, server *natsServer) {
+		// After a restore, a new job is far behind the old ones.
+		server.createYearOldQueue()
+		s := settings{nats: server.url, yaml: unsizedQueue}
+		restoreWith(t, s, server.backUp(unsizedQueue), "--replace")
+		dir := server.backUp(unsizedQueue)
+		s.yaml = "queues: [{name: q, storage: {type: memory}}]\n"
+		wantRefusal(t, "storage.type: file", "backup", "restore", dir, "--replace", "--config", configFor(t, s))
+		server.awaitStored("FL_Q_q", 2*backedUpJobs)
+	})
+}
+
+func TestARestoreWarnsThatEventsHaveExpired(t *testing.T) {
+	t.Parallel()
+	server := startNATS(t)
+	const queues = "queues: [{name: q, subscribe: [placed]}]\n"
+	a := startAgent(t, settings{nats: server.url, yaml: queues})
+	a.emit("placed", "an order")
+	dir := backupOf(a)
+	time.Sleep(time.Second)
+	for maxAge, warns := range map[string]bool{"1s": true, "1h": false} {
+		file := configFor(t, settings{nats: server.another().url, yaml: "events: {max_age: " + maxAge + "}\n" + queues})
+		if _, stderr, code := command(t, nil, "backup", "restore", dir, "--config", file); code != 0 || strings.Contains(stderr, "events have expired") != warns {
+			t.Errorf("with a max_age of %s: exit code %d: %s", maxAge, code, stderr)
+		}
+	}
 }

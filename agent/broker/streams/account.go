@@ -19,13 +19,15 @@ func (s *Streams) account(ctx context.Context) (a account, err error) {
 }
 
 // release changes the account's use to what it is once a stream is deleted.
-func (a *account) release(c jetstream.StreamConfig) {
-	left := a.allowance(c)
-	reserved := &left.ReservedStore
-	if c.Storage == jetstream.MemoryStorage {
-		reserved = &left.ReservedMemory
+// NATS reports a stream's reservation once, and its use for each replica.
+func (a *account) release(old Replaced) {
+	left := a.allowance(old.StreamConfig)
+	reserved, used := &left.ReservedStore, &left.Store
+	if old.Storage == jetstream.MemoryStorage {
+		reserved, used = &left.ReservedMemory, &left.Memory
 	}
-	*reserved -= min(*reserved, uint64(max(c.MaxBytes, 0)*left.copies))
+	*reserved -= min(*reserved, uint64(max(old.MaxBytes, 0)))
+	*used -= min(*used, old.Bytes*uint64(max(old.Replicas, 1)))
 	left.Streams--
 	switch {
 	case left.tier == "":
@@ -41,22 +43,24 @@ type allowance struct {
 	tier      string // "" unless the account has limits for each number of replicas
 	allowed   bool   // the account has that tier
 	free      int64  // bytes that no stream has reserved; MaxInt64 without a limit
+	unused    int64  // bytes that no message takes, in streams with or without a size; likewise
 	perStream int64  // MaxInt64 without a limit
 	copies    int64  // how often a stream's bytes count
 }
 
 func (a account) allowance(c jetstream.StreamConfig) allowance {
-	left := allowance{Tier: a.Tier, allowed: true, copies: int64(max(c.Replicas, 1)), free: math.MaxInt64, perStream: math.MaxInt64}
+	left := allowance{Tier: a.Tier, allowed: true, copies: int64(max(c.Replicas, 1)), free: math.MaxInt64, unused: math.MaxInt64, perStream: math.MaxInt64}
 	if len(a.Tiers) > 0 {
 		left.tier, left.copies = "R"+strconv.Itoa(max(c.Replicas, 1)), 1
 		left.Tier, left.allowed = a.Tiers[left.tier]
 	}
-	limit, reserved, perStream := left.Limits.MaxStore, left.ReservedStore, left.Limits.StoreMaxStreamBytes
+	limit, reserved, used, perStream := left.Limits.MaxStore, left.ReservedStore, left.Store, left.Limits.StoreMaxStreamBytes
 	if c.Storage == jetstream.MemoryStorage {
-		limit, reserved, perStream = left.Limits.MaxMemory, left.ReservedMemory, left.Limits.MemoryMaxStreamBytes
+		limit, reserved, used, perStream = left.Limits.MaxMemory, left.ReservedMemory, left.Memory, left.Limits.MemoryMaxStreamBytes
 	}
 	if limit >= 0 {
 		left.free = max(limit-int64(reserved), 0)
+		left.unused = max(limit-int64(used)*left.copies/int64(max(c.Replicas, 1)), 0) // a tier's limit is for one replica
 	}
 	if perStream > 0 {
 		left.perStream = perStream

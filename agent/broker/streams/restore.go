@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -25,12 +26,19 @@ type Restored struct {
 	defaultSize bool // the account requires a size, and the configuration gives none
 }
 
+// Replaced is an existing stream that a restore deletes.
+type Replaced struct {
+	jetstream.StreamConfig
+	// Bytes is the size of its messages.
+	Bytes uint64
+}
+
 // PlanRestore gives the streams of a backup the replicas, storage, sizes and windows that setup would give them, because those must suit
-// this account and these servers. The next setup changes the rest. replaced are the existing streams that the restore deletes.
+// this account and these servers. The next setup changes the rest.
 // uploadCounts is true for a server before 2.15, which needs room for a stream's upload besides its size.
 //
 // It returns the reasons for which JetStream would refuse the streams, as far as it can find out. It changes nothing in NATS.
-func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []jetstream.StreamConfig, uploadCounts bool) error {
+func (s *Streams) PlanRestore(ctx context.Context, cfg *config.Config, list []*Restored, replaced []Replaced, uploadCounts bool) error {
 	s.Expect(cfg.Queues)
 	a, err := s.account(ctx)
 	if err != nil {
@@ -110,7 +118,7 @@ type restoreTarget struct {
 	*Streams
 	account      account
 	list         []*Restored
-	replaced     []jetstream.StreamConfig
+	replaced     []Replaced
 	uploadCounts bool
 }
 
@@ -192,7 +200,7 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 			continue
 		}
 		checked = append(checked, p)
-		var uploaded, final, peak, freed int64
+		var uploaded, final, peak, stored, freed int64
 		for i, r := range t.list {
 			if poolOf(r.Config) != p {
 				continue
@@ -206,6 +214,7 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 			}
 			uploaded += max(r.UploadSize, r.Bytes) * copies
 			final += max(r.Config.MaxBytes, r.Bytes) * copies
+			stored += r.Bytes * copies
 		}
 		for _, old := range t.replaced {
 			if old.Storage == p.storage {
@@ -214,6 +223,9 @@ func (t *restoreTarget) tooBigAtPeak(ctx context.Context) (problems []string) {
 		}
 		if why := t.lackOfRoom(ctx, t.account, first.Config, max(peak, final), freed); why != "" {
 			problems = append(problems, why)
+		} else if unused := t.account.allowance(first.Config).unused; stored > unused {
+			problems = append(problems, fmt.Sprintf("the messages need %d bytes of storage (%s), but other streams use so much of the NATS account "+
+				"that only %d are left: delete some of their data, or raise the storage limit in NATS", stored, p.storage, unused))
 		}
 	}
 	return problems

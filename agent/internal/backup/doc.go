@@ -41,7 +41,10 @@
 //   - A job that moves or ends during the backup can run again, and can have a dead letter too.
 //   - A queue that is full, and whose jobs end within a round, never has an exact round: its publishers need the room.
 //   - A cluster does not say how much room its servers have, and an identity without the rights to create and update streams cannot
-//     ask a single server either. A restore can then still fail after it has deleted streams.
+//     ask a single server either. Nor does an account without tiers report how many replicas other applications' reservations have. A
+//     restore can then still fail after it has deleted streams.
+//   - Events keep their times, because leaders recognize repeated copies by them. So an event can expire in the backup before each of its
+//     subscribers has copied it. A restore warns if the backup is older than events.max_age.
 //   - A queue in memory skips only ten million sequences, because the server keeps a record of each.
 //   - The backup of a busy queue can slightly exceed the queue's size limits. Restoring it raises the limits, and the queue's next setup
 //     resets them.

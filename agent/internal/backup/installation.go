@@ -116,6 +116,7 @@ type description struct {
 	Now     time.Time `json:"ts"`
 	State   struct {
 		Messages uint64 `json:"messages"`
+		Bytes    uint64 `json:"bytes"`
 		FirstSeq uint64 `json:"first_seq"`
 		LastSeq  uint64 `json:"last_seq"`
 	} `json:"state"`

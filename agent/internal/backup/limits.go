@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -20,9 +20,9 @@ func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads 
 	for i, u := range uploads {
 		list[i] = &streams.Restored{Config: u.Config.StreamConfig, Bytes: int64(u.Bytes), LeastSize: u.Config.leastSize(&u.contents)}
 	}
-	var deleted []jetstream.StreamConfig
+	var deleted []streams.Replaced
 	for _, s := range replaced {
-		deleted = append(deleted, s.Config.StreamConfig)
+		deleted = append(deleted, streams.Replaced{StreamConfig: s.Config.StreamConfig, Bytes: s.State.Bytes})
 	}
 	oldServer := slices.ContainsFunc(uploads, func(u *upload) bool { return u.oldServer })
 	if err := in.plans.PlanRestore(ctx, in.config, list, deleted, oldServer); err != nil {
@@ -31,6 +31,10 @@ func (in *Installation) adaptSettings(ctx context.Context, b *Verified, uploads 
 	for i, u := range uploads {
 		u.Config.adopt(list[i].Config)
 		u.Config.setMetadata(restoredKey, fmt.Sprintf("%s %d", b.id(), u.LastSeq))
+		if age := time.Since(b.Began); u.Name == in.names.EventStream() && u.Messages > 0 && u.Config.MaxAge > 0 && age > u.Config.MaxAge {
+			in.report("warning: the backup's events have expired, so a subscriber that had not copied an event yet misses it: "+
+				"to keep them, set events.max_age above %s, and restore again", age.Round(time.Second))
+		}
 		u.undersized = list[i].UploadSize != u.Config.MaxBytes
 		if !u.undersized {
 			continue

@@ -106,6 +106,9 @@ func (in *Installation) plan(ctx context.Context, b *Verified, existing []stream
 		u.asBlocks = u.oldServer || s.Largest > in.wire.MaxPayload()
 		r, queue := in.classify(s.Name)
 		u.Config.Storage = in.storageOf(queue, s.Config.Storage)
+		if u.Config.Storage == jetstream.MemoryStorage && s.Config.Storage != jetstream.MemoryStorage && !u.canMoveIntoMemory() {
+			return nil, fmt.Errorf("stream %s was stored in files, and this server cannot restore its messages into memory: set storage.type: file for queue %s", s.Name, queue)
+		}
 		if u.asBlocks && u.Config.Storage == jetstream.MemoryStorage {
 			in.report("warning: this server cannot restore %s into memory, so its %d messages are left out", s.Name, s.Messages)
 			continue
@@ -155,6 +158,11 @@ func (u *upload) continueAt(next uint64, r role) {
 		}
 		u.LastSeq += skip
 	}
+}
+
+// canMoveIntoMemory reports whether a stream in memory can take the messages. It keeps a record of each sequence between them.
+func (u *upload) canMoveIntoMemory() bool {
+	return u.Messages == 0 || !u.asBlocks && u.LastSeq-u.FirstSeq+1-u.Messages <= memorySkip
 }
 
 // storageOf returns the type of storage that the configuration gives a queue's streams. Any other stream keeps the one that it has.

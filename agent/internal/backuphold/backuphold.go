@@ -4,7 +4,7 @@
 // keep their finished jobs, and the originals of delayed jobs that have moved or ended. Jobs run as usual meanwhile.
 //
 // The hold is only a request. The backup does not rely on it: it checks for itself that it has missed no message. So a leader need not
-// confirm a hold, and can ignore it when a publisher needs room.
+// confirm a hold, and can ignore it when a publisher needs room in the queue.
 //
 // # Guarantees
 //
@@ -13,6 +13,7 @@
 // # Non-guarantees
 //
 //   - Agents before 0.6.0 ignore holds.
+//   - A kept original counts towards the limits of delayed jobs until the hold ends. A publisher at such a limit is refused for that long.
 package backuphold
 
 import (
