@@ -46,6 +46,10 @@ func TestTheLanguagePackages(t *testing.T) {
 			`for p in macosx_14_0_arm64 musllinux_1_1_aarch64; do python3 -m pip install --no-index --find-links "$DIST" --pre --only-binary :all: --platform $p --target $p fairlead-bin; done`,
 			`for p in *; do $p/bin/fairlead; done`, "darwin/arm64\nlinux/arm64\n",
 		},
+		"pip for a platform with an old name": {
+			`for p in manylinux2014_x86_64 manylinux2014_aarch64; do python3 -m pip install --no-index --find-links "$DIST" --pre --only-binary :all: --platform $p --target $p fairlead-bin; done`,
+			`for p in *; do $p/bin/fairlead; done`, "linux/arm64\nlinux/amd64\n",
+		},
 		"npm": {
 			`npm install "$DIST"/fairlead-node-*.tgz "$DIST"/fairlead-bin-[0-9]*.tgz`,
 			`node_modules/.bin/fairlead "a  b"; node -p "require('./node_modules/fairlead/package.json').version + ' ' + typeof require('fairlead').work"`,
@@ -57,6 +61,16 @@ func TestTheLanguagePackages(t *testing.T) {
 			`node_modules/.bin/fairlead; PATH=$PWD/mac:$PATH node_modules/.bin/fairlead`, here + "\ndarwin/arm64\n",
 		},
 		"npm for one platform": {`npm install "$DIST"/fairlead-bin-$(node -p 'process.platform + "-" + process.arch')-*.tgz`, `node_modules/.bin/fairlead`, here + "\n"},
+		"Yarn 4, with Plug'n'Play and with node_modules": {
+			`npm install --offline=false --prefix .tools @yarnpkg/cli-dist@4.19.0
+			for linker in pnp node-modules; do
+				mkdir $linker; echo '{"scripts": {"agent": "fairlead"}}' >$linker/package.json
+				printf 'nodeLinker: %s\nenableNetwork: false\nenableTelemetry: false\nglobalFolder: ../.global\n' $linker >$linker/.yarnrc.yml
+				(cd $linker; ../.tools/node_modules/.bin/yarn add fairlead-bin@"$(echo "$DIST"/fairlead-bin-[0-9]*.tgz)")
+			done`,
+			`PATH=$PWD/.tools/node_modules/.bin:$PATH; for linker in *; do (cd $linker; yarn fairlead "a  b"; yarn agent run); done`,
+			strings.Repeat(here+" a  b\n"+here+" run\n", 2),
+		},
 		"gem": {
 			`gem install --local --no-document --bindir "$GEM_HOME/bin" "$DIST"/fairlead-0*.gem "$DIST"/*` + gemPlatforms[platform{runtime.GOOS, runtime.GOARCH}] + ".gem",
 			`"$GEM_HOME/bin/fairlead" "a  b"; ruby -rfairlead -e 'puts Fairlead::VERSION'`, here + " a  b\n0.2.0.pre.rc.1\n",

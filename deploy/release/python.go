@@ -6,9 +6,10 @@ import (
 )
 
 // wheelTags are the platforms of the wheels. A Linux binary is static, so it runs with any C library. Go 1.26 needs macOS 12.
+// manylinux2014 is the older name of manylinux_2_17, and pip does not take one for the other in its --platform option.
 var wheelTags = map[platform]string{
-	{"linux", "amd64"}:  "manylinux_2_17_x86_64.musllinux_1_1_x86_64",
-	{"linux", "arm64"}:  "manylinux_2_17_aarch64.musllinux_1_1_aarch64",
+	{"linux", "amd64"}:  "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
+	{"linux", "arm64"}:  "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
 	{"darwin", "amd64"}: "macosx_12_0_x86_64",
 	{"darwin", "arm64"}: "macosx_12_0_arm64",
 }
