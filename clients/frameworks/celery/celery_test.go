@@ -46,9 +46,12 @@ func TestCelery(t *testing.T) {
 		module := strings.TrimSuffix(filepath.Base(file), ".py")
 		t.Run(module, func(t *testing.T) { unittest(t, python, env, module) })
 	}
+	oldest := filepath.Join(filepath.Dir(python), "../envs/oldest/bin/python")
+	t.Run("what needs an older Celery", func(t *testing.T) {
+		unittest(t, oldest, env, "test_extensions.Batches", "test_errors.Errors.test_the_long_url_needs_no_import")
+	})
 	t.Run("oldest Celery", func(t *testing.T) {
 		longtest.Only(t)
-		oldest := filepath.Join(filepath.Dir(python), "../envs/oldest/bin/python")
 		unittest(t, oldest, env, "test_pools.Prefork", "test_scheduling.Publishing", "test_locks.Locks.test_a_retry_keeps_the_lock_and_other_tasks_inherit_none",
 			"test_faults.Crashes.test_a_warm_shutdown_waits_for_a_child_to_confirm_its_task")
 	})

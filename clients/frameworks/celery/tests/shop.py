@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import sys
 import time
 from pathlib import Path
 
@@ -21,7 +22,7 @@ def tenant_of(name, args, kwargs):
 
 
 def make(settings):
-    if settings["broker_url"].startswith("fairlead:"):
+    if settings["broker_url"].startswith("fairlead:") and "broker_transport" not in settings:
         import fairlead_client.celery  # noqa: F401
 
     app = Celery("shop", set_as_current=False)
@@ -52,6 +53,8 @@ def run(task, label, seconds=0, gate=None, then=None, retries=0, child=None, acc
         raise task.retry(countdown=0.05, max_retries=retries)
     if then == "crash":
         os.kill(os.getpid(), signal.SIGKILL)
+    if then == "exit":
+        sys.exit(3)
     if then == "break backend":
         task.backend.store_result = None  # of this thread
     if then:
@@ -62,6 +65,23 @@ def run(task, label, seconds=0, gate=None, then=None, retries=0, child=None, acc
 
 early = shared_task(name="early", bind=True)(run)
 late = shared_task(name="late", bind=True, acks_late=True, reject_on_worker_lost=True)(run)
+
+
+class Survivor(Task):
+    def on_success(self, *_):
+        """Crash when the result is already stored."""
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
+survivor = shared_task(name="survivor", bind=True, base=Survivor)(run)
+late_survivor = shared_task(name="late_survivor", bind=True, base=Survivor, acks_late=True, reject_on_worker_lost=True)(run)
+revived = shared_task(name="revived", bind=True, retry_on_worker_lost=True, max_retries=1, default_retry_delay=0)(run)
+
+
+@shared_task(name="errback")
+def errback(request, problem, traceback):
+    """With these arguments, an errback runs in the process that reports the failure."""
+    note(request.args[0], "errback")
 
 
 @shared_task(name="add")

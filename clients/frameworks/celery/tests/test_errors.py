@@ -1,10 +1,14 @@
 """Mistakes get an error that names the cure, and lose no task."""
 
+import unittest
+
 import fairlead_client
 import shop
 from celery.exceptions import ImproperlyConfigured
 from kombu.exceptions import OperationalError
-from world import PATIENCE, World
+from world import CELERY, PATIENCE, World
+
+TRANSPORT = "fairlead_client.celery:Transport"
 
 
 class Errors(World):
@@ -76,14 +80,21 @@ class Errors(World):
             self.assertRegex(said, f"queue_order_strategy is ignored: {text}")
             self.assertNotIn("no effect", said)
 
+    def test_a_transport_in_the_settings_needs_no_import(self):
+        self.assert_holds_jobs(("prefork", "gevent"), broker_transport=TRANSPORT)
+
+    @unittest.skipIf(CELERY >= (5, 7), "kombu refuses an import path in a URL")
     def test_the_long_url_needs_no_import(self):
-        url = f"fairlead_client.celery:Transport+fairlead://{self.socket}"
-        for pool in ("prefork", "gevent"):
-            worker = self.worker(f"-P {pool} -c 1", broker_url=url)
-            result = self.send("early", pool, gate=pool)
+        self.assert_holds_jobs(("gevent",), broker_url=f"{TRANSPORT}+fairlead://{self.socket}")
+
+    def assert_holds_jobs(self, pools, **settings):
+        for pool in pools:
+            worker = self.worker(f"-P {pool} -c 1", **settings)
+            gate = f"{self.id()}.{pool}"
+            result = self.send("early", pool, gate=gate)
             self.starts(1, pool)
             self.app.control.ping(limit=1, timeout=PATIENCE)  # the loop has acked what it would
             self.assertEqual(self.jobs(result)[0].state, "running")
-            self.open(pool)
+            self.open(gate)
             self.drained()
             worker.kill()

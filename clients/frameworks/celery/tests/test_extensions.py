@@ -3,10 +3,11 @@
 import http.client
 import json
 import socket
+import unittest
 
 import shop
 from celery import chain
-from world import PATIENCE, World, long, until
+from world import CELERY, PATIENCE, World, long, until
 
 
 class Tracing(World):
@@ -34,7 +35,8 @@ class Tracing(World):
         self.assertEqual(len({note["trace"] for note in self.notes("span")}), 1)
 
 
-class Strategies(World):
+@unittest.skipIf(CELERY >= (5, 7), "celery-batches needs an older Celery")
+class Batches(World):
     queues = {"celery": {}, "timed": {"timeout": "1s", "retry": {"max_attempts": 1}}}
 
     def test_batches_run_once_and_free_their_slots(self):
@@ -64,6 +66,8 @@ class Strategies(World):
         self.assertEqual(self.send("early", "next").get(PATIENCE), "next")
         self.drained()
 
+
+class Strategies(World):
     def test_a_strategy_settles_a_job_by_its_ack_or_reject(self):
         self.worker("-c 1")
         states = [self.ended(self.send("swallowed", label)).state for label in ("request", "message", "reject")]

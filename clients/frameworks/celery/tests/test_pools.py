@@ -1,8 +1,10 @@
 """What holds in every pool."""
 
+import unittest
+
 from celery import chain, chord, group
-from celery.exceptions import TimeLimitExceeded
-from world import PATIENCE, World, until
+from celery.exceptions import TimeLimitExceeded, WorkerLostError
+from world import CELERY, PATIENCE, World, until
 
 
 class EveryPool:
@@ -93,6 +95,13 @@ class EveryPool:
             result = self.send(task, then, then=then)
             self.assertEqual((self.ended(result).state, result.state, self.starts(1, then)), ("dead", "FAILURE", [then]))
 
+    def test_a_dead_letter_calls_its_errback_once_without_a_stored_result(self):
+        options = {"link_error": self.app.signature("errback"), "ignore_result": True}
+        cases = [(task, then) for task in ("early", "late") for then in ("boom", "reject", "requeue")]
+        for task, then in cases:
+            self.assertEqual(self.ended(self.send(task, f"{task} {then}", options, then=then)).state, "dead")
+        self.assertEqual([note["label"] for note in self.notes("errback")], [f"{task} {then}" for task, then in cases])
+
     def test_ping_and_revoke(self):
         self.assertEqual(self.app.control.ping(limit=1, timeout=PATIENCE), [{"w@test": {"ok": "pong"}}])
         self.app.control.revoke("doomed", reply=True, limit=1, timeout=PATIENCE)
@@ -146,7 +155,25 @@ class Killable(EveryPool):
 
 
 class Prefork(Killable, World):
-    pass
+    def test_a_task_that_exits_is_a_lost_worker(self):
+        for task, attempts in [("early", 1), ("late", 3)]:
+            result = self.send(task, task, then="exit")
+            job = self.ended(result)
+            self.assertEqual((job.state, job.attempt), ("dead", attempts))
+            self.assertIsInstance(result.get(PATIENCE, propagate=False), WorkerLostError)
+
+    @unittest.skipIf(CELERY < (5, 7), "Celery reports such a task as failed")
+    def test_a_task_whose_process_dies_after_its_success_is_done(self):
+        for task in ("survivor", "late_survivor"):
+            result = self.send(task, task, {"link_error": self.app.signature("errback")})
+            job = self.ended(result)
+            self.assertEqual((job.state, job.attempt, result.state, self.notes("errback")), ("done", 1, "SUCCESS", []))
+
+    @unittest.skipIf(CELERY < (5, 7), "Celery has no retry_on_worker_lost")
+    def test_a_crash_that_celery_retries_is_no_dead_letter(self):
+        result = self.send("revived", "r", {"headers": {"tenant": "acme", "lock": "doc"}}, then="crash", account="other")
+        until("both tries end", lambda: [job.ended for job in self.jobs(result)] == [True, True])
+        self.assertEqual([(job.state, job.key, job.lock) for job in self.jobs(result)], [("dead", "acme", "doc"), ("done", "acme", "doc")])
 
 
 class Gevent(Killable, World):

@@ -10,6 +10,7 @@ import time
 import unittest
 from pathlib import Path
 
+import celery
 import fairlead_client
 import shop
 from celery.result import AsyncResult
@@ -22,6 +23,7 @@ QUEUE = {"fair_share": True, "history": "1h", "app_cancel": True, "retry": {"max
 del AsyncResult.__del__  # it would wait for the Redis of a class that has ended
 
 long = unittest.skipUnless(os.environ.get("LONG_TESTS"), "set LONG_TESTS=1")
+CELERY = celery.VERSION[:2]
 
 
 def until(what, condition):

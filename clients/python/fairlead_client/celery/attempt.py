@@ -12,6 +12,9 @@ never reached the pool                     snooze: no attempt is used
 
 Whatever becomes a dead letter here also gets a final state in the result backend.
 
+Celery's versions differ in what they make of a rejection or a crash. A request announces its decision with an event, even if events are
+off. So an attempt follows that event, and only records a failure that Celery has not.
+
 Until its request is given to the pool, the message's ack or reject settles the job. That is all that is ever seen of a task whose own
 ``Strategy`` runs it in another way, as those of celery-batches do.
 """
@@ -44,7 +47,7 @@ from .tenants import acting_for
 
 log = logging.getLogger("fairlead_client")
 
-HOOKS = ("execute_using_pool", "on_accepted", "on_success", "on_failure", "on_timeout", "acknowledge", "reject")
+HOOKS = ("execute_using_pool", "on_accepted", "on_success", "on_failure", "on_timeout", "acknowledge", "reject", "send_event")
 """The methods of a request that are wrapped. That is done on the instance, because apps have request classes of their own."""
 
 _WRAPPER: Any = getattr(einfo, "ExceptionWithTraceback", ())  # billiard 3, which Celery 5.2 uses, does not wrap exceptions
@@ -63,6 +66,7 @@ class Attempt:
         self._claim = claim
         self._forget = forget
         self._requeued = False
+        self._events: set[str] = set()  # the types that the request has announced
         self._killed = False  # at the queue's timeout
         for name in HOOKS:
             setattr(request, name, partial(getattr(self, f"_{name}"), getattr(request, name)))
@@ -150,6 +154,10 @@ class Attempt:
             self._requeued = requeue
         reject(requeue=requeue)
 
+    def _send_event(self, send_event: Callable[..., Any], type: str, **fields: Any) -> None:
+        self._events.add(type)
+        send_event(type, **fields)
+
     # ---- deciding ----
 
     def _may_start(self) -> bool:
@@ -201,12 +209,15 @@ class Attempt:
             problem, traceback, stored = TimeLimitExceeded(f"the timeout of queue {message.queue}"), None, False
         elif request._already_cancelled:
             problem, traceback, stored = WorkerLostError("the worker cancelled the task"), None, False
-        if problem is None or isinstance(problem, (Retry, Ignore)) or request._already_revoked:
+        elif isinstance(problem, (SystemExit, KeyboardInterrupt)):  # as a result, it would end the process that reads it
+            problem = WorkerLostError(f"the task was interrupted by {problem!r}")
+        recovered = "task-succeeded" in self._events or "task-retried" in self._events  # even if its process has crashed
+        if problem is None or recovered or isinstance(problem, (Retry, Ignore)) or request._already_revoked:
             self._job.settle("ack")
         else:
             refused = isinstance(problem, Reject) and not isinstance(problem.reason, Unavailable)  # else its retry could not be sent
             again = request.task.acks_late and (self._requeued or not stored and not refused)
-            if (self._requeued or not stored) and self._is_final(again):
+            if (self._requeued or not stored) and "task-failed" not in self._events and self._is_final(again):
                 self._store_failure(problem, traceback)
             self._job.settle("nack" if again else "reject", reason=_reason(problem, traceback))
         state.task_ready(request)
