@@ -79,6 +79,21 @@ class TestQueues(unittest.TestCase):
             self.assertEqual(known.publish("q", b"", level=lambda _: 99).priority, 1)
             self.assertEqual(known.waiting("q"), 5)
 
+    def test_a_number_needs_a_lookup_only_if_the_queue_lacks_that_level(self):
+        with FakeAgent(levels=list("abc")) as agent:
+            known = Queues(None, "")
+            agent.describe = mock.Mock(wraps=agent.describe)
+            self.assertEqual([known.publish("q", b"", level=n).priority for n in (-7, 0, 2)], [0, 0, 2])
+            agent.describe.assert_not_called()
+            self.assertEqual([known.publish("q", b"", level=n).priority for n in (10**30, 3)], [2, 2])
+            with mock.patch.object(queues, "REFRESH", 0):
+                self.assertEqual(known.publish("q", b"", level=1).priority, 1)
+                agent.describe.assert_called_once()
+                agent.levels = list("abcde")
+                self.assertEqual(known.publish("q", b"", level=9).priority, 4)
+            agent.levels = ["a", "b"]
+            self.assertEqual(known.publish("q", b"", level=3).priority, 1)
+
     def test_known_levels_outlast_a_queue_without_a_leader(self):
         with FakeAgent() as agent, mock.patch.object(queues, "REFRESH", 0):
             known = Queues(None, "")

@@ -3,10 +3,13 @@
 import threading
 import types
 from datetime import datetime, timedelta, timezone
+from unittest import mock
 
 import fairlead_client
 import shop
 from celery import Celery
+from fairlead_client.adapter import queues
+from fairlead_client.connection import Pool
 from kombu import Exchange, Queue, binding
 from world import PATIENCE, World, until
 
@@ -83,7 +86,7 @@ class Order(World):
 
     def test_priorities_are_clamped_in_either_direction(self):
         rabbit = shop.make(self.config(broker_transport_options={"priority_order": "rabbitmq"}))
-        for priority, redis_level, rabbit_level in [(None, 0, 2), (0, 0, 2), (1, 1, 1), (2, 2, 0), (9, 2, 0), (-1, 0, 2), ("1", 1, 1)]:
+        for priority, redis_level, rabbit_level in [(None, 0, 2), (0, 0, 2), (1, 1, 1), (2, 2, 0), (9, 2, 0), (-1, 0, 2), ("1", 1, 1), (10**30, 2, 0)]:
             for app, level in [(self.app, redis_level), (rabbit, rabbit_level)]:
                 result = app.send_task("add", [1, 2], queue="levels", priority=priority)
                 self.assertEqual(self.jobs(result, "levels")[0].priority, level, priority)
@@ -155,6 +158,17 @@ class Publishing(World):
             ({"MessageGroupId": "grouped"}, "picked", "grouped"),
         ]:
             self.assertEqual(self.jobs(self.send("early", "x", options, account=account))[0].key, key)
+
+    def test_a_first_task_asks_nothing_of_the_queues_leader(self):
+        for options in ({}, {"queue": "feeds"}, {"queue": Queue("shared")}, {"priority": 0, "countdown": 600}):
+            app = shop.make(self.config())
+            with self.subTest(options), app.connection_for_write() as connection, mock.patch.dict(queues._known, clear=True):
+                with mock.patch.object(Pool, "call", autospec=True, side_effect=Pool.call) as call:
+                    app.send_task("add", [1, 2], connection=connection, **options)
+                requests = [one.args[1:3] for one in call.call_args_list]
+                self.assertEqual([method for method, path in requests if path.startswith("/v1/queues")], ["POST"], requests)
+        for queue in ("feeds", "shared"):
+            self.admin("POST", f"/v1/queues/{queue}/purge")
 
     def test_a_long_name_gets_a_key_and_tasks_still_see_the_name(self):
         name, key = "株式会社" * 5, "株式会社株式会-9c133edfa1a065df41b7d731bf94a3b4"

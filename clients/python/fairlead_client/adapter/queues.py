@@ -16,6 +16,7 @@ from ..values import MAX_KIND, Payload
 from .tenants import agent_key
 
 MAX_NAME = 48
+MAX_LEVELS = 100
 REFRESH = 60.0  # seconds for which a queue's levels are remembered
 
 _FOREIGN = re.compile("[^A-Za-z0-9_-]")
@@ -104,26 +105,36 @@ class Queues:
         return int(self._status(self.name(theirs), create)["waiting"])
 
     def publish(
-        self, theirs: str, data: Payload, *, key: str = "", kind: str = "", level: Callable[[Queue], int] | None = None, **options: Any
+        self, theirs: str, data: Payload, *, key: str = "", kind: str = "", level: int | Callable[[Queue], int] | None = None, **options: Any
     ) -> Published:
         """Publish a task, with any options of :func:`publish`.
 
-        ``level`` picks its level, which is then clamped; without it the task has the queue's default. A long ``kind`` keeps its end,
-        and a long ``key`` is shortened by :func:`agent_key`.
+        ``level`` is its level, or picks it, and is then clamped; without it the task has the queue's default. Looking up a queue waits
+        for its leader, so a number is tried without that. A long ``kind`` keeps its end, and a long ``key`` is shortened by
+        :func:`agent_key`.
         """
         options.update(key=agent_key(key), kind=kind.encode()[-MAX_KIND:].decode(errors="ignore"), socket=self._socket)
 
-        def send(queue: Queue | None) -> Published:
-            return publish(self.name(theirs), data, priority=queue.clamp(level(queue)) if queue and level else None, **options)
-
         try:
-            return send(self.get(theirs) if level else None)
+            return publish(self.name(theirs), data, priority=self._priority(theirs, level), **options)
         except FairleadError as error:
             if error.code == "unknown_queue":
                 raise self._undeclared([theirs]) from None
             if error.code != "priority_out_of_range":
                 raise
-        return send(self._fetch(theirs))  # the queue has lost levels
+        self._fetch(theirs)  # its levels were unknown, or it has lost some
+        return publish(self.name(theirs), data, priority=self._priority(theirs, level), **options)
+
+    def _priority(self, theirs: str, level: int | Callable[[Queue], int] | None) -> int | None:
+        if level is None:
+            return None
+        if callable(level):
+            queue = self.get(theirs)
+            return queue.clamp(level(queue))
+        _, known = _known.get(self._place(theirs), (0.0, None))
+        if known is None or level < known.levels:
+            return min(max(level, 0), MAX_LEVELS - 1)
+        return self.get(theirs).clamp(level)  # the queue may have gained levels
 
     def _place(self, theirs: str) -> tuple[str, str]:
         return configured(self._socket), self.name(theirs)

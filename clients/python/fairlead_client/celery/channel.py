@@ -21,7 +21,7 @@ from .errors import BrokerError, translate, translated
 from .feed import Demand, Feed, Job
 from .inbox import Inbox
 from .listeners import Listener, is_broadcast, topic_for, topics_of
-from .outgoing import sending, stop_declaring, store
+from .outgoing import declaring_to_publish, sending, stop_declaring, store
 from .routes import Routes, destination
 from .tenants import TENANT, Call
 
@@ -102,8 +102,8 @@ class Channel(virtual.Channel):
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **kwargs: Any) -> Any:
         declared = super().queue_declare(queue, passive, **kwargs)
-        if declared.queue in self.connection.listeners or self._routes.declaring:
-            return declared
+        if declared.queue in self.connection.listeners or self._routes.declaring or not passive and declaring_to_publish():
+            return declared  # a count needs the queue's leader, and a publish must not wait for one
         with translated():
             return declared._replace(message_count=self.options.queues.waiting(declared.queue) if passive else self._count(declared.queue))
 

@@ -6,12 +6,14 @@ from __future__ import annotations
 
 import sys
 import time
+from collections.abc import Iterator, Mapping
 from datetime import datetime, timezone
 from types import FrameType
 from typing import Any
 from weakref import WeakSet
 
 from celery import Celery
+from kombu import Producer
 
 from ..adapter.queues import Queue
 from ..adapter.tenants import read
@@ -28,15 +30,25 @@ def sending(envelope: Envelope) -> Call | None:
 
     Only the stack knows the app. Signals do not name it, apps share their connections, and ``current_app`` is wrong in a new thread.
     """
-    task_id = envelope["properties"].get("correlation_id")
-    frame: FrameType | None = sys._getframe(1) if task_id else None
-    while frame is not None:
-        if frame.f_code.co_name == "send_task":
-            given = frame.f_locals
+    if task_id := envelope["properties"].get("correlation_id"):
+        for given in _calls_of("send_task"):
             if isinstance(given.get("self"), Celery) and given.get("task_id") == task_id:
                 return Call(given["self"], given["name"], given["args"] or (), given["kwargs"] or {}, given.get("options") or {})
-        frame = frame.f_back
     return None
+
+
+def declaring_to_publish() -> bool:
+    """Report whether a producer is declaring the queues of a message. It drops the count of jobs that a declaration returns."""
+    return any(isinstance(given.get("self"), Producer) for given in _calls_of("maybe_declare"))
+
+
+def _calls_of(function: str) -> Iterator[Mapping[str, Any]]:
+    """Yield the local variables of each running function with this name, innermost first."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None:
+        if frame.f_code.co_name == function:
+            yield frame.f_locals
+        frame = frame.f_back
 
 
 def stop_declaring(app: Any) -> None:
@@ -85,9 +97,10 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
 
     priority = _priority(properties["priority"])
 
-    def level(found: Queue) -> int:
-        return priority if options.zero_first else found.levels - 1 - priority
+    def reversed_level(found: Queue) -> int:
+        return found.levels - 1 - priority
 
+    level = priority if options.zero_first else reversed_level
     options.queues.publish(queue, write_envelope(envelope), level=level, content_type="application/json", **job)
 
 
