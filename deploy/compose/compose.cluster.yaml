@@ -38,6 +38,9 @@ services:
   agent:
     environment: *client
 
+  backup:
+    environment: *client
+
 volumes:
   nats-2: {}
   nats-3: {}

@@ -1,7 +1,7 @@
 # NATS, an app, and the agent beside the app. For development without passwords, see dev/. From this folder:
 #
-#   printf %s "$(openssl rand -hex 16)" > agent.password; printf %s "$(openssl rand -hex 16)" > setup.password; chmod 600 *.password
-#   export UID GID=$(id -g) AGENT_PASSWORD=$(cat agent.password) SETUP_PASSWORD=$(cat setup.password)
+#   for user in agent setup backup; do printf %s "$(openssl rand -hex 16)" > $user.password; done; chmod 600 *.password
+#   export UID GID=$(id -g) AGENT_PASSWORD=$(cat agent.password) SETUP_PASSWORD=$(cat setup.password) BACKUP_PASSWORD=$(cat backup.password)
 #   docker load -i ../../dist/fairlead_*_image_amd64.tar     # from make release
 #   docker compose up
 #   docker compose exec agent fairlead publish orders --priority high --key acme 'an order'
@@ -22,6 +22,8 @@ services:
     environment:
       AGENT_PASSWORD: ${AGENT_PASSWORD:?see the top of compose.yaml}
       SETUP_PASSWORD: ${SETUP_PASSWORD:?see the top of compose.yaml}
+      # NATS needs a password for each user. Without its own, backup gets that of setup, which may do more.
+      BACKUP_PASSWORD: ${BACKUP_PASSWORD:-${SETUP_PASSWORD}}
     volumes:
       - {type: bind, source: ./nats.conf, target: /etc/nats/nats.conf, read_only: true}
       - {type: volume, source: nats, target: /data}
@@ -55,6 +57,21 @@ services:
     stop_grace_period: 50s
     restart: unless-stopped
 
+  # Saves all streams into ./backups/NAME, with an identity that cannot change a job. It runs only when you ask for it:
+  #
+  #   mkdir -p backups; docker compose run --rm backup /backups/NAME
+  backup:
+    <<: *fairlead
+    profiles: [backup]
+    entrypoint: [/usr/local/bin/fairlead, backup, create, --config, /etc/fairlead/fairlead.yaml]
+    environment: {NATS_USER: backup}
+    secrets: [{source: backup_password, target: nats_password}]
+    configs: [{source: fairlead, target: /etc/fairlead/fairlead.yaml}]
+    volumes: [{type: bind, source: ./backups, target: /backups}]
+    depends_on: {nats: {condition: service_healthy}}
+    healthcheck: {disable: true}
+    restart: "no"
+
   # Your app: it only needs the volume with the socket.
   app:
     image: curlimages/curl:8.16.0
@@ -82,3 +99,4 @@ configs:
 secrets:
   agent_password: {file: ./agent.password}
   setup_password: {file: ./setup.password}
+  backup_password: {file: ./backup.password}

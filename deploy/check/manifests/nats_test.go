@@ -8,6 +8,9 @@ import (
 	"testing"
 )
 
+// passwords are the variables that compose/nats.conf needs.
+var passwords = []string{"AGENT_PASSWORD=a", "SETUP_PASSWORD=s", "BACKUP_PASSWORD=b"}
+
 // The permissions in deploy/ are those that the agent prints for the files in deploy/.
 func TestPermissionsAreThoseOfTheFiles(t *testing.T) {
 	file := write(t, t.TempDir(), "fairlead.yaml", read(t, "compose/fairlead.yaml"))
@@ -30,7 +33,7 @@ func serverFiles(t *testing.T) string {
 
 // nats-server takes its files.
 func TestNATSTakesTheConfiguration(t *testing.T) {
-	must(t, []string{"AGENT_PASSWORD=a", "SETUP_PASSWORD=s"}, natsServer, "-t", "-c", serverFiles(t))
+	must(t, passwords, natsServer, "-t", "-c", serverFiles(t))
 }
 
 // The server itself says whether it has understood the setting.
@@ -40,7 +43,7 @@ func TestSingleServersSyncEveryWrite(t *testing.T) {
 			dir, monitor := t.TempDir(), fmt.Sprint(freePort(t))
 			local := strings.NewReplacer("/data", dir, "/var/lib/nats", dir, "http_port: 8222", "")
 			write(t, dir, "accounts.conf", "")
-			goes(t, []string{"AGENT_PASSWORD=a", "SETUP_PASSWORD=s"}, natsServer,
+			goes(t, passwords, natsServer,
 				"-c", write(t, dir, "nats.conf", local.Replace(read(t, file))), "-a", "127.0.0.1", "-p", "-1", "-m", monitor)
 			eventually(t, "the server reports sync_always", func() bool {
 				answer, err := http.Get("http://127.0.0.1:" + monitor + "/jsz")

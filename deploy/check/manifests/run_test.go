@@ -75,11 +75,12 @@ func runCompose(t *testing.T, queue, moreQueues string) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	port := freePort(t)
-	goes(t, []string{"AGENT_PASSWORD=a", "SETUP_PASSWORD=s"}, natsServer, "-c", serverFiles(t), "-a", "127.0.0.1", "-p", fmt.Sprint(port))
+	goes(t, passwords, natsServer, "-c", serverFiles(t), "-a", "127.0.0.1", "-p", fmt.Sprint(port))
 
 	text := strings.NewReplacer("nats://nats:4222", fmt.Sprintf("nats://127.0.0.1:%d", port), "/run/fairlead", dir, "/run/secrets/nats_password", dir+"/password",
 		`":9464"`, fmt.Sprintf("127.0.0.1:%d", freePort(t)), `":9465"`, `""`).Replace(read(t, "compose/fairlead.yaml"))
-	file := write(t, dir, "fairlead.yaml", strings.Replace(text, "name: orders", "name: "+queue, 1)+moreQueues)
+	text = strings.Replace(text, "name: orders", "name: "+queue, 1) + moreQueues
+	file := write(t, dir, "fairlead.yaml", text)
 	write(t, dir, "password", "s")
 	eventually(t, "the setup succeeds", func() bool { // as the Job is tried again until NATS is there
 		setup := exec.CommandContext(t.Context(), fairlead, "setup", "--config", file)
@@ -95,6 +96,9 @@ func runCompose(t *testing.T, queue, moreQueues string) {
 	worker, worked := goes(t, env, "sh", filepath.Join(root, "deploy/compose/worker.sh"))
 	must(t, env, fairlead, "publish", queue, "--priority", "high", "--key", "acme", "an order")
 	eventually(t, "the worker works on it", func() bool { return strings.Contains(worked.String(), "working on: an order") })
+
+	asBackup := write(t, dir, "backup.yaml", strings.Replace(text, dir+"/password", write(t, dir, "backup.password", "b"), 1))
+	backUp(t, asBackup, filepath.Join(dir, "monday"), queue)
 
 	// The end of the pod: the hook of the sidecar and SIGTERM of the app, then SIGTERM of the sidecar.
 	_ = worker.Process.Signal(syscall.SIGTERM)
