@@ -192,7 +192,7 @@ type Capsule struct {
 	Concurrency int `yaml:"concurrency" default:"10" range:"1 100000"`
 	// How long an app has to finish a job or extend the job's lease.
 	Lease time.Duration `yaml:"lease" default:"60s" range:"100ms 24h"`
-	// While a capsule with a higher number serves a queue, capsules with lower numbers get no jobs from that queue.
+	// While a capsule with a higher number serves a queue, this capsule polls that queue only every third `poll_interval`.
 	ConsumerPriority int `yaml:"consumer_priority" default:"0" range:"-1000000 1000000"`
 	// Sets single_active_consumer on all queues of the capsule.
 	SingleActiveConsumer bool `yaml:"single_active_consumer" default:"false"`
