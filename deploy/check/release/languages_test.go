@@ -71,7 +71,7 @@ func installLine(t *testing.T, language string) (install, fairlead string) {
 
 // Each app publishes one job, whose handler writes its payload into the file done.
 var apps = map[string]struct{ create, worker string }{
-	"Python": {`python3 -m venv venv; pip install 'celery==5.6.*'
+	"Python": {`python3 -m venv venv; pip install 'celery==5.7.*'
 cat >shop.py <<'END'
 import pathlib
 import celery
