@@ -4,7 +4,7 @@ import unittest
 
 from celery import chain, chord, group
 from celery.exceptions import TimeLimitExceeded, WorkerLostError
-from world import CELERY, PATIENCE, World, until
+from world import CELERY, PATIENCE, World, long, until
 
 
 class EveryPool:
@@ -144,7 +144,7 @@ class Killable(EveryPool):
         until("it is active", lambda: [task["id"] for task in inspect.active()["w@test"]] == [result.id])
         result.revoke(terminate=True)
         self.assertEqual((self.ended(result).state, self.starts()), ("done", ["t"]))
-        self.assertEqual(result.state, "REVOKED")
+        until("it is revoked", lambda: result.state == "REVOKED")  # a killed greenlet can end before Celery has stored that
 
     def test_cancelling_a_job_terminates_its_task(self):
         result = self.send("late", "c", gate="never")
@@ -155,25 +155,7 @@ class Killable(EveryPool):
 
 
 class Prefork(Killable, World):
-    def test_a_task_that_exits_is_a_lost_worker(self):
-        for task, attempts in [("early", 1), ("late", 3)]:
-            result = self.send(task, task, then="exit")
-            job = self.ended(result)
-            self.assertEqual((job.state, job.attempt), ("dead", attempts))
-            self.assertIsInstance(result.get(PATIENCE, propagate=False), WorkerLostError)
-
-    @unittest.skipIf(CELERY < (5, 7), "Celery reports such a task as failed")
-    def test_a_task_whose_process_dies_after_its_success_is_done(self):
-        for task in ("survivor", "late_survivor"):
-            result = self.send(task, task, {"link_error": self.app.signature("errback")})
-            job = self.ended(result)
-            self.assertEqual((job.state, job.attempt, result.state, self.notes("errback")), ("done", 1, "SUCCESS", []))
-
-    @unittest.skipIf(CELERY < (5, 7), "Celery has no retry_on_worker_lost")
-    def test_a_crash_that_celery_retries_is_no_dead_letter(self):
-        result = self.send("revived", "r", {"headers": {"tenant": "acme", "lock": "doc"}}, then="crash", account="other")
-        until("both tries end", lambda: [job.ended for job in self.jobs(result)] == [True, True])
-        self.assertEqual([(job.state, job.key, job.lock) for job in self.jobs(result)], [("dead", "acme", "doc"), ("done", "acme", "doc")])
+    pass
 
 
 class Gevent(Killable, World):
@@ -187,3 +169,28 @@ class Threads(EveryPool, World):
 class Solo(EveryPool, World):
     flags = "-P solo"
     slots = 1
+
+
+@long
+@unittest.skipIf(CELERY < (5, 7), "Celery treats all of these as plain crashes")
+class LostChildren(World):
+    def test_a_job_ends_as_celery_judges_the_loss_of_its_process(self):
+        self.worker("-c 5")
+        # All run at once, because the pool can take five seconds to notice a loss.
+        options = {"link_error": self.app.signature("errback")}
+        survivors = [self.send(task, task, options) for task in ("survivor", "late_survivor")]
+        exits = {attempts: self.send(task, task, then="exit") for task, attempts in [("early", 1), ("late", 3)]}
+        revived = self.send("revived", "r", {"headers": {"tenant": "acme", "lock": "doc"}}, then="crash", account="other")
+
+        with self.subTest("a task that has stored its success is done"):
+            for result in survivors:
+                job = self.ended(result)
+                self.assertEqual((job.state, job.attempt, result.state, self.notes("errback")), ("done", 1, "SUCCESS", []))
+        with self.subTest("a task that exits is a lost worker"):
+            for attempts, result in exits.items():
+                job = self.ended(result)
+                self.assertEqual((job.state, job.attempt), ("dead", attempts))
+                self.assertIsInstance(result.get(PATIENCE, propagate=False), WorkerLostError)
+        with self.subTest("a crash that Celery retries is no dead letter"):
+            until("both tries end", lambda: [job.ended for job in self.jobs(revived)] == [True, True])
+            self.assertEqual([(job.state, job.key, job.lock) for job in self.jobs(revived)], [("dead", "acme", "doc"), ("done", "acme", "doc")])
