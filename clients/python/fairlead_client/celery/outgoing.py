@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterator, Mapping
 from datetime import datetime, timezone
 from types import FrameType
-from typing import Any
+from typing import Any, Callable
 from weakref import WeakSet
 
 from celery import Celery
@@ -100,7 +100,7 @@ def store(options: Options, queue: str, envelope: Envelope, call: Call | None) -
     def reversed_level(found: Queue) -> int:
         return found.levels - 1 - priority
 
-    level = priority if options.zero_first else reversed_level
+    level: int | Callable[[Queue], int] = priority if options.zero_first else reversed_level
     options.queues.publish(queue, write_envelope(envelope), level=level, content_type="application/json", **job)
 
 
