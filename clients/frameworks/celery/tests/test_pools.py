@@ -1,8 +1,10 @@
 """What holds in every pool."""
 
+import unittest
+
 from celery import chain, chord, group
-from celery.exceptions import TimeLimitExceeded
-from world import PATIENCE, World, until
+from celery.exceptions import TimeLimitExceeded, WorkerLostError
+from world import CELERY, PATIENCE, World, long, until
 
 
 class EveryPool:
@@ -93,6 +95,13 @@ class EveryPool:
             result = self.send(task, then, then=then)
             self.assertEqual((self.ended(result).state, result.state, self.starts(1, then)), ("dead", "FAILURE", [then]))
 
+    def test_a_dead_letter_calls_its_errback_once_without_a_stored_result(self):
+        options = {"link_error": self.app.signature("errback"), "ignore_result": True}
+        cases = [(task, then) for task in ("early", "late") for then in ("boom", "reject", "requeue")]
+        for task, then in cases:
+            self.assertEqual(self.ended(self.send(task, f"{task} {then}", options, then=then)).state, "dead")
+        self.assertEqual([note["label"] for note in self.notes("errback")], [f"{task} {then}" for task, then in cases])
+
     def test_ping_and_revoke(self):
         self.assertEqual(self.app.control.ping(limit=1, timeout=PATIENCE), [{"w@test": {"ok": "pong"}}])
         self.app.control.revoke("doomed", reply=True, limit=1, timeout=PATIENCE)
@@ -135,7 +144,7 @@ class Killable(EveryPool):
         until("it is active", lambda: [task["id"] for task in inspect.active()["w@test"]] == [result.id])
         result.revoke(terminate=True)
         self.assertEqual((self.ended(result).state, self.starts()), ("done", ["t"]))
-        self.assertEqual(result.state, "REVOKED")
+        until("it is revoked", lambda: result.state == "REVOKED")  # a killed greenlet can end before Celery has stored that
 
     def test_cancelling_a_job_terminates_its_task(self):
         result = self.send("late", "c", gate="never")
@@ -160,3 +169,28 @@ class Threads(EveryPool, World):
 class Solo(EveryPool, World):
     flags = "-P solo"
     slots = 1
+
+
+@long
+@unittest.skipIf(CELERY < (5, 7), "Celery treats all of these as plain crashes")
+class LostChildren(World):
+    def test_a_job_ends_as_celery_judges_the_loss_of_its_process(self):
+        self.worker("-c 5")
+        # All run at once, because the pool can take five seconds to notice a loss.
+        options = {"link_error": self.app.signature("errback")}
+        survivors = [self.send(task, task, options) for task in ("survivor", "late_survivor")]
+        exits = {attempts: self.send(task, task, then="exit") for task, attempts in [("early", 1), ("late", 3)]}
+        revived = self.send("revived", "r", {"headers": {"tenant": "acme", "lock": "doc"}}, then="crash", account="other")
+
+        with self.subTest("a task that has stored its success is done"):
+            for result in survivors:
+                job = self.ended(result)
+                self.assertEqual((job.state, job.attempt, result.state, self.notes("errback")), ("done", 1, "SUCCESS", []))
+        with self.subTest("a task that exits is a lost worker"):
+            for attempts, result in exits.items():
+                job = self.ended(result)
+                self.assertEqual((job.state, job.attempt), ("dead", attempts))
+                self.assertIsInstance(result.get(PATIENCE, propagate=False), WorkerLostError)
+        with self.subTest("a crash that Celery retries is no dead letter"):
+            until("both tries end", lambda: [job.ended for job in self.jobs(revived)] == [True, True])
+            self.assertEqual([(job.state, job.key, job.lock) for job in self.jobs(revived)], [("dead", "acme", "doc"), ("done", "acme", "doc")])
