@@ -77,10 +77,13 @@ func (p *torturePublisher) publishVersions(ctx context.Context, m client.Message
 			m.Replace = "true"
 		}
 		id := fmt.Sprint(m.ID, ".v", version)
+		asked := time.Now()
 		accepted := p.send(ctx, m, ledgerJob{id: id, kind: "quick", rivals: failed})
 		p.ledger.amend(func() {
 			for _, job := range older {
-				job.optional = true // a publish that failed may have been stored
+				if !job.optional { // a publish that failed may have been stored
+					job.optional, job.removalAsked = true, asked
+				}
 				if accepted != nil && job.replaced.IsZero() {
 					job.replaced = time.Now()
 				}
@@ -120,5 +123,6 @@ func (p *torturePublisher) cancel(ctx context.Context, admin *client.Client, m c
 		job.cancellation = fmt.Sprintf("%s, after %v: %+v, %v", asked.Format(ledgerClock), time.Since(asked).Round(time.Millisecond), removed, err)
 		job.cancelled = err == nil && removed.Waiting+removed.Running > 0
 		job.optional = job.cancelled || err != nil
+		job.removalAsked = asked
 	})
 }

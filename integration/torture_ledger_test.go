@@ -41,6 +41,7 @@ type ledgerJob struct {
 	rivals       []string  // older versions whose publish failed; one may have been stored after this job, and replaced it
 	cancellation string    // when it was asked for, and its answer
 	replaced     time.Time // when a newer version was confirmed
+	removalAsked time.Time // when the request that made it optional was sent
 }
 
 // A lostRecord is the sequences that a queue stored when an operator destroyed the record of which had ended.

@@ -26,6 +26,9 @@ type tappedDelivery struct {
 	session string
 	seen    time.Time
 
+	id       string // the job's id; that of a tick contains its time
+	enqueued time.Time
+
 	acks      []api.Status // the answer to each ack; "" is none
 	confirmed time.Time    // when an ack was first confirmed
 	revoked   bool
@@ -176,6 +179,8 @@ func (w *wiretap) readAnswer(in *bufio.Reader, request tappedRequest) error {
 // A tappedItem is a line or frame of an answer: a delivery, or results of settlements.
 type tappedItem struct {
 	Token, Queue, Data string
+	ID                 string
+	EnqueuedAt         time.Time `json:"enqueued_at"`
 	Seq                uint64
 	Attempt, Snoozes   int
 	Results            []api.SettleResult
@@ -210,6 +215,7 @@ func (w *wiretap) delivered(item tappedItem, session string) {
 	defer w.mu.Unlock()
 	job, _, _ := strings.Cut(item.Data, " ")
 	d := &tappedDelivery{queue: item.Queue, seq: item.Seq, round: item.Attempt + item.Snoozes, session: session, seen: time.Now()}
+	d.id, d.enqueued = item.ID, item.EnqueuedAt
 	w.byToken[item.Token] = d
 	w.byJob[job] = append(w.byJob[job], d)
 }

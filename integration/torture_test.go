@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,15 +21,16 @@ import (
 )
 
 const (
-	// tortureFile takes further settings of the queue fair.
+	// tortureFile takes further settings of the queue fair, further queues, and their names.
 	tortureFile = `
 coordination: {heartbeat_interval: 500ms, stale_after: 3s}
 queues:
   - {name: plain, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}}
   - {name: fair, priority_levels: 3, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms, 1s]}, storage: {replicas: 3}, %s}
   - {name: ordered, ordered_keys: true, ack_wait: 5s, retry: {max_attempts: 0, backoff: [50ms]}, storage: {replicas: 3}}
+%s
 capsules:
-  - {name: main, queues: [ordered, fair, plain], concurrency: 100}
+  - {name: main, queues: [%sordered, fair, plain], concurrency: 100}
 `
 	// Every fourth seed uses only the settings of the oldest release with a journal.
 	tortureOldest   = "fair_share: true"
@@ -59,6 +61,8 @@ type torture struct {
 	tapped  []*agent // what each worker takes for its agent
 	log     string   // the file of successes
 	ledger  jobLedger
+	// feeds accounts for schedules and events. It is nil if the run has neither.
+	feeds *feedLedger
 
 	// publishing is read-locked during each publish and cancellation, so that a backup can be complete.
 	publishing sync.RWMutex
@@ -75,6 +79,11 @@ func TestTorture(t *testing.T) {
 			t.Fatalf("FAIRLEAD_FAULTS: %v", err)
 		}
 	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("to repeat: make torture SEED=%d FAULTS=%d RELEASE=%s", seed(), faults, os.Getenv("FAIRLEAD_RELEASE"))
+		}
+	})
 	r := startTorture(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var publishers sync.WaitGroup
@@ -83,6 +92,11 @@ func TestTorture(t *testing.T) {
 	for i, queue := range tortureQueues {
 		p := &torturePublisher{torture: r, queue: queue, random: rand.New(rand.NewPCG(seed(), uint64(i+1)))}
 		publishers.Go(func() { p.run(ctx) })
+	}
+	if r.feeds != nil {
+		r.setLastingSchedules()
+		publishers.Go(func() { r.changeSchedules(ctx, rand.New(rand.NewPCG(seed(), 100))) })
+		publishers.Go(func() { r.emitEvents(ctx, rand.New(rand.NewPCG(seed(), 101))) })
 	}
 	r.mirrorAndFlood()
 	order := r.random.Perm(len(tortureFaults))
@@ -96,9 +110,16 @@ func TestTorture(t *testing.T) {
 	if os.Getenv("FAIRLEAD_RELEASE") != journalV1 { // it cannot snooze
 		r.awaitEveryOperation()
 	}
+	var backup *tortureBackup
+	if os.Getenv("FAIRLEAD_RELEASE") == "" { // no release can hold its jobs for an exact backup
+		backup = r.backUp()
+	}
 	stop()
 	publishers.Wait()
 	r.judge(faults)
+	if backup != nil {
+		r.judgeRestore(backup)
+	}
 }
 
 func startTorture(t *testing.T) *torture {
@@ -115,8 +136,21 @@ func startTorture(t *testing.T) *torture {
 	if r.js, err = jetstream.New(r.cluster.connect()); err != nil {
 		t.Fatal(err)
 	}
+	yaml := fmt.Sprintf(tortureFile, extra, "", "")
+	if extra != tortureOldest && commit != withJobTable && commit != withErasures {
+		r.feeds = new(feedLedger)
+		yaml = fmt.Sprintf(tortureFile, extra, tortureFeedQueues, tickQueue+", "+strings.Join(tortureSubscribers, ", ")+", ")
+	}
+	r.startFleet(settings{nats: r.cluster.url, binary: binary, yaml: yaml})
+	r.probe("first")
+	return r
+}
+
+// startFleet starts an agent and a worker for each language.
+func (r *torture) startFleet(file settings) {
+	t := r.t
 	for _, language := range clientLanguages {
-		file := settings{id: language, nats: r.cluster.url, dir: folder(t), binary: binary, yaml: fmt.Sprintf(tortureFile, extra)}
+		file.id, file.dir = language, folder(t)
 		a := startAgent(t, file)
 		c, admin, tapped := client.New(a.socket), client.New(a.admin), r.tap.before(t, a)
 		t.Cleanup(c.Close)
@@ -128,8 +162,6 @@ func startTorture(t *testing.T) *torture {
 		r.tapped = append(r.tapped, tapped)
 		r.workers = append(r.workers, startClientWorker(t, tapped, "..", language, r.log))
 	}
-	r.probe("first")
-	return r
 }
 
 // probe has every queue accept one more job at every agent.
@@ -184,7 +216,7 @@ func (r *torture) outcomes(ctx context.Context) (o jobOutcomes, err error) {
 			o.dead[letter.ID] = true
 		}
 	}
-	o.succeeded = succeededJobs(r.log)
+	o.succeeded = slices.DeleteFunc(succeededJobs(r.log), isFeedJob)
 	o.deliveries = r.tap.deliveries()
 	return o, err
 }
@@ -224,8 +256,9 @@ func (r *torture) judge(faults int) {
 		}
 	}
 	verdict(r.t, "a fault interrupts few jobs", found.repeats-found.forgotten <= faults*tortureRepeats, "%d repeats", found.repeats-found.forgotten)
-	if r.t.Failed() {
-		r.t.Logf("to repeat: make torture SEED=%d FAULTS=%d RELEASE=%s", seed(), faults, os.Getenv("FAIRLEAD_RELEASE"))
+	if r.feeds != nil {
+		now := time.Now()
+		r.judgeFeeds(feedOutcomes{began: now, finished: now}, "")
 	}
 	for i := range r.agents {
 		r.alive(r.agents[i].process)
