@@ -32,6 +32,7 @@ type ledgerSchedule struct {
 	set         time.Time // when the PUT was answered
 	deleteAsked time.Time // when the first DELETE was sent; zero without one
 	deleted     time.Time // when a DELETE was answered; zero if none was
+	found       bool      // that DELETE found the schedule
 }
 
 // A ledgerEvent is a confirmed event. Its name is the first word of its payload.
@@ -124,8 +125,8 @@ func (a *feedAudit) addSchedule(s *ledgerSchedule, o feedOutcomes) {
 		}
 	}
 	listed := slices.Contains(o.listed, s.name)
-	evidence := fmt.Sprintf("%s, set at %s, deleted at %s, latest tick at %s",
-		s.name, s.set.Format(ledgerClock), s.deleted.Format(ledgerClock), latest.Local().Format(ledgerClock))
+	evidence := fmt.Sprintf("%s, set at %s, deleted at %s (found: %v), latest tick at %s",
+		s.name, s.set.Format(ledgerClock), s.deleted.Format(ledgerClock), s.found, latest.Local().Format(ledgerClock))
 	switch {
 	case !s.deleted.IsZero() && s.deleted.Before(o.began):
 		a.deleted++

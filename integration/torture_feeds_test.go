@@ -67,13 +67,13 @@ func (r *torture) changeSchedules(ctx context.Context, random *rand.Rand) {
 		}
 		i, asked := random.IntN(len(live)), time.Now()
 		s := live[i]
-		_, err := c.Unschedule(ctx, tickQueue, s.name, scheduleTenant)
+		found, err := c.Unschedule(ctx, tickQueue, s.name, scheduleTenant)
 		r.feeds.amend(func() {
 			if s.deleteAsked.IsZero() {
 				s.deleteAsked = asked
 			}
 			if err == nil {
-				s.deleted = time.Now()
+				s.deleted, s.found = time.Now(), found
 			}
 		})
 		if err == nil {
