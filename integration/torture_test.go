@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -227,6 +228,15 @@ func (r *torture) awaitEveryOperation() {
 		found := r.ledger.audit(jobOutcomes{deliveries: r.tap.deliveries()})
 		if found.cancelled == 0 || found.replaced == 0 || found.snoozed == 0 {
 			return fmt.Errorf("%d jobs were cancelled, %d replaced and %d snoozed", found.cancelled, found.replaced, found.snoozed)
+		}
+		return nil
+	})
+	if r.feeds == nil {
+		return
+	}
+	r.insist("deleting a schedule", func(context.Context) error {
+		if now := time.Now(); r.feeds.audit(feedOutcomes{began: now, finished: now}).deleted == 0 {
+			return errors.New("no DELETE was answered")
 		}
 		return nil
 	})
