@@ -1490,7 +1490,7 @@ components:
         next_at: {type: [string, "null"], format: date-time, description: null only if the stored schedule is damaged}
         last_at: {type: [string, "null"], format: date-time, description: the latest tick that has published a job}
         last_error: {type: string, description: "why the latest tick could not be published; empty again when one has been"}
-        options: {type: object, additionalProperties: {type: string}, description: "the headers of the stored publish, by their names in lower case"}
+        options: {type: object, additionalProperties: {type: string}, description: "the headers of the stored publish, by their names in lower case. A user who may not pull from the queue gets no application or trace headers"}
         data: {type: string, description: "the payload, if it is UTF-8; only in the GET of one schedule"}
         data_base64: {type: string, contentEncoding: base64, description: the payload otherwise}
     ScheduleList:

@@ -159,7 +159,7 @@ func TestTheGuardDoesNotKeepALockForALevelThatCannotStart(t *testing.T) {
 	long := s.next(9)
 	s.locked(300, "p0.h", "x", 0)
 	s.ack(holder)
-	holder = s.next(9) // this finds the other jobs of level 0 blocked
+	holder = s.next(9)  // this finds the other jobs of level 0 blocked
 	for len(long) < 2 { // only the guard lets the second one start beside a job of level 0
 		s.publish("p0.other", "p0.other")
 		if next := s.next(1); next[0].Key == "long" {

@@ -38,7 +38,9 @@ func (a *app) backupCreateCommand() *cobra.Command {
 		Long: `Save Fairlead's data into the folder DIR. The backup contains every NATS stream whose name starts
 with your nats.prefix setting. The backup also contains the key-value bucket in which the agents
 keep their shared state. Agents can keep running during the backup. Every job that was accepted
-before the backup began is included. See docs/backup.md for one rare exception.
+before the backup began is included. To achieve that under load, the agents keep finished jobs for a
+few seconds. If the backup may still be incomplete, the command keeps the folder, says why, and
+exits with 1.
 
 DIR must be a new folder, an empty folder, or the folder of an interrupted backup. "fairlead
 permissions --backup" lists the NATS permissions that this command needs.`,
@@ -59,8 +61,9 @@ func (a *app) backupRestoreCommand() *cobra.Command {
 		Use:   "restore DIR --config FILE",
 		Short: "Restore a backup while all agents are stopped",
 		Long: `Restore the backup in the folder DIR onto the configured NATS servers. Stop all agents first. If the
-streams already hold jobs, you must pass --replace. If the backup is incomplete or damaged, the
-command changes nothing.
+streams already hold jobs, you must pass --replace. Replicas, sizes and windows come from the
+configuration. The command changes nothing if the backup is unfinished or damaged, or if the streams
+exceed a limit that NATS reports.
 
 If a restore is interrupted, run it again before you start agents. "fairlead permissions --restore"
 lists the NATS permissions that this command needs.`,
