@@ -18,7 +18,8 @@ const (
 	// ownTable is the table of tombstones for the bucket's own records.
 	ownTable = "bucket"
 	// In a bucket with a size, tombstones grow only while they take less than the first share of it, and all records less than the second.
-	tombstonesShare, usedShare = 0.125, 0.75
+	// The second is below the share at which new settings of tenants are refused, so that deleting some makes room for others.
+	tombstonesShare, usedShare = 0.125, 0.7
 	// recordOverhead is about what NATS stores with a record, besides its key and value.
 	recordOverhead = 100
 	// tombstoneTries bounds the writes of a tombstone while others change its record. tombstonePause lets the mirror catch up.

@@ -63,7 +63,7 @@ func (s *Streams) refusalOf(ctx context.Context, c change, left allowance) strin
 	case !left.allowed:
 		return fmt.Sprintf("the account allows no streams with %d replicas: change storage.replicas", c.want.Replicas)
 	case c.want.MaxBytes > left.perStream:
-		return fmt.Sprintf("it needs max_bytes %d, but the account allows only %d for one stream", c.want.MaxBytes, left.perStream)
+		return fmt.Sprintf("it needs max_bytes %d, but the account allows only %d for one stream (max stream bytes)", c.want.MaxBytes, left.perStream)
 	case c.have != nil && c.have.Storage != c.want.Storage:
 		return "the storage.type of an existing queue cannot be changed"
 	}
