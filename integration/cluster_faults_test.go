@@ -71,6 +71,9 @@ func TestAStoppedHolderIsFollowedWhileAServerIsDead(t *testing.T) {
 	eventually(t, "work goes on without the server", shared(takeover), func() bool {
 		return log.last().Got > killed+time.Second
 	})
+	// A leader can hand out a job that it has read ahead while NATS is still electing the leaders that its successor needs.
+	alive := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != dead })]
+	alive.awaitWritable("FL_J_jobs", "FL_Q_jobs", "KV_fairlead")
 	var gaps []time.Duration
 	for range 3 {
 		gaps = append(gaps, stopHolder(t, log, a, b))
