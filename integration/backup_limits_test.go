@@ -146,7 +146,7 @@ func TestARestoreWarnsThatEventsHaveExpired(t *testing.T) {
 	a := startAgent(t, settings{nats: server.url, yaml: queues})
 	a.emit("placed", "an order")
 	dir := backupOf(a)
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // the backup must be older than the shortest max_age; any longer wait gives the same result
 	for maxAge, warns := range map[string]bool{"1s": true, "1h": false} {
 		file := configFor(t, settings{nats: server.another().url, yaml: "events: {max_age: " + maxAge + "}\n" + queues})
 		if _, stderr, code := command(t, nil, "backup", "restore", dir, "--config", file); code != 0 || strings.Contains(stderr, "events have expired") != warns {

@@ -24,6 +24,7 @@ from itertools import count
 from typing import Any, Dict, List, Mapping, NamedTuple, Optional, Sequence, Set
 from urllib.parse import unquote
 
+from .adapter.queues import lenient_sockets
 from .errors import Duration, FairleadError, seconds
 from .failure import TRACEBACK
 from .fake_events import Event
@@ -124,6 +125,8 @@ class FakeAgent:
         self._numbers = count(1)
         self._folder = tempfile.TemporaryDirectory(prefix="fairlead-")
         self.address = f"unix://{self._folder.name}/agent.sock"
+        if levels is LEVELS:
+            lenient_sockets.add(self.address[len("unix://") :])
 
     def __enter__(self) -> FakeAgent:
         self._before = os.environ.get("FAIRLEAD_SOCKET")

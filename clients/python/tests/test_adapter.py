@@ -94,6 +94,10 @@ class TestQueues(unittest.TestCase):
             agent.levels = ["a", "b"]
             self.assertEqual(known.publish("q", b"", level=3).priority, 1)
 
+    def test_a_number_is_clamped_for_a_fake_that_takes_any_level(self):
+        with FakeAgent():
+            self.assertEqual([Queues(None, "").publish("q", b"", level=n).priority for n in (9, 1)], [2, 1])
+
     def test_known_levels_outlast_a_queue_without_a_leader(self):
         with FakeAgent() as agent, mock.patch.object(queues, "REFRESH", 0):
             known = Queues(None, "")

@@ -19,6 +19,8 @@ MAX_NAME = 48
 MAX_LEVELS = 100
 REFRESH = 60.0  # seconds for which a queue's levels are remembered
 
+lenient_sockets: set[str] = set()  # of fake agents that accept any level, so that no refusal reveals a queue's levels
+
 _FOREIGN = re.compile("[^A-Za-z0-9_-]")
 
 
@@ -132,7 +134,8 @@ class Queues:
             queue = self.get(theirs)
             return queue.clamp(level(queue))
         _, known = _known.get(self._place(theirs), (0.0, None))
-        if known is None or level < known.levels:
+        may_fit = known is None or level < known.levels
+        if may_fit and configured(self._socket) not in lenient_sockets:
             return min(max(level, 0), MAX_LEVELS - 1)
         return self.get(theirs).clamp(level)  # the queue may have gained levels
 
