@@ -341,3 +341,29 @@ func TestJobHistoryOnAClusterThatLosesAServer(t *testing.T) {
 	eventually(t, "the history answers", patience, func() bool { return q.member.operate("GET", jobsPath+"?state=done", "", &list) == nil })
 	equal(t, "jobs in the history", len(list.Jobs), 30)
 }
+
+// Each write takes one round trip, so the time of a pull counts the writes that it waits for, one after another.
+func TestAHistoryAddsNoSerialWriteBeforeTheHandler(t *testing.T) {
+	const roundTrip = 20 * time.Millisecond
+	for name, settingsOfQueue := range map[string]string{"without a history": "", "with a history": "history: 24h"} {
+		runVirtually(t, name, func(t *testing.T) {
+			server := startNATS(t)
+			network := server.link(t)
+			a := startAgent(t, settings{id: "a", nats: network.url, yaml: "queues: [{name: q, " + settingsOfQueue + "}]\ncapsules: [{name: q, queues: [q]}]\n"})
+			a.submit("first")
+			a.runNext(api.Settlement{Result: api.Ack})
+			a.submit("second")
+			time.Sleep(3 * time.Second) // the leader has read the job, and has cleaned up after the first
+			network.set(linkState{delay: roundTrip / 2})
+
+			began := time.Now()
+			second := a.app("q").hold(1)[0]
+			equal(t, "the time to the handler", time.Since(began), roundTrip)
+
+			began = time.Now()
+			a.say(second, api.Settlement{Result: api.Ack})
+			writes := map[bool]time.Duration{false: 1, true: 2}[settingsOfQueue != ""] // an end enters the history before the journal
+			equal(t, "the time of the ack", time.Since(began), writes*roundTrip)
+		})
+	}
+}

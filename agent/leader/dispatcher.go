@@ -162,7 +162,7 @@ func (l *leader) makeSure(t *taking, now time.Time) {
 	l.w.After(l.unheardWait(), l.pump)
 }
 
-// serve answers a take once the journal has its messages.
+// serve answers a take once the journal and the history have the starts of its jobs.
 func (l *leader) serve(t *taking, dry bool) {
 	now := l.w.Now()
 	a := Answer{Tight: l.q.Tight(), Advice: l.q.Advise(now, t.boot)}
@@ -178,7 +178,11 @@ func (l *leader) serve(t *taking, dry bool) {
 		l.complete(t, send)
 		return
 	}
-	l.commit(func() { l.complete(t, send) })
+	deliver := func() { l.complete(t, send) }
+	if recorder, ok := l.tracker.(StartRecorder); ok && len(t.got) > 0 {
+		deliver = recorder.AfterStarts(deliver)
+	}
+	l.commit(deliver)
 }
 
 // send answers a take. Its member is woken only afterwards, because older agents drop a wake-up that overtakes the answer.

@@ -39,6 +39,15 @@ type Tracker interface {
 	Stop()
 }
 
+// StartRecorder is a [Tracker] whose Before does not wait until the history has the starts of jobs. The leader then holds back the
+// delivery of those jobs instead, so that the history and the journal are written at the same time. It is a separate interface so that
+// existing implementations of Tracker keep compiling.
+type StartRecorder interface {
+	// AfterStarts wraps the answer to a take that was just decided, so that it waits until the history has the starts of its jobs.
+	// The wait lasts half a second at most.
+	AfterStarts(deliver func()) func()
+}
+
 // Term is a leader as its tracker sees it. It is for the member's goroutine.
 type Term struct {
 	Number int64

@@ -11,6 +11,7 @@
 //
 //   - A job is found as soon as JetStream has stored it, whoever published it.
 //   - An ack with an output is answered ok only when the history has that output.
+//   - A job is delivered only when the history has its start, unless the history is slow or failing.
 //   - A lookup changes nothing.
 //   - A job is reported as ended only when the journal says so, or when its TTL has passed.
 //   - A history that cannot be written holds up the journal once, for half a second at most.

@@ -11,9 +11,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/wire"
 	"github.com/fairlead/fairlead/agent/internal/follow"
 	"github.com/fairlead/fairlead/agent/internal/history"
+	"github.com/fairlead/fairlead/agent/leader"
 	"github.com/fairlead/fairlead/agent/queue"
 	"github.com/fairlead/fairlead/config"
 )
@@ -34,20 +36,22 @@ const (
 
 // recorder writes entries to the history in order, with one write under way. Entries are numbered from 1.
 type recorder struct {
-	pending  []history.Entry      // not under way
-	flight   chan []history.Entry // gets what the write under way has not stored; nil if there is none
-	size     int                  // of all unwritten entries
-	recorded uint64
-	written  uint64
-	dropped  uint64 // found no room in memory, and have no number
-	writing  bool   // a write is under way, or pauses after a failure
-	pausing  bool   // the latter
-	slow     bool   // somebody has given up waiting for that write
-	failure  error  // of the last write
-	waiting  []writeWaiter
-	shed     time.Time     // when a publisher last had the history give up room
-	spared   atomic.Uint64 // see halveHistory; written off the loop
-	timing   bool          // a timer for waiting runs
+	pending   []history.Entry      // not under way
+	flight    chan []history.Entry // gets what the write under way has not stored; nil if there is none
+	size      int                  // of all unwritten entries
+	recorded  uint64
+	written   uint64
+	gate      uint64 // the last entry that must be stored before the journal's next record; see [Tracker.Before]
+	dropped   uint64 // found no room in memory, and have no number
+	requested uint64 // the last entry whose decision the journal has begun to write
+	writing   bool   // a write is under way, or pauses after a failure
+	pausing   bool   // the latter
+	slow      bool   // somebody has given up waiting for that write
+	failure   error  // of the last write
+	waiting   []writeWaiter
+	shed      time.Time     // when a publisher last had the history give up room
+	spared    atomic.Uint64 // see halveHistory; written off the loop
+	timing    bool          // a timer for waiting runs
 }
 
 type writeWaiter struct {
@@ -67,17 +71,44 @@ func (t *Tracker) record(e history.Entry) {
 		r.pending = append(r.pending, e)
 		r.size += e.Size()
 		r.recorded++
+		if e.Job.State != api.JobRunning {
+			r.gate = r.recorded
+		}
 	}
 }
 
-// Before calls proceed when the journal may write all that was decided so far: when the history has it, or is in trouble.
+// Before starts to write the pending entries, and calls proceed when the journal may write all that was decided so far.
+//
+// The journal waits for ends and failures, because it forgets their details: a leader that died between the two writes would leave a
+// finished job without its output. It does not wait for starts, so both writes run at the same time. That is safe because the delivery
+// waits for both; see [Tracker.AfterStarts].
 func (t *Tracker) Before(proceed func()) {
 	proceed = t.ids.WriteMarks(writePatience, proceed)
-	if r := &t.recorder; r.written == r.recorded || r.slow {
-		proceed()
+	t.recorder.requested = t.recorder.recorded
+	t.flush()
+	t.whenWrittenOrSlow(t.recorder.gate, proceed)
+}
+
+var _ leader.StartRecorder = (*Tracker)(nil)
+
+// AfterStarts returns a function that calls deliver once the history has the starts that were decided before AfterStarts was called.
+// The function waits half a second at most, and not at all while the history is slow or failing.
+func (t *Tracker) AfterStarts(deliver func()) func() {
+	mark := t.recorder.recorded
+	if t.recorder.written >= mark {
+		return deliver
+	}
+	return func() { t.whenWrittenOrSlow(mark, deliver) }
+}
+
+// whenWrittenOrSlow is whenWritten for callers that go on in any case. Once one of them has timed out, the others do not wait for the
+// same write.
+func (t *Tracker) whenWrittenOrSlow(mark uint64, then func()) {
+	if r := &t.recorder; r.written >= mark || r.slow {
+		then()
 		return
 	}
-	t.whenRecorded(func(bool) { proceed() })
+	t.whenWritten(mark, func(bool) { then() })
 }
 
 // whenRecorded is whenWritten for all entries so far.
@@ -155,7 +186,7 @@ func (t *Tracker) wrote(left []history.Entry, err error) {
 	if err == nil {
 		r.writing = false
 		t.releaseWaiters()
-		if behind || len(r.waiting) > 0 {
+		if behind || len(r.waiting) > 0 || r.requested > r.written {
 			t.flush()
 		}
 		return

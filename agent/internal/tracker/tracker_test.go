@@ -16,10 +16,12 @@ import (
 )
 
 // offline returns the tracker of a queue without history. It has no NATS, and its loop is closed, so the test owns it.
-func offline(tb testing.TB) *Tracker {
+func offline(tb testing.TB) *Tracker { return offlineWith(tb, config.Queue{Name: "q", Levels: 1}) }
+
+func offlineWith(tb testing.TB, def config.Queue) *Tracker {
 	closed := loop.New()
 	closed.Close()
-	q := queue.New(config.Queue{Name: "q", Levels: 1}, journal.NewState(), time.Now())
+	q := queue.New(def, journal.NewState(), time.Now())
 	t := New(Parts{Loop: closed}, leader.Term{Queue: q})
 	<-t.loop.Ctx.Done() // A term ends with its loop, but the test takes the loop's place.
 	t.loop.Ctx, t.stop = context.WithCancel(context.Background())
@@ -57,7 +59,7 @@ func TestWithoutHistoryAJobLeavesNothing(t *testing.T) {
 func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
 	tracker := offline(t)
 	r := &tracker.recorder
-	r.recorded, r.writing, r.slow = 1, true, true
+	r.recorded, r.gate, r.writing, r.slow = 1, 1, true, true
 	tracker.Drain(func() {})
 	proceeded := false
 	tracker.Before(func() { proceeded = true })
@@ -67,6 +69,35 @@ func TestAfterADrainTheJournalWaitsForASlowWriteAgain(t *testing.T) {
 	r.written = 1
 	if tracker.wrote(nil, nil); !proceeded {
 		t.Error("the journal waits although the entry is stored")
+	}
+}
+
+func TestTheDeliveryWaitsForAStartAndTheJournalForAnEnd(t *testing.T) {
+	tracker := offlineWith(t, config.Queue{Name: "q", Levels: 1, History: &config.History{}})
+	r := &tracker.recorder
+	r.writing = true // the test plays the write
+	var order []string
+	note := func(event string) func() { return func() { order = append(order, event) } }
+	store := func() {
+		note("history")()
+		r.written, r.pending = r.recorded, nil
+		tracker.releaseWaiters()
+	}
+	m := &queue.Message{Seq: 1, Line: "d.acme", Stored: time.Now()}
+
+	tracker.decided(queue.Transition{Seq: 1, Op: &journal.Op{Kind: journal.Out, Seq: 1, Attempt: 1}, Message: m})
+	deliver := tracker.AfterStarts(note("delivery"))
+	tracker.Before(note("journal"))
+	deliver()
+	store()
+
+	end := &journal.Op{Kind: journal.Done, Seq: 1, Why: journal.Acked}
+	tracker.decided(queue.Transition{Seq: 1, Op: end, Out: journal.Running{Line: m.Line, Attempt: 1}})
+	tracker.Before(note("journal"))
+	store()
+
+	if got, want := strings.Join(order, " "), "journal history delivery history journal"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
