@@ -28,6 +28,7 @@ func (a *Agent) listen() (err error) {
 	o.Allow = socket.AllowList{UIDs: l.AllowUIDs, GIDs: l.AllowGIDs}
 	o.Publishers = socket.AllowList{UIDs: l.PublishUIDs, GIDs: l.PublishGIDs}
 	o.MaxStored = func() int64 { return a.client.MaxPayload() } // there is a client by the time the socket serves
+	o.SharesSyncs = func(queue string) bool { return a.client.SharesSyncs(queue) }
 	if a.o.CreateQueues {
 		o.Create = a.createQueue
 	}

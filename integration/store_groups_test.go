@@ -18,7 +18,7 @@ import (
 type storedJob struct {
 	seq     uint64
 	name    string
-	grouped bool
+	group   string // the id of its atomic batch; "" if it was stored by itself
 }
 
 // storedJobs reads the stream of the queue q from a sequence on.
@@ -41,7 +41,7 @@ func (s *natsServer) storedJobs(from uint64) (jobs []storedJob) {
 		}
 		for m := range batch.Messages() {
 			meta, _ := m.Metadata()
-			jobs = append(jobs, storedJob{meta.Sequence.Stream, strings.TrimRight(string(m.Data()), " "), m.Headers().Get("Nats-Batch-Id") != ""})
+			jobs = append(jobs, storedJob{meta.Sequence.Stream, strings.TrimRight(string(m.Data()), " "), m.Headers().Get("Nats-Batch-Id")})
 		}
 		return uint64(len(jobs)) >= c.CachedInfo().NumPending
 	})
@@ -50,7 +50,7 @@ func (s *natsServer) storedJobs(from uint64) (jobs []storedJob) {
 
 func groupedOf(jobs []storedJob) (n int) {
 	for _, j := range jobs {
-		if j.grouped {
+		if j.group != "" {
 			n++
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -91,4 +92,36 @@ func TestEightAgentsShareTheSyncsOfASlowDisk(t *testing.T) {
 		equal(t, "at most a tenth of the jobs had a sync of their own", alone <= len(stored)/10, true)
 		next = stored[len(stored)-1].seq + 1
 	}
+}
+
+// syncsOf returns how many fsyncs the server needed to store jobs: five for each atomic batch, and one for each other job.
+func syncsOf(jobs []storedJob) (syncs int) {
+	for i, j := range jobs {
+		switch {
+		case j.group == "":
+			syncs++
+		case i == 0 || jobs[i-1].group != j.group:
+			syncs += 5
+		}
+	}
+	return syncs
+}
+
+// A busy machine can stall the agent in the middle of a request, which costs another group. So the test tries several requests.
+func TestARequestOfAThousandJobsTakesFewSyncs(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	server := startSlowDisk(t)
+	a := startAgent(t, settings{id: "a", nats: server.url, yaml: "queues: [{name: q}]\n"})
+	_, next := a.untilGrouping(server)
+	var syncs []int
+	for try := range 10 {
+		names := numbered(1000, fmt.Sprint(try, "-"))
+		results := a.batchText("q", namedLines(names, oneKey, 256))
+		stored := server.storedJobs(next)
+		matches(t, names, results, stored)
+		syncs, next = append(syncs, syncsOf(stored)), next+1000
+	}
+	t.Logf("syncs for each request: %v", syncs)
+	equal(t, "some request took at most 10 syncs", slices.Min(syncs) <= 10, true)
 }

@@ -25,6 +25,7 @@ const (
 // inlet is what an agent keeps for publishing to one queue.
 type inlet struct {
 	*lanes.Path
+	writer    *groupcommit.Writer
 	standings standingRequests
 	locks     lockPermit
 }
@@ -35,7 +36,7 @@ func (c *Client) inletOf(queue string) *inlet {
 		// All writes of this agent share one writer, so that nothing overtakes a write that waits for a group.
 		writer := groupcommit.New(queueStream{c.wire, c, queue})
 		path := lanes.New(writer, roomMaker{c, queue}, c.names.SubjectPrefix(queue))
-		have, _ = c.inlets.LoadOrStore(queue, &inlet{Path: path, standings: standingRequests{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
+		have, _ = c.inlets.LoadOrStore(queue, &inlet{Path: path, writer: writer, standings: standingRequests{c: c, queue: queue}, locks: lockPermit{c: c, queue: queue}})
 	}
 	return have.(*inlet)
 }

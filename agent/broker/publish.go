@@ -44,6 +44,7 @@ type Publication struct {
 	TTL         time.Duration     // not to be delivered later than this after the publish; 0: the queue's
 	Cost        *int64            // nil: none declared
 	Timeout     time.Duration     // of one attempt; 0: the queue's
+	More        bool              // another publish to the queue follows at once, so this one may wait briefly to share a sync with it
 
 	single bool // it is no line of a batch, so it has no place in an order, and the leader reads it by itself
 }
@@ -51,6 +52,12 @@ type Publication struct {
 // coversBoth reports whether the publication's id means the same with and without a delay. It does only if the publisher has asked
 // for that, because a reminder often has the id of the job that it is about.
 func (p *Publication) coversBoth() bool { return p.Dedup != "" || p.Replace }
+
+// NeedsOneWrite reports whether the publication normally takes one write to the queue's stream and nothing else. Only such publications
+// can share syncs at full speed: a delayed one goes to another stream, and the others ask the leader first.
+func (p *Publication) NeedsOneWrite() bool { return p.At.IsZero() && !p.Replace && !p.unique() }
+
+func (p *Publication) unique() bool { return p.ID != "" && p.Dedup == api.DedupUnfinished }
 
 // Receipt describes a publication that JetStream has stored.
 type Receipt struct {
@@ -89,6 +96,10 @@ func (c *Client) PublishAsync(q config.Queue, p Publication, done func(Receipt, 
 func (c *Client) PublishUnder(q *config.Queue, p Publication, done func(Receipt, error)) {
 	c.publishAt(time.Now(), q, p, done)
 }
+
+// SharesSyncs reports whether the server waits for its disk after each write, and publishes to the queue are being grouped to share
+// those waits. A caller is then fastest with many publishes under way. SharesSyncs does not block.
+func (c *Client) SharesSyncs(queue string) bool { return c.inletOf(queue).writer.Grouping() }
 
 // levelOf returns the level at which a message on a subject is served.
 func (c *Client) levelOf(q *config.Queue, subject string) int {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/agent/broker/headers"
 	"github.com/fairlead/fairlead/agent/broker/names"
 	"github.com/fairlead/fairlead/agent/broker/wire"
@@ -54,6 +53,7 @@ func (c *Client) publishAt(now time.Time, q *config.Queue, p Publication, done f
 		j.sendStraight(done)
 		return
 	}
+	j.More = false // the next publish may be waiting for this one
 	go func() { done(j.end(j.run())) }()
 }
 
@@ -67,8 +67,6 @@ func (j *publishing) level() int {
 	}
 	return min(j.Level, j.queue.Levels-1)
 }
-
-func (j *publishing) unique() bool { return j.ID != "" && j.Dedup == api.DedupUnfinished }
 
 func (j *publishing) isDelayed() bool { return j.At.After(j.now) }
 
@@ -189,7 +187,9 @@ func (j *publishing) send(m *nats.Msg, then func(written)) {
 			then(written{ack: ack, err: err, delayed: own})
 		})
 	default:
-		j.ticket.Store(m, rulesOf(j.queue), func(ack wire.PubAck, err error) {
+		rules := rulesOf(j.queue)
+		rules.Terms.More, j.More = j.More, false // nothing follows a second try
+		j.ticket.Store(m, rules, func(ack wire.PubAck, err error) {
 			if ack.Duplicate || errors.Is(err, wire.ErrNobody) {
 				j.ticket.Hold()
 			}

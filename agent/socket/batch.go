@@ -95,12 +95,14 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 			return b.broken(end)
 		}
 		if len(l.text) > 0 || l.err != nil {
-			if err := b.admit(ctx, l); err != nil {
+			p := b.parse(l)
+			p.More = end == nil && in.Buffered() > 0
+			if err := b.admit(ctx, l, &p); err != nil {
 				b.free(l)
 				return err
 			}
 			b.lines <- l
-			b.publish(l)
+			b.publish(l, &p)
 		} else {
 			b.free(l) // nothing but white space
 		}
@@ -111,20 +113,40 @@ func (b *batch) read(ctx context.Context, in *bufio.Reader) error {
 	}
 }
 
+// parse returns the publication that a line describes. If the line is invalid, it sets the line's error instead.
+func (b *batch) parse(l *line) broker.Publication {
+	if q, ok := b.Agent.Definition(b.queue.Name); ok { // a batch can go on for days
+		*b.queue = q
+	}
+	b.array = b.array || !b.begun && parse.OpensArray(l.text)
+	b.begun = true
+	if b.array { // else its last element, which has no comma, would be stored alone
+		l.err = badRequest("the batch cannot be read: %v", parse.ErrArray)
+	}
+	if l.err != nil {
+		return broker.Publication{}
+	}
+	p, err := parseLine(b.queue, l.text, b.payloadLimit())
+	if err != nil {
+		l.err = b.apiError(err)
+		return broker.Publication{}
+	}
+	b.noteMissingKey(&p)
+	return p
+}
+
 // admit waits until there is room for a line. After an error the batch is over.
-func (b *batch) admit(ctx context.Context, l *line) (err error) {
+func (b *batch) admit(ctx context.Context, l *line, p *broker.Publication) (err error) {
 	l.size = min(int64(len(l.text)), batchBytes)
 	if err = b.room.Acquire(ctx, l.size); err == nil {
-		l.ticket, err = b.window.enter(ctx)
+		grouped := p.NeedsOneWrite() && b.SharesSyncs != nil && b.SharesSyncs(b.queue.Name)
+		l.ticket, err = b.window.enter(ctx, grouped)
 	}
 	return err
 }
 
-// publish stores one line's message.
-func (b *batch) publish(l *line) {
-	if q, ok := b.Agent.Definition(b.queue.Name); ok { // a batch can go on for days
-		*b.queue = q
-	}
+// publish starts to store a line's publication. An invalid line gets its answer at once.
+func (b *batch) publish(l *line, p *broker.Publication) {
 	stored := func(receipt broker.Receipt, err error) {
 		if l.receipt = receipt; err != nil {
 			l.err = b.apiError(err)
@@ -135,19 +157,11 @@ func (b *batch) publish(l *line) {
 		b.free(l)
 		close(l.done)
 	}
-	b.array = b.array || !b.begun && parse.OpensArray(l.text)
-	b.begun = true
-	if b.array { // else its last element, which has no comma, would be stored alone
-		l.err = badRequest("the batch cannot be read: %v", parse.ErrArray)
-	}
 	if l.err != nil {
 		stored(broker.Receipt{}, l.err)
-	} else if p, err := parseLine(b.queue, l.text, b.payloadLimit()); err != nil {
-		stored(broker.Receipt{}, err)
-	} else {
-		b.noteMissingKey(&p)
-		b.Agent.PublishAsync(b.queue.Name, p, stored)
+		return
 	}
+	b.Agent.PublishAsync(b.queue.Name, *p, stored)
 }
 
 // answer writes the outcomes in order. After an error it calls gone, and goes on to take lines.

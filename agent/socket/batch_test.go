@@ -152,6 +152,18 @@ func TestBatchAnswersInOrder(t *testing.T) {
 	eventually(t, "the budget is whole again", func() bool { return r.free(standard.allBodyBytes) })
 }
 
+func TestEveryLineButTheLastAnnouncesTheNext(t *testing.T) {
+	r := newRig(t)
+	r.call("POST", batchPath, strings.Repeat(`{"data":"x"}`+"\n", 3))
+	var more []bool
+	for _, p := range r.stored() {
+		more = append(more, p.More)
+	}
+	if got := fmt.Sprint(more); got != "[true true false]" {
+		t.Errorf("got %s", got)
+	}
+}
+
 // A client may wait for each answer before it sends the next line.
 func TestBatchIsAnsweredWhileItIsRead(t *testing.T) {
 	r := newRig(t)

@@ -42,7 +42,9 @@ type Options struct {
 	Create func(ctx context.Context, name string) error
 	// MaxStored returns the size of the largest message that NATS takes, or 0 while that is unknown. It may be nil.
 	MaxStored func() int64
-	Logger    hclog.Logger
+	// SharesSyncs reports whether publishes to a queue are being grouped; see [broker.Client.SharesSyncs]. It may be nil.
+	SharesSyncs func(queue string) bool
+	Logger      hclog.Logger
 
 	limits *limits // nil: standard
 }

@@ -14,6 +14,8 @@ const (
 	leastWindow = 8
 	firstWindow = 64
 	batchLines  = 1024
+	// groupedLines is how many lines that share syncs may be under way: one full group is stored while the next one is read.
+	groupedLines = 2 * batchLines
 	// slowLine is how long a line may take before the window counts as too wide. The window at most doubles in a round trip, so the
 	// slowest line takes about twice as long: half of the time that a publish waits for its answer.
 	slowLine = wire.AnswerWait / 4
@@ -25,8 +27,9 @@ const (
 // Each line that is stored quickly widens the window by one, and each slow one narrows it by one. A line that stores nothing leaves
 // it alone: a duplicate or a refusal needs no sync, and silence says nothing about speed.
 //
-// A line that shared its sync with others never counts as slow. A larger group needs no more syncs, so a narrower window would only make
-// the server slower. With several busy agents, every window would then stay too narrow for groups.
+// While the broker groups a queue's publishes, it protects the server by itself, and a larger group needs no more syncs. Lines that are
+// expected to join a group therefore have a wide, fixed bound of their own, and leave the fitted bound alone. A line that joins a group
+// unexpectedly never counts as slow. Otherwise several busy agents would keep each other's windows too narrow for groups.
 //
 // One goroutine calls enter; any may call leave.
 type window struct {
@@ -34,22 +37,24 @@ type window struct {
 
 	mu       sync.Mutex
 	size     int
-	underWay int
+	underWay int // lines within size
+	grouped  int // lines within groupedLines
 }
 
 // ticket is a line's place in the window.
 type ticket struct {
-	since time.Time
-	load  int // lines under way when it entered, itself included
+	since   time.Time
+	load    int  // lines under way when it entered, itself included
+	grouped bool // it was expected to join a group
 }
 
 func newWindow() *window { return &window{freed: make(chan struct{}, 1), size: firstWindow} }
 
-// enter waits until another line may start, or ctx ends.
-func (w *window) enter(ctx context.Context) (ticket, error) {
+// enter waits until another line may start, or ctx ends. grouped says that the line is expected to share its sync with others.
+func (w *window) enter(ctx context.Context, grouped bool) (ticket, error) {
 	for {
-		if load, ok := w.tryEnter(); ok {
-			return ticket{since: time.Now(), load: load}, nil
+		if load, ok := w.tryEnter(grouped); ok {
+			return ticket{since: time.Now(), load: load, grouped: grouped}, nil
 		}
 		select {
 		case <-w.freed:
@@ -59,23 +64,31 @@ func (w *window) enter(ctx context.Context) (ticket, error) {
 	}
 }
 
-func (w *window) tryEnter() (load int, ok bool) {
+func (w *window) tryEnter(grouped bool) (load int, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.underWay >= w.size {
+	count, limit := &w.underWay, w.size
+	if grouped {
+		count, limit = &w.grouped, groupedLines
+	}
+	if *count >= limit {
 		return 0, false
 	}
-	w.underWay++
-	return w.underWay, true
+	*count++
+	return *count, true
 }
 
 // leave ends a line with its outcome. It does not block.
 func (w *window) leave(t ticket, receipt broker.Receipt, err error) {
 	slow := time.Since(t.since) > slowLine && !receipt.Grouped
 	w.mu.Lock()
-	w.underWay--
+	if t.grouped {
+		w.grouped--
+	} else {
+		w.underWay--
+	}
 	switch {
-	case err != nil || receipt.Duplicate:
+	case t.grouped, err != nil, receipt.Duplicate:
 	case slow:
 		w.size = max(w.size-1, leastWindow)
 	case w.size < 2*t.load: // a trickle does not show that the server can take a burst

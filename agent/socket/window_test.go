@@ -16,7 +16,7 @@ func burst(t *testing.T, w *window, most int, each time.Duration, stored bool) i
 	t.Helper()
 	var tickets []ticket
 	for len(tickets) < min(most, w.size) {
-		one, err := w.enter(t.Context())
+		one, err := w.enter(t.Context(), false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,15 +67,15 @@ func TestAFullWindowWaits(t *testing.T) {
 		w := newWindow()
 		var last ticket
 		for range firstWindow {
-			last, _ = w.enter(t.Context())
+			last, _ = w.enter(t.Context(), false)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		time.AfterFunc(time.Second, func() { w.leave(last, broker.Receipt{Duplicate: true}, nil) })
-		if next, err := w.enter(ctx); err != nil || next.since.Sub(last.since) != time.Second {
+		if next, err := w.enter(ctx, false); err != nil || next.since.Sub(last.since) != time.Second {
 			t.Errorf("a line entered after %v (%v), want it to wait for one to leave", next.since.Sub(last.since), err)
 		}
-		if _, err := w.enter(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := w.enter(ctx, false); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("one line too many: %v", err)
 		}
 	})
@@ -88,7 +88,7 @@ func TestSlowGroupsOpenTheWindow(t *testing.T) {
 		for range 20 {
 			tickets := make([]ticket, w.size)
 			for i := range tickets {
-				tickets[i], _ = w.enter(t.Context())
+				tickets[i], _ = w.enter(t.Context(), false)
 			}
 			time.Sleep(2 * slowLine) // the groups of other agents come first
 			for i, one := range tickets {
@@ -99,4 +99,25 @@ func TestSlowGroupsOpenTheWindow(t *testing.T) {
 			t.Errorf("%d lines may be under way, want %d", w.size, batchLines)
 		}
 	})
+}
+
+func TestGroupedLinesHaveABoundOfTheirOwn(t *testing.T) {
+	w := newWindow()
+	admitted := func(grouped bool) (n int) {
+		for {
+			if _, ok := w.tryEnter(grouped); !ok {
+				return n
+			}
+			n++
+		}
+	}
+	if n := admitted(true); n != groupedLines {
+		t.Errorf("%d grouped lines entered, want %d", n, groupedLines)
+	}
+	for range groupedLines {
+		w.leave(ticket{since: time.Now(), load: groupedLines, grouped: true}, broker.Receipt{Grouped: true}, nil)
+	}
+	if n := admitted(false); n != firstWindow { // each of these takes a sync, so a wide window would flood the server
+		t.Errorf("%d other lines entered afterwards, want %d", n, firstWindow)
+	}
 }

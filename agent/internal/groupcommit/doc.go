@@ -13,6 +13,9 @@
 //	refused        of anything else             go again one by one, and get their own answers
 //	unanswered                                  go again one by one; their ids keep them from being stored twice
 //
+// A caller that has more messages at hand, such as the lines of one request, says so with [Terms.More]. Its writes then wait for each other
+// even if the server is idle.
+//
 // Agents share the server's disk. With a server that syncs, a writer therefore keeps only a few single writes under way. It allows more
 // only while their answers come quickly. The same holds for up to 6 s while the first measurement is under way.
 //
@@ -29,5 +32,6 @@
 //   - A server that runs out of room in the middle of a group keeps the first part unsynced, and says nothing. The outcome of all these
 //     writes is unknown. It adds the rest if it restarts before there was room to abandon the group.
 //   - A write of the sample waits up to 5 ms for the others.
+//   - A write that announces another waits for it, but no longer than the fixed cost of a group: 3 ms and seven syncs.
 //   - Each busy agent can have about four syncs waiting at the server. If those of all agents take over 2 s, groups time out.
 package groupcommit

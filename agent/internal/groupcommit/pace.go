@@ -11,9 +11,10 @@ const (
 	leastSync = 60 * time.Microsecond
 	// perByte is allowed for the transfer and the copying of a message: 100 MB a second.
 	perByte = 10 * time.Nanosecond
-	// A group costs the server groupCost, and groupSyncs syncs, however small it is: it stages the messages in a store of their own.
+	// A group costs the server groupCost and groupSyncs waits for the disk, however small it is, because the server stages the messages
+	// in a store of their own. In nats-server 2.15.3, the waits are five fsyncs and two writes with O_SYNC.
 	groupCost  = 3 * time.Millisecond
-	groupSyncs = 3
+	groupSyncs = 7
 	// groupWrites is the server's default bound of a group, and groupBytes is what a slow link carries in the time for an answer.
 	groupWrites = 1000
 	groupBytes  = 512 << 10
@@ -58,6 +59,8 @@ type pace struct {
 	found    int  // how many writes of an unanswered group in a row were found to be stored
 	quick    int  // how many single writes in a row were answered within slowAnswer
 	resting  bool // the store was full, and the next group could break off: there is none until the next measurement
+	// ungroupable is true if enough writes waited for a group, but could not form one. The next group resets it.
+	ungroupable bool
 }
 
 // measured takes the result of a measurement.
@@ -65,11 +68,20 @@ func (p *pace) measured(d Disk) {
 	if p.Sync == 0 {
 		p.clean = 2 * groupWrites
 	}
-	p.Disk, p.known, p.resting = d, true, false
+	p.Disk, p.known, p.resting, p.ungroupable = d, true, false, d.OneSubject
 }
 
+// grouping reports whether a burst of writes is likely to leave in groups.
+func (p *pace) grouping() bool { return p.Sync > 0 && !p.ungroupable && p.largest() >= p.smallest() }
+
+// groupTime returns the fixed cost of a group. Waiting longer than that to save a group never pays.
+func (p *pace) groupTime() time.Duration { return groupCost + groupSyncs*p.Sync }
+
 // smallest returns the size from which a group is faster than its writes one by one. Sync must not be 0.
-func (p *pace) smallest() int { return int(groupCost/p.Sync) + groupSyncs + 1 }
+func (p *pace) smallest() int { return int(p.groupTime()/p.Sync) + 1 }
+
+// fewSingles returns how many single writes keep the server busy without crowding out other agents. Sync must not be 0.
+func (p *pace) fewSingles() int { return int(groupCost/p.Sync) + busy }
 
 // largest returns the size of the largest group to try.
 func (p *pace) largest() int {
@@ -89,13 +101,13 @@ func (p *pace) singles(next *write) int {
 	case !p.known:
 		return busy + p.quick
 	case p.largest() >= p.smallest() && next.doubt == nil:
-		return p.smallest()
+		return p.fewSingles()
 	}
 	duplicates := p.unstored
 	if next.doubt != nil {
 		duplicates = p.found
 	}
-	return max(p.smallest(), min(p.smallest()+p.quick, leastSingles), min(duplicates, int(burstTime/p.Sync)))
+	return max(p.fewSingles(), min(p.fewSingles()+p.quick, leastSingles), min(duplicates, int(burstTime/p.Sync)))
 }
 
 // answered notes how long a single write waited for its answer.

@@ -50,6 +50,9 @@ type event struct {
 const (
 	trip    = 100 * time.Microsecond
 	perItem = 10 * time.Microsecond
+	// Before the fsync of its commit, a group costs stagingSyncs fsyncs, and stagingWrites writes with O_SYNC.
+	stagingSyncs  = 4
+	stagingWrites = 2
 )
 
 var errNoRoom = &wire.RefusedError{Code: 10023}
@@ -147,8 +150,8 @@ func (s *server) WriteGroup(id string, list []*nats.Msg, done func(uint64, error
 		silent()
 		return
 	}
-	s.work(groupCost + s.sync + time.Duration(len(list))*perItem)
-	s.syncs++
+	s.work(groupCost + (stagingSyncs+stagingWrites)*s.sync + time.Duration(len(list))*perItem)
+	s.syncs += stagingSyncs
 	if err := s.refuses(list); err != nil {
 		s.answer(func() { done(0, err) })
 		return

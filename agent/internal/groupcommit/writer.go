@@ -31,10 +31,11 @@ type Stream interface {
 // errNotSent answers the writes that waited behind one to which the server stayed silent.
 var errNotSent = fmt.Errorf("%w: the server has not answered earlier writes", wire.ErrUnavailable)
 
-// Terms are what a write's queue demands of it.
+// Terms say how a write may be sent.
 type Terms struct {
 	Window time.Duration // for how long the stream remembers its id; see [wire.Wire.Store]
 	PerKey bool          // the stream limits its subjects, or is about to: see [Disk.OneSubject]
+	More   bool          // the caller is about to store another message, so this one may wait briefly to share its group
 }
 
 // write is a message that is to be stored.
@@ -56,6 +57,7 @@ type Writer struct {
 	sending bool     // a goroutine is in send, which keeps the order
 	pace    pace
 	gauge   gauge
+	burst   burst
 }
 
 // New returns a writer that knows nothing of its stream's disk yet.
@@ -68,7 +70,18 @@ func (w *Writer) Store(m *nats.Msg, t Terms, done func(wire.PubAck, error)) {
 		w.sendSingle(x, nil)
 		return
 	}
-	w.change(func() { w.waiting = append(w.waiting, x) })
+	w.change(func() {
+		w.waiting = append(w.waiting, x)
+		w.burst.add(x, &w.pace)
+	})
+}
+
+// Grouping reports whether the server waits for its disk, and recent writes could share its syncs. The writer then bounds the load on the
+// server by itself, and callers are fastest if they store many messages at once.
+func (w *Writer) Grouping() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.pace.grouping()
 }
 
 // passes reports whether a write can go at once, as nearly all do to a server that does not sync, and then counts it as under way.
@@ -110,15 +123,20 @@ func (w *Writer) nextLocked() func() {
 	if len(w.waiting)+w.singles > busy && w.gauge.wanted(w.stream.Now()) || w.gauge.phase == gathering {
 		return w.sampleLocked()
 	}
+	if len(w.waiting) <= w.burst.writes {
+		return w.awaitBurstLocked()
+	}
 	if w.pace.Sync > 0 {
 		n := w.groupableLocked()
 		switch pays := n >= w.pace.smallest(); {
 		case pays && w.singles == 0:
 			list := w.takeLocked(n)
-			w.group = true
+			w.group, w.pace.ungroupable = true, false
 			return func() { w.sendGroup(list) }
 		case pays: // the server is busy, so the group may as well grow
 			return nil
+		case len(w.waiting) >= w.pace.smallest():
+			w.pace.ungroupable = true
 		}
 	}
 	if w.boundedLocked() && w.singles >= w.pace.singles(w.waiting[0]) {
@@ -149,6 +167,9 @@ func (w *Writer) takeLocked(n int) []*write {
 	list := slices.Clone(w.waiting[:n])
 	clear(w.waiting[:n])
 	w.waiting = w.waiting[n:]
+	if len(w.waiting) < w.burst.writes {
+		w.burst.end()
+	}
 	return list
 }
 

@@ -101,6 +101,7 @@ func (p *Path) waitForRoom(w *write) {
 
 // joinLocked puts a write into a line by its arrival, and opens the line if necessary.
 func (p *Path) joinLocked(line *roomLine, w *write) {
+	w.rules.Terms.More = false // the write that it has announced is sent already, or waits behind it
 	at, _ := slices.BinarySearchFunc(line.writes, w.ticket.arrival, func(o *write, arrival uint64) int { return cmp.Compare(o.ticket.arrival, arrival) })
 	line.writes = slices.Insert(line.writes, at, w)
 	if !line.open {
