@@ -24,7 +24,7 @@ func benchSays(t *testing.T, args string, code int, wants ...string) string {
 func TestBenchOverANetworkBesideABaseline(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	out := benchSays(t, "--rtt 4ms --run Ping|Publish|publishing|512/other --baseline "+fairlead, 0,
+	out := benchSays(t, "--rtt 4ms --run Ping|Publish/(async|batch|concurrent)$|publishing|512/other --baseline "+fairlead, 0,
 		"of-async", "of-baseline", "publishing/baseline", "handlers=512/other")
 	ping, _ := strconv.Atoi(regexp.MustCompile(`(\d+) p50-ns`).FindStringSubmatch(out)[1])
 	equal(t, "a ping takes the round trip", ping >= 4e6, true)
@@ -42,6 +42,16 @@ func TestBenchWithSyncSaysSoAndIsComparedOnlyWithItsLike(t *testing.T) {
 	benchSays(t, "--compare "+synced, 1, "the earlier run used --sync")
 	benchSays(t, "--sync --compare "+unsynced, 1, "the earlier run did not use --sync")
 	benchSays(t, "--sync --nats nats://127.0.0.1:1", 2, "leave out --nats")
+}
+
+func TestBenchWithSlowSyncsOnThreeReplicas(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	needStrace(t)
+	out := benchSays(t, "--sync-time 5ms --rtt 0.5ms --samples 3 --run replicas=3/other/burst/history|queues=5$ --baseline "+fairlead, 0,
+		"\nsync: always\nsync-time: 5ms\n", "history/baseline", "times-baseline", "first-ns")
+	delivery, _ := strconv.Atoi(regexp.MustCompile(`(\d+) p50-ns`).FindStringSubmatch(out)[1])
+	equal(t, "a delivery waits for a sync", delivery >= 5e6, true)
 }
 
 func TestBenchProfilesAndReports(t *testing.T) {

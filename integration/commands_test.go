@@ -81,7 +81,7 @@ func TestNothingStaysOfACommandThatNobodyReads(t *testing.T) {
 func TestBenchPrintsRatios(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	out, err := testbinary.Adopt(exec.Command(fairlead, "bench", "--messages", "300", "--run", "plain$|tenants=10$|leader")).CombinedOutput()
+	out, err := testbinary.Adopt(exec.Command(fairlead, "bench", "--messages", "300", "--run", "plain$|tenants=10$|Deliver/leader$")).CombinedOutput()
 	if err != nil || strings.Count(string(out), "\nBenchmark") != 6 || strings.Count(string(out), " of-plain\n") != 2 {
 		t.Errorf("%v\n%s", err, out)
 	}

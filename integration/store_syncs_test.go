@@ -20,11 +20,16 @@ func startSlowDisk(t *testing.T, settings ...string) *natsServer {
 	return startDiskWithSyncsOf(t, 7*time.Millisecond, settings...)
 }
 
-func startDiskWithSyncsOf(t *testing.T, sync time.Duration, settings ...string) *natsServer {
+func needStrace(t *testing.T) {
 	t.Helper()
 	if out, err := exec.Command("strace", "-o", os.DevNull, "true").CombinedOutput(); err != nil {
 		unavailable(t, fmt.Sprintf("strace does not work here: %v %s", err, out))
 	}
+}
+
+func startDiskWithSyncsOf(t *testing.T, sync time.Duration, settings ...string) *natsServer {
+	t.Helper()
+	needStrace(t)
 	file := filepath.Join(folder(t), "nats.conf")
 	if err := os.WriteFile(file, []byte("jetstream {sync_interval: always\n"+strings.Join(settings, "\n")+"}\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ func small(t *testing.T, run string, change func(*clienttest.Agent)) Options {
 	}
 	t.Cleanup(server.Stop)
 	return Options{
-		URL: server.URL(), Dir: "/tmp", Cases: Match(regexp.MustCompile(run), true), Messages: 200, Rounds: 2, Result: func(Result) error { return nil }, Progress: func(int, int, string) {},
+		URL: server.URL(), Dir: "/tmp", Cases: Match(regexp.MustCompile(run), true), Messages: 200, Samples: 500, Rounds: 2, Result: func(Result) error { return nil }, Progress: func(int, int, string) {},
 		Start: func(args ...string) (func(), error) {
 			cfg, _, err := config.Load(args[2])
 			if err != nil {
@@ -51,7 +51,7 @@ func small(t *testing.T, run string, change func(*clienttest.Agent)) Options {
 
 func TestEachRoundHasItsResults(t *testing.T) {
 	longtest.Only(t)
-	o := small(t, "plain|tenants=10$|pull|leader", nil)
+	o := small(t, "plain|tenants=10$|pull|leader$", nil)
 	var names, steps []string
 	o.Result = func(r Result) error {
 		names = append(names, r.Name)
@@ -109,7 +109,7 @@ func TestNothingStaysOnTheServer(t *testing.T) {
 func TestSyncReachesEveryServer(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		started := 0
-		b := &bench{Options: Options{Dir: t.TempDir(), Sync: sync, Start: func(args ...string) (func(), error) {
+		b := &bench{Options: Options{Dir: t.TempDir(), Disk: Disk{Sync: sync}, StartServer: func(args ...string) (func(), error) {
 			started++
 			o, err := server.ConfigureOptions(flag.NewFlagSet("", flag.ContinueOnError), args[2:], nil, nil, nil)
 			if err == nil && (o.SyncAlways != sync || !o.JetStream || o.StoreDir == "") {

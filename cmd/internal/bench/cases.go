@@ -10,13 +10,17 @@ type Case struct {
 	Name    string // in the results
 	Shows   string // for people
 	measure func(*bench, context.Context, Case) (Result, error)
-	beside  string // the name of a case before it: the result has its own rate divided by that one's
+	beside  string // the name of a case before it: the result has its own rate or median time divided by that one's
 
 	tenants  int    // of the backlog, on each of three levels
 	whale    int    // messages of one more tenant, stored before all others
 	ids      bool   // every message has one
+	history  bool   // the queue keeps a job history
+	batch    int    // messages in each request of a publisher; 0 is all of them
+	burst    int    // messages that are published at once where deliveries are timed; 0 is 1
+	queues   int    // of each agent; 0 is 1
 	locks    bool   // every message has a lock of its own
-	handlers int    // at all agents together; 0 is 64
+	handlers int    // at all agents together; 0 is 64, or 1 where deliveries are timed
 	waiting  int    // messages in the queue while takes are timed
 	live     bool   // messages are published while handlers work
 	unread   bool   // the plain queue has no consumer
@@ -44,7 +48,7 @@ var Cases = []Case{
 	{Name: "Work/tenants=10/limits", Shows: "10 tenants per level, with limits that are never reached", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
 		settings: "limits: {in_flight: 100000, rate: 1000000/s}, plans: {default: {in_flight: 100000, rate: 1000000/s}}"},
 	{Name: "Work/tenants=10/history", Shows: "10 tenants per level, with a job history and an id on every job", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
-		settings: "history: 24h", ids: true},
+		history: true, ids: true},
 	{Name: "Work/tenants=10/locks", Shows: "10 tenants per level, with a different lock on every job", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, locks: true},
 	{Name: "Work/tenants=10/active", Shows: "10 tenants per level, with a single active consumer", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
 		settings: "single_active_consumer: true"},
@@ -62,27 +66,52 @@ var Cases = []Case{
 	{Name: "Work/handlers=512/other", Shows: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).queue, beside: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, apart: true},
 	{Name: "Work/publishing", Shows: "64 handlers process jobs while the jobs are still being published", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, live: true},
 	{Name: "Publish/async", Shows: "plain JetStream's asynchronous publish", measure: (*bench).publishAsync, unread: true, direct: true},
-	{Name: "Publish/batch", Shows: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatch, beside: "Publish/async", tenants: 10},
+	{Name: "Publish/batch", Shows: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatches, beside: "Publish/async", tenants: 10},
 	{Name: "Publish/concurrent", Shows: "64 publishers that each send one job at a time to the agent", measure: (*bench).publishConcurrent, beside: "Publish/async", tenants: 10},
+	{Name: "Publish/batch=1000", Shows: "requests of 1,000 jobs, one request after another", measure: (*bench).publishBatches, beside: "Publish/batch", tenants: 10, batch: 1000},
+	{Name: "Publish/serial", Shows: "one publisher that sends one job at a time", measure: (*bench).publishSerial, tenants: 10},
+	{Name: "Publish/replicas=3/batch=1000", Shows: "requests of 1,000 jobs, with three replicas", measure: (*bench).publishBatches, tenants: 10, batch: 1000, replicas: 3},
+	{Name: "Publish/replicas=3/serial", Shows: "one job at a time, with three replicas", measure: (*bench).publishSerial, tenants: 10, replicas: 3},
 	{Name: "Ping", Shows: "a round trip to the server", measure: (*bench).ping, direct: true},
 	{Name: "Deliver/plain", Shows: "the time until a new job reaches an idle handler, in a plain work queue", measure: (*bench).deliverPlain, direct: true},
 	{Name: "Deliver/leader", Shows: "the time until a new job reaches an idle handler of the leader", measure: (*bench).deliver, agents: 2},
 	{Name: "Deliver/other", Shows: "the time until a new job reaches an idle handler of another agent", measure: (*bench).deliver, agents: 2, apart: true},
+	{Name: "Deliver/leader/history", Shows: "a job for a handler of the leader, with a job history", measure: (*bench).deliver, beside: "Deliver/leader", agents: 2, history: true},
+	{Name: "Deliver/other/history", Shows: "a job for a handler of another agent, with a job history", measure: (*bench).deliver, beside: "Deliver/other", agents: 2, apart: true, history: true},
+	{Name: "Deliver/other/burst", Shows: "five jobs at once for ten idle handlers of another agent", measure: (*bench).deliver, agents: 2, apart: true, burst: 5, handlers: 10},
+	{Name: "Deliver/other/burst/history", Shows: "five jobs at once for another agent, with a job history", measure: (*bench).deliver, beside: "Deliver/other/burst", agents: 2, apart: true, burst: 5, handlers: 10, history: true},
+	{Name: "Deliver/replicas=3/leader", Shows: "a job for a handler of the leader, with three replicas", measure: (*bench).deliver, agents: 2, replicas: 3},
+	{Name: "Deliver/replicas=3/leader/history", Shows: "a job for a handler of the leader, with three replicas and a job history", measure: (*bench).deliver, beside: "Deliver/replicas=3/leader", agents: 2, replicas: 3, history: true},
+	{Name: "Deliver/replicas=3/other", Shows: "a job for a handler of another agent, with three replicas", measure: (*bench).deliver, agents: 2, apart: true, replicas: 3},
+	{Name: "Deliver/replicas=3/other/history", Shows: "a job for a handler of another agent, with three replicas and a job history", measure: (*bench).deliver, beside: "Deliver/replicas=3/other", agents: 2, apart: true, replicas: 3, history: true},
+	{Name: "Deliver/replicas=3/other/burst", Shows: "five jobs at once for another agent, with three replicas", measure: (*bench).deliver, agents: 2, apart: true, burst: 5, handlers: 10, replicas: 3},
+	{Name: "Deliver/replicas=3/other/burst/history", Shows: "five jobs at once for another agent, with three replicas and a job history", measure: (*bench).deliver, beside: "Deliver/replicas=3/other/burst", agents: 2, apart: true, burst: 5, handlers: 10, replicas: 3, history: true},
+	{Name: "Start/queues=5", Shows: "the time until a restarted agent with 5 queues is ready; first-ns is its first start", measure: (*bench).starts, queues: 5},
+	{Name: "Start/queues=50", Shows: "the time until an agent with 50 queues is ready", measure: (*bench).starts, beside: "Start/queues=5", queues: 50},
 }
 
-// WithBaseline puts a twin before each case, whose agents run from the other binary. Cases with a history, with locks or with sharing
-// by time get none, because earlier releases refuse those settings.
-func WithBaseline(cases []Case) []Case {
+// WithBaseline puts a twin before each case, whose agents run from the other binary. Early releases refuse a history and sharing by
+// time, so those cases get a twin only if accepts says that the binary can run a configuration file, which is written into dir.
+// Cases with locks get none, because no setting shows whether a binary knows them.
+func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bool) ([]Case, error) {
 	var all []Case
 	for _, c := range cases {
-		if !c.direct && !c.ids && !c.locks && c.share != byTime {
+		paired := !c.direct && !c.locks
+		if paired && (c.history || c.share == byTime) {
+			path, err := c.writeConfig(agentSetup{url: "nats://127.0.0.1", prefix: newPrefix(), dir: dir, lead: true})
+			if err != nil {
+				return nil, err
+			}
+			paired = accepts(c, path)
+		}
+		if paired {
 			twin := c
 			twin.Name, twin.beside, twin.baseline = c.Name+baselineSuffix, "", true
 			all = append(all, twin)
 		}
 		all = append(all, c)
 	}
-	return all
+	return all, nil
 }
 
 // Match is Filter for all of Cases.

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -8,12 +9,15 @@ import (
 )
 
 const (
-	maxSingles = 500
 	// pace is the time from a delivery to the next publish: long enough for the next pull to be waiting.
 	pace = 3 * time.Millisecond
+	// settlingTrips is after how many round trips a handler is idle again: its ack is confirmed, and its next take has reached the leader.
+	settlingTrips = 8
+	// settlingWrites is how many serial writes that can take: one to the history, one to the journal, and one that was under way.
+	settlingWrites = 3
 )
 
-// deliver measures singles with publisher and handler at one agent, that of the queue's leader or another one.
+// deliver measures single jobs or bursts with publisher and handler at one agent, that of the queue's leader or another one.
 func (b *bench) deliver(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		app := apps[0]
@@ -21,7 +25,7 @@ func (b *bench) deliver(ctx context.Context, c Case) (r Result, err error) {
 			app = apps[1]
 		}
 		r, err = b.singles(ctx, c, func(ctx context.Context, arrived func()) error {
-			return app.Work(ctx, name, 1, func(context.Context, *client.Message) error { arrived(); return nil })
+			return app.Work(ctx, name, cmp.Or(c.handlers, 1), func(context.Context, *client.Message) error { arrived(); return nil })
 		}, func(ctx context.Context) error {
 			_, err := app.Publish(ctx, name, client.Message{Data: make([]byte, payloadSize)})
 			return err
@@ -40,29 +44,40 @@ func (b *bench) deliverPlain(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
-// settlingTrips is after how many round trips a handler is idle again: its ack is confirmed, and its next take has reached the leader.
-const settlingTrips = 8
+// pause returns how long the handlers of c need to become idle after a delivery.
+func (b *bench) pause(c Case) time.Duration {
+	write := b.SyncTime
+	if c.replicas > 1 {
+		write = 2*b.SyncTime + b.RTT // the stream's leader syncs, sends the write to its followers, and waits for their sync
+	}
+	return pace + settlingTrips*b.RTT + settlingWrites*write
+}
 
-// singles measures the time from before a publish to the moment when an idle handler has the message.
+// singles measures the time from before a publish to the moment when an idle handler has the message. The jobs of a burst are
+// published at the same time, each in its own request, and each is timed from the start of the burst. One more job or burst goes first
+// and is not counted, because it may wait for the queue to get a leader.
 func (b *bench) singles(ctx context.Context, c Case, work func(ctx context.Context, arrived func()) error, publish func(context.Context) error) (r Result, err error) {
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	arrived, ended := make(chan time.Time, 1), make(chan error, 1)
+	burst := max(c.burst, 1)
+	arrived, ended := make(chan time.Time, burst), make(chan error, 1)
 	go func() { ended <- work(ctx, func() { arrived <- time.Now() }) }()
-	all := make([]time.Duration, min(maxSingles, b.Messages))
-	for i := range all {
-		time.Sleep(pace + settlingTrips*b.RTT)
+	var all []time.Duration
+	for range 1 + min(b.Samples, b.Messages) {
+		time.Sleep(b.pause(c))
 		began := time.Now()
-		if err := publish(ctx); err != nil {
+		if err := together(burst, func(int) error { return publish(ctx) }); err != nil {
 			return r, err
 		}
-		select {
-		case at := <-arrived:
-			all[i] = at.Sub(began)
-		case <-time.After(patience):
-			return r, ErrCount
+		for range burst {
+			select {
+			case at := <-arrived:
+				all = append(all, at.Sub(began))
+			case <-time.After(patience):
+				return r, ErrCount
+			}
 		}
 	}
 	done()
-	return latencies(c, all), <-ended
+	return b.latencies(c, all[burst:]), <-ended
 }

@@ -44,13 +44,22 @@ func forward(from, to net.Conn, delay time.Duration) {
 		data []byte
 		due  time.Time
 	}
+	timer, err := newPreciseTimer()
+	if err != nil {
+		_ = to.Close() // the other direction then closes from
+		return
+	}
 	wire := make(chan chunk, chunksInFlight)
 	defer close(wire)
 	go func() {
 		defer to.Close()
+		defer timer.close()
 		for c := range wire {
-			time.Sleep(time.Until(c.due))
-			if _, err := to.Write(c.data); err != nil {
+			err := timer.sleepUntil(c.due)
+			if err == nil {
+				_, err = to.Write(c.data)
+			}
+			if err != nil {
 				_ = from.Close()
 			}
 		}
@@ -65,7 +74,7 @@ func forward(from, to net.Conn, delay time.Duration) {
 	}
 }
 
-// ping measures the actual round trip to the server: timers add to the one that was asked for.
+// ping measures the actual round trip to the server: the proxy and the server add to the one that was asked for.
 func (b *bench) ping(ctx context.Context, c Case) (Result, error) {
 	s, err := b.serversFor(ctx, c)
 	if err != nil {
@@ -77,5 +86,5 @@ func (b *bench) ping(ctx context.Context, c Case) (Result, error) {
 			return Result{}, fmt.Errorf("bench: %w", err)
 		}
 	}
-	return latencies(c, all), nil
+	return b.latencies(c, all), nil
 }

@@ -64,7 +64,7 @@ func (s Shape) pulls(tenants int) []Case {
 }
 
 func (s Shape) latency() []Case {
-	all := Match(regexp.MustCompile("^Deliver/"), false)
+	all := Match(regexp.MustCompile("^Deliver/(plain|leader|other)$"), false)
 	for _, n := range s.Waiting {
 		all = append(all, Case{Name: fmt.Sprint("Take/waiting=", n), measure: (*bench).takes, tenants: 10, waiting: n})
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -38,39 +39,56 @@ func (b *bench) publishAsync(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
-// publishBatch measures one batch through the socket, up to the last confirmation.
-func (b *bench) publishBatch(ctx context.Context, c Case) (r Result, err error) {
+// publishing measures the rate at which send publishes n jobs through the socket, up to the last confirmation.
+func (b *bench) publishing(ctx context.Context, c Case, n int, send func(*client.Client) error) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		began := time.Now()
-		if err := b.publish(ctx, apps[0], c, b.Messages); err != nil {
+		if err := send(apps[0]); err != nil {
 			return err
 		}
-		r = b.throughput(c, b.Messages, float64(b.Messages)/time.Since(began).Seconds())
+		r = b.throughput(c, n, float64(n)/time.Since(began).Seconds())
 		return nil
 	})
 	return r, err
 }
 
-// publishConcurrent measures single publishes through the socket. Each publisher awaits its answer before it sends the next job.
-func (b *bench) publishConcurrent(ctx context.Context, c Case) (r Result, err error) {
-	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
-		data := make([]byte, payloadSize)
-		began := time.Now()
-		if err := together(publishers, func(first int) error {
-			for i := first; i < b.Messages; i += publishers {
+// publishBatches measures batches, one request after another.
+func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
+	size := cmp.Or(c.batch, b.Messages)
+	return b.publishing(ctx, c, b.Messages, func(app *client.Client) error {
+		for left := b.Messages; left > 0; left -= size {
+			if err := b.publish(ctx, app, c, min(size, left)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// publishConcurrent measures single publishes from many publishers.
+func (b *bench) publishConcurrent(ctx context.Context, c Case) (Result, error) {
+	return b.publishSingles(ctx, c, b.Messages, publishers)
+}
+
+// publishSerial measures single publishes from one publisher.
+func (b *bench) publishSerial(ctx context.Context, c Case) (Result, error) {
+	return b.publishSingles(ctx, c, min(b.Samples, b.Messages), 1)
+}
+
+// publishSingles measures n single publishes. Each of the callers awaits its answer before it sends the next job.
+func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Result, error) {
+	data := make([]byte, payloadSize)
+	return b.publishing(ctx, c, n, func(app *client.Client) error {
+		return together(callers, func(first int) error {
+			for i := first; i < n; i += callers {
 				m := client.Message{Data: data, Key: fmt.Sprint("tenant-", i%c.tenants)}
-				if _, err := apps[0].Publish(ctx, name, m); err != nil {
+				if _, err := app.Publish(ctx, name, m); err != nil {
 					return fmt.Errorf("bench: publish: %w", err)
 				}
 			}
 			return nil
-		}); err != nil {
-			return err
-		}
-		r = b.throughput(c, b.Messages, float64(b.Messages)/time.Since(began).Seconds())
-		return nil
+		})
 	})
-	return r, err
 }
 
 // whilePublishing runs work beside the publisher of c. A publisher that fails ends the work.

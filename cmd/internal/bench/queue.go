@@ -4,30 +4,14 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/api"
 	"github.com/fairlead/fairlead/client"
 )
-
-// name is that of the queue, and of the capsule that reads it.
-const name = "default"
-
-// file is the configuration of an agent.
-const file = `
-nats: {url: %q, prefix: %s}
-log: {level: error, format: text}
-listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: "", dashboard_http: ""}
-coordination: {bucket: %[2]s, lead: %[4]t}
-queues: [{name: default, priority_levels: 3, fair_share: %[7]s, storage: {replicas: %[5]d}, %[6]s}]
-capsules: [{name: default, queues: [default], concurrency: 1024}]
-`
 
 // queue measures the messages that handlers finish through agents.
 func (b *bench) queue(ctx context.Context, c Case) (r Result, err error) {
@@ -89,46 +73,6 @@ func pullLoop(ctx context.Context, app *client.Client, most int, done func()) er
 			done()
 		}
 	}
-}
-
-// withAgents calls measure with a client of each agent of c. They share an empty queue, which the first one leads.
-func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*client.Client) error) (err error) {
-	s, err := b.serversFor(ctx, c)
-	if err != nil {
-		return err
-	}
-	prefix := newPrefix()
-	defer func() { err = errors.Join(err, s.remove(prefix)) }()
-	start := b.Start
-	if c.baseline {
-		start = b.StartBaseline
-	}
-	var apps []*client.Client
-	for i := range c.agents {
-		dir, err := os.MkdirTemp(b.Dir, "")
-		if err != nil {
-			return fmt.Errorf("bench: %w", err)
-		}
-		defer os.RemoveAll(dir)
-		path := filepath.Join(dir, "fairlead.yaml")
-		if err := os.WriteFile(path, fmt.Appendf(nil, file, s.url, prefix, dir, i == 0, c.replicas, c.settings, cmp.Or(c.share, "true")), 0o600); err != nil {
-			return fmt.Errorf("bench: %w", err)
-		}
-		stop, err := start("run", "--config", path)
-		if err != nil {
-			return err
-		}
-		defer stop()
-		app := client.New(filepath.Join(dir, "agent.sock"))
-		defer app.Close()
-		starting, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		if err := app.WaitReady(starting); err != nil {
-			return err
-		}
-		apps = append(apps, app)
-	}
-	return measure(apps)
 }
 
 // publish stores the whale of c, and n more messages.

@@ -9,11 +9,9 @@ import (
 	"strings"
 )
 
-const syncNote = "The servers synced every write."
-
 // Report holds every round of a run.
 type Report struct {
-	Sync     bool     `json:"sync,omitempty"` // the servers synced every write
+	Disk
 	Results  []Result `json:"results"`
 	Compared []Change `json:"compared,omitempty"`
 }
@@ -38,9 +36,13 @@ func ParseReport(data []byte) (r Report, err error) {
 	return r, nil
 }
 
-// CheckComparable returns an error if only one of the two runs synced every write.
+// CheckComparable returns an error if the servers of the two runs did not sync in the same way.
 func (r Report) CheckComparable(earlier Report) error {
 	switch {
+	case earlier.SyncTime > 0 && r.SyncTime != earlier.SyncTime:
+		return fmt.Errorf("the earlier run used --sync-time %s; use the same", earlier.SyncTime)
+	case r.SyncTime > 0 && earlier.SyncTime == 0:
+		return errors.New("the earlier run did not use --sync-time; leave it out")
 	case earlier.Sync && !r.Sync:
 		return errors.New("the earlier run used --sync, but this run does not; add --sync")
 	case r.Sync && !earlier.Sync:
@@ -99,7 +101,7 @@ func verdict(then, now []float64, unit string) string {
 		return "too few rounds"
 	case !rose && !fell:
 		return "within noise"
-	case fell == strings.HasSuffix(unit, "-ns"):
+	case fell == (strings.HasSuffix(unit, "-ns") || strings.HasPrefix(unit, timeRatio)):
 		return "better"
 	default:
 		return "worse"
@@ -110,7 +112,7 @@ func verdict(then, now []float64, unit string) string {
 func (r Report) Markdown() string {
 	var out strings.Builder
 	if r.Sync {
-		out.WriteString(syncNote + "\n\n")
+		out.WriteString(r.note() + "\n\n")
 	}
 	out.WriteString("| case | median | ratios |\n| --- | --- | --- |\n")
 	for _, c := range r.cases() {
@@ -122,7 +124,7 @@ func (r Report) Markdown() string {
 				figures = append(figures, fmt.Sprintf("%.0f jobs/s (%.0f to %.0f)", median(all), all[0], slices.Max(all)))
 			case strings.HasSuffix(v.Unit, "-ns"):
 				figures = append(figures, fmt.Sprintf("%s %.2f ms", strings.TrimSuffix(v.Unit, "-ns"), median(all)/1e6))
-			case strings.HasPrefix(v.Unit, "of-"):
+			case strings.HasPrefix(v.Unit, rateRatio), strings.HasPrefix(v.Unit, timeRatio):
 				ratios = append(ratios, fmt.Sprintf("%.2f %s", median(all), v.Unit))
 			}
 		}
@@ -151,7 +153,7 @@ func (r Report) SVG() string {
 	y := 0
 	if r.Sync {
 		y += line
-		fmt.Fprintf(&bars, `<text x="8" y="%d">%s</text>`, y, syncNote)
+		fmt.Fprintf(&bars, `<text x="8" y="%d">%s</text>`, y, r.note())
 	}
 	for _, unit := range []string{"msg/s", "p50-ns"} {
 		var names []string

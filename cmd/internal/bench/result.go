@@ -23,15 +23,24 @@ type Value struct {
 	Unit   string  `json:"unit"`
 }
 
-// units are those of which more is better. benchstat takes less for better where it is not told.
-var units = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-baseline"}
+// The unit of a ratio is one of these prefixes and the last part of the other case's name.
+const (
+	rateRatio = "of-"    // more is better
+	timeRatio = "times-" // less is better
+)
 
-// WriteHeader writes what stands above the results: where they were measured, and what their units mean. With sync it adds a line
-// by which benchstat keeps the run apart from those without.
-func WriteHeader(w io.Writer, sync bool) error {
+// units are those of which more is better. benchstat takes less for better where it is not told.
+var units = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-batch", "of-baseline"}
+
+// WriteHeader writes what stands above the results: where they were measured, and what their units mean. If the disk syncs, it adds
+// lines by which benchstat keeps the run apart from those on other disks.
+func WriteHeader(w io.Writer, disk Disk) error {
 	text := fmt.Sprintf("goos: %s\ngoarch: %s\npkg: github.com/fairlead/fairlead\n", runtime.GOOS, runtime.GOARCH)
-	if sync {
+	if disk.Sync {
 		text += "sync: always\n"
+	}
+	if disk.SyncTime > 0 {
+		text += fmt.Sprintf("sync-time: %s\n", disk.SyncTime)
 	}
 	for _, unit := range units {
 		text += "Unit " + unit + " better=higher\n"
@@ -52,11 +61,6 @@ func (r Result) String() string {
 		fmt.Fprintf(&line, "\t%12s %s", strconv.FormatFloat(v.Amount, 'f', digits, 64), v.Unit)
 	}
 	return line.String()
-}
-
-// latencies sums up the times that c has measured.
-func latencies(c Case, all []time.Duration) Result {
-	return Result{Name: c.Name, N: len(all), Values: []Value{{percentile(all, 50), "p50-ns"}, {percentile(all, 99), "p99-ns"}}}
 }
 
 // percentile returns the value at a percentage of all, by nearest rank, in nanoseconds.

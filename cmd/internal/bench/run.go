@@ -35,11 +35,14 @@ type Options struct {
 	Start func(args ...string) (stop func(), err error)
 	// StartBaseline does the same with another binary; see WithBaseline.
 	StartBaseline func(args ...string) (stop func(), err error)
-	RTT           time.Duration // added to each round trip to the servers of this run
-	Sync          bool          // the servers of this run sync every write
+	// StartServer does the same as Start, for the servers. With a SyncTime, it runs them under [SlowSyncs].
+	StartServer func(args ...string) (stop func(), err error)
+	RTT         time.Duration // added to each round trip to the servers of this run, and between them
+	Disk                      // of the servers of this run
 
 	Cases    []Case // what to measure; see Match
 	Messages int    // of one case, 2 or more
+	Samples  int    // how many single jobs, bursts or pulls a case times, 1 or more; Messages also limits the jobs and bursts
 	Rounds   int    // how often each case is measured, 1 or more
 
 	Result   func(Result) error                 // called with each round of each case; its error ends the run
@@ -51,12 +54,13 @@ type bench struct {
 	Options
 	servers map[int]*servers   // by how many there are
 	rates   map[string]float64 // of the cases measured last, by name
+	medians map[string]float64 // likewise, of the cases that measure times
 }
 
 // Run measures the cases round by round, because machines are noisy. It removes what it made on the server, also
 // when it fails.
 func Run(ctx context.Context, o Options) error {
-	b := &bench{Options: o, servers: map[int]*servers{}, rates: map[string]float64{}}
+	b := &bench{Options: o, servers: map[int]*servers{}, rates: map[string]float64{}, medians: map[string]float64{}}
 	defer func() {
 		for _, s := range b.servers {
 			s.stop()
@@ -109,18 +113,32 @@ func (b *bench) rate(ctx context.Context, c Case, work func(ctx context.Context,
 // throughput records the rate of c, and returns it with its ratios to earlier cases of the round.
 func (b *bench) throughput(c Case, n int, rate float64) Result {
 	b.rates[c.Name] = rate
-	r := Result{Name: c.Name, N: n, Values: []Value{{1e9 / rate, "ns/op"}, {rate, "msg/s"}}}
-	if other := b.rates[c.beside]; other > 0 {
-		r.Values = append(r.Values, Value{rate / other, "of-" + path.Base(c.beside)})
-	}
-	if other := b.rates[c.Name+baselineSuffix]; other > 0 {
-		r.Values = append(r.Values, Value{rate / other, "of-baseline"})
-	}
-	return r
+	return Result{Name: c.Name, N: n, Values: append([]Value{{1e9 / rate, "ns/op"}, {rate, "msg/s"}}, c.ratios(b.rates, rateRatio)...)}
 }
 
-// together runs n calls at a time.
+// latencies sums up the times that c has measured, with the ratios of their median to earlier cases of the round.
+func (b *bench) latencies(c Case, all []time.Duration) Result {
+	b.medians[c.Name] = percentile(all, 50)
+	values := []Value{{b.medians[c.Name], "p50-ns"}, {percentile(all, 99), "p99-ns"}}
+	return Result{Name: c.Name, N: len(all), Values: append(values, c.ratios(b.medians, timeRatio)...)}
+}
+
+// ratios divides the figure of c by those of the case beside it and of its baseline, if they were measured.
+func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
+	var all []Value
+	for _, other := range []string{c.beside, c.Name + baselineSuffix} {
+		if figures[other] > 0 {
+			all = append(all, Value{figures[c.Name] / figures[other], unitPrefix + path.Base(other)})
+		}
+	}
+	return all
+}
+
+// together runs n calls at a time. A single call needs no goroutine, whose start would add to a measured latency.
 func together(n int, call func(i int) error) error {
+	if n == 1 {
+		return call(0)
+	}
 	errs := make([]error, n)
 	var all sync.WaitGroup
 	for i := range n {

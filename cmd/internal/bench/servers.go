@@ -7,8 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,33 +71,30 @@ func (b *bench) serversFor(ctx context.Context, c Case) (*servers, error) {
 	return s, s.ready(ctx, c.replicas, b.RTT)
 }
 
-// startServers starts n servers.
+// startServers starts n servers. Clients use only the first one.
 func (b *bench) startServers(s *servers, n int) error {
-	ports, err := freePorts(2 * n)
+	ports, release, err := reservePorts(2 * n)
 	if err != nil {
 		return err
 	}
-	s.url = "nats://127.0.0.1:" + ports[0]
-	if b.RTT > 0 {
-		proxy, err := delayProxy("127.0.0.1:"+ports[0], b.RTT)
-		if err != nil {
-			return err
-		}
-		s.url = "nats://" + proxy.Addr().String()
-		s.stops = append(s.stops, func() { _ = proxy.Close() })
+	defer release()
+	address, err := b.addressOf(s, ports[0])
+	if err != nil {
+		return err
 	}
+	s.url = "nats://" + address
 	settings, err := b.syncFlags()
 	if err != nil {
 		return err
 	}
+	cluster, err := b.clusterFlags(s, ports[n:])
+	if err != nil {
+		return err
+	}
+	release() // only now, or a proxy could have taken one of the ports
 	for i := range n {
 		args := []string{"bench", "nats-server", "-js", "-sd", filepath.Join(b.Dir, "server-"+ports[i]), "-a", "127.0.0.1", "-p", ports[i], "-n", ports[i]}
-		args = append(args, settings...)
-		if n > 1 {
-			routes := "nats://127.0.0.1:" + strings.Join(ports[n:], ",nats://127.0.0.1:")
-			args = append(args, "--cluster_name", "bench", "--cluster", "nats://127.0.0.1:"+ports[n+i], "--routes", routes)
-		}
-		stop, err := b.Start(args...)
+		stop, err := b.StartServer(slices.Concat(args, settings, cluster[i])...)
 		if err != nil {
 			return err
 		}
@@ -106,30 +103,62 @@ func (b *bench) startServers(s *servers, n int) error {
 	return nil
 }
 
-// syncFlags returns the server's flags for b.Sync. The setting has no flag of its own, so it goes into a file.
-func (b *bench) syncFlags() ([]string, error) {
-	if !b.Sync {
-		return nil, nil
+// clusterFlags returns the flags of each server of a cluster whose routes listen on ports. A single server gets none.
+//
+// The servers advertise no client addresses, and only the proxies of their routes, so no connection can avoid the round trip.
+func (b *bench) clusterFlags(s *servers, ports []string) (flags [][]string, err error) {
+	flags = make([][]string, len(ports))
+	if len(ports) == 1 {
+		return flags, nil
 	}
-	path := filepath.Join(b.Dir, "nats.conf")
-	if err := os.WriteFile(path, []byte("jetstream {sync_interval: always}\n"), 0o600); err != nil {
-		return nil, fmt.Errorf("bench: %w", err)
+	addresses := make([]string, len(ports))
+	for i, port := range ports {
+		if addresses[i], err = b.addressOf(s, port); err != nil {
+			return nil, err
+		}
 	}
-	return []string{"-c", path}, nil
+	for i, port := range ports {
+		others := slices.Concat(addresses[:i], addresses[i+1:])
+		flags[i] = []string{
+			"--cluster_name", "bench", "--cluster", "nats://127.0.0.1:" + port, "--cluster_advertise", addresses[i], "--no_advertise",
+			"--routes", "nats://" + strings.Join(others, ",nats://"),
+		}
+	}
+	return flags, nil
 }
 
-// freePorts returns ports of the loopback on which nobody listens.
-func freePorts(n int) ([]string, error) {
-	ports := make([]string, n)
-	for i := range ports {
+// addressOf returns the address at which others reach a port of s. With b.RTT, that is a proxy, which stops with s.
+func (b *bench) addressOf(s *servers, port string) (string, error) {
+	address := "127.0.0.1:" + port
+	if b.RTT == 0 {
+		return address, nil
+	}
+	proxy, err := delayProxy(address, b.RTT)
+	if err != nil {
+		return "", err
+	}
+	s.stops = append(s.stops, func() { _ = proxy.Close() })
+	return proxy.Addr().String(), nil
+}
+
+// reservePorts returns free ports of the loopback, and holds them until release is called. Release can be called twice.
+func reservePorts(n int) (ports []string, release func(), err error) {
+	var listeners []net.Listener
+	release = func() {
+		for _, l := range listeners {
+			_ = l.Close()
+		}
+	}
+	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
-			return nil, fmt.Errorf("bench: %w", err)
+			release()
+			return nil, nil, fmt.Errorf("bench: %w", err)
 		}
-		defer l.Close() // at the end, so that none comes twice
-		ports[i] = strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+		listeners = append(listeners, l)
+		ports = append(ports, strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
 	}
-	return ports, nil
+	return ports, release, nil
 }
 
 // ready waits until a stream can have so many replicas.

@@ -42,7 +42,7 @@ func (b *bench) takes(ctx context.Context, c Case) (r Result, err error) {
 			return err
 		}
 		var held []api.Delivery
-		all := make([]time.Duration, min(maxSingles, c.waiting))
+		all := make([]time.Duration, min(b.Samples, c.waiting))
 		for i := range all {
 			began := time.Now()
 			if held, err = pullAfter(ctx, apps[0], held, 1); err != nil {
@@ -50,7 +50,7 @@ func (b *bench) takes(ctx context.Context, c Case) (r Result, err error) {
 			}
 			all[i] = time.Since(began)
 		}
-		r = latencies(c, all)
+		r = b.latencies(c, all)
 		_, err = apps[0].Settle(ctx, acks(held))
 		return err
 	})
@@ -81,7 +81,7 @@ func (b *bench) neighbour(ctx context.Context, c Case) (r Result, err error) {
 				}
 			}
 		}
-		r = latencies(c, waits)
+		r = b.latencies(c, waits)
 		_, err = apps[0].Settle(ctx, acks(held))
 		return err
 	})

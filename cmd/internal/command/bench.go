@@ -7,8 +7,10 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,47 +18,57 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/worker"
 )
 
-func (a *app) benchCommand() *cobra.Command {
+// benchHelp returns the command's description, with the list of cases.
+func benchHelp() string {
+	width := 0
+	for _, c := range bench.Cases {
+		width = max(width, len(c.Name))
+	}
 	var cases strings.Builder
 	for _, c := range bench.Cases {
-		fmt.Fprintf(&cases, "  %-27s %s\n", c.Name, c.Shows)
+		fmt.Fprintf(&cases, "  %-*s %s\n", width, c.Name, c.Shows)
 	}
-	command := &cobra.Command{
-		Use:   "bench",
-		Short: "Compare Fairlead's speed with a plain JetStream work queue",
-		Long: `Measure throughput and latency, using 256-byte jobs and 64 handlers. The command starts its own
+	return `Measure throughput and latency, using 256-byte jobs and 64 handlers. The command starts its own
 agents and servers, and removes them afterwards.
 
 Results use the format of Go's benchmarks, so benchstat can compare them. Absolute rates vary
 between runs, so compare the ratios instead. For example, "0.8 of-plain" means 80 % as fast as a
-plain JetStream work queue in the same round.
+plain JetStream work queue in the same round. A ratio such as "1.5 times-leader" compares median
+times, so less is better.
 
-` + cases.String(),
+` + cases.String()
+}
+
+func (a *app) benchCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "bench",
+		Short: "Compare Fairlead's speed with a plain JetStream work queue",
+		Long:  benchHelp(),
 		Example: `  fairlead bench
   fairlead bench --run 'plain|tenants=1000'
   fairlead bench --sync --run Publish
+  fairlead bench --sync-time 2ms --rtt 0.5ms --samples 100 --run Deliver/replicas=3
   fairlead bench --rtt 2ms --run handlers --baseline ./fairlead-old -o table
   fairlead bench --rounds 6 >old.txt      # and >new.txt with another version; then benchstat old.txt new.txt`,
 		Args: cobra.NoArgs,
 	}
 	var o bench.Options
 	command.Flags().StringVar(&o.URL, "nats", "", "use this NATS server, and skip the cases with replicas=3 (default: start temporary servers)")
-	addSpanFlag(command, &o.RTT, "rtt", 0, "add this delay to each round trip to NATS")
+	addSpanFlag(command, &o.RTT, "rtt", 0, "add this delay to each round trip to NATS, and between its servers")
 	command.Flags().BoolVar(&o.Sync, "sync", false, "make the servers sync every write to disk, as with sync_interval: always")
+	addSpanFlag(command, &o.SyncTime, "sync-time", time.Microsecond, "add this delay to each sync of the servers; implies --sync, and needs strace")
 	baseline := command.Flags().String("baseline", "", "the path of another fairlead binary to measure for comparison")
 	list := command.Flags().Bool("list", false, "list the profiles and exit")
 	selection, output := addBenchSelection(command), addBenchOutput(command)
 	messages := addNumberFlag(command, "messages", 20_000, math.MaxInt, "number of jobs in each measurement")
+	samples := addNumberFlag(command, "samples", 500, math.MaxInt, "number of jobs or bursts in Publish/serial and the Deliver cases (at most --messages), and of pulls in the latency profile")
 	rounds := addNumberFlag(command, "rounds", 1, math.MaxInt, "number of rounds; benchstat needs six or more")
 	command.RunE = func(command *cobra.Command, _ []string) (err error) {
 		if *list {
 			return listBenchProfiles(a.out)
 		}
-		if o.RTT > 0 && o.URL != "" {
-			return usagef("--rtt works only with the servers that bench starts; leave out --nats")
-		}
-		if o.Sync && o.URL != "" {
-			return usagef(`--sync configures only the servers that bench starts. Either leave out --nats, or leave out --sync and set "sync_interval: always" on your own server`)
+		if err := checkBenchServers(o); err != nil {
+			return err
 		}
 		if o.Cases, err = selection(o.URL != ""); err != nil {
 			return err
@@ -65,11 +77,10 @@ plain JetStream work queue in the same round.
 			if _, err := exec.LookPath(*baseline); err != nil {
 				return usagef("--baseline: %w", err)
 			}
-			o.Cases = bench.WithBaseline(o.Cases)
-			o.StartBaseline = func(args ...string) (func(), error) { return a.startBinary(*baseline, args) }
 		}
-		o.Start, o.Messages, o.Rounds = a.startSelf, max(*messages, 2), *rounds // a rate needs two
-		return a.runBench(command.Context(), o, output)
+		o.Sync = o.Sync || o.SyncTime > 0
+		o.Messages, o.Samples, o.Rounds = max(*messages, 2), *samples, *rounds // a rate needs two
+		return a.runBench(command.Context(), o, *baseline, output)
 	}
 	command.AddCommand(&cobra.Command{
 		Use: "nats-server", Hidden: true, DisableFlagParsing: true,
@@ -78,14 +89,32 @@ plain JetStream work queue in the same round.
 	return command
 }
 
-// runBench measures in a temporary folder, with a progress bar.
-func (a *app) runBench(ctx context.Context, o bench.Options, output *benchOutput) error {
-	if err := output.begin(a.out, o.Sync); err != nil {
-		return err
+// checkBenchServers refuses the flags that cannot apply to a server that is already running.
+func checkBenchServers(o bench.Options) error {
+	switch {
+	case o.URL == "":
+		return nil
+	case o.RTT > 0:
+		return usagef("--rtt works only with the servers that bench starts; leave out --nats")
+	case o.SyncTime > 0:
+		return usagef("--sync-time works only with the servers that bench starts; leave out --nats")
+	case o.Sync:
+		return usagef(`--sync configures only the servers that bench starts. Either leave out --nats, or leave out --sync and set "sync_interval: always" on your own server`)
 	}
+	return nil
+}
+
+// runBench measures in a temporary folder, with a progress bar.
+func (a *app) runBench(ctx context.Context, o bench.Options, baseline string, output *benchOutput) error {
 	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {
-		bar := a.progress(1, "")
 		o.Dir = dir
+		if err := a.setBenchPrograms(ctx, &o, baseline); err != nil {
+			return err
+		}
+		if err := output.begin(a.out, o.Disk); err != nil {
+			return err
+		}
+		bar := a.progress(1, "")
 		o.Progress = func(done, total int, what string) {
 			bar.ChangeMax(total)
 			bar.Describe(what)
@@ -101,24 +130,45 @@ func (a *app) runBench(ctx context.Context, o bench.Options, output *benchOutput
 	})
 }
 
-// startSelf runs this program with args as a process of its own, until stop is called.
-func (a *app) startSelf(args ...string) (stop func(), err error) {
-	path, err := os.Executable()
+// setBenchPrograms sets how o starts its servers and agents. With a baseline, it also adds the cases for that binary.
+func (a *app) setBenchPrograms(ctx context.Context, o *bench.Options, baseline string) error {
+	self, err := os.Executable()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return a.startBinary(path, args)
+	o.Start, o.StartServer = a.starter(self), a.starter(self)
+	if o.SyncTime > 0 {
+		strace, err := bench.SlowSyncs(ctx, o.SyncTime)
+		if err != nil {
+			return fmt.Errorf("--sync-time: %w", err)
+		}
+		o.StartServer = a.starter(strace[0], append(strace[1:], self)...)
+	}
+	if baseline == "" {
+		return nil
+	}
+	o.StartBaseline = a.starter(baseline)
+	o.Cases, err = bench.WithBaseline(o.Cases, o.Dir, func(c bench.Case, path string) bool {
+		err := exec.CommandContext(ctx, baseline, "validate", "--config", path).Run()
+		if err != nil {
+			fmt.Fprintf(a.errs, "%s runs without a baseline, because %s does not accept its settings.\n", c.Name, baseline)
+		}
+		return err == nil
+	})
+	return err
 }
 
-// startBinary runs a program until stop is called.
-func (a *app) startBinary(path string, args []string) (stop func(), err error) {
-	command := exec.Command(path, args...)
-	command.Stderr, command.SysProcAttr = a.errs, worker.ProcAttr()
-	if err := command.Start(); err != nil {
-		return nil, err
+// starter returns a function that runs a program until stop is called. Its arguments follow the first ones.
+func (a *app) starter(path string, first ...string) func(args ...string) (stop func(), err error) {
+	return func(args ...string) (func(), error) {
+		command := exec.Command(path, slices.Concat(first, args)...)
+		command.Stderr, command.SysProcAttr = a.errs, worker.ProcAttr()
+		if err := command.Start(); err != nil {
+			return nil, err
+		}
+		return func() {
+			_ = command.Process.Signal(syscall.SIGTERM)
+			_ = command.Wait()
+		}, nil
 	}
-	return func() {
-		_ = command.Process.Signal(syscall.SIGTERM)
-		_ = command.Wait()
-	}, nil
 }

@@ -32,8 +32,8 @@ func addBenchOutput(command *cobra.Command) *benchOutput {
 }
 
 // begin reads the earlier report first, so that a wrong path does not cost a run.
-func (o *benchOutput) begin(w io.Writer, sync bool) error {
-	o.report.Sync = sync
+func (o *benchOutput) begin(w io.Writer, disk bench.Disk) error {
+	o.report.Disk = disk
 	if o.compare != "" {
 		data, err := os.ReadFile(o.compare)
 		if err == nil {
@@ -49,7 +49,7 @@ func (o *benchOutput) begin(w io.Writer, sync bool) error {
 	if o.format.value != "text" {
 		return nil
 	}
-	return bench.WriteHeader(w, sync)
+	return bench.WriteHeader(w, disk)
 }
 
 func (o *benchOutput) add(w io.Writer, r bench.Result) (err error) {

@@ -159,6 +159,8 @@ func TestUsageErrors(t *testing.T) {
 		{"demo --weights 3:1 --messages 0", "the value must be from 1 to 100000"},
 		{"bench --run (", "--run: error parsing regexp"},
 		{"bench --run replicas --nats nats://localhost", "--run matches no benchmark case"},
+		{"bench --sync-time 2ms --nats nats://localhost", "--sync-time works only with the servers that bench starts"},
+		{"bench --sync-time 0s", "the value must be 1µs or more"},
 		{"completion", "accepts 1 arg(s)"},
 		{"completion tcsh", "invalid argument"},
 	} {

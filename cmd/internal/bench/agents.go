@@ -1,0 +1,115 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/fairlead/fairlead/client"
+)
+
+// name is that of the first queue, and of the capsule that reads the queues.
+const name = "default"
+
+const (
+	// file is the configuration of an agent.
+	file = `
+nats: {url: %q, prefix: %s}
+log: {level: error, format: text}
+listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: %[4]q, dashboard_http: ""}
+coordination: {bucket: %[2]s, lead: %[5]t}
+queues: [%[6]s]
+capsules: [{name: default, queues: [%[7]s], concurrency: 1024}]
+`
+	// queueEntry is one of the queues in file.
+	queueEntry = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
+)
+
+// agentSetup holds what an agent's configuration needs besides the case.
+type agentSetup struct {
+	url, prefix string // of NATS, and of the streams there
+	dir         string // for the configuration and the sockets
+	probes      string // the address of /readyz; "" is none
+	lead        bool
+}
+
+// writeConfig writes the configuration of an agent of c, and returns its path.
+func (c Case) writeConfig(a agentSetup) (string, error) {
+	settings := c.settings
+	if c.history {
+		settings = "history: 24h, " + settings
+	}
+	names := []string{name}
+	for i := 1; i < c.queues; i++ {
+		names = append(names, fmt.Sprint("queue-", i))
+	}
+	var queues []string
+	for _, queue := range names {
+		queues = append(queues, fmt.Sprintf(queueEntry, queue, cmp.Or(c.share, "true"), c.replicas, settings))
+	}
+	path := filepath.Join(a.dir, "fairlead.yaml")
+	text := fmt.Appendf(nil, file, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "))
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		return "", fmt.Errorf("bench: %w", err)
+	}
+	return path, nil
+}
+
+// startAgent starts an agent of c, and does not wait for it.
+func (b *bench) startAgent(c Case, a agentSetup) (stop func(), err error) {
+	path, err := c.writeConfig(a)
+	if err != nil {
+		return nil, err
+	}
+	if c.baseline {
+		return b.StartBaseline("run", "--config", path)
+	}
+	return b.Start("run", "--config", path)
+}
+
+// withSetups calls body with a setup for each agent of c, of which the first one leads. It then removes their folders and streams.
+func (b *bench) withSetups(ctx context.Context, c Case, body func([]agentSetup) error) (err error) {
+	s, err := b.serversFor(ctx, c)
+	if err != nil {
+		return err
+	}
+	prefix := newPrefix()
+	defer func() { err = errors.Join(err, s.remove(prefix)) }()
+	setups := make([]agentSetup, c.agents)
+	for i := range setups {
+		dir, err := os.MkdirTemp(b.Dir, "")
+		if err != nil {
+			return fmt.Errorf("bench: %w", err)
+		}
+		defer os.RemoveAll(dir)
+		setups[i] = agentSetup{url: s.url, prefix: prefix, dir: dir, lead: i == 0}
+	}
+	return body(setups)
+}
+
+// withAgents calls measure with a client of each agent of c. They share an empty queue, which the first one leads.
+func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*client.Client) error) error {
+	return b.withSetups(ctx, c, func(setups []agentSetup) error {
+		var apps []*client.Client
+		for _, a := range setups {
+			stop, err := b.startAgent(c, a)
+			if err != nil {
+				return err
+			}
+			defer stop()
+			app := client.New(filepath.Join(a.dir, "agent.sock"))
+			defer app.Close()
+			starting, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			if err := app.WaitReady(starting); err != nil {
+				return err
+			}
+			apps = append(apps, app)
+		}
+		return measure(apps)
+	})
+}

@@ -1,0 +1,57 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// Disk says how the servers of a run write.
+type Disk struct {
+	Sync     bool          `json:"sync,omitempty"`         // the servers sync every write
+	SyncTime time.Duration `json:"sync_time_ns,omitempty"` // added to each sync; see [SlowSyncs]
+}
+
+// note describes a disk that syncs, for tables and charts.
+func (d Disk) note() string {
+	if d.SyncTime > 0 {
+		return fmt.Sprintf("The servers synced every write, and each sync was delayed by %s.", d.SyncTime)
+	}
+	return "The servers synced every write."
+}
+
+// SlowSyncs returns the start of a command line that runs a program with each fsync delayed by at least a microsecond. The program
+// remains the child of whoever starts it. SlowSyncs fails if strace is missing or may not trace.
+func SlowSyncs(ctx context.Context, delay time.Duration) ([]string, error) {
+	flags := []string{"-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync", "-e", fmt.Sprint("inject=fsync:delay_enter=", delay.Microseconds())}
+	out, err := exec.CommandContext(ctx, "strace", slices.Concat(flags, []string{"true"})...).CombinedOutput()
+	if errors.Is(err, exec.ErrNotFound) {
+		return nil, errors.New("strace is not on the PATH; install it (it runs only on Linux)")
+	}
+	// Without seccomp, strace only warns, and then slows down every system call.
+	if out = bytes.TrimSpace(out); len(out) > 0 {
+		return nil, fmt.Errorf("strace cannot delay syncs on this machine: %s", out)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("strace cannot delay syncs on this machine: %w", err)
+	}
+	return slices.Concat([]string{"strace", "-D"}, flags), nil
+}
+
+// syncFlags returns the server's flags for b.Sync. The setting has no flag of its own, so it goes into a file.
+func (b *bench) syncFlags() ([]string, error) {
+	if !b.Sync {
+		return nil, nil
+	}
+	path := filepath.Join(b.Dir, "nats.conf")
+	if err := os.WriteFile(path, []byte("jetstream {sync_interval: always}\n"), 0o600); err != nil {
+		return nil, fmt.Errorf("bench: %w", err)
+	}
+	return []string{"-c", path}, nil
+}
