@@ -2,10 +2,10 @@
 .DEFAULT_GOAL := help
 GOLANGCI := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
-.PHONY: help build run demo docs test long short race fuzz faults torture check lint bench peers scale sizing deploy cluster release site ci clean
+.PHONY: help build run demo docs test long short race fuzz faults torture check lint bench bench-cloud peers scale sizing deploy cluster release site ci clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  %-8s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/fairlead
 	go build -trimpath -o bin/fairlead ./cmd/fairlead
@@ -53,6 +53,11 @@ lint: ## golangci-lint, built from source the first time
 
 bench: ## throughput and latency, side by side
 	go run ./cmd/agent bench
+
+CLOUD_CASES := ^Ping|^Publish/.*(batch=1000|serial)|^Deliver/.*((leader|other)(/history)?|burst)$$
+bench-cloud: ## speed with 2 ms syncs, 0.5 ms round trips, and one or three replicas, as a table: ROUNDS=n BASELINE=binary SAMPLES=n CASES=regexp
+	@go run ./cmd/agent bench --sync-time 2ms --rtt 0.5ms --messages 10000 --samples '$(or $(SAMPLES),50)' --rounds '$(or $(ROUNDS),1)' \
+		--run '$(or $(value CASES),$(CLOUD_CASES))' $(if $(BASELINE),--baseline '$(BASELINE)') -o table
 
 peers: ## speed beside BullMQ and Celery on Redis, as a table: JOBS=n ROUNDS=n BASELINE=binary ONLY=node|python
 	@./integration/peers/run $(if $(JOBS),--jobs '$(JOBS)') $(if $(ROUNDS),--rounds '$(ROUNDS)') $(if $(BASELINE),--baseline '$(BASELINE)') $(if $(ONLY),--only '$(ONLY)')
