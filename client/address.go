@@ -77,18 +77,18 @@ func socketFromEnvironment() (string, error) {
 	return ParseSocket(address)
 }
 
-// clients are those of the functions Publish and Work, by path.
-var clients sync.Map
+// sharedClients are those of the functions Publish and Work, by path.
+var sharedClients sync.Map
 
-// fromEnvironment returns the client of the agent that FAIRLEAD_SOCKET names.
-func fromEnvironment() (*Client, error) {
+// sharedClient returns the client of the agent that FAIRLEAD_SOCKET names.
+func sharedClient() (*Client, error) {
 	path, err := socketFromEnvironment()
 	if err != nil {
 		return nil, err
 	}
-	c, ok := clients.Load(path)
+	c, ok := sharedClients.Load(path)
 	if !ok {
-		c, _ = clients.LoadOrStore(path, New(path))
+		c, _ = sharedClients.LoadOrStore(path, New(path))
 	}
 	return c.(*Client), nil
 }

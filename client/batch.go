@@ -30,10 +30,10 @@ type BatchLine struct {
 func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader, each func(BatchLine) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	feed := &feed{in: lines, line: 1}
-	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", nil, feed)
+	body := &batchBody{in: lines, line: 1}
+	res, err := c.stream(ctx, http.MethodPost, queuePath(queue)+"/batch", nil, body)
 	if err != nil {
-		return feed.explain(err)
+		return body.annotateError(err)
 	}
 	defer res.Body.Close()
 	results := bufio.NewScanner(res.Body)
@@ -42,23 +42,23 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 		if len(bytes.TrimSpace(results.Bytes())) == 0 {
 			continue
 		}
-		line, ok := feed.answered()
+		line, ok := body.popPending()
 		if !ok {
 			return c.protocolError("more results than lines")
 		}
 		got := BatchLine{Line: line}
 		if got.Result, err = readBatchResult(results.Bytes()); err != nil {
-			return feed.explain(c.protocolError("result of line %d: %w", line, err))
+			return body.annotateError(c.protocolError("result of line %d: %w", line, err))
 		}
 		if err := each(got); err != nil {
 			return err
 		}
 	}
 	if err := results.Err(); err != nil {
-		return feed.explain(c.transportError(ctx, err))
+		return body.annotateError(c.transportError(ctx, err))
 	}
-	if !feed.finished() {
-		return feed.explain(c.protocolError("the answer ended early"))
+	if !body.finished() {
+		return body.annotateError(c.protocolError("the answer ended early"))
 	}
 	return nil
 }
@@ -76,64 +76,64 @@ func readBatchResult(line []byte) (api.BatchResult, error) {
 	return result, err
 }
 
-// feed is the body of a batch: the input as it is. It notes which lines wait for a result.
-type feed struct {
+// batchBody is the body of a batch: the input as it is. It notes which lines wait for a result.
+type batchBody struct {
 	in io.Reader
 
-	mu      sync.Mutex
-	line    int   // the one that is read, from 1
-	begun   bool  // it has more than spaces: the agent will answer it
-	waiting []int // lines that were read and not answered, oldest first
-	err     error // why no more is read: io.EOF at the end
+	mu       sync.Mutex
+	line     int   // the one that is read, from 1
+	nonBlank bool  // it has more than spaces: the agent will answer it
+	pending  []int // lines that were read and not answered, oldest first
+	err      error // why no more is read: io.EOF at the end
 }
 
 // Read implements io.Reader.
-func (f *feed) Read(p []byte) (int, error) {
+func (f *batchBody) Read(p []byte) (int, error) {
 	n, err := f.in.Read(p)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for piece := range bytes.Lines(p[:n]) {
-		if !f.begun && len(bytes.TrimSpace(piece)) > 0 {
-			f.begun = true
-			f.waiting = append(f.waiting, f.line)
+		if !f.nonBlank && len(bytes.TrimSpace(piece)) > 0 {
+			f.nonBlank = true
+			f.pending = append(f.pending, f.line)
 		}
 		if piece[len(piece)-1] == '\n' {
 			f.line++
-			f.begun = false
+			f.nonBlank = false
 		}
 	}
 	f.err = err
 	return n, err
 }
 
-// answered takes the oldest line that waits for a result.
-func (f *feed) answered() (int, bool) {
+// popPending takes the oldest line that waits for a result.
+func (f *batchBody) popPending() (int, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.waiting) == 0 {
+	if len(f.pending) == 0 {
 		return 0, false
 	}
-	line := f.waiting[0]
-	f.waiting = f.waiting[1:]
+	line := f.pending[0]
+	f.pending = f.pending[1:]
 	return line, true
 }
 
-// explain adds to err from which line on the outcome is unknown, and puts an error of the input first: it is the cause.
-func (f *feed) explain(err error) error {
+// annotateError adds to err from which line on the outcome is unknown, and puts an error of the input first: it is the cause.
+func (f *batchBody) annotateError(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err != nil && !errors.Is(f.err, io.EOF) {
 		return fmt.Errorf("client: batch: line %d: %w", f.line, f.err)
 	}
-	if len(f.waiting) > 0 && errors.Is(err, ErrConnectionLost) {
-		return fmt.Errorf("%w; from line %d on, the jobs may or may not have been stored", err, f.waiting[0])
+	if len(f.pending) > 0 && errors.Is(err, ErrConnectionLost) {
+		return fmt.Errorf("%w; from line %d on, the jobs may or may not have been stored", err, f.pending[0])
 	}
 	return err
 }
 
 // finished reports whether all was read and answered.
-func (f *feed) finished() bool {
+func (f *batchBody) finished() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.waiting) == 0 && errors.Is(f.err, io.EOF)
+	return len(f.pending) == 0 && errors.Is(f.err, io.EOF)
 }

@@ -42,8 +42,8 @@ type Client struct {
 
 	waits waits
 
-	mu   sync.Mutex
-	kept []*conn // that no call uses, the last used one at the end
+	mu        sync.Mutex
+	idleConns []*conn // that no call uses, the last used one at the end
 }
 
 // New returns a client of the socket at path, see ParseSocket for addresses. It does not connect: the first call does.
@@ -60,7 +60,7 @@ func New(path string) *Client {
 			return c.dial(ctx)
 		},
 		DisableCompression: true, // payloads are passed through as they are
-		IdleConnTimeout:    keepIdle,
+		IdleConnTimeout:    idleTimeout,
 		ReadBufferSize:     64 << 10,
 		WriteBufferSize:    16 << 10,
 	}}
@@ -81,11 +81,11 @@ func (c *Client) Close() {
 	c.streams.CloseIdleConnections()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, k := range c.kept {
-		k.idle.Stop()
+	for _, k := range c.idleConns {
+		k.idleTimer.Stop()
 		_ = k.Close()
 	}
-	c.kept = nil
+	c.idleConns = nil
 }
 
 // request is one call: what differs between them.
@@ -95,7 +95,7 @@ type request struct {
 	body   []byte
 	json   any // instead of body
 	header http.Header
-	until  context.Context // when it ends, the agent is to answer at once; nil: never
+	hangUp context.Context // when it ends, the agent is to answer at once; nil: never
 }
 
 // do sends r, and returns the answer with its whole body. A status of 400 or more becomes an *api.Error.
@@ -106,12 +106,12 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, []byte, err
 			return nil, nil, fmt.Errorf("client: %s %s: %w", r.method, r.path, err)
 		}
 	}
-	res, body, err := c.exchange(ctx, &r)
+	res, body, err := c.roundTrip(ctx, &r)
 	if err != nil {
 		return nil, nil, c.transportError(ctx, err)
 	}
 	if res.StatusCode >= http.StatusBadRequest {
-		return nil, nil, c.answeredError(res.StatusCode, body)
+		return nil, nil, c.decodeError(res.StatusCode, body)
 	}
 	return res, body, nil
 }
@@ -140,11 +140,11 @@ func (c *Client) stream(ctx context.Context, method, path string, header http.He
 	if err != nil {
 		return nil, c.transportError(ctx, err)
 	}
-	return nil, c.answeredError(res.StatusCode, text)
+	return nil, c.decodeError(res.StatusCode, text)
 }
 
-// answeredError returns the error that the agent answered.
-func (c *Client) answeredError(status int, text []byte) error {
+// decodeError returns the error that the agent answered.
+func (c *Client) decodeError(status int, text []byte) error {
 	var body api.ErrorBody
 	if json.Unmarshal(text, &body) == nil && body.Error != nil && body.Error.Code != "" {
 		return body.Error

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// keepIdle is how long a connection is kept that no call uses.
-	keepIdle = 90 * time.Second
-	// maxKept is how many are kept. One pull waits on each connection, so it is as many as there may be waiting pulls.
-	maxKept = 1024
+	// idleTimeout is how long a connection is kept that no call uses.
+	idleTimeout = 90 * time.Second
+	// maxIdleConns is how many are kept. One pull waits on each connection, so it is as many as there may be waiting pulls.
+	maxIdleConns = 1024
 )
 
 // conn is a connection to the agent, for one call at a time. Who calls writes and reads by itself: the transport of net/http hands each
 // request on between three goroutines, which took a third of the client's time.
 type conn struct {
 	net.Conn
-	left  io.LimitedReader // what may still be read of this answer
-	in    *bufio.Reader    // from left
-	out   *bufio.Writer
-	begun bool        // something of the request was sent
-	idle  *time.Timer // closes it; nil before its first call has ended
+	limit     io.LimitedReader // what may still be read of this answer
+	in        *bufio.Reader    // from left
+	out       *bufio.Writer
+	sentAny   bool        // something of the request was sent
+	idleTimer *time.Timer // closes it; nil before its first call has ended
 }
 
 // Write implements io.Writer, for out.
 func (k *conn) Write(p []byte) (int, error) {
 	n, err := k.Conn.Write(p)
-	k.begun = k.begun || n > 0
+	k.sentAny = k.sentAny || n > 0
 	return n, err
 }
 
@@ -45,17 +45,17 @@ func (k *conn) closeWrite() error {
 	return k.Close()
 }
 
-// connect returns the connection that was used last, so that those which many calls at once have needed become idle, or a new one.
-func (c *Client) connect(ctx context.Context) (*conn, error) {
+// getConn returns the connection that was used last, so that those which many calls at once have needed become idle, or a new one.
+func (c *Client) getConn(ctx context.Context) (*conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err // nothing is sent for a call that is over
 	}
 	c.mu.Lock()
-	if last := len(c.kept) - 1; last >= 0 {
-		k := c.kept[last]
-		c.kept = slices.Delete(c.kept, last, last+1)
+	if last := len(c.idleConns) - 1; last >= 0 {
+		k := c.idleConns[last]
+		c.idleConns = slices.Delete(c.idleConns, last, last+1)
 		c.mu.Unlock()
-		k.idle.Stop()
+		k.idleTimer.Stop()
 		return k, nil
 	}
 	c.mu.Unlock()
@@ -63,75 +63,75 @@ func (c *Client) connect(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &conn{Conn: inner, left: io.LimitedReader{R: inner}}
-	k.in, k.out = bufio.NewReaderSize(&k.left, 64<<10), bufio.NewWriterSize(k, 16<<10)
+	k := &conn{Conn: inner, limit: io.LimitedReader{R: inner}}
+	k.in, k.out = bufio.NewReaderSize(&k.limit, 64<<10), bufio.NewWriterSize(k, 16<<10)
 	return k, nil
 }
 
-// keep keeps a connection for the next call.
-func (c *Client) keep(k *conn) {
+// putConn keeps a connection for the next call.
+func (c *Client) putConn(k *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case len(c.kept) == maxKept:
+	case len(c.idleConns) == maxIdleConns:
 		_ = k.Close()
 		return
-	case k.idle == nil:
-		k.idle = time.AfterFunc(keepIdle, func() { c.drop(k) })
+	case k.idleTimer == nil:
+		k.idleTimer = time.AfterFunc(idleTimeout, func() { c.closeIfIdle(k) })
 	default:
-		k.idle.Reset(keepIdle)
+		k.idleTimer.Reset(idleTimeout)
 	}
-	c.kept = append(c.kept, k)
+	c.idleConns = append(c.idleConns, k)
 }
 
-// drop closes a connection, unless a call has it again.
-func (c *Client) drop(k *conn) {
+// closeIfIdle closes a connection, unless a call has it again.
+func (c *Client) closeIfIdle(k *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if i := slices.Index(c.kept, k); i >= 0 {
-		c.kept = slices.Delete(c.kept, i, i+1)
+	if i := slices.Index(c.idleConns, k); i >= 0 {
+		c.idleConns = slices.Delete(c.idleConns, i, i+1)
 		_ = k.Close()
 	}
 }
 
-// exchange sends r, and returns the answer and its whole body. It takes another connection only if one that was kept has ended before
+// roundTrip sends r, and returns the answer and its whole body. It takes another connection only if one that was kept has ended before
 // anything was sent.
-func (c *Client) exchange(ctx context.Context, r *request) (*http.Response, []byte, error) {
+func (c *Client) roundTrip(ctx context.Context, r *request) (*http.Response, []byte, error) {
 	for {
-		k, err := c.connect(ctx)
+		k, err := c.getConn(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
 		unbind := context.AfterFunc(ctx, func() { _ = k.Close() })
-		res, body, err := k.exchange(r)
+		res, body, err := k.roundTrip(r)
 		if unbind() && err == nil && !res.Close {
-			c.keep(k)
+			c.putConn(k)
 			return res, body, nil
 		}
 		_ = k.Close()
-		if err == nil || k.begun || k.idle == nil || ctx.Err() != nil {
+		if err == nil || k.sentAny || k.idleTimer == nil || ctx.Err() != nil {
 			return res, body, err
 		}
 	}
 }
 
-// exchange is one request and its answer, which says by Close if the connection cannot be used again.
-func (k *conn) exchange(r *request) (*http.Response, []byte, error) {
-	k.begun, k.left.N = false, MaxAnswer
+// roundTrip is one request and its answer, which says by Close if the connection cannot be used again.
+func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
+	k.sentAny, k.limit.N = false, MaxAnswer
 	fmt.Fprintf(k.out, "%s %s HTTP/1.1\r\nHost: fairlead\r\nContent-Length: %d\r\n", r.method, r.path, len(r.body))
 	_ = r.header.Write(k.out)
 	_, _ = k.out.WriteString("\r\n")
 	_, _ = k.out.Write(r.body)
-	unsent := k.out.Flush() // the first error of all of them
-	if unsent != nil && !k.begun {
-		return nil, nil, unsent
+	writeErr := k.out.Flush() // the first error of all of them
+	if writeErr != nil && !k.sentAny {
+		return nil, nil, writeErr
 	}
-	open := func() bool { return true }
-	if r.until != nil {
+	stopHangUp := func() bool { return true }
+	if r.hangUp != nil {
 		// The agent takes that for a client that has left, and its pull ends. But an answer that it wrote before can still be read, and the
 		// messages in it are not lost until their leases end.
-		open = context.AfterFunc(r.until, func() { _ = k.closeWrite() })
-		defer open()
+		stopHangUp = context.AfterFunc(r.hangUp, func() { _ = k.closeWrite() })
+		defer stopHangUp()
 	}
 	// An agent can refuse a request before it has read all of it.
 	res, err := http.ReadResponse(k.in, nil)
@@ -139,7 +139,7 @@ func (k *conn) exchange(r *request) (*http.Response, []byte, error) {
 		return nil, nil, err
 	}
 	body, err := k.readBody(res)
-	res.Close = !open() || res.Close || unsent != nil || k.in.Buffered() > 0
+	res.Close = !stopHangUp() || res.Close || writeErr != nil || k.in.Buffered() > 0
 	return res, body, err
 }
 
@@ -151,7 +151,7 @@ func (k *conn) readBody(res *http.Response) ([]byte, error) {
 	var body bytes.Buffer
 	body.Grow(int(min(max(res.ContentLength, 0), 1<<20)) + bytes.MinRead)
 	_, err := body.ReadFrom(res.Body)
-	if k.left.N == 0 {
+	if k.limit.N == 0 {
 		return nil, ErrAnswerTooLarge
 	}
 	return body.Bytes(), err

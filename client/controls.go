@@ -51,7 +51,7 @@ type PurgeRequest struct {
 // Purge removes waiting messages, and leaves those that apps work on. To show progress, set Max and call it again with
 // the answer's Until as long as the answer says More.
 func (c *Client) Purge(ctx context.Context, r PurgeRequest) (*api.Purged, error) {
-	query := url.Values{"max": {given(r.Max)}}
+	query := url.Values{"max": {formatOptional(r.Max)}}
 	if r.Until > 0 {
 		query.Set("until", strconv.FormatUint(r.Until, 10))
 	}

@@ -15,26 +15,26 @@ import (
 
 // Dead lists a queue's dead letters without their payloads, the oldest first, at most most of them; 0 leaves the number to
 // the agent.
-func (c *Client) Dead(ctx context.Context, queue string, most int) (*api.DeadList, error) {
-	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?max="+given(most))
+func (c *Client) Dead(ctx context.Context, queue string, limit int) (*api.DeadList, error) {
+	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?max="+formatOptional(limit))
 }
 
 // DeadPage is Dead with filters. For the next page, pass the answer's Next as q.After.
 func (c *Client) DeadPage(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
-	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?"+deadQuery(q))
+	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?"+encodeDeadQuery(q))
 }
 
 // DeadSummary groups the dead letters that q selects by kind and by the first line of their error, ignoring numbers and ids.
 // q.Max bounds the groups, and q.After must be empty.
 func (c *Client) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
-	return get[api.DeadSummary](ctx, c, queuePath(queue)+"/dead/summary?"+deadQuery(q))
+	return get[api.DeadSummary](ctx, c, queuePath(queue)+"/dead/summary?"+encodeDeadQuery(q))
 }
 
-// deadQuery encodes the fields that are set. An agent refuses a filter that it does not know, so an older one never ignores a new filter.
-func deadQuery(q api.DeadQuery) string {
+// encodeDeadQuery encodes the fields that are set. An agent refuses a filter that it does not know, so an older one never ignores a new filter.
+func encodeDeadQuery(q api.DeadQuery) string {
 	query := url.Values{}
 	for name, value := range map[string]string{
-		"id": q.ID, "reason": q.Reason, "kind": q.Kind, "error": q.Error, "group": q.Group, "max": given(q.Max), "after": q.After,
+		"id": q.ID, "reason": q.Reason, "kind": q.Kind, "error": q.Error, "group": q.Group, "max": formatOptional(q.Max), "after": q.After,
 	} {
 		if value != "" {
 			query.Set(name, value)
@@ -83,7 +83,7 @@ func (c *Client) PurgeDeadMatching(ctx context.Context, queue string, q api.Dead
 	if q == (api.DeadQuery{Max: q.Max, After: q.After}) {
 		return nil, errors.New("client: the query has no filter: set one, or use PurgeDead to delete all dead letters")
 	}
-	return call[api.DeadPurged](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/dead/purge?" + deadQuery(q)})
+	return call[api.DeadPurged](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/dead/purge?" + encodeDeadQuery(q)})
 }
 
 func (c *Client) purgeDead(ctx context.Context, path string) (uint64, error) {

@@ -11,7 +11,7 @@ import (
 // Delayed returns at most limit delayed messages of a queue, in the order in which they become due. With a limit of 0 the agent
 // chooses the number. Only the admin socket has this call.
 func (c *Client) Delayed(ctx context.Context, queue string, limit int) (*api.DelayedList, error) {
-	return get[api.DelayedList](ctx, c, queuePath(queue)+"/delayed?max="+given(limit))
+	return get[api.DelayedList](ctx, c, queuePath(queue)+"/delayed?max="+formatOptional(limit))
 }
 
 // CancelDelayed removes a delayed message by the handle that its publish was answered with. An *api.Error with

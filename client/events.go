@@ -9,7 +9,7 @@ import (
 
 // Emit is Client.Emit with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Emit(ctx context.Context, topic string, m Message) (api.Emitted, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return api.Emitted{}, err
 	}
@@ -25,5 +25,5 @@ func (c *Client) Emit(ctx context.Context, topic string, m Message) (api.Emitted
 	if topic == "" {
 		return api.Emitted{}, &api.Error{Code: api.CodeBadRequest, Message: "an event needs a topic, such as orders.created"}
 	}
-	return store[api.Emitted](ctx, c, "/v1/events/"+url.PathEscape(topic), &m)
+	return postMessage[api.Emitted](ctx, c, "/v1/events/"+url.PathEscape(topic), &m)
 }

@@ -29,7 +29,7 @@ func decodeFrames(body []byte, out *PullResult) error {
 			return err
 		}
 		body = rest
-		d := delivery(meta)
+		d := decodeDelivery(meta)
 		if d.Token == "" {
 			failed := gjson.GetBytes(meta, "settle_failed")
 			if !failed.Exists() {
@@ -87,8 +87,8 @@ func cutFrame(b []byte) (meta, payload, rest []byte, err error) {
 	return frame[:metaLength:metaLength], frame[metaLength:], b[4+length:], nil
 }
 
-// delivery decodes the metadata of a frame. With encoding/json that would take as long as all else that a client does for a message.
-func delivery(meta []byte) api.Delivery {
+// decodeDelivery decodes the metadata of a frame. With encoding/json that would take as long as all else that a client does for a message.
+func decodeDelivery(meta []byte) api.Delivery {
 	d := api.Delivery{Content: api.Content{Headers: map[string]string{}}}
 	gjson.ParseBytes(meta).ForEach(func(name, value gjson.Result) bool {
 		switch name.Str {

@@ -52,7 +52,7 @@ func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, 
 	}
 	job, err := c.await(ctx, queue, ref, 0)
 	for isOverloaded(err) {
-		sleep(ctx, jitter(pauseMost))
+		sleep(ctx, jitter(maxBackoff))
 		job, err = c.await(ctx, queue, ref, 0)
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, 
 		}
 		failing = err != nil
 		if !job.State.Ended() {
-			sleep(ctx, jitter(pauseMost))
+			sleep(ctx, jitter(maxBackoff))
 		}
 	}
 	return job, nil
@@ -94,7 +94,7 @@ func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQu
 		return nil, err
 	}
 	if ref.Seq != 0 {
-		return get[api.Job](ctx, c, queuePath(queue)+"/jobs/"+strconv.FormatUint(ref.Seq, 10)+"?"+jobQuery(q))
+		return get[api.Job](ctx, c, queuePath(queue)+"/jobs/"+strconv.FormatUint(ref.Seq, 10)+"?"+encodeJobQuery(q))
 	}
 	q.ID, q.Key = ref.ID, ref.Key
 	list, err := c.Jobs(ctx, queue, q)
@@ -110,12 +110,12 @@ func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQu
 
 // Jobs returns one page of a queue's jobs. For the next page, pass the answer's Next as q.After.
 func (c *Client) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
-	return get[api.JobList](ctx, c, queuePath(queue)+"/jobs?"+jobQuery(q))
+	return get[api.JobList](ctx, c, queuePath(queue)+"/jobs?"+encodeJobQuery(q))
 }
 
-func jobQuery(q api.JobQuery) string {
+func encodeJobQuery(q api.JobQuery) string {
 	query := url.Values{}
-	for name, value := range map[string]string{"id": q.ID, "state": string(q.State), "kind": q.Kind, "max": given(q.Max), "after": q.After} {
+	for name, value := range map[string]string{"id": q.ID, "state": string(q.State), "kind": q.Kind, "max": formatOptional(q.Max), "after": q.After} {
 		if value != "" {
 			query.Set(name, value)
 		}
@@ -150,7 +150,7 @@ func (c *Client) PurgeJobs(ctx context.Context, queue string) (*api.Purged, erro
 
 // Job is Client.Job with the agent that Publish uses.
 func Job(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func Job(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 
 // Wait is Client.Wait with the agent that Publish uses.
 func Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 
 // Jobs is Client.Jobs with the agent that Publish uses.
 func Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, erro
 
 // CancelJob is Client.CancelJob with the agent that Publish uses.
 func CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}

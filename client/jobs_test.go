@@ -23,7 +23,7 @@ func TestAJobTellsItsStory(t *testing.T) {
 		t.Fatal(err)
 	}
 	gate := make(chan struct{})
-	work(t, c, 1, func(_ context.Context, m *client.Message) error {
+	startWorker(t, c, 1, func(_ context.Context, m *client.Message) error {
 		if m.Snoozes == 0 {
 			return client.SnoozeKey(time.Minute, nil)
 		}
@@ -122,7 +122,7 @@ func TestPullsGrowWithFreeHandlers(t *testing.T) {
 		}
 		<-r.Context().Done()
 	})
-	work(t, c, handlers, func(context.Context, *client.Message) error { return nil })
+	startWorker(t, c, handlers, func(context.Context, *client.Message) error { return nil })
 	for range 4 {
 		select {
 		case credit := <-credits:
@@ -159,5 +159,5 @@ func TestManyWaitAtAnAgentWithoutSharedWaits(t *testing.T) {
 	for a.Requests() < before+2*callers+1 && !t.Failed() { // two lookups each, and a refused stream
 		time.Sleep(time.Millisecond)
 	}
-	work(t, c, 1, func(context.Context, *client.Message) error { return nil })
+	startWorker(t, c, 1, func(context.Context, *client.Message) error { return nil })
 }

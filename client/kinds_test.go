@@ -44,7 +44,7 @@ func TestKindsAndDedup(t *testing.T) {
 	}
 	publish(client.DedupNone, "handled", false)
 	kinds := make(chan string, 1)
-	work(t, c, 1, func(_ context.Context, m *client.Message) error {
+	startWorker(t, c, 1, func(_ context.Context, m *client.Message) error {
 		kinds <- m.Kind
 		return nil
 	})

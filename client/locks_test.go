@@ -29,7 +29,7 @@ func TestTheFakeRecordsLocks(t *testing.T) {
 		t.Errorf("looked up %+v, %v", job, err)
 	}
 	handled := make(chan *client.Message, 3)
-	work(t, c, 1, func(_ context.Context, m *client.Message) error {
+	startWorker(t, c, 1, func(_ context.Context, m *client.Message) error {
 		handled <- m
 		return nil
 	})

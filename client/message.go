@@ -60,8 +60,8 @@ type Message struct {
 	report *report // what the handler has set; nil until then in a message that no worker made
 }
 
-// delivered makes a Message of d. It copies the payload, so that a slow message does not keep the others of its answer in memory.
-func delivered(d *api.Delivery) *Message {
+// newMessage makes a Message of d. It copies the payload, so that a slow message does not keep the others of its answer in memory.
+func newMessage(d *api.Delivery) *Message {
 	m := &Message{
 		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, Kind: d.Kind, ContentType: d.ContentType, Headers: d.Headers,
 		Queue: d.Queue, Seq: d.Seq, Attempt: d.Attempt, EnqueuedAt: d.EnqueuedAt, Fence: d.Fence, Token: d.Token,

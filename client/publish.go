@@ -81,7 +81,7 @@ func (m *Message) header() (http.Header, error) {
 
 // Publish is Client.Publish with the agent at FAIRLEAD_SOCKET, or at DefaultSocket. Its connections are kept for the next one.
 func Publish(ctx context.Context, queue string, m Message) (api.Published, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return api.Published{}, err
 	}
@@ -91,12 +91,12 @@ func Publish(ctx context.Context, queue string, m Message) (api.Published, error
 // Publish stores m in queue and returns once JetStream has confirmed it. An *api.Error with outcome_unknown, and
 // ErrConnectionLost, mean that it may have been stored; publishing again is safe with an ID, but for DedupNone.
 func (c *Client) Publish(ctx context.Context, queue string, m Message) (api.Published, error) {
-	return store[api.Published](ctx, c, queuePath(queue)+"/messages", &m)
+	return postMessage[api.Published](ctx, c, queuePath(queue)+"/messages", &m)
 }
 
 // PublishInOrder is Client.PublishInOrder with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func PublishInOrder(ctx context.Context, queue string, jobs []Message) ([]api.Published, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +120,8 @@ func (c *Client) PublishInOrder(ctx context.Context, queue string, jobs []Messag
 	return results, nil
 }
 
-// store posts a message to a path, and returns the answer.
-func store[T any](ctx context.Context, c *Client, path string, m *Message) (none T, err error) {
+// postMessage posts a message to a path, and returns the answer.
+func postMessage[T any](ctx context.Context, c *Client, path string, m *Message) (none T, err error) {
 	header, err := m.header()
 	if err != nil {
 		return none, err

@@ -53,8 +53,8 @@ func (c *Client) Pull(ctx context.Context, r PullRequest) (*PullResult, error) {
 }
 
 // pullUntil is Pull that the agent ends when until does: nothing more is taken, and what is on its way arrives.
-func (c *Client) pullUntil(ctx, until context.Context, r PullRequest) (*PullResult, error) {
-	q := request{method: http.MethodPost, path: r.path(), header: http.Header{"Accept": {api.TypeFrames}}, until: until}
+func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest) (*PullResult, error) {
+	q := request{method: http.MethodPost, path: r.path(), header: http.Header{"Accept": {api.TypeFrames}}, hangUp: hangUp}
 	decode := decodeFrames
 	if r.Format == NDJSON {
 		q.header.Set("Accept", api.TypeNDJSON)
@@ -86,7 +86,7 @@ func (c *Client) pullUntil(ctx, until context.Context, r PullRequest) (*PullResu
 
 // path returns the path with the query.
 func (r *PullRequest) path() string {
-	query := url.Values{"max": {given(r.Max)}}
+	query := url.Values{"max": {formatOptional(r.Max)}}
 	if r.Wait > 0 {
 		query.Set("wait", r.Wait.String())
 	}

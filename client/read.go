@@ -30,7 +30,7 @@ func (c *Client) Queues(ctx context.Context) (*api.QueueList, error) {
 
 // Queue returns one queue with its levels and its largest keys, at most keys of them; 0 leaves the number to the agent.
 func (c *Client) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
-	return get[api.QueueStatus](ctx, c, queuePath(name)+"?keys="+given(keys))
+	return get[api.QueueStatus](ctx, c, queuePath(name)+"?keys="+formatOptional(keys))
 }
 
 // PeekRequest says which waiting messages to look at.
@@ -43,7 +43,7 @@ type PeekRequest struct {
 
 // Peek returns waiting messages without taking them.
 func (c *Client) Peek(ctx context.Context, r PeekRequest) (*api.PeekList, error) {
-	query := url.Values{"max": {given(r.Max)}}
+	query := url.Values{"max": {formatOptional(r.Max)}}
 	if r.Priority != "" {
 		query.Set("priority", r.Priority)
 	}
@@ -80,8 +80,8 @@ func (c *Client) WaitReady(ctx context.Context) error {
 	}
 }
 
-// given writes the value of a parameter that is left to the agent if it is 0.
-func given(n int) string {
+// formatOptional writes the value of a parameter that is left to the agent if it is 0.
+func formatOptional(n int) string {
 	if n <= 0 {
 		return ""
 	}

@@ -31,7 +31,7 @@ type report struct {
 	worker *worker // nil in a message that a test made
 
 	mu     sync.Mutex
-	set    Report
+	values Report
 	unsent bool            // the worker knows that there is new progress
 	warned map[string]bool // what was ignored, so that a loop logs it once
 }
@@ -44,15 +44,15 @@ type report struct {
 func (m *Message) SetProgress(v any) error {
 	text, err := encodeReport(v, api.MaxProgress)
 	if err != nil {
-		return m.ignore("progress", err)
+		return m.reportInvalid("progress", err)
 	}
 	r := m.lockReport()
-	r.set.Progress = text
+	r.values.Progress = text
 	known := r.unsent
 	r.unsent = true
 	r.mu.Unlock()
 	if token := m.Token; !known && r.worker != nil {
-		r.worker.post(func() { r.worker.progressed(token) })
+		r.worker.post(func() { r.worker.scheduleProgress(token) })
 	}
 	return nil
 }
@@ -62,10 +62,10 @@ func (m *Message) SetProgress(v any) error {
 func (m *Message) SetOutput(v any) error {
 	text, err := encodeReport(v, maxOutput)
 	r := m.lockReport()
-	r.set.Output, r.set.OutputDropped = text, err != nil
+	r.values.Output, r.values.OutputDropped = text, err != nil
 	r.mu.Unlock()
 	if err != nil {
-		return m.ignore("output", err)
+		return m.reportInvalid("output", err)
 	}
 	return nil
 }
@@ -73,11 +73,11 @@ func (m *Message) SetOutput(v any) error {
 // SetCost corrects the declared cost to what this attempt has used, from 0 to 10⁹. It counts however the handler ends.
 func (m *Message) SetCost(cost int64) error {
 	if cost < 0 || cost > api.MaxCost {
-		return m.ignore("cost", fmt.Errorf("%d is not a number from 0 to %d", cost, api.MaxCost))
+		return m.reportInvalid("cost", fmt.Errorf("%d is not a number from 0 to %d", cost, api.MaxCost))
 	}
 	r := m.lockReport()
 	defer r.mu.Unlock()
-	r.set.Cost = &cost
+	r.values.Cost = &cost
 	return nil
 }
 
@@ -85,7 +85,7 @@ func (m *Message) SetCost(cost int64) error {
 func (m *Message) Report() Report {
 	r := m.lockReport()
 	defer r.mu.Unlock()
-	return r.set
+	return r.values
 }
 
 // encodeReport returns v as JSON of at most limit bytes.
@@ -107,8 +107,8 @@ func encodeReport(v any, limit int) (_ api.JSON, err error) {
 	return api.JSON(text), nil
 }
 
-// ignore logs a value that cannot be reported. Without a worker, it returns the error instead.
-func (m *Message) ignore(what string, err error) error {
+// reportInvalid logs a value that cannot be reported. Without a worker, it returns the error instead.
+func (m *Message) reportInvalid(what string, err error) error {
 	r := m.lockReport()
 	first := !r.warned[what]
 	if r.warned == nil {
@@ -137,15 +137,15 @@ func (r *report) takeProgress() api.JSON {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.unsent = false
-	return r.set.Progress
+	return r.values.Progress
 }
 
 // addTo adds the cost and the output to a handler's result.
 func (r *report) addTo(s *api.Settlement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.Cost = r.set.Cost
+	s.Cost = r.values.Cost
 	if s.Result == api.Ack {
-		s.Output, s.OutputDropped = r.set.Output, r.set.OutputDropped
+		s.Output, s.OutputDropped = r.values.Output, r.values.OutputDropped
 	}
 }

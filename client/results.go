@@ -11,23 +11,23 @@ import (
 
 // Bounds of one list of results. Even if every byte of its reasons is escaped, it stays below the 4 MiB that an agent takes.
 const (
-	maxTold     = 512
-	maxToldText = 512 << 10 // bytes of outputs and reasons; a larger output travels by itself
-	// maxTelling bounds those bytes in all requests under way. A slow agent would otherwise get everything again before it has answered.
-	maxTelling = 2 * maxToldText
+	maxSettleBatch = 512
+	maxSettleBytes = 512 << 10 // bytes of outputs and reasons; a larger output travels by itself
+	// maxSettleBytesInFlight bounds those bytes in all requests under way. A slow agent would otherwise get everything again before it has answered.
+	maxSettleBytesInFlight = 2 * maxSettleBytes
 )
 
-// finished notes the result of a handler.
-func (w *worker) finished(j *job) {
+// finishJob notes the result of a handler.
+func (w *worker) finishJob(j *job) {
 	j.cancel(nil)
 	j.running = false
 	w.running--
-	if j.limit != nil {
-		j.limit.Stop()
+	if j.timeoutTimer != nil {
+		j.timeoutTimer.Stop()
 		delete(w.abandoned, j)
 	}
 	switch {
-	case j.void:
+	case j.ignoreAck:
 		j.result = api.Settlement{Token: j.Token, Result: api.Nack, Reason: "revoked: " + j.revoked, Cost: j.result.Cost}
 	case j.result.Result == api.Ack: // it can still count, also after a revocation
 	case j.revoked == api.RevokedCancelled: // the job keeps its slot until the agent hears this
@@ -40,48 +40,48 @@ func (w *worker) finished(j *job) {
 		w.log.Warn("client: a message failed", "queue", j.Queue, "seq", j.Seq, "attempt", j.Attempt, "max_attempts", j.MaxAttempts,
 			"result", j.result.Result, "error", j.result.Reason)
 	}
-	w.tellSoon(j)
+	w.queueResult(j)
 }
 
-// tellSoon adds j to the open results.
-func (w *worker) tellSoon(j *job) {
-	if len(w.open) == 0 {
-		w.openSince = time.Now()
+// queueResult adds j to the open results.
+func (w *worker) queueResult(j *job) {
+	if len(w.pending) == 0 {
+		w.pendingSince = time.Now()
 	}
-	w.open = append(w.open, j)
+	w.pending = append(w.pending, j)
 }
 
-// tellAgain is for results that are not known to be heard.
-func (w *worker) tellAgain(jobs []*job) {
+// retryResults is for results that are not known to be heard.
+func (w *worker) retryResults(jobs []*job) {
 	for _, j := range jobs {
-		if w.taking.Err() != nil && j.pause == 0 { // the worker itself has ended the pull that told it
-			j.pause = pauseFirst
-			w.tellSoon(j)
+		if w.pullCtx.Err() != nil && j.backoff == 0 { // the worker itself has ended the pull that told it
+			j.backoff = minBackoff
+			w.queueResult(j)
 			continue
 		}
-		j.pause = longer(j.pause)
-		time.AfterFunc(jitter(j.pause), func() { w.post(func() { w.tellSoon(j) }) })
+		j.backoff = nextBackoff(j.backoff)
+		time.AfterFunc(jitter(j.backoff), func() { w.post(func() { w.queueResult(j) }) })
 	}
 }
 
-// takeOpen takes results for one request.
-func (w *worker) takeOpen() []*job {
+// takePending takes results for one request.
+func (w *worker) takePending() []*job {
 	n, size := 0, 0
-	for _, j := range w.open[:min(len(w.open), maxTold)] {
+	for _, j := range w.pending[:min(len(w.pending), maxSettleBatch)] {
 		size += j.textSize()
-		if n > 0 && (size > maxToldText || j.alone || w.open[0].alone) {
+		if n > 0 && (size > maxSettleBytes || j.sendAlone || w.pending[0].sendAlone) {
 			break
 		}
 		n++
 	}
-	open := w.open[:n:n]
-	w.open = w.open[n:]
-	return open
+	jobs := w.pending[:n:n]
+	w.pending = w.pending[n:]
+	return jobs
 }
 
 func (j *job) textSize() int { return len(j.result.Output) + len(j.result.Reason) }
 
-func results(jobs []*job) []api.Settlement {
+func settlementsOf(jobs []*job) []api.Settlement {
 	all := make([]api.Settlement, len(jobs))
 	for i, j := range jobs {
 		all[i] = j.result
@@ -89,29 +89,29 @@ func results(jobs []*job) []api.Settlement {
 	return all
 }
 
-// tell sends the open results.
-func (w *worker) tell(ctx context.Context) {
-	told, size := w.takeOpen(), 0
-	for _, j := range told {
+// sendResults sends the open results.
+func (w *worker) sendResults(ctx context.Context) {
+	jobs, size := w.takePending(), 0
+	for _, j := range jobs {
 		size += j.textSize()
 	}
-	w.telling += size
+	w.settleBytes += size
 	w.request(func() func() {
-		answers, err := w.client.Settle(ctx, results(told))
+		answers, err := w.client.Settle(ctx, settlementsOf(jobs))
 		return func() {
-			w.telling -= size
+			w.settleBytes -= size
 			if err == nil {
-				w.told(told, answers)
-			} else if w.resend(told, err) {
+				w.handleSettleResults(jobs, answers)
+			} else if w.resend(jobs, err) {
 				return
 			}
-			w.answered(err)
+			w.recordAgentResult(err)
 		}
 	})
 }
 
-// told notes the answers to settlements. Those without an answer are ok.
-func (w *worker) told(jobs []*job, answers []api.SettleResult) {
+// handleSettleResults notes the answers to settlements. Those without an answer are ok.
+func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 	status := make(map[string]api.Status, len(answers))
 	for _, a := range answers {
 		status[a.Token] = a.Status
@@ -119,7 +119,7 @@ func (w *worker) told(jobs []*job, answers []api.SettleResult) {
 	for _, j := range jobs {
 		switch s := status[j.Token]; s {
 		case api.StatusUnavailable:
-			w.tellAgain([]*job{j})
+			w.retryResults([]*job{j})
 			continue
 		case "", api.StatusOK, api.StatusAlreadySettled, api.StatusCancelled:
 		default:
@@ -137,25 +137,25 @@ func (w *worker) told(jobs []*job, answers []api.SettleResult) {
 // An agent refuses a whole list for one entry: an older one knows no snooze, cost or output. Such entries are then sent one by one,
 // and only an entry that is refused by itself is reduced to what every agent takes.
 func (w *worker) resend(jobs []*job, err error) bool {
-	reducible := func(j *job) bool { return basic(j.result) != j.result }
+	reducible := func(j *job) bool { return downgrade(j.result) != j.result }
 	if !isRefusal(err) || !slices.ContainsFunc(jobs, reducible) {
-		w.tellAgain(jobs)
+		w.retryResults(jobs)
 		return false
 	}
 	if len(jobs) == 1 {
-		w.noteRefusal(err)
-		jobs[0].result = basic(jobs[0].result)
+		w.warnOfRefusal(err)
+		jobs[0].result = downgrade(jobs[0].result)
 	}
 	for _, j := range jobs {
-		j.alone = reducible(j)
-		w.tellSoon(j)
+		j.sendAlone = reducible(j)
+		w.queueResult(j)
 	}
 	return true
 }
 
-// basic reduces a result to what agents of every version take. The snooze of a queue first becomes that of a tenant, which still
+// downgrade reduces a result to what agents of every version take. The snooze of a queue first becomes that of a tenant, which still
 // uses no attempt.
-func basic(s api.Settlement) api.Settlement {
+func downgrade(s api.Settlement) api.Settlement {
 	if s.Scope == api.ScopeQueue {
 		s.Scope = api.ScopeKey
 		return s
@@ -172,9 +172,9 @@ func isRefusal(err error) bool {
 	return errors.As(err, &answered) && (answered.Code == api.CodeBadRequest || answered.Code == api.CodePayloadTooLarge)
 }
 
-func (w *worker) noteRefusal(err error) {
-	if !w.degraded {
-		w.degraded = true
+func (w *worker) warnOfRefusal(err error) {
+	if !w.warnedOfRefusal {
+		w.warnedOfRefusal = true
 		w.log.Warn("client: the agent refused a settlement and may need an upgrade; resending without cost, output and progress. A snooze gets a narrower scope or becomes a retry", "error", err)
 	}
 }

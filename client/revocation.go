@@ -11,27 +11,27 @@ import (
 
 const (
 	defaultAbandonAfter = 5 * time.Second
-	// limitSlack is how long past a time limit the worker waits for the agent's revocation before it revokes the job itself.
-	limitSlack = 250 * time.Millisecond
-	// minAbsence is the least time without an agent after which running jobs are presumed lost. It is the default ack_wait, after which
+	// timeoutGrace is how long past a time limit the worker waits for the agent's revocation before it revokes the job itself.
+	timeoutGrace = 250 * time.Millisecond
+	// minOutage is the least time without an agent after which running jobs are presumed lost. It is the default ack_wait, after which
 	// a leader hands out the jobs of a silent agent again.
-	minAbsence = 30 * time.Second
+	minOutage = 30 * time.Second
 )
 
 // revoke cancels the handler of a message that this worker has lost.
 func (w *worker) revoke(token, reason string) {
 	j := w.held[token]
-	if j == nil && w.waits > 0 {
-		if len(w.early) > w.concurrency {
-			clear(w.early) // mostly jobs that were settled already; an extension reveals the others
+	if j == nil && w.pullsInFlight > 0 {
+		if len(w.earlyRevocations) > w.concurrency {
+			clear(w.earlyRevocations) // mostly jobs that were settled already; an extension reveals the others
 		}
-		w.early[token] = reason
+		w.earlyRevocations[token] = reason
 	}
 	if j == nil || !j.running || j.revoked != "" {
 		return
 	}
 	// The answer to an extension says expired for a timeout too, and can overtake the session's event.
-	if reason == api.RevokedExpired && !j.TimeoutAt.IsZero() && time.Until(j.TimeoutAt) < limitSlack {
+	if reason == api.RevokedExpired && !j.TimeoutAt.IsZero() && time.Until(j.TimeoutAt) < timeoutGrace {
 		reason = api.RevokedTimeout
 	}
 	j.revoked = reason
@@ -40,7 +40,7 @@ func (w *worker) revoke(token, reason string) {
 		j.cancel(fmt.Errorf("%w: %s", ErrRevoked, reason))
 		return
 	}
-	j.void = true
+	j.ignoreAck = true
 	j.cancel(ErrTimeout)
 	w.abandonLater(j)
 }
@@ -50,22 +50,22 @@ func (w *worker) after(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, func() { w.post(f) })
 }
 
-// watchLimit enforces a job's time limit even if the agent is away by then, or has revoked the job for another reason.
-func (w *worker) watchLimit(j *job) {
+// watchTimeout enforces a job's time limit even if the agent is away by then, or has revoked the job for another reason.
+func (w *worker) watchTimeout(j *job) {
 	if j.TimeoutAt.IsZero() {
 		return
 	}
-	j.limit = w.after(time.Until(j.TimeoutAt)+limitSlack, func() {
+	j.timeoutTimer = w.after(time.Until(j.TimeoutAt)+timeoutGrace, func() {
 		w.revoke(j.Token, api.RevokedTimeout)
 		w.abandonLater(j)
 	})
 }
 
 func (w *worker) abandonLater(j *job) {
-	if j.limit != nil {
-		j.limit.Stop()
+	if j.timeoutTimer != nil {
+		j.timeoutTimer.Stop()
 	}
-	j.limit = w.after(w.abandonAfter, func() { w.abandon(j) })
+	j.timeoutTimer = w.after(w.abandonAfter, func() { w.abandon(j) })
 }
 
 // abandon stops waiting for a handler, and ends the worker when such handlers fill half of its slots.
@@ -86,19 +86,19 @@ func (w *worker) abandon(j *job) {
 	w.err = fmt.Errorf("%w: %s", ErrAbandoned, strings.Join(names, ", "))
 }
 
-// sessionEnded revokes the running jobs unless an agent is back within their lease: nobody else can tell their handlers.
-func (w *worker) sessionEnded() {
+// handleSessionEnd revokes the running jobs unless an agent is back within their lease: nobody else can tell their handlers.
+func (w *worker) handleSessionEnd() {
 	w.session = nil
 	if w.running == 0 {
 		return
 	}
 	last := w.sessions
-	w.after(max(extensionsPerLease*w.period, minAbsence), func() {
+	w.after(max(extensionsPerLease*w.extendPeriod, minOutage), func() {
 		if w.sessions != last {
 			return
 		}
 		for token, j := range w.held {
-			j.void = true
+			j.ignoreAck = true
 			w.revoke(token, api.RevokedExpired)
 		}
 	})

@@ -57,12 +57,12 @@ func (c *Client) FindSchedule(ctx context.Context, queue, name, key string) (*ap
 
 // Schedules returns a page of a queue's schedules, including those of the configuration file, ordered by tenant and name.
 func (c *Client) Schedules(ctx context.Context, queue string, q api.ScheduleQuery) (*api.ScheduleList, error) {
-	return get[api.ScheduleList](ctx, c, queuePath(queue)+"/schedules?"+jobQuery(api.JobQuery{Key: q.Key, Max: q.Max, After: q.After}))
+	return get[api.ScheduleList](ctx, c, queuePath(queue)+"/schedules?"+encodeJobQuery(api.JobQuery{Key: q.Key, Max: q.Max, After: q.After}))
 }
 
 // Schedule is Client.Schedule with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Schedule(ctx context.Context, queue, name string, when When, m Message) (*api.Schedule, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func Schedule(ctx context.Context, queue, name string, when When, m Message) (*a
 
 // Unschedule is Client.Unschedule with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Unschedule(ctx context.Context, queue, name, key string) (bool, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return false, err
 	}
@@ -80,7 +80,7 @@ func Unschedule(ctx context.Context, queue, name, key string) (bool, error) {
 
 // Schedules is Client.Schedules with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Schedules(ctx context.Context, queue string, q api.ScheduleQuery) (*api.ScheduleList, error) {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return nil, err
 	}

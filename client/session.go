@@ -14,28 +14,28 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// silence is how long a session may be quiet before its agent counts as gone: agents ping every 15 s.
-const silence = 50 * time.Second
+// streamTimeout is how long a session may be quiet before its agent counts as gone: agents ping every 15 s.
+const streamTimeout = 50 * time.Second
 
 // Session is a connection that deliveries depend on: those of pulls that name its ID are given back at once when it
 // ends, however it ends. Make it with Client.Session. Next is for one goroutine; Close may be called from any.
 type Session struct {
 	ID string
 
-	client *Client
-	ctx    context.Context
-	cancel context.CancelFunc
-	body   io.ReadCloser
-	lines  *bufio.Scanner
-	quiet  *time.Timer
-	heeded bool // the agent has confirmed the process, so it knows announcements
+	client          *Client
+	ctx             context.Context
+	cancel          context.CancelFunc
+	body            io.ReadCloser
+	lines           *bufio.Scanner
+	idleTimer       *time.Timer
+	canAnnounceStop bool // the agent has confirmed the process, so it knows announcements
 }
 
 // Session opens a session. It lives until Close, until ctx ends or until the connection is lost, which Next tells.
 func (c *Client) Session(ctx context.Context) (*Session, error) { return c.openSession(ctx, nil) }
 
-// ofThisProcess marks the sessions of workers, whose jobs one crash takes down together.
-var ofThisProcess = http.Header{api.HeaderProcess: {rand.Text()}}
+// processHeader marks the sessions of workers, whose jobs one crash takes down together.
+var processHeader = http.Header{api.HeaderProcess: {rand.Text()}}
 
 func (c *Client) openSession(ctx context.Context, header http.Header) (*Session, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -45,10 +45,10 @@ func (c *Client) openSession(ctx context.Context, header http.Header) (*Session,
 		return nil, err
 	}
 	s := &Session{client: c, ctx: ctx, cancel: cancel, body: res.Body, lines: bufio.NewScanner(res.Body)}
-	s.heeded = res.Header.Get(api.HeaderProcess) != ""
+	s.canAnnounceStop = res.Header.Get(api.HeaderProcess) != ""
 	s.lines.Buffer(nil, maxLine)
 	// Closing the body ends a Read that waits; the context stays as it is, so that the error is told as a lost connection.
-	s.quiet = time.AfterFunc(silence, func() { _ = s.body.Close() })
+	s.idleTimer = time.AfterFunc(streamTimeout, func() { _ = s.body.Close() })
 	first, err := s.Next()
 	if err == nil && first.Session == "" {
 		err = c.protocolError("the session has no id")
@@ -65,7 +65,7 @@ func (c *Client) openSession(ctx context.Context, header http.Header) (*Session,
 // because the agent went away, and then everything it held is lost; or that of the context; or net/http's after Close.
 func (s *Session) Next() (api.Event, error) {
 	for s.lines.Scan() {
-		s.quiet.Reset(silence)
+		s.idleTimer.Reset(streamTimeout)
 		if len(s.lines.Bytes()) == 0 {
 			continue
 		}
@@ -91,7 +91,7 @@ func (s *Session) AnnounceStop(ctx context.Context) error {
 
 // Close ends the session: what it still holds is given back at once. It can be called twice.
 func (s *Session) Close() {
-	s.quiet.Stop()
+	s.idleTimer.Stop()
 	s.cancel()
 	_ = s.body.Close()
 }

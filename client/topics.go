@@ -53,7 +53,7 @@ func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, er
 	}
 	s := &Subscription{client: c, ctx: ctx, cancel: cancel, body: res.Body, lines: bufio.NewScanner(res.Body)}
 	s.lines.Buffer(nil, maxTopicLine)
-	first, err := s.line()
+	first, err := s.readLine()
 	if err == nil && first.Subscribed == "" {
 		err = c.protocolError("the subscription is not confirmed")
 	}
@@ -67,7 +67,7 @@ func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, er
 // Next blocks until the next broadcast. After ErrConnectionLost, subscribe again: what is broadcast meanwhile is lost.
 func (s *Subscription) Next() (Broadcast, error) {
 	for dropped := 0; ; {
-		switch line, err := s.line(); {
+		switch line, err := s.readLine(); {
 		case err != nil:
 			return Broadcast{}, err
 		case line.Event == api.TopicDropped:
@@ -79,22 +79,22 @@ func (s *Subscription) Next() (Broadcast, error) {
 	}
 }
 
-// line reads one line. An agent that does not even ping counts as gone.
-func (s *Subscription) line() (line api.TopicLine, err error) {
-	defer time.AfterFunc(silence, func() { _ = s.body.Close() }).Stop()
+// readLine reads one line. An agent that does not even ping counts as gone.
+func (s *Subscription) readLine() (readLine api.TopicLine, err error) {
+	defer time.AfterFunc(streamTimeout, func() { _ = s.body.Close() }).Stop()
 	if !s.lines.Scan() {
 		if err = s.lines.Err(); err == nil {
 			err = errors.New("the subscription ended")
 		}
-		return line, s.client.transportError(s.ctx, err)
+		return readLine, s.client.transportError(s.ctx, err)
 	}
-	if err := json.Unmarshal(s.lines.Bytes(), &line); err != nil {
+	if err := json.Unmarshal(s.lines.Bytes(), &readLine); err != nil {
 		if !s.lines.Scan() { // the agent went away in the middle of it
-			return line, s.client.transportError(s.ctx, io.ErrUnexpectedEOF)
+			return readLine, s.client.transportError(s.ctx, io.ErrUnexpectedEOF)
 		}
-		return line, s.client.protocolError("subscription: %w", err)
+		return readLine, s.client.protocolError("subscription: %w", err)
 	}
-	return line, nil
+	return readLine, nil
 }
 
 // Close ends the subscription. It can be called twice.

@@ -13,15 +13,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// maxOwnWaits is how many callers of Wait have a connection each. The others share one for each queue.
-const maxOwnWaits = 16
+// maxDedicatedWaits is how many callers of Wait have a connection each. The others share one for each queue.
+const maxDedicatedWaits = 16
 
 // waits is the state of a client's calls of Wait.
 type waits struct {
-	mu      sync.Mutex
-	own     int
-	streams map[string]*waitStream // by queue; each has a caller
-	lastRef uint64
+	mu        sync.Mutex
+	dedicated int
+	streams   map[string]*waitStream // by queue; each has a caller
+	lastRef   uint64
 }
 
 // waitStream is one call of jobs/wait. It ends when its last caller leaves.
@@ -37,11 +37,11 @@ type waitStream struct {
 
 // await is lookUp for a caller who may be one of thousands.
 func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
-	if c.waits.takeOwn() {
-		defer c.waits.returnOwn()
+	if c.waits.acquireDedicated() {
+		defer c.waits.releaseDedicated()
 		return c.lookUp(ctx, queue, ref, wait)
 	}
-	s, number, answer := c.join(queue, api.JobWait{Seq: ref.Seq, ID: ref.ID, Key: ref.Key, Wait: wait.String()})
+	s, number, answer := c.joinWaitStream(queue, api.JobWait{Seq: ref.Seq, ID: ref.ID, Key: ref.Key, Wait: wait.String()})
 	defer c.waits.leave(queue, s, number)
 	select {
 	case waited := <-answer:
@@ -60,24 +60,24 @@ func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.
 	return nil, err
 }
 
-func (w *waits) takeOwn() bool {
+func (w *waits) acquireDedicated() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.own == maxOwnWaits {
+	if w.dedicated == maxDedicatedWaits {
 		return false
 	}
-	w.own++
+	w.dedicated++
 	return true
 }
 
-func (w *waits) returnOwn() {
+func (w *waits) releaseDedicated() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.own--
+	w.dedicated--
 }
 
-// join sends a wait on the queue's stream, which it opens if there is none.
-func (c *Client) join(queue string, line api.JobWait) (*waitStream, uint64, <-chan *api.JobWaited) {
+// joinWaitStream sends a wait on the queue's stream, which it opens if there is none.
+func (c *Client) joinWaitStream(queue string, line api.JobWait) (*waitStream, uint64, <-chan *api.JobWaited) {
 	w := &c.waits
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *waitStream) sendLocked(line api.JobWait) {
 
 // readWaits makes a stream's call, hands each answer to its caller, and returns why the call has ended.
 func (c *Client) readWaits(queue string, s *waitStream) error {
-	res, err := c.stream(s.ctx, http.MethodPost, queuePath(queue)+"/jobs/wait", nil, waitLines{&c.waits, s})
+	res, err := c.stream(s.ctx, http.MethodPost, queuePath(queue)+"/jobs/wait", nil, waitBody{&c.waits, s})
 	if err != nil {
 		return err
 	}
@@ -146,14 +146,14 @@ func (c *Client) readWaits(queue string, s *waitStream) error {
 	}
 }
 
-// waitLines is the body of a stream's request.
-type waitLines struct {
+// waitBody is the body of a stream's request.
+type waitBody struct {
 	waits  *waits
 	stream *waitStream
 }
 
 // Read implements io.Reader.
-func (l waitLines) Read(p []byte) (int, error) {
+func (l waitBody) Read(p []byte) (int, error) {
 	for {
 		l.waits.mu.Lock()
 		n, _ := l.stream.unsent.Read(p)

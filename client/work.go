@@ -53,7 +53,7 @@ func AbandonAfter(d time.Duration) Option { return func(w *worker) { w.abandonAf
 func Logger(l *slog.Logger) Option { return func(w *worker) { w.log = l } }
 
 // Limit has Work end after n messages. Defaults to no limit.
-func Limit(n int) Option { return func(w *worker) { w.left = n } }
+func Limit(n int) Option { return func(w *worker) { w.remaining = n } }
 
 // UntilEmpty has Work end when nothing waits and no handler runs. Messages that wait for their time do not count.
 func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
@@ -67,7 +67,7 @@ func UntilEmpty() Option { return func(w *worker) { w.untilEmpty = true } }
 // It comes back by itself when the agent is away, also at the start. It ends early with an error that no waiting mends: an
 // unknown capsule, a socket that this user may not open, or ErrAbandoned.
 func Work(ctx context.Context, capsule string, concurrency int, handler Handler, options ...Option) error {
-	c, err := fromEnvironment()
+	c, err := sharedClient()
 	if err != nil {
 		return err
 	}

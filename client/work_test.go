@@ -20,17 +20,17 @@ import (
 
 var silent = client.Logger(slog.New(slog.DiscardHandler))
 
-// working is a call of Work that runs beside a test.
-type working struct {
+// runningWorker is a call of Work that runs beside a test.
+type runningWorker struct {
 	t    *testing.T
 	stop context.CancelFunc
 	done chan error
 }
 
-func work(t *testing.T, c *client.Client, concurrency int, handler client.Handler, options ...client.Option) *working {
+func startWorker(t *testing.T, c *client.Client, concurrency int, handler client.Handler, options ...client.Option) *runningWorker {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	w := &working{t: t, stop: stop, done: make(chan error, 1)}
+	w := &runningWorker{t: t, stop: stop, done: make(chan error, 1)}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -47,7 +47,7 @@ func work(t *testing.T, c *client.Client, concurrency int, handler client.Handle
 }
 
 // end stops the worker and waits for it.
-func (w *working) end() error {
+func (w *runningWorker) end() error {
 	w.t.Helper()
 	w.stop()
 	select {
@@ -91,7 +91,7 @@ func TestWhatAHandlerReturnsIsWhatBecomesOfItsMessage(t *testing.T) {
 			a := clienttest.New(t)
 			c, _ := connect(t, a)
 			a.Put(0, "acme", "x")
-			work(t, c, 1, func(context.Context, *client.Message) error { return row.handler() })
+			startWorker(t, c, 1, func(context.Context, *client.Message) error { return row.handler() })
 			a.Await(t, "the result", func() bool { return len(a.Settled()) > 0 })
 			got := a.Settled()[0]
 			got.Token = ""
@@ -117,7 +117,7 @@ func TestAHandlerGetsAllThatWasPublished(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := make(chan client.Message, 1)
-	work(t, c, 1, func(_ context.Context, m *client.Message) error { got <- *m; return nil })
+	startWorker(t, c, 1, func(_ context.Context, m *client.Message) error { got <- *m; return nil })
 	m := <-got
 	if string(m.Data) != "\x00\xff" || m.Key != "acme" || m.Priority != "2" || m.ID != "i" || m.ContentType != "image/png" ||
 		m.Headers["x-region"] != "eu" || m.Queue != "default" || m.Seq != 1 || m.Attempt != 1 || m.Token == "" || m.EnqueuedAt.IsZero() {
@@ -133,7 +133,7 @@ func TestNothingWaitsForASlowMessage(t *testing.T) {
 		a.Put(0, "k", "slow")
 	}
 	gate := make(chan struct{})
-	work(t, c, 3, func(_ context.Context, m *client.Message) error {
+	startWorker(t, c, 3, func(_ context.Context, m *client.Message) error {
 		if string(m.Data) == "slow" {
 			<-gate
 		}
@@ -166,7 +166,7 @@ func TestAllHandlersRunAtOnce(t *testing.T) {
 	}
 	var slow atomic.Int32
 	together := make(chan struct{})
-	work(t, c, messages, func(_ context.Context, m *client.Message) error {
+	startWorker(t, c, messages, func(_ context.Context, m *client.Message) error {
 		switch {
 		case m.Seq%4 == 0 && m.Attempt == 1:
 			runtime.Goexit()
@@ -186,7 +186,7 @@ func TestLeasesAreExtendedWhileHandlersRun(t *testing.T) {
 	c, _ := connect(t, a)
 	a.Put(0, "k", "x")
 	gate := make(chan struct{})
-	w := work(t, c, 1, func(context.Context, *client.Message) error { <-gate; return nil }, client.Lease(60*time.Millisecond))
+	w := startWorker(t, c, 1, func(context.Context, *client.Message) error { <-gate; return nil }, client.Lease(60*time.Millisecond))
 	a.Await(t, "three extensions", func() bool { return len(settled(a, api.Extend)) >= 3 })
 	close(gate)
 	a.Await(t, "the ack", func() bool { return len(settled(a, api.Ack)) == 1 })
@@ -200,7 +200,7 @@ func TestARevokedHandlerIsTold(t *testing.T) {
 	c, _ := connect(t, a)
 	a.Put(0, "k", "x")
 	tokens, causes := make(chan string, 1), make(chan error, 1)
-	w := work(t, c, 1, func(ctx context.Context, m *client.Message) error {
+	w := startWorker(t, c, 1, func(ctx context.Context, m *client.Message) error {
 		tokens <- m.Token
 		<-ctx.Done()
 		causes <- context.Cause(ctx)
@@ -221,7 +221,7 @@ func TestWhatWasNotHeardIsToldAgain(t *testing.T) {
 	a.Deafen(3)
 	a.Put(0, "k", "1")
 	a.Put(0, "k", "2")
-	w := work(t, c, 2, func(context.Context, *client.Message) error { return nil })
+	w := startWorker(t, c, 2, func(context.Context, *client.Message) error { return nil })
 	a.Await(t, "both to be settled", func() bool { waiting, inFlight := a.Waiting(); return waiting+inFlight == 0 })
 	if err := w.end(); err != nil {
 		t.Error(err)
@@ -233,7 +233,7 @@ func TestAWorkerComesBackToAnAgentThatWasAway(t *testing.T) {
 	c := client.New(socket)
 	defer c.Close()
 	gate, runs := make(chan struct{}), make(chan struct{}, 9)
-	w := work(t, c, 2, func(context.Context, *client.Message) error {
+	w := startWorker(t, c, 2, func(context.Context, *client.Message) error {
 		runs <- struct{}{}
 		<-gate
 		return nil
@@ -265,7 +265,7 @@ func TestTheEndOfTheContextLetsHandlersFinish(t *testing.T) {
 	c, _ := connect(t, a)
 	a.Put(0, "k", "1")
 	started, gate := make(chan struct{}), make(chan struct{})
-	w := work(t, c, 2, func(ctx context.Context, _ *client.Message) error {
+	w := startWorker(t, c, 2, func(ctx context.Context, _ *client.Message) error {
 		close(started)
 		<-gate
 		return ctx.Err()
@@ -310,7 +310,7 @@ func TestWhatIsOnItsWayIsNotLost(t *testing.T) {
 			_, _ = io.WriteString(rw, `{"results":[{"token":"t","status":"ok"}]}`)
 		}
 	})
-	w := work(t, c, 1, func(context.Context, *client.Message) error { return nil })
+	w := startWorker(t, c, 1, func(context.Context, *client.Message) error { return nil })
 	<-pulled
 	if err := w.end(); err != nil {
 		t.Error(err)
@@ -375,7 +375,7 @@ func TestADrainingAgentIsNotAnEmptyOne(t *testing.T) {
 	c, _ := connect(t, a)
 	a.Put(0, "k", "x")
 	a.Drain()
-	w := work(t, c, 1, func(context.Context, *client.Message) error { return nil }, client.UntilEmpty())
+	w := startWorker(t, c, 1, func(context.Context, *client.Message) error { return nil }, client.UntilEmpty())
 	before := a.Requests()
 	a.Await(t, "some pulls", func() bool { return a.Requests() > before+5 })
 	select {

@@ -11,10 +11,10 @@ const (
 	idHashLength = 6 // bytes
 )
 
-// agentID turns a pod's or host's name into an id that is one token of a NATS subject: peers
+// sanitizeAgentID turns a pod's or host's name into an id that is one token of a NATS subject: peers
 // watch hb.*.*, and would miss the heartbeats of an id with a dot. Dots become underscores,
 // which DNS names lack, so different pods keep different ids. A long name ends in its hash.
-func agentID(name string) string {
+func sanitizeAgentID(name string) string {
 	id := strings.ReplaceAll(name, ".", "_")
 	if len(id) <= maxAgentID {
 		return id

@@ -19,6 +19,6 @@ func NewCapsule(name string, queues ...string) Capsule {
 }
 
 var defaultCapsule = sync.OnceValue(func() (c Capsule) {
-	newDecoder("", 0, nil).set(value{Node: *root.init.Content[0]}, "", root.at("capsules"), reflect.ValueOf(&c).Elem())
+	newDecoder("", 0, nil).set(value{Node: *root.defaultNode.Content[0]}, "", root.child("capsules"), reflect.ValueOf(&c).Elem())
 	return c
 })

@@ -61,7 +61,7 @@ type decoder struct {
 	queue              *Queue                      // the one that is being read; nil while its levels are not known
 	budget             int                         // how many values may still come; only with aliases are there more than the file has bytes
 	problems, warnings []Problem
-	marks              map[string]*yaml.Node // the values that were set, by path
+	nodes              map[string]*yaml.Node // the values that were set, by path
 	bad                map[string]bool       // paths that have a problem already
 	stopped            bool                  // there are more problems than anybody wants to read
 }
@@ -71,11 +71,11 @@ type decoder struct {
 const maxAliased = 10_000
 
 func newDecoder(file string, size int, lookup func(string) (string, bool)) *decoder {
-	return &decoder{file: file, lookup: lookup, budget: size + maxAliased, marks: make(map[string]*yaml.Node), bad: make(map[string]bool)}
+	return &decoder{file: file, lookup: lookup, budget: size + maxAliased, nodes: make(map[string]*yaml.Node), bad: make(map[string]bool)}
 }
 
-// follow returns what an alias stands for.
-func (d *decoder) follow(n *yaml.Node, at string) *yaml.Node {
+// resolveAlias returns what an alias stands for.
+func (d *decoder) resolveAlias(n *yaml.Node, at string) *yaml.Node {
 	if d.budget--; d.budget == 0 {
 		d.problemAt(n, at, "aliases expand to more than %d values: use fewer aliases", maxAliased)
 		d.stopped = true
@@ -86,10 +86,10 @@ func (d *decoder) follow(n *yaml.Node, at string) *yaml.Node {
 // read sets a field to what a node says. All values of a file pass here, so this
 // deals with aliases, tags, variables and empty values, once for all.
 func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
-	if n = d.follow(n, at); d.stopped {
+	if n = d.resolveAlias(n, at); d.stopped {
 		return
 	}
-	d.marks[at] = n
+	d.nodes[at] = n
 	v, err := value{Node: *n}, error(nil)
 	if d.lookup != nil {
 		v.Value, err = expand(n.Value, d.lookup)
@@ -101,7 +101,7 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	}
 	section := f.kind == nil || into.Kind() == reflect.Slice && f.key != "url" || into.Kind() == reflect.Map
 	switch {
-	case v.secret && !d.sound(at):
+	case v.secret && !d.isValid(at):
 	case n.Style&yaml.TaggedStyle != 0 && !slices.Contains(coreTags, n.Tag):
 		d.problem(at, "the tag %s has no meaning here: remove it", n.Tag)
 	case err != nil:
@@ -110,7 +110,7 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 		d.set(v, at, f, into)
 	case section && !strings.HasSuffix(at, "]"): // an item has to say something
 		d.warn(v.expanded, at, "the variable is empty, so the default applies. To choose your own fallback, write ${VAR:-VALUE}")
-		delete(d.marks, at) // as if the key were not there
+		delete(d.nodes, at) // as if the key were not there
 	case v.expanded:
 		d.problem(at, "the variable is empty: write ${VAR:-default}, or put the variable in quotes to get an empty string")
 	case missingSpace.MatchString(at):
@@ -123,7 +123,7 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	isScalar := v.Kind == yaml.ScalarNode
 	switch {
-	case isScalar && d.shortForm(v, at, f, into):
+	case isScalar && d.readShortForm(v, at, f, into):
 	case into.Kind() == reflect.Pointer:
 		into.Set(reflect.New(into.Type().Elem()))
 		d.set(v, at, f, into.Elem())
@@ -131,7 +131,7 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	// These settings can be written in two ways.
 	case f.key == "priority_levels" && v.Kind == yaml.SequenceNode:
 		f.key, f.kind = "", kinds["level name"]
-		d.list(v, at, f, reflect.ValueOf(&d.queue.LevelNames).Elem())
+		d.readList(v, at, f, reflect.ValueOf(&d.queue.LevelNames).Elem())
 		d.queue.Levels = max(len(d.queue.LevelNames), 1)
 	case f.key == "app_cancel" && isScalar && strings.EqualFold(v.Value, "single"):
 		if d.queue != nil { // otherwise the queue has a problem already
@@ -141,30 +141,30 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		for one := range strings.SplitSeq(v.Value, ",") {
 			v.Value = strings.TrimSpace(one)
 			into.Set(reflect.Append(into, reflect.ValueOf(v.Value)))
-			_, err := f.value(v, nil)
+			_, err := f.parseValue(v, nil)
 			d.check(err != nil, at, "%v", err)
 		}
 
 	case into.Kind() == reflect.Slice:
-		d.list(v, at, f, into)
+		d.readList(v, at, f, into)
 	case (f.kind == nil || into.Kind() == reflect.Map) && v.Kind != yaml.MappingNode:
 		wanted := "a mapping"
 		if f.key == "fair_share" && isScalar {
 			wanted = "true, false or a mapping such as {weights: {acme: 3}}"
-		} else if example := examples[f.key]; example != "" && isScalar {
+		} else if example := sectionExamples[f.key]; example != "" && isScalar {
 			wanted += " such as " + example
 		}
 		hint := ""
-		if key, _, ok := strings.Cut(v.Value, ":"); ok && f.at(key).key != "" {
+		if key, _, ok := strings.Cut(v.Value, ":"); ok && f.child(key).key != "" {
 			hint = typingHint(v.Value)
 		}
 		d.problem(at, "expected %s, not %s%s", wanted, v.describe(), hint)
 	case into.Kind() == reflect.Map:
-		d.dictionary(v, at, f, into)
+		d.readMap(v, at, f, into)
 	case f.kind == nil:
-		d.mapping(v, at, f, into)
+		d.readStruct(v, at, f, into)
 	default:
-		x, err := f.value(v, d.queue)
+		x, err := f.parseValue(v, d.queue)
 		if err != nil {
 			d.problem(at, "%v", err)
 		}
@@ -174,8 +174,8 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	}
 }
 
-func (d *decoder) list(v value, at string, f field, into reflect.Value) {
-	least, most, of := f.items()
+func (d *decoder) readList(v value, at string, f field, into reflect.Value) {
+	least, most, of := f.itemBounds()
 	switch n := len(v.Content); {
 	case v.Kind != yaml.SequenceNode:
 		d.problem(at, "expected a list of %s, not %s", of, v.describe())
@@ -191,18 +191,18 @@ func (d *decoder) list(v value, at string, f field, into reflect.Value) {
 	}
 }
 
-// dictionary reads a mapping whose keys are the user's.
-func (d *decoder) dictionary(v value, at string, f field, into reflect.Value) {
+// readMap reads a mapping whose keys are the user's.
+func (d *decoder) readMap(v value, at string, f field, into reflect.Value) {
 	written := map[string]pair{}
 	pairs := d.pairs(&v.Node, at, written, 0)
-	if _, most, _ := f.items(); len(pairs) > most {
+	if _, most, _ := f.itemBounds(); len(pairs) > most {
 		d.problem(at, "the mapping has %d entries, but the limit is %d", len(pairs), most)
 	} else if len(pairs) > 0 {
 		into.Set(reflect.MakeMap(into.Type()))
 		for _, p := range pairs {
 			name := d.keyName(p.key, at, written)
 			here, item := join(at, name), reflect.New(into.Type().Elem()).Elem()
-			if err := kinds[f.Tag.Get("keys")].text(name); err != nil {
+			if err := kinds[f.Tag.Get("keys")].checkText(name); err != nil {
 				d.problemAt(p.key, here, "%v", err)
 			}
 			d.read(p.value, here, f, item)
@@ -211,15 +211,15 @@ func (d *decoder) dictionary(v value, at string, f field, into reflect.Value) {
 	}
 }
 
-// mapping reads the fields of a struct in their order, so that a later one can
+// readStruct reads the fields of a struct in their order, so that a later one can
 // rely on an earlier one wherever they stand in the file.
-func (d *decoder) mapping(v value, at string, f field, into reflect.Value) {
+func (d *decoder) readStruct(v value, at string, f field, into reflect.Value) {
 	given := map[string]pair{}
 	for _, p := range d.pairs(&v.Node, at, given, 0) {
 		if at == "" && strings.HasPrefix(p.key.Value, "x-") {
 			continue // a place for anchors, as in Compose files
 		}
-		if f.at(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // a suggestion costs too much to make it for nobody
+		if f.child(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // a suggestion costs too much to make it for nobody
 			d.problemAt(p.key, join(at, p.key.Value), "unknown key%s", cmp.Or(typingHint(p.key.Value), suggestKey(f, p.key.Value)))
 		}
 	}
@@ -231,15 +231,15 @@ func (d *decoder) mapping(v value, at string, f field, into reflect.Value) {
 	}
 	for _, f := range f.fields {
 		here, part := join(at, f.key), into.FieldByIndex(f.Index)
-		for _, n := range f.init.Content {
+		for _, n := range f.defaultNode.Content {
 			newDecoder("", 0, nil).set(value{Node: *n}, "", f, part)
 		}
-		if p, ok := given[f.key]; ok && !d.replaced(f) {
+		if p, ok := given[f.key]; ok && !d.isIgnoredInDev(f) {
 			d.read(p.value, here, f, part)
 		}
 		want := f.Tag.Get("required")
 		d.check(want != "" && (!d.dev || here != "nats") && !d.isSet(here), here, "this setting is missing: write %s", strings.ReplaceAll(want, "'", "`"))
-		if f.key == "priority_levels" && !d.sound(here) {
+		if f.key == "priority_levels" && !d.isValid(here) {
 			d.queue = nil // its levels are not known
 		}
 	}
@@ -253,7 +253,7 @@ type pair struct{ key, value *yaml.Node }
 // there already does not count. depth is how many merges the mapping is in.
 func (d *decoder) pairs(n *yaml.Node, at string, seen map[string]pair, depth int) (all []pair) {
 	where := n
-	if n = d.follow(n, at); d.stopped {
+	if n = d.resolveAlias(n, at); d.stopped {
 		return nil
 	}
 	var merged []*yaml.Node

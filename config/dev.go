@@ -21,12 +21,12 @@ func LoadDev(path, dir string) (*Config, []Problem, error) {
 	return c, warnings, nil
 }
 
-// deployment lists the settings outside nats that only make sense where a file is deployed.
-var deployment = []string{"agent.id", "listen", "coordination.lead", "queues[].storage.replicas", "capsules[].allow_uids", "capsules[].allow_gids"}
+// deploymentSettings lists the settings outside nats that only make sense where a file is deployed.
+var deploymentSettings = []string{"agent.id", "listen", "coordination.lead", "queues[].storage.replicas", "capsules[].allow_uids", "capsules[].allow_gids"}
 
-// replaced reports whether a trial run leaves a setting at its default.
-func (d *decoder) replaced(f field) bool {
-	return d.dev && (slices.Contains(deployment, f.path) || strings.HasPrefix(f.path, "nats.") && f.path != "nats.prefix")
+// isIgnoredInDev reports whether a trial run leaves a setting at its default.
+func (d *decoder) isIgnoredInDev(f field) bool {
+	return d.dev && (slices.Contains(deploymentSettings, f.path) || strings.HasPrefix(f.path, "nats.") && f.path != "nats.prefix")
 }
 
 // DevAgent is [Dev] for developing an app: its queue also has a day of history, and lets apps cancel jobs and set schedules.
@@ -41,10 +41,10 @@ func DevAgent(dir string) *Config {
 // WithDevQueue returns a copy of c with one more queue and its capsule, both like
 // those of [DevAgent]. The name must not be in use.
 func (c *Config) WithDevQueue(name string) (*Config, error) {
-	if err := kinds["name"].text(name); err != nil {
+	if err := kinds["name"].checkText(name); err != nil {
 		return nil, err
 	}
-	if _, most, _ := root.at("queues").items(); len(c.Queues) >= most {
+	if _, most, _ := root.child("queues").itemBounds(); len(c.Queues) >= most {
 		return nil, fmt.Errorf("an agent is limited to %d queues", most)
 	}
 	next, dev := *c, DevAgent("")

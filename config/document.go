@@ -14,16 +14,16 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// document turns the text of a file into the root of its tree of nodes, or
+// parseDocument turns the text of a file into the root of its tree of nodes, or
 // reports why that cannot be done and returns nil.
-func (d *decoder) document(text string) *yaml.Node {
-	if len(text) > maxFile { // before decoding: what readFile has cut off must not shrink below the limit
-		d.problemAt(place(1, 1), "", "the file is larger than the limit of 1MiB")
+func (d *decoder) parseDocument(text string) *yaml.Node {
+	if len(text) > maxFileSize { // before decoding: what readFile has cut off must not shrink below the limit
+		d.problemAt(newPosition(1, 1), "", "the file is larger than the limit of 1MiB")
 		return nil
 	}
 	text = textfile.Decode(text)
-	if at, problem := unreadable(text); problem != "" {
-		d.problemAt(markOf(text, at), "", "%s", problem)
+	if at, problem := findInvalidByte(text); problem != "" {
+		d.problemAt(positionOf(text, at), "", "%s", problem)
 		return nil
 	}
 	text, masked := maskVariables(versionDirective.ReplaceAllString(text, "${1}1.1"))
@@ -35,7 +35,7 @@ func (d *decoder) document(text string) *yaml.Node {
 	}
 	switch {
 	case errors.Is(err, io.EOF):
-		d.problemAt(place(1, 1), "", "the file is empty: write at least the nats and queues sections, such as\nnats: {url: nats://HOST:4222}\nqueues: [{name: orders}]")
+		d.problemAt(newPosition(1, 1), "", "the file is empty: write at least the nats and queues sections, such as\nnats: {url: nats://HOST:4222}\nqueues: [{name: orders}]")
 		return nil
 	case more == nil:
 		d.problemAt(second, "", "a second YAML document begins here: the file must have only one")
@@ -73,8 +73,8 @@ func nextDocument(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 	}
 }
 
-// unreadable finds the first byte that cannot be part of a YAML file.
-func unreadable(text string) (at int, problem string) {
+// findInvalidByte finds the first byte that cannot be part of a YAML file.
+func findInvalidByte(text string) (at int, problem string) {
 	for i, r := range text {
 		switch {
 		case r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f:
@@ -86,10 +86,10 @@ func unreadable(text string) (at int, problem string) {
 	return 0, ""
 }
 
-// markOf finds the position of a byte.
-func markOf(text string, i int) *yaml.Node {
+// positionOf finds the position of a byte.
+func positionOf(text string, i int) *yaml.Node {
 	line := text[strings.LastIndexByte(text[:i], '\n')+1 : i]
-	return place(strings.Count(text[:i], "\n")+1, utf8.RuneCountInString(line)+1)
+	return newPosition(strings.Count(text[:i], "\n")+1, utf8.RuneCountInString(line)+1)
 }
 
 var errorForm = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line ([0-9]+): )?(.*?)(?:unknown anchor '(.*)' referenced)?$`)
@@ -99,7 +99,7 @@ var errorForm = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line ([0-9]+): )?(.*?)(?:
 func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	m := errorForm.FindStringSubmatch(err.Error())
 	if at := strings.Index(text, "*"+m[3]); m[3] != "" && at >= 0 {
-		return markOf(text, at), fmt.Sprintf("there is no anchor &%s before this alias", shorten(m[3]))
+		return positionOf(text, at), fmt.Sprintf("there is no anchor &%s before this alias", shorten(m[3]))
 	}
 	line, _ := strconv.Atoi(m[1])
 	if strings.HasPrefix(m[2], "did not find expected") {
@@ -107,12 +107,12 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	}
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	line = min(max(line, 1), len(lines))
-	if namesTheBlock(m[2]) {
-		line = firstLineWith(err, lines)
+	if isReportedAtBlockStart(m[2]) {
+		line = findErrorLine(err, lines)
 	}
 	for n := line; n <= min(line+1, len(lines)); n++ { // of tabs it names the line before
 		if rest := strings.TrimLeft(lines[n-1], " "); strings.HasPrefix(rest, "\t") {
-			return place(n, len(lines[n-1])-len(rest)+1), "a tab cannot indent YAML: use spaces"
+			return newPosition(n, len(lines[n-1])-len(rest)+1), "a tab cannot indent YAML: use spaces"
 		}
 	}
 	if line > 1 && strings.Contains(lines[line-2], ":\u00a0") { // that key is read as a value, so the parser fails only in the next line
@@ -124,5 +124,5 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	} else {
 		message += syntaxHint(m[2], content)
 	}
-	return place(line, len(content)-len(strings.TrimLeft(content, " "))+1), message
+	return newPosition(line, len(content)-len(strings.TrimLeft(content, " "))+1), message
 }

@@ -8,8 +8,8 @@ import (
 	"unicode"
 )
 
-// said returns all problems and warnings of a file whose only variable is SECRET.
-func said(text, secret string) string {
+// messagesFor returns all problems and warnings of a file whose only variable is SECRET.
+func messagesFor(text, secret string) string {
 	_, warnings, err := Parse("f.yaml", []byte(text), func(name string) (string, bool) { return secret, name == "SECRET" })
 	if invalid, ok := errors.AsType[*Invalid](err); ok {
 		warnings = append(warnings, invalid.Problems...)
@@ -28,7 +28,7 @@ func TestProblemsEscapeInvisibleCharacters(t *testing.T) {
 		"queues: [{name: q}]\ncapsules: [{name: c, queues: [\"X\"]}]",
 	} {
 		for _, escape := range []string{`\u202e`, `\u2066`, `\u200b`, `\e`, `\n`, `\u009b`} {
-			text := said("nats: {embedded: {}}\n"+strings.ReplaceAll(setting, "X", "a"+escape+"b"), "")
+			text := messagesFor("nats: {embedded: {}}\n"+strings.ReplaceAll(setting, "X", "a"+escape+"b"), "")
 			if text == "[]" || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
 				t.Errorf("%s with %s: %q", setting, escape, text)
 			}
@@ -54,7 +54,7 @@ func TestProblemsDoNotRepeatSecrets(t *testing.T) {
 		{`{url: "nats://n", creds: "${SECRET}"}`, "-----BEGIN\nhunter2", "env:SECRET"},
 		{`{url: "nats://n", tls: {cert: c, key: "${SECRET}"}}`, "-----BEGIN\nhunter2", "env:SECRET"},
 	} {
-		text := said("queues: [{name: q}]\nnats: "+c.nats, c.secret)
+		text := messagesFor("queues: [{name: q}]\nnats: "+c.nats, c.secret)
 		if !strings.Contains(text, c.want) || strings.Contains(strings.ToLower(text), "hunter2") || strings.Contains(text, "2222222") {
 			t.Errorf("%s with %q: %s, want %q", c.nats, c.secret, text, c.want)
 		}

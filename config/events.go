@@ -101,7 +101,7 @@ func (d *decoder) checkSubscribe(at string, q *Queue) {
 	list := at + ".subscribe"
 	for i, pattern := range q.Subscribe {
 		for j, other := range q.Subscribe[:i] {
-			d.check(d.sound(index(list, i), index(list, j)) && SubjectsMeet(pattern, other), index(list, i),
+			d.check(d.isValid(index(list, i), index(list, j)) && SubjectsMeet(pattern, other), index(list, i),
 				"%q overlaps %q, so one event could match both: remove one, or narrow it", shorten(pattern), shorten(other))
 		}
 	}

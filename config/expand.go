@@ -22,16 +22,16 @@ func expand(text string, lookup func(string) (string, bool)) (string, error) {
 		if found == "$$" {
 			return "$"
 		}
-		s, err := variable(found, lookup)
+		s, err := expandVariable(found, lookup)
 		first = cmp.Or(first, err)
 		return s
 	})
 	return text, first
 }
 
-// variable gives what stands for one ${…}. As in a shell, the forms with a colon
+// expandVariable gives what stands for one ${…}. As in a shell, the forms with a colon
 // treat an empty variable as unset.
-func variable(found string, lookup func(string) (string, bool)) (string, error) {
+func expandVariable(found string, lookup func(string) (string, bool)) (string, error) {
 	inside, closed := strings.CutSuffix(found[len("${"):], "}")
 	name, rest, hasForm := strings.Cut(inside, ":")
 	switch {

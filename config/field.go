@@ -24,11 +24,11 @@ import (
 //	secret    set if problems must not repeat its value
 type field struct {
 	reflect.StructField
-	key    string
-	path   string    // such as queues[].plans.*.rate: [] stands for each item of a list, * for each name that the user gives
-	kind   *kind     // of the value, or of each item; nil: a section
-	fields []field   // of a section, or of each item
-	init   yaml.Node // the default, as a document; without content: the zero value
+	key         string
+	path        string    // such as queues[].plans.*.rate: [] stands for each item of a list, * for each name that the user gives
+	kind        *kind     // of the value, or of each item; nil: a section
+	fields      []field   // of a section, or of each item
+	defaultNode yaml.Node // the default, as a document; without content: the zero value
 }
 
 // root is the whole file as a section.
@@ -43,7 +43,7 @@ func newField(s reflect.StructField, section string) field {
 	}
 	f.kind = kinds[cmp.Or(s.Tag.Get("as"), t.String())]
 	if list := strings.Fields(s.Tag.Get("oneof")); len(list) > 0 {
-		f.kind = &kind{wants: oneOf(list), read: readWord(list)}
+		f.kind = &kind{expected: oneOf(list), read: readWord(list)}
 	}
 	inside := f.path + map[reflect.Kind]string{reflect.Slice: "[]", reflect.Map: ".*"}[s.Type.Kind()] + "."
 	for i := 0; f.kind == nil && i < t.NumField(); i++ {
@@ -55,14 +55,14 @@ func newField(s reflect.StructField, section string) field {
 	if text == "" && f.kind == nil && s.Type == t {
 		text = "{}" // the defaults of all that is in the section
 	}
-	if err := yaml.Unmarshal([]byte(text), &f.init); err != nil {
+	if err := yaml.Unmarshal([]byte(text), &f.defaultNode); err != nil {
 		panic(err) // at the start of every program: no test can miss it
 	}
 	return f
 }
 
-// at returns a setting of a section.
-func (f field) at(key string) field {
+// child returns a setting of a section.
+func (f field) child(key string) field {
 	for _, part := range f.fields {
 		if part.key == key {
 			return part
@@ -71,17 +71,17 @@ func (f field) at(key string) field {
 	return field{}
 }
 
-// all returns the fields of a section, and then those of the sections in it.
-func (f field) all() []field {
+// descendants returns the fields of a section, and then those of the sections in it.
+func (f field) descendants() []field {
 	list := slices.Clone(f.fields)
 	for _, part := range f.fields {
-		list = append(list, part.all()...)
+		list = append(list, part.descendants()...)
 	}
 	return list
 }
 
-// items returns how many items a list or a mapping has, and of what they are.
-func (f field) items() (least, most int, of string) {
+// itemBounds returns how many items a list or a mapping has, and of what they are.
+func (f field) itemBounds() (least, most int, of string) {
 	part := strings.SplitN(f.Tag.Get("items"), " ", 3)
 	least, _ = strconv.Atoi(part[0]) // the tests read all of them
 	most, _ = strconv.Atoi(part[1])

@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "write what is made of the structs: the 
 
 // What is made of the structs says what they say today.
 func TestGeneratedFiles(t *testing.T) {
-	for file, want := range map[string][]byte{"schema.json": schemaOfTheFile(), "../docs/configuration-reference.md": referencePage(comments)} {
+	for file, want := range map[string][]byte{"schema.json": buildSchema(), "../docs/configuration-reference.md": referencePage(comments)} {
 		if *update {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)
@@ -63,8 +63,8 @@ func TestRowsOfTheReference(t *testing.T) {
 // object is a JSON object of the schema.
 type object = map[string]any
 
-// schemaOfTheFile makes the JSON Schema of the YAML file.
-func schemaOfTheFile() []byte {
+// buildSchema makes the JSON Schema of the YAML file.
+func buildSchema() []byte {
 	o := root.section()
 	o["type"] = "object" // an empty file is refused, unlike an empty section
 	o["$schema"] = "https://json-schema.org/draft/2020-12/schema"
@@ -90,7 +90,7 @@ func (f field) section() object {
 		p["description"] = f.meaning()
 		if f.Tag.Get("default") != "" && !strings.Contains(f.meaning(), "Default: ") { // that one is no fixed value
 			var v any
-			if err := f.init.Decode(&v); err != nil {
+			if err := f.defaultNode.Decode(&v); err != nil {
 				panic(err)
 			}
 			p["default"] = v
@@ -116,10 +116,10 @@ func (f field) schema(t reflect.Type) object {
 	case t.Kind() == reflect.Pointer:
 		return f.schema(t.Elem())
 	case t.Kind() == reflect.Slice:
-		least, most, _ := f.items()
+		least, most, _ := f.itemBounds()
 		o = object{"type": []string{"array", "null"}, "items": f.schema(t.Elem()), "minItems": least, "maxItems": most}
 	case t.Kind() == reflect.Map:
-		_, most, _ := f.items()
+		_, most, _ := f.itemBounds()
 		o = object{"type": []string{"object", "null"}, "additionalProperties": f.schema(t.Elem()), "maxProperties": most}
 	case f.kind == nil:
 		o = f.section()
@@ -137,7 +137,7 @@ func (f field) schema(t reflect.Type) object {
 	case "url":
 		return object{"anyOf": []object{{"type": "string"}, o}}
 	case "history":
-		return object{"anyOf": []object{{"type": "boolean"}, f.at("max_age").schema(f.at("max_age").Type), o}}
+		return object{"anyOf": []object{{"type": "boolean"}, f.child("max_age").schema(f.child("max_age").Type), o}}
 	case "compress":
 		return object{"anyOf": []object{{"enum": []any{true, false, "gzip", "none"}}, o}}
 	case "backoff":

@@ -20,13 +20,13 @@ var (
 	bareIPv6     = regexp.MustCompile(`[ \[]\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*\]:\d`)
 )
 
-// namesTheBlock reports whether the parser gives this error the line where the enclosing block begins.
-func namesTheBlock(problem string) bool {
+// isReportedAtBlockStart reports whether the parser gives this error the line where the enclosing block begins.
+func isReportedAtBlockStart(problem string) bool {
 	return problem == "did not find expected key" || problem == "did not find expected '-' indicator"
 }
 
-// firstLineWith finds the line of a mistake by bisection: the shortest beginning of the file that has the same error ends there.
-func firstLineWith(failure error, lines []string) int {
+// findErrorLine finds the line of a mistake by bisection: the shortest beginning of the file that has the same error ends there.
+func findErrorLine(failure error, lines []string) int {
 	return sort.Search(len(lines), func(n int) bool {
 		dec := yaml.NewDecoder(strings.NewReader(strings.Join(lines[:n], "\n")))
 		for {
@@ -52,7 +52,7 @@ func syntaxHint(problem, line string) string {
 		return ": put an IPv6 address in quotes"
 	case leadingColon.MatchString(line) && problem == "did not find expected node content":
 		return ": inside {…} and […], put a value that begins with : in quotes"
-	case special != nil && !namesTheBlock(problem):
+	case special != nil && !isReportedAtBlockStart(problem):
 		return ": put a value that begins with " + special[1] + special[2] + " in quotes"
 	case strings.Contains(problem, "escape") || strings.Contains(problem, "hexdecimal"):
 		return ": put a value with backslashes in single quotes"
@@ -62,9 +62,9 @@ func syntaxHint(problem, line string) string {
 		return ": check the indentation of this line, and check that the previous line has a colon and a space after its key"
 	case strings.HasPrefix(problem, "could not find expected ':'"):
 		return ": write a colon and a space after each key"
-	case namesTheBlock(problem) && quotedValue.MatchString(line):
+	case isReportedAtBlockStart(problem) && quotedValue.MatchString(line):
 		return ": check the indentation, and if a value contains double quotes, put it in single quotes, or the reverse"
-	case namesTheBlock(problem):
+	case isReportedAtBlockStart(problem):
 		return ": check the indentation of this line"
 	}
 	return ""

@@ -22,7 +22,7 @@ var ErrDefinition = errors.New("config: not a usable queue definition")
 // value, times as text with units, sizes in bytes. Equal definitions give
 // equal bytes.
 func (q Queue) MarshalJSON() ([]byte, error) {
-	data, err := json.Marshal(root.at("queues").stored(reflect.ValueOf(q)))
+	data, err := json.Marshal(root.child("queues").storedValue(reflect.ValueOf(q)))
 	if err == nil && q.AppCancelSingle {
 		data = fmt.Appendf(bytes.TrimSuffix(data, []byte("}")), ",%q:true}", storedCancelSingle)
 	}
@@ -33,8 +33,8 @@ func (q Queue) MarshalJSON() ([]byte, error) {
 // read. They name the unknown key in a warning, and follow their own configuration.
 const storedCancelSingle = "app_cancel_single"
 
-// stored returns what encoding/json makes the stored form of.
-func (f field) stored(v reflect.Value) any {
+// storedValue returns what encoding/json makes the stored form of.
+func (f field) storedValue(v reflect.Value) any {
 	switch x := v.Interface().(type) {
 	case time.Duration:
 		return formatTime(x)
@@ -47,17 +47,17 @@ func (f field) stored(v reflect.Value) any {
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
-		return f.stored(v.Elem())
+		return f.storedValue(v.Elem())
 	case reflect.Slice:
 		list := make([]any, v.Len())
 		for i := range list {
-			list[i] = f.stored(v.Index(i))
+			list[i] = f.storedValue(v.Index(i))
 		}
 		return list
 	case reflect.Map:
 		all := make(map[string]any, v.Len())
 		for key, item := range v.Seq2() {
-			all[key.String()] = f.stored(item)
+			all[key.String()] = f.storedValue(item)
 		}
 		return all
 	case reflect.Struct:
@@ -67,8 +67,8 @@ func (f field) stored(v reflect.Value) any {
 			if q, ok := v.Interface().(Queue); ok && f.key == "priority_levels" && len(q.LevelNames) > 0 {
 				val = reflect.ValueOf(q.LevelNames)
 			}
-			if len(f.init.Content) > 0 || !val.IsZero() {
-				text, _ := json.Marshal(f.stored(val)) // cannot fail: texts, numbers and what is made of them
+			if len(f.defaultNode.Content) > 0 || !val.IsZero() {
+				text, _ := json.Marshal(f.storedValue(val)) // cannot fail: texts, numbers and what is made of them
 				b = fmt.Appendf(b, "%q:%s,", f.key, text)
 			}
 		}
@@ -97,7 +97,7 @@ func (q *Queue) UnmarshalJSON(data []byte) error {
 	d := newDecoder("", len(data), nil)
 	var fresh Queue
 	const at = "queue"
-	d.read(doc.Content[0], at, root.at("queues"), reflect.ValueOf(&fresh).Elem())
+	d.read(doc.Content[0], at, root.child("queues"), reflect.ValueOf(&fresh).Elem())
 	d.checkQueue(at, &fresh)
 	if len(d.problems) > 0 {
 		return fmt.Errorf("%w: %s: %s", ErrDefinition, d.problems[0].Path, d.problems[0].Message)

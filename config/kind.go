@@ -22,12 +22,12 @@ import (
 
 // A kind is how one type of value is written in the file.
 type kind struct {
-	wants string                    // for "wants …, not …"
-	form  *regexp.Regexp            // what text must match, and what the schema tells editors; nil: any
-	rule  string                    // which values are right, where neither wants nor the tag `range` says it
-	read  func(string) (any, error) // fails with the errors of package parse; nil: it stays text
-	check func(string) error        // of text; nil: the form says all
-	raw   bool                      // text that may have control characters
+	expected string                    // for "wants …, not …"
+	form     *regexp.Regexp            // what text must match, and what the schema tells editors; nil: any
+	rule     string                    // which values are right, where neither wants nor the tag `range` says it
+	read     func(string) (any, error) // fails with the errors of package parse; nil: it stays text
+	check    func(string) error        // of text; nil: the form says all
+	raw      bool                      // text that may have control characters
 }
 
 var (
@@ -42,55 +42,55 @@ var (
 )
 
 const (
-	aTime    = "a duration such as 250ms, 30s, 2m or 720h"
-	nameRule = "write 1 to 48 of A-Z a-z 0-9 _ -"
+	expectedDuration = "a duration such as 250ms, 30s, 2m or 720h"
+	nameRule         = "write 1 to 48 of A-Z a-z 0-9 _ -"
 )
 
 // kinds are found by the tag `as` of a field, or else by its Go type.
 var kinds = map[string]*kind{
-	"bool":             {wants: "true or false", form: boolForm, read: reader(parse.Bool)},
-	"cancel":           {wants: "true, false or single", read: reader(parse.Bool)}, // the decoder reads single itself
-	"int":              {wants: "a whole number", form: intForm, read: readInt},
-	"int64":            {wants: "a whole number", form: intForm, read: readInt},
-	"uint32":           {wants: "a whole number", form: intForm, read: readInt},
-	"float64":          {wants: "a number", form: numberForm, read: reader(parse.Float)},
-	"levels":           {wants: "a number of levels, or a list of their names", form: intForm, read: readInt},
-	"level":            {wants: "a level's number or name"},
-	"fairshare.Weight": {wants: "a weight such as 3 or 0.5", form: numberForm, rule: "be above 0 and at most 1000, with at most three decimals", read: reader(parse.Weight)},
-	"size":             {wants: "a size in bytes, KiB, MiB or GiB such as 64MiB", form: sizeForm, read: reader(parse.Size)},
-	"time.Duration":    {wants: aTime, form: timeForm, read: reader(parse.Duration)},
-	"sync":             {wants: aTime, form: regexp.MustCompile("^always$|" + timeForm.String()), read: readSync},
-	"config.Rate":      {wants: "a rate such as 100/s, 600/m or 1000/h", form: rateForm, rule: "be from 1 to 1000000 in a second, a minute, an hour or a day", read: readRate},
-	"config.CostRate":  {wants: "a rate such as 1000/s, 60000/m or 5000000/d", form: rateForm, rule: "be from 1 to 1000000000000 in a second, a minute, an hour or a day", read: readCostRate},
-	"fs.FileMode":      {wants: `permission bits in octal such as "0660"`, form: modeForm, rule: `let the owner read and write, such as "0660"`, read: readMode},
+	"bool":             {expected: "true or false", form: boolForm, read: asReadFunc(parse.Bool)},
+	"cancel":           {expected: "true, false or single", read: asReadFunc(parse.Bool)}, // the decoder reads single itself
+	"int":              {expected: "a whole number", form: intForm, read: readInt},
+	"int64":            {expected: "a whole number", form: intForm, read: readInt},
+	"uint32":           {expected: "a whole number", form: intForm, read: readInt},
+	"float64":          {expected: "a number", form: numberForm, read: asReadFunc(parse.Float)},
+	"levels":           {expected: "a number of levels, or a list of their names", form: intForm, read: readInt},
+	"level":            {expected: "a level's number or name"},
+	"fairshare.Weight": {expected: "a weight such as 3 or 0.5", form: numberForm, rule: "be above 0 and at most 1000, with at most three decimals", read: asReadFunc(parse.Weight)},
+	"size":             {expected: "a size in bytes, KiB, MiB or GiB such as 64MiB", form: sizeForm, read: asReadFunc(parse.Size)},
+	"time.Duration":    {expected: expectedDuration, form: timeForm, read: asReadFunc(parse.Duration)},
+	"sync":             {expected: expectedDuration, form: regexp.MustCompile("^always$|" + timeForm.String()), read: readSync},
+	"config.Rate":      {expected: "a rate such as 100/s, 600/m or 1000/h", form: rateForm, rule: "be from 1 to 1000000 in a second, a minute, an hour or a day", read: readRate},
+	"config.CostRate":  {expected: "a rate such as 1000/s, 60000/m or 5000000/d", form: rateForm, rule: "be from 1 to 1000000000000 in a second, a minute, an hour or a day", read: readCostRate},
+	"fs.FileMode":      {expected: `permission bits in octal such as "0660"`, form: modeForm, rule: `let the owner read and write, such as "0660"`, read: readMode},
 
-	"agent":      {wants: "an agent's id", form: regexp.MustCompile(`^[A-Za-z0-9_.-]{0,253}$`), rule: "write up to 253 of A-Z a-z 0-9 _ - ."},
-	"bucket":     {wants: "a bucket's name", form: regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`), rule: "write 1 to 64 of A-Z a-z 0-9 _ -"},
-	"name":       {wants: "a name", form: nameForm, rule: nameRule}, // of a queue, a capsule or a schedule
-	"level name": {wants: "a level's name", form: nameForm, rule: nameRule, check: refuse(`^[0-9]+$`, "a level's name cannot be a number: add a letter")},
-	"plan":       {wants: "a plan's name", form: nameForm, rule: nameRule},
-	"domain":     {wants: "a JetStream domain", form: regexp.MustCompile(`^[^\s.*>]{1,255}$`), rule: "write the server's domain, without spaces, dots or wildcards"},
-	"prefix":     {wants: "a prefix", form: regexp.MustCompile(`^[a-z][a-z0-9_-]{0,15}$`), rule: "write a letter and up to 15 of a-z 0-9 _ -, in lower case"},
-	"path":       {wants: "a path"},
-	"folder":     {wants: "a path", check: refuse(`^$`, "the value is empty: write a path")},
-	"socket":     {wants: "a path", check: checkSocket},
-	"address":    {wants: "host:port", check: checkAddress},
-	"server":     {wants: "a NATS address", check: checkServer},
-	"user":       {wants: "a user's name"},
-	"header":     {wants: "a header's name", form: regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$"), rule: "write a name such as X-Tenant", check: checkHeader},
-	"field":      {wants: "a path of names", form: regexp.MustCompile(`^\.?[^.\s]+(\.[^.\s]+)*$`), rule: "write names with dots between, such as tenant.id"},
-	"tenant":     {wants: "a tenant key", check: checkKey, raw: true},
-	"template":   {wants: "a tenant key or a template"},
-	"stream":     {wants: "a stream's name", form: regexp.MustCompile(`^[^\s.*>/\\]{1,255}$`), rule: "write it without spaces, dots, wildcards and slashes"},
-	"subject":    {wants: "a subject", check: checkSubject},
-	"topic":      {wants: "a topic, or a pattern of topics", check: checkPattern},
-	"cron":       {wants: "a cron expression"},
-	"zone":       {wants: "a time zone", check: checkZone},
-	"job kind":   {wants: "a job's kind", check: checkJobKind},
-	"lock":       {wants: "a lock's name", check: checkLockName},
-	"data":       {wants: "text", raw: true},
+	"agent":      {expected: "an agent's id", form: regexp.MustCompile(`^[A-Za-z0-9_.-]{0,253}$`), rule: "write up to 253 of A-Z a-z 0-9 _ - ."},
+	"bucket":     {expected: "a bucket's name", form: regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`), rule: "write 1 to 64 of A-Z a-z 0-9 _ -"},
+	"name":       {expected: "a name", form: nameForm, rule: nameRule}, // of a queue, a capsule or a schedule
+	"level name": {expected: "a level's name", form: nameForm, rule: nameRule, check: rejectPatterns(`^[0-9]+$`, "a level's name cannot be a number: add a letter")},
+	"plan":       {expected: "a plan's name", form: nameForm, rule: nameRule},
+	"domain":     {expected: "a JetStream domain", form: regexp.MustCompile(`^[^\s.*>]{1,255}$`), rule: "write the server's domain, without spaces, dots or wildcards"},
+	"prefix":     {expected: "a prefix", form: regexp.MustCompile(`^[a-z][a-z0-9_-]{0,15}$`), rule: "write a letter and up to 15 of a-z 0-9 _ -, in lower case"},
+	"path":       {expected: "a path"},
+	"folder":     {expected: "a path", check: rejectPatterns(`^$`, "the value is empty: write a path")},
+	"socket":     {expected: "a path", check: checkSocket},
+	"address":    {expected: "host:port", check: checkAddress},
+	"server":     {expected: "a NATS address", check: checkServer},
+	"user":       {expected: "a user's name"},
+	"header":     {expected: "a header's name", form: regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$"), rule: "write a name such as X-Tenant", check: checkHeader},
+	"field":      {expected: "a path of names", form: regexp.MustCompile(`^\.?[^.\s]+(\.[^.\s]+)*$`), rule: "write names with dots between, such as tenant.id"},
+	"tenant":     {expected: "a tenant key", check: checkKey, raw: true},
+	"template":   {expected: "a tenant key or a template"},
+	"stream":     {expected: "a stream's name", form: regexp.MustCompile(`^[^\s.*>/\\]{1,255}$`), rule: "write it without spaces, dots, wildcards and slashes"},
+	"subject":    {expected: "a subject", check: checkSubject},
+	"topic":      {expected: "a topic, or a pattern of topics", check: checkPattern},
+	"cron":       {expected: "a cron expression"},
+	"zone":       {expected: "a time zone", check: checkZone},
+	"job kind":   {expected: "a job's kind", check: checkJobKind},
+	"lock":       {expected: "a lock's name", check: checkLockName},
+	"data":       {expected: "text", raw: true},
 
-	"header value": {wants: "text"},
+	"header value": {expected: "text"},
 }
 
 // oneOf lists what is known, for messages.
@@ -101,40 +101,40 @@ func oneOf(known []string) string {
 	return "one of " + strings.Join(known, ", ")
 }
 
-// value reads a value of the field, in a queue or without one. It returns what it can also with an
+// parseValue reads a value of the field, in a queue or without one. It returns what it can also with an
 // error, for checks that refer to it.
-func (f field) value(v value, q *Queue) (any, error) {
+func (f field) parseValue(v value, q *Queue) (any, error) {
 	k := f.kind
 	switch {
 	case v.Kind != yaml.ScalarNode && k.read == nil && v.Style&yaml.FlowStyle != 0 && (k.raw || k == kinds["template"]):
-		return nil, fmt.Errorf("expected %s, not %s: put it in quotes", k.wants, v.describe())
+		return nil, fmt.Errorf("expected %s, not %s: put it in quotes", k.expected, v.describe())
 	case v.Kind != yaml.ScalarNode:
-		return nil, fmt.Errorf("expected %s, not %s", k.wants, v.describe())
+		return nil, fmt.Errorf("expected %s, not %s", k.expected, v.describe())
 	case k == kinds["level"]:
 		return readLevel(v.Value, q)
-	case f.is("path", "folder", "socket") && !v.isQuoted() && !v.expanded && (boolForm.MatchString(v.Value) || numberForm.MatchString(v.Value)):
-		return nil, fmt.Errorf("expected %s, not %s: put the value in quotes if it really is a path", k.wants, v.describe())
+	case f.hasKind("path", "folder", "socket") && !v.isQuoted() && !v.expanded && (boolForm.MatchString(v.Value) || numberForm.MatchString(v.Value)):
+		return nil, fmt.Errorf("expected %s, not %s: put the value in quotes if it really is a path", k.expected, v.describe())
 	case k.read == nil: // as it is written: 007 keeps its zeros
-		return v.Value, k.text(v.Value)
+		return v.Value, k.checkText(v.Value)
 	}
 	x, err := k.read(v.Value)
 	switch {
 	case errors.Is(err, parse.ErrSyntax):
-		return nil, fmt.Errorf("expected %s, not %s", k.wants, v.describe())
-	case errors.Is(err, parse.ErrRange), err == nil && x != SyncAlways && f.outside(reflect.ValueOf(x)):
-		return x, fmt.Errorf("the value is %s, and must %s", shorten(strings.TrimSpace(v.Value)), f.must())
+		return nil, fmt.Errorf("expected %s, not %s", k.expected, v.describe())
+	case errors.Is(err, parse.ErrRange), err == nil && x != SyncAlways && f.isOutOfRange(reflect.ValueOf(x)):
+		return x, fmt.Errorf("the value is %s, and must %s", shorten(strings.TrimSpace(v.Value)), f.requirement())
 	}
 	return x, err
 }
 
-// must says which values are right.
-func (f field) must() string {
+// requirement says which values are right.
+func (f field) requirement() string {
 	low, high, _ := strings.Cut(f.Tag.Get("range"), " ")
 	return cmp.Or(f.kind.rule, "be from "+low+" to "+high)
 }
 
-// outside reports whether a number is not in the field's range.
-func (f field) outside(n reflect.Value) bool {
+// isOutOfRange reports whether a number is not in the field's range.
+func (f field) isOutOfRange(n reflect.Value) bool {
 	low, high, ranged := strings.Cut(f.Tag.Get("range"), " ")
 	if !ranged {
 		return false
@@ -148,8 +148,8 @@ func (f field) outside(n reflect.Value) bool {
 	return n.Int() < least.Int() || n.Int() > most.Int()
 }
 
-// text checks what can be any text, but for its form and its check.
-func (k *kind) text(s string) error {
+// checkText checks what can be any text, but for its form and its check.
+func (k *kind) checkText(s string) error {
 	const most = 4096
 	switch {
 	case !utf8.ValidString(s) || !k.raw && strings.ContainsFunc(s, unicode.IsControl):
@@ -157,15 +157,15 @@ func (k *kind) text(s string) error {
 	case len(s) > most:
 		return fmt.Errorf("the value has %d bytes, but the limit is %d", len(s), most)
 	case k.form != nil && !k.form.MatchString(s):
-		return fmt.Errorf("%q is not %s: %s", shorten(s), k.wants, k.rule)
+		return fmt.Errorf("%q is not %s: %s", shorten(s), k.expected, k.rule)
 	case k.check != nil:
 		return k.check(s)
 	}
 	return nil
 }
 
-// refuse makes a check of pairs: a form, and what is wrong with a text of that form.
-func refuse(pairs ...string) func(string) error {
+// rejectPatterns makes a check of pairs: a form, and what is wrong with a text of that form.
+func rejectPatterns(pairs ...string) func(string) error {
 	return func(s string) error {
 		for pair := range slices.Chunk(pairs, 2) {
 			if regexp.MustCompile(pair[0]).MatchString(s) {
@@ -178,15 +178,15 @@ func refuse(pairs ...string) func(string) error {
 
 var (
 	// checkHeader refuses names that publishers cannot give to an application header.
-	checkHeader = refuse(
+	checkHeader = rejectPatterns(
 		`(?i)^fairlead-header-.`, "the name has the prefix Fairlead-Header-: remove the prefix",
 		`(?i)^(content-(type|encoding)$|nats-|fairlead-)`, "the value is not a valid name for an application header: write another name, such as X-Tenant")
-	checkSubject = refuse(
+	checkSubject = rejectPatterns(
 		`^$|[ \t]`, "the value is not a subject: write words separated by dots, such as events.*.created",
 		`(^|\.)(\.|$)`, "the subject has an empty token: remove the extra dot",
 		`>\.`, `the wildcard ">" is not at the end of the subject: use ">" only as the last token`,
 		`[^.][*>]|[*>][^.]`, `the subject mixes a wildcard with other characters: "*" or ">" must be a whole token`)
-	checkPath = refuse(
+	checkPath = rejectPatterns(
 		`^$`, "the value is empty: write a path",
 		`^@`, "the value is an abstract socket, which has no owner and no file permissions: write a file path",
 		`/$`, "the path names a folder: add the name of the socket file")

@@ -25,8 +25,8 @@ import (
 //go:embed schema.json
 var Schema string
 
-// maxFile is how big a file may be, in bytes.
-const maxFile = 1 << 20
+// maxFileSize is how big a file may be, in bytes.
+const maxFileSize = 1 << 20
 
 // Load reads a file, with variables from the environment, and fills an absent
 // agent.id. It returns the configuration and what is probably not meant. If
@@ -71,9 +71,9 @@ func exists(path string) bool {
 
 func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 	c := new(Config)
-	if n := d.document(string(data)); n != nil {
+	if n := d.parseDocument(string(data)); n != nil {
 		d.read(n, "", root, reflect.ValueOf(c).Elem())
-		c.Agent.ID = agentID(c.Agent.ID)
+		c.Agent.ID = sanitizeAgentID(c.Agent.ID)
 		d.validate(c)
 		d.warnOfNames(c)
 		d.warnOfOpenResults(c)
@@ -117,7 +117,7 @@ func readFile(path string) (data []byte, err error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err == nil {
 		defer f.Close()
-		data, err = io.ReadAll(io.LimitReader(f, maxFile+1)) // one byte more is enough for document to refuse the file
+		data, err = io.ReadAll(io.LimitReader(f, maxFileSize+1)) // one byte more is enough for document to refuse the file
 	}
 	if errors.Is(err, syscall.EISDIR) {
 		return nil, errors.New("this path is a folder: give the path of the configuration file")

@@ -86,14 +86,14 @@ func (d *decoder) problem(at, format string, args ...any) {
 // check records a problem unless the value at the path has one already: a
 // mistake is told once.
 func (d *decoder) check(wrong bool, at, format string, args ...any) {
-	if wrong && d.sound(at) {
+	if wrong && d.isValid(at) {
 		d.problem(at, format, args...)
 	}
 }
 
 // warn records something that is probably not meant.
-func (d *decoder) warn(odd bool, at, format string, args ...any) {
-	if n := d.position(at); odd && len(d.warnings) < maxProblems {
+func (d *decoder) warn(suspicious bool, at, format string, args ...any) {
+	if n := d.position(at); suspicious && len(d.warnings) < maxProblems {
 		d.warnings = append(d.warnings, d.newProblem(n, at, format, args...))
 	}
 }
@@ -101,20 +101,20 @@ func (d *decoder) warn(odd bool, at, format string, args ...any) {
 // position finds where a path stands in the file: itself, else the nearest
 // enclosing value that is there, else the beginning.
 func (d *decoder) position(at string) *yaml.Node {
-	for at != "" && d.marks[at] == nil {
+	for at != "" && d.nodes[at] == nil {
 		at = at[:max(0, strings.LastIndexAny(at, ".["))]
 	}
-	return cmp.Or(d.marks[at], place(1, 1))
+	return cmp.Or(d.nodes[at], newPosition(1, 1))
 }
 
-// place is a position without a value.
-func place(line, column int) *yaml.Node { return &yaml.Node{Line: line, Column: column} }
+// newPosition is a position without a value.
+func newPosition(line, column int) *yaml.Node { return &yaml.Node{Line: line, Column: column} }
 
 // isSet reports whether the file itself gives a value at this path.
-func (d *decoder) isSet(at string) bool { return d.marks[at] != nil }
+func (d *decoder) isSet(at string) bool { return d.nodes[at] != nil }
 
-// sound reports whether none of the paths has a problem.
-func (d *decoder) sound(paths ...string) bool {
+// isValid reports whether none of the paths has a problem.
+func (d *decoder) isValid(paths ...string) bool {
 	return !slices.ContainsFunc(paths, func(at string) bool { return d.bad[at] })
 }
 

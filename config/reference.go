@@ -11,13 +11,13 @@ import (
 func ReferencePage() []byte {
 	var schema any
 	_ = json.Unmarshal([]byte(Schema), &schema) // generated, and read by tests
-	meanings := map[string]string{}
-	collectMeanings(schema, root, meanings)
-	return referencePage(meanings)
+	descriptions := map[string]string{}
+	collectDescriptions(schema, root, descriptions)
+	return referencePage(descriptions)
 }
 
-// collectMeanings notes the descriptions that a part of the schema has for the settings in f, by their paths.
-func collectMeanings(schema any, f field, meanings map[string]string) {
+// collectDescriptions notes the descriptions that a part of the schema has for the settings in f, by their paths.
+func collectDescriptions(schema any, f field, descriptions map[string]string) {
 	node, ok := schema.(map[string]any)
 	if !ok {
 		return
@@ -25,18 +25,18 @@ func collectMeanings(schema any, f field, meanings map[string]string) {
 	properties, _ := node["properties"].(map[string]any)
 	for _, part := range f.fields {
 		if property, ok := properties[part.key].(map[string]any); ok {
-			meanings[part.path], _ = property["description"].(string)
-			collectMeanings(property, part, meanings)
+			descriptions[part.path], _ = property["description"].(string)
+			collectDescriptions(property, part, descriptions)
 		}
 	}
 	alternatives, _ := node["anyOf"].([]any)
 	for _, inner := range append(alternatives, node["items"], node["additionalProperties"]) {
-		collectMeanings(inner, f, meanings)
+		collectDescriptions(inner, f, descriptions)
 	}
 }
 
-// changesLive tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
-func changesLive(path string) bool {
+// isReloadable tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
+func isReloadable(path string) bool {
 	switch path {
 	case "agent.drain_timeout", "capsules[].queues", "capsules[].order", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
@@ -47,7 +47,7 @@ func changesLive(path string) bool {
 }
 
 // referencePage makes the page, with the meanings of the settings by their paths.
-func referencePage(meanings map[string]string) []byte {
+func referencePage(descriptions map[string]string) []byte {
 	b := []byte(`# Configuration reference
 
 For examples, see the [configuration guide](configuration.md). <!-- make docs writes this page -->
@@ -56,13 +56,13 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 - In paths, ` + "`[]`" + ` means any list item, and ` + "`*`" + ` means a name that you choose.
 `)
 	root.visit(func(f field) {
-		path, meaning, def, live, required := f.path, meanings[f.path], f.Tag.Get("default"), "", f.Tag.Get("required") != ""
+		path, meaning, def, live, required := f.path, descriptions[f.path], f.Tag.Get("default"), "", f.Tag.Get("required") != ""
 		for _, lead := range []string{" Default: ", " Absent: "} {
 			if before, after, ok := strings.Cut(meaning, lead); ok {
 				meaning, def = before, strings.TrimSuffix(after, ".")
 			}
 		}
-		kind, bounds := inWords(f, f.Type)
+		kind, bounds := describeType(f, f.Type)
 		if f.key == "url" {
 			kind = "NATS address, or list of them"
 		}
@@ -85,7 +85,7 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 		path = "`" + path + "`"
 		if kind == "mapping" {
 			path = "**" + path + "**"
-		} else if changesLive(strings.Trim(path, "`")) {
+		} else if isReloadable(strings.Trim(path, "`")) {
 			live = "live"
 		}
 		b = fmt.Appendf(b, "| %s | %s | %s | %s | %s | %s |\n", path, kind, def, bounds, live, strings.ReplaceAll(meaning, "|", "\\|"))
@@ -101,17 +101,17 @@ func (f field) visit(do func(field)) {
 	}
 }
 
-// inWords says what a value of a type is in a field, and which ones are right.
-func inWords(f field, t reflect.Type) (kind, bounds string) {
+// describeType says what a value of a type is in a field, and which ones are right.
+func describeType(f field, t reflect.Type) (kind, bounds string) {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return inWords(f, t.Elem())
+		return describeType(f, t.Elem())
 	case reflect.Slice, reflect.Map:
-		least, most, of := f.items()
+		least, most, of := f.itemBounds()
 		if bounds = fmt.Sprintf("%d to %d items", least, most); least == 0 {
 			bounds = fmt.Sprintf("up to %d items", most)
 		}
-		item, each := inWords(f, t.Elem())
+		item, each := describeType(f, t.Elem())
 		if each != "" {
 			bounds += ", each " + each
 		}
@@ -134,11 +134,11 @@ func inWords(f field, t reflect.Type) (kind, bounds string) {
 		}
 		return s
 	}
-	kind, _, _ = strings.Cut(trim(f.kind.wants, "an ", "a "), " such as")
+	kind, _, _ = strings.Cut(trim(f.kind.expected, "an ", "a "), " such as")
 	if f.kind.read == nil {
 		bounds = trim(f.kind.rule, "write ", "it ")
 	} else if f.Tag.Get("range") != "" {
-		bounds = trim(f.must(), "be ", "from ")
+		bounds = trim(f.requirement(), "be ", "from ")
 	}
 	return kind, bounds
 }

@@ -18,8 +18,8 @@ const (
 	maxCost   = 1_000_000_000_000
 )
 
-// reader adapts a parser to kind.read.
-func reader[T any](read func(string) (T, error)) func(string) (any, error) {
+// asReadFunc adapts a parser to kind.read.
+func asReadFunc[T any](read func(string) (T, error)) func(string) (any, error) {
 	return func(s string) (any, error) {
 		x, err := read(s)
 		if err != nil {
@@ -36,7 +36,7 @@ func readInt(s string) (any, error) {
 	if octalForm.MatchString(s) {
 		return nil, fmt.Errorf("expected a whole number without leading zeros, not %s", shorten(s))
 	}
-	return reader(parse.Int)(s)
+	return asReadFunc(parse.Int)(s)
 }
 
 // readSwitch reads a word for on or off. It takes no 1 or 0: in place of a section, they may be amounts.
@@ -69,7 +69,7 @@ func readSync(s string) (any, error) {
 	if strings.EqualFold(s, "always") {
 		return SyncAlways, nil
 	}
-	return reader(parse.Duration)(s)
+	return asReadFunc(parse.Duration)(s)
 }
 
 func readRate(s string) (any, error) {

@@ -25,7 +25,7 @@ func checkLockName(name string) error {
 
 // checkScheduleLock refuses a lock that a publish to the queue would refuse.
 func (d *decoder) checkScheduleLock(at string, q *Queue, s Schedule) {
-	d.check(s.LockLimit > 0 && s.Lock == "" && d.sound(at+".lock"), at+".lock_limit", "this setting needs a lock: add lock, or remove lock_limit")
+	d.check(s.LockLimit > 0 && s.Lock == "" && d.isValid(at+".lock"), at+".lock_limit", "this setting needs a lock: add lock, or remove lock_limit")
 	d.check(s.Lock != "" && q.OrderedKeys, at+".lock", "a lock cannot be combined with ordered_keys: remove the lock, or use another queue")
 	d.check(s.Lock != "" && q.SingleActiveConsumer, at+".lock", "a lock cannot be combined with single_active_consumer: remove the lock, or use another queue")
 }

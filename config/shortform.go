@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// examples show a section to someone who wrote a single value in its place.
-var examples = map[string]string{
+// sectionExamples show a section to someone who wrote a single value in its place.
+var sectionExamples = map[string]string{
 	"nats":         "{url: nats://HOST:4222}",
 	"embedded":     "{store_dir: ./data}",
 	"tls":          "{ca: ca.pem}",
@@ -31,11 +31,11 @@ var examples = map[string]string{
 	"weights":      "{acme: 3}",
 }
 
-// optional are the sections that switch something on by being there.
-var optional = []string{"compress", "embedded", "history"}
+// optionalSections are the sections that switch something on by being there.
+var optionalSections = []string{"compress", "embedded", "history"}
 
-// shortForm reads a single value that stands for a section or a list, and reports whether it was one.
-func (d *decoder) shortForm(v value, at string, f field, into reflect.Value) bool {
+// readShortForm reads a single value that stands for a section or a list, and reports whether it was one.
+func (d *decoder) readShortForm(v value, at string, f field, into reflect.Value) bool {
 	if f.kind != nil {
 		// With a comma it is several items, which "1s, 5s" as one duration would add up.
 		single := into.Kind() == reflect.Slice && f.key != "url" && !strings.ContainsAny(v.Value, ", ")
@@ -53,19 +53,19 @@ func (d *decoder) shortForm(v value, at string, f field, into reflect.Value) boo
 	case f.key == "history" && !isSwitch:
 		if age, err := parse.Duration(v.Value); err != nil || age != 0 {
 			d.set(defaults, at, f, into)
-			d.set(v, at, f.at("max_age"), into.Elem().FieldByName("MaxAge"))
+			d.set(v, at, f.child("max_age"), into.Elem().FieldByName("MaxAge"))
 		}
 		return true
 	}
 	switch {
-	case isSwitch && f.at("enabled").key != "":
+	case isSwitch && f.child("enabled").key != "":
 		into.FieldByName("Enabled").SetBool(on)
-	case !isSwitch || !slices.Contains(optional, f.key):
+	case !isSwitch || !slices.Contains(optionalSections, f.key):
 		return false
 	case on:
 		d.set(defaults, at, f, into)
 	default:
-		delete(d.marks, at) // as if the key were not there
+		delete(d.nodes, at) // as if the key were not there
 	}
 	return true
 }

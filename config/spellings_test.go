@@ -136,7 +136,7 @@ func TestAStoreInAFolderNamedTildeIsKept(t *testing.T) {
 }
 
 func TestANoBreakSpaceAfterAKeyIsFoundInItsOwnLine(t *testing.T) {
-	text := said("nats:\n  url:\u00a0nats://nats:4222\n  prefix: fl\nqueues: [{name: q}]\n", "")
+	text := messagesFor("nats:\n  url:\u00a0nats://nats:4222\n  prefix: fl\nqueues: [{name: q}]\n", "")
 	if !strings.Contains(text, "f.yaml:2:") || !strings.Contains(text, "U+00A0") {
 		t.Error(text)
 	}

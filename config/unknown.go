@@ -8,9 +8,9 @@ import (
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
-// habits are what people write for a setting because another system calls it so: words without their _, in a mapping
+// foreignNames are what people write for a setting because another system calls it so: words without their _, in a mapping
 // or ("") in any but those of the agent itself, the setting's path, and what is different about it. The first match counts.
-var habits = []struct{ words, in, setting, note string }{
+var foreignNames = []struct{ words, in, setting, note string }{
 	{"dlq dlx deadletter deadletterqueue deadletterexchange deadlettertopic deadletterpolicy redrivepolicy", "", "queues[].dead_letters", ""},
 	{"priority", "capsules[]", "capsules[].consumer_priority", ""},
 	{"priority", "", "queues[].priority_levels", ", how many levels there are; or default_priority, the level of jobs without a priority"},
@@ -44,11 +44,11 @@ var habits = []struct{ words, in, setting, note string }{
 
 // suggestKey ends the message about a key that a section does not have with the setting that was probably meant.
 func suggestKey(f field, key string) string {
-	word, first := squeeze(key), f.fields[0]
+	word, first := normalizeKey(key), f.fields[0]
 	section := strings.TrimSuffix(first.path, first.key)
 	// In other sections the same words are about other things: nats.timeout is none of a message.
 	if top, _, _ := strings.Cut(section, "."); top == "" || top == "queues[]" || top == "capsules[]" {
-		for _, h := range habits {
+		for _, h := range foreignNames {
 			if (h.in == "" || h.in+"." == section) && slices.Contains(strings.Fields(h.words), word) {
 				return didYouMean(section, h.setting) + h.note + "?"
 			}
@@ -56,7 +56,7 @@ func suggestKey(f field, key string) string {
 	}
 	var inside []string
 	best, rank, count := "", 3, 0 // of the settings with this name: those right here, those further inside, those elsewhere
-	for _, s := range root.all() {
+	for _, s := range root.descendants() {
 		path, here := strings.CutPrefix(s.path, section)
 		at := min(strings.Count(path, "."), 1)
 		if here && !strings.ContainsAny(path, "[*") {
@@ -64,7 +64,7 @@ func suggestKey(f field, key string) string {
 		} else if at = 2; s.key == "timeout" || !strings.Contains(s.key, "_") && s.path != "queues[]."+s.key && s.path != "capsules[]."+s.key {
 			continue // elsewhere, a single word does not say what it is
 		}
-		if squeeze(s.key) == word && at <= rank {
+		if normalizeKey(s.key) == word && at <= rank {
 			if at < rank {
 				count = 0
 			}
@@ -123,5 +123,5 @@ func fold(key string) string {
 	return strings.ToLower(strings.ReplaceAll(key[:min(len(key), 64)], "-", "_"))
 }
 
-// squeeze makes maxMessages, max-messages and MAX_MESSAGES the same.
-func squeeze(key string) string { return strings.ReplaceAll(fold(key), "_", "") }
+// normalizeKey makes maxMessages, max-messages and MAX_MESSAGES the same.
+func normalizeKey(key string) string { return strings.ReplaceAll(fold(key), "_", "") }

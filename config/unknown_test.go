@@ -69,15 +69,15 @@ func TestUnknownKeys(t *testing.T) {
 // Each row of the table leads to a setting, and none hides a later one.
 func TestHabitsLeadToSettings(t *testing.T) {
 	there, seen := map[string]bool{}, map[string]bool{}
-	for _, f := range root.all() {
+	for _, f := range root.descendants() {
 		there[f.path] = true
 	}
-	for _, h := range habits {
+	for _, h := range foreignNames {
 		if !there[h.setting] {
 			t.Errorf("%s: there is no setting %s", h.words, h.setting)
 		}
 		for word := range strings.FieldsSeq(h.words) {
-			if seen[word] || seen[h.in+" "+word] || squeeze(word) != word {
+			if seen[word] || seen[h.in+" "+word] || normalizeKey(word) != word {
 				t.Errorf("%s in %q is in an earlier row, or nobody can write it", word, h.in)
 			}
 			seen[strings.TrimSpace(h.in+" "+word)] = true

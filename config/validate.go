@@ -36,18 +36,18 @@ func (d *decoder) validate(c *Config) {
 
 // checkNATS makes sure that there is one server and at most one way to sign in to it.
 func (d *decoder) checkNATS(n *NATS) {
-	remote, inside := d.isSet("nats.url"), d.isSet("nats.embedded")
-	d.check(remote && inside, "nats.embedded", "url and embedded are both set: remove the one that the agent should not use")
-	d.check(!remote && !inside && d.sound("nats.url", "nats.embedded"), "nats",
+	remote, embedded := d.isSet("nats.url"), d.isSet("nats.embedded")
+	d.check(remote && embedded, "nats.embedded", "url and embedded are both set: remove the one that the agent should not use")
+	d.check(!remote && !embedded && d.isValid("nats.url", "nats.embedded"), "nats",
 		"this section has no server: write `url: nats://HOST:4222`, or `embedded: {store_dir: ./data}` for a server inside the agent")
 	web := strings.Count(" "+strings.Join(n.URLs, " "), " ws")
 	d.check(web > 0 && web < len(n.URLs), "nats.url", "the list mixes ws:// or wss:// with other schemes: use one kind")
-	d.check((n.User == "") != (n.PasswordFile == ""), d.first("nats.user", "nats.password_file"), "only one of user and password_file is set: set both or neither")
+	d.check((n.User == "") != (n.PasswordFile == ""), d.firstSet("nats.user", "nats.password_file"), "only one of user and password_file is set: set both or neither")
 	d.check(n.TLS != nil && (n.TLS.Cert == "") != (n.TLS.Key == ""), "nats.tls", "only one of cert and key is set: set both or neither")
-	d.check(inside && !remote && n.Domain != "", "nats.domain", "this setting does not apply to an embedded server: remove it")
+	d.check(embedded && !remote && n.Domain != "", "nats.domain", "this setting does not apply to an embedded server: remove it")
 	ways := slices.DeleteFunc([]string{"creds", "nkey", "user", "token_file", "tls"}, func(way string) bool { return !d.isSet("nats." + way) })
 	for i, way := range ways {
-		d.check(inside && !remote, "nats."+way, "this setting is not needed for an embedded server: remove it")
+		d.check(embedded && !remote, "nats."+way, "this setting is not needed for an embedded server: remove it")
 		d.check(i > 0 && way != "tls", "nats."+way, "%s and %s are both set: use only one way to authenticate", ways[0], way)
 	}
 }
@@ -57,14 +57,14 @@ func (d *decoder) checkListen(l *Listen) {
 	const socket, admin = "listen.socket", "listen.admin_socket"
 	if !d.isSet(admin) {
 		l.AdminSocket = filepath.Join(filepath.Dir(l.Socket), "admin.sock")
-		if err := checkSocket(l.AdminSocket); err != nil && d.sound(socket) {
+		if err := checkSocket(l.AdminSocket); err != nil && d.isValid(socket) {
 			d.problem(admin, "the default path, admin.sock in the folder of listen.socket, cannot be used: %v", err)
 		}
 	}
 	same := filepath.Clean(l.Socket) == filepath.Clean(l.AdminSocket)
 	d.check(same && d.isSet(admin), admin, "socket and admin_socket are the same path: use different ones")
 	d.check(same && !d.isSet(admin), socket, "this is the default path of admin_socket: set admin_socket too, or choose another path")
-	d.check(l.ProbesHTTP != "" && l.ProbesHTTP != AnyLoopbackPort && l.ProbesHTTP == l.DashboardHTTP, d.first("listen.dashboard_http", "listen.probes_http"),
+	d.check(l.ProbesHTTP != "" && l.ProbesHTTP != AnyLoopbackPort && l.ProbesHTTP == l.DashboardHTTP, d.firstSet("listen.dashboard_http", "listen.probes_http"),
 		"probes_http and dashboard_http are the same address: use different ones")
 }
 
@@ -83,10 +83,10 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	if from := at + ".fair_share.key_from"; q.FairShare.KeyFrom != nil {
 		header, json := d.isSet(from+".header"), d.isSet(from+".json")
 		d.check(header && json, from+".json", "header and json are both set: keep one")
-		d.check(!header && !json && d.sound(from+".header", from+".json"), from, "this setting is empty: write {header: X-Tenant} or {json: tenant.id}")
+		d.check(!header && !json && d.isValid(from+".header", from+".json"), from, "this setting is empty: write {header: X-Tenant} or {json: tenant.id}")
 	}
 	l, limits := q.Limits, at+".limits"
-	d.check(l.Overflow == OverflowRing && l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey == 0 && d.sound(limits+".max_messages", limits+".max_bytes", limits+".max_messages_per_key"),
+	d.check(l.Overflow == OverflowRing && l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey == 0 && d.isValid(limits+".max_messages", limits+".max_bytes", limits+".max_messages_per_key"),
 		limits+".overflow", "the value is \"ring\", but the queue has no size limit: set max_messages, max_bytes or max_messages_per_key")
 	if l.Overflow == OverflowNone {
 		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is \"none\", but the queue has limits: write \"reject\" or \"ring\", or remove the limits")
@@ -115,8 +115,8 @@ func (d *decoder) checkIsolation(at string, q *Queue) {
 	}
 	d.warn(q.FairShare.By != ShareByTurns && !q.FairShare.Enabled, at+".fair_share.by", "this setting has no effect while fair_share is off")
 	l, limits := q.Limits, at+".limits"
-	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.sound(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
-	if l.Headroom == 0 || !d.sound(limits+".in_flight", at+".priority_levels") {
+	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.isValid(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
+	if l.Headroom == 0 || !d.isValid(limits+".in_flight", at+".priority_levels") {
 		return
 	}
 	headroom := limits + ".headroom"
@@ -130,12 +130,12 @@ func (d *decoder) checkPlans(at string, q *Queue) {
 	d.warn(len(q.Plans) > 0 && !q.KeysApart(), at+".plans", "plans have no effect on a queue with single_active_consumer unless fair_share is on")
 	for _, key := range slices.Sorted(maps.Keys(q.Tenants)) {
 		_, known := q.Plans[q.Tenants[key]]
-		d.check(!known && d.sound(at+".plans"), join(at+".tenants", key), "there is no plan %s: use one of the names under plans", q.Tenants[key])
+		d.check(!known && d.isValid(at+".plans"), join(at+".tenants", key), "there is no plan %s: use one of the names under plans", q.Tenants[key])
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Plans)) {
 		p, here := q.Plans[name], join(at+".plans", name)
 		d.warn(p.Weight > 0 && !q.FairShare.Enabled, here+".weight", "this setting has no effect while fair_share is off")
-		d.check(p.Burst > 0 && p.Rate.Starts == 0 && d.sound(here+".rate"), here+".burst", "this setting needs a rate: set rate to a value such as 100/m")
+		d.check(p.Burst > 0 && p.Rate.Starts == 0 && d.isValid(here+".rate"), here+".burst", "this setting needs a rate: set rate to a value such as 100/m")
 	}
 }
 
@@ -155,7 +155,7 @@ func (d *decoder) checkSources(at string, q *Queue) {
 		stars := strings.Count(s.Subject, "*")
 		whole, part, key := wildcardForm.MatchString(s.Key), templateForm.FindString(s.Key), here+".key"
 		switch {
-		case !d.sound(here + ".subject"):
+		case !d.isValid(here + ".subject"):
 		case whole:
 			d.check(s.Wildcard() < 1 || s.Wildcard() > stars, key, "%s refers to a wildcard that does not exist: the number of * wildcards in the subject %q is %d", s.Key, shorten(s.Subject), stars)
 		case part != "":
@@ -190,9 +190,9 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 		_, err := s.Times()
 		d.check(d.isSet(crontab) && d.isSet(every), every, `"cron" and "every" are both set: remove one of the two`)
 		d.check(d.isSet(zone) && d.isSet(every), zone, `a time zone applies only to "cron", not to "every": remove the time zone`)
-		d.check(!d.isSet(crontab) && !d.isSet(every) && d.sound(crontab, every), here, "the schedule does not say when to run: write `cron: \"0 3 * * *\"` or `every: 10m`")
+		d.check(!d.isSet(crontab) && !d.isSet(every) && d.isValid(crontab, every), here, "the schedule does not say when to run: write `cron: \"0 3 * * *\"` or `every: 10m`")
 		d.check(strings.HasPrefix(s.Cron, "@every"), crontab, "the value is an interval: write `every: 10m` instead of cron")
-		d.check(d.isSet(crontab) && d.sound(every, zone) && err != nil, crontab, "the value is not a cron expression such as 0 3 * * *: %v", err)
+		d.check(d.isSet(crontab) && d.isValid(every, zone) && err != nil, crontab, "the value is not a cron expression such as 0 3 * * *: %v", err)
 		ofCron, ofZone := s.Warnings()
 		d.warn(ofCron != "", crontab, "%s", ofCron)
 		d.warn(ofZone != "", zone, "%s", ofZone)
@@ -215,8 +215,8 @@ func (d *decoder) checkNames(list string, n int, name func(int) string) {
 		at := index(list, i) + ".name"
 		if earlier, twice := first[name(i)]; twice {
 			d.check(true, at, "%s appears twice, first on line %d: names must differ", name(i), earlier)
-		} else if d.isSet(at) && d.sound(at) {
-			first[name(i)] = d.marks[at].Line
+		} else if d.isSet(at) && d.isValid(at) {
+			first[name(i)] = d.nodes[at].Line
 		}
 	}
 }
@@ -227,31 +227,31 @@ func (d *decoder) checkCapsules(c *Config) {
 	for i, q := range c.Queues {
 		names[i] = q.Name
 	}
-	read, mistaken := map[string]bool{"": true}, false // a queue without a name needs no capsule
+	served, hasUnknownQueue := map[string]bool{"": true}, false // a queue without a name needs no capsule
 	for i, capsule := range c.Capsules {
 		c.Capsules[i].FollowsSlots = !d.isSet(index("capsules", i) + ".concurrency")
 		for j, name := range capsule.Queues {
 			at, n := index(index("capsules", i)+".queues", j), slices.Index(names, name)
 			if n < 0 || name == "" {
-				mistaken = true
+				hasUnknownQueue = true
 				known := strings.Fields(strings.Join(names, " ")) // without those that have none
 				d.check(len(known) > 0, at, "there is no queue %s%s", name, cmp.Or(suggest(name, known), ": write "+oneOf(known)))
 				continue
 			}
 			d.check(slices.Contains(capsule.Queues[:j], name), at, "%s appears twice: only its first position counts", name)
-			read[name] = true
+			served[name] = true
 			c.Queues[n].SingleActiveConsumer = c.Queues[n].SingleActiveConsumer || capsule.SingleActiveConsumer
 		}
 	}
-	if mistaken {
+	if hasUnknownQueue {
 		return // which queues are read is not known
 	}
 	written := c.Capsules
 	for _, name := range names {
-		if read[name] {
+		if served[name] {
 			continue
 		}
-		read[name] = true
+		served[name] = true
 		if same := slices.IndexFunc(written, func(other Capsule) bool { return other.Name == name }); same >= 0 {
 			d.check(true, index("capsules", same)+".queues", "queue %s is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name. Add %s to this capsule or to another capsule", name, name)
 			continue
@@ -264,7 +264,7 @@ func (d *decoder) checkCapsules(c *Config) {
 // being taken for dead, and a holder of a queue that dies is noticed by its lease.
 // If its work came back sooner than that, it would wait for a holder that is not there yet.
 func (d *decoder) checkCoordination(c *Config) {
-	const beat, stale, lease = "coordination.heartbeat_interval", "coordination.stale_after", "coordination.lease_ttl"
+	const heartbeat, stale, lease = "coordination.heartbeat_interval", "coordination.stale_after", "coordination.lease_ttl"
 	if !d.isSet("coordination.bucket") {
 		c.Coordination.Bucket = "fairlead"
 		if c.NATS.Prefix != "fl" {
@@ -276,8 +276,8 @@ func (d *decoder) checkCoordination(c *Config) {
 	}
 	interval, ttl := c.Coordination.HeartbeatInterval, c.Coordination.LeaseTTL
 	const rule = "%s is %s, but must be at least twice heartbeat_interval (%s): write %s or more"
-	d.check(c.Coordination.StaleAfter < 2*interval, d.first(stale, beat), rule, "stale_after", formatTime(c.Coordination.StaleAfter), formatTime(interval), formatTime(2*interval))
-	d.check(ttl < 2*interval, d.first(lease, beat), rule, "lease_ttl", formatTime(ttl), formatTime(interval), formatTime(2*interval))
+	d.check(c.Coordination.StaleAfter < 2*interval, d.firstSet(stale, heartbeat), rule, "stale_after", formatTime(c.Coordination.StaleAfter), formatTime(interval), formatTime(2*interval))
+	d.check(ttl < 2*interval, d.firstSet(lease, heartbeat), rule, "lease_ttl", formatTime(ttl), formatTime(interval), formatTime(2*interval))
 
 	shortest := Queue{AckWait: math.MaxInt64}
 	for i, q := range c.Queues {
@@ -291,8 +291,8 @@ func (d *decoder) checkCoordination(c *Config) {
 	d.check(d.isSet(lease) && ttl > shortest.AckWait, lease, "the value is %s, which is above the ack_wait of queue %s (%s): lower this value, or raise ack_wait", formatTime(ttl), shortest.Name, formatTime(shortest.AckWait))
 }
 
-// first picks, of the settings that a problem lies between, the first one that
+// firstSet picks, of the settings that a problem lies between, the first one that
 // the file gives.
-func (d *decoder) first(paths ...string) string {
+func (d *decoder) firstSet(paths ...string) string {
 	return paths[max(slices.IndexFunc(paths, d.isSet), 0)]
 }

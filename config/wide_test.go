@@ -24,7 +24,7 @@ func TestAFileMayBeUTF16(t *testing.T) {
 			t.Errorf("got %+v, %v", got, err)
 		}
 		// Load cuts a file off after the limit, and half of that is a valid file again.
-		if _, err := parse(text + strings.Repeat("#", maxFile/2)); err == nil || !strings.Contains(err.Error(), "larger than the limit of 1MiB") {
+		if _, err := parse(text + strings.Repeat("#", maxFileSize/2)); err == nil || !strings.Contains(err.Error(), "larger than the limit of 1MiB") {
 			t.Errorf("a file that is too big: %v", err)
 		}
 	}

@@ -2,8 +2,8 @@ package fairshare
 
 import "maps"
 
-// discipline is anything that decides whose message is next: the Picker, and the controls that must fail where it does not.
-type discipline interface {
+// scheduler is anything that decides whose message is next: the Picker, and the controls that must fail where it does not.
+type scheduler interface {
 	arrive(key string, w Weight)
 	// next takes one message; false when nothing waits.
 	next() (string, bool)

@@ -19,7 +19,7 @@ type script struct {
 }
 
 // play runs the script and gives the deliveries in order.
-func play(d discipline, s script) []string {
+func play(d scheduler, s script) []string {
 	var out []string
 	served := ""
 	for i := range s.steps {
@@ -32,10 +32,10 @@ func play(d discipline, s script) []string {
 	return out
 }
 
-// outruns checks the one-sided promise: over no stretch of time does a key get
+// checkNoLead checks the one-sided promise: over no stretch of time does a key get
 // more than one turn each ahead of victim, which waits all the time, in service
 // per weight, not even by leaving and coming back. It describes a violation.
-func outruns(s script, victim string, deliveries []string) error {
+func checkNoLead(s script, victim string, deliveries []string) error {
 	for _, key := range sortedKeys(s.weights) {
 		if key == victim {
 			continue
@@ -59,9 +59,9 @@ func outruns(s script, victim string, deliveries []string) error {
 	return nil
 }
 
-// diverges checks the bound between keys that wait all the time: at every moment
+// checkEqualShares checks the bound between keys that wait all the time: at every moment
 // their service per weight differs by one turn each at most.
-func diverges(s script, keys, deliveries []string) error {
+func checkEqualShares(s script, keys, deliveries []string) error {
 	served := map[string]float64{}
 	for i, d := range deliveries {
 		served[d] += 1000 / float64(s.weights[d])
@@ -163,14 +163,14 @@ func flockWeights() map[string]Weight {
 // check applies what is promised for the script: b waits all the time in each.
 func check(s script, deliveries []string) error {
 	if s.name == "deep" {
-		return diverges(s, []string{"a", "b", "c"}, deliveries)
+		return checkEqualShares(s, []string{"a", "b", "c"}, deliveries)
 	}
-	return outruns(s, "b", deliveries)
+	return checkNoLead(s, "b", deliveries)
 }
 
 func TestNobodyOutrunsABackloggedTenant(t *testing.T) {
 	for _, s := range scripts {
-		if err := check(s, play(newLanes(), s)); err != nil {
+		if err := check(s, play(newTenantQueues(), s)); err != nil {
 			t.Errorf("%s: %v", s.name, err)
 		}
 	}
@@ -180,7 +180,7 @@ func TestNobodyOutrunsABackloggedTenant(t *testing.T) {
 func TestNobodyOutrunsABackloggedTenantAtRandom(t *testing.T) {
 	for seed := range uint64(60) {
 		s := randomScript(seed)
-		if err := check(s, play(newLanes(), s)); err != nil {
+		if err := check(s, play(newTenantQueues(), s)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	}
@@ -213,13 +213,13 @@ func randomScript(seed uint64) script {
 func TestControlsFail(t *testing.T) {
 	for _, control := range []struct {
 		name  string
-		make  func() discipline
+		make  func() scheduler
 		fails []string
 	}{
-		{"no mistake", func() discipline { return newNaive(naiveStride{}) }, nil},
-		{"arrival order", func() discipline { return &arrivalOrder{} }, []string{"deep"}},
-		{"forgets debt", func() discipline { return newNaive(naiveStride{forgetsDebt: true}) }, []string{"flapping", "flock"}},
-		{"no virtual time", func() discipline { return newNaive(naiveStride{noVirtualTime: true}) }, []string{"sleeper"}},
+		{"no mistake", func() scheduler { return newNaive(naiveStride{}) }, nil},
+		{"arrival order", func() scheduler { return &arrivalOrder{} }, []string{"deep"}},
+		{"forgets debt", func() scheduler { return newNaive(naiveStride{forgetsDebt: true}) }, []string{"flapping", "flock"}},
+		{"no virtual time", func() scheduler { return newNaive(naiveStride{noVirtualTime: true}) }, []string{"sleeper"}},
 	} {
 		for _, s := range scripts {
 			err := check(s, play(control.make(), s))
@@ -233,15 +233,15 @@ func TestControlsFail(t *testing.T) {
 // Ties are broken by the keys, never by who happened to come first. Replaying
 // one history cannot show that; permuting arrivals of the same instant does.
 func TestSameInstantArrivalsCommute(t *testing.T) {
-	if d := permuted(func() discipline { return newLanes() }); d != "" {
+	if d := permuted(func() scheduler { return newTenantQueues() }); d != "" {
 		t.Error(d)
 	}
-	if permuted(func() discipline { return newNaive(naiveStride{tiesByArrival: true}) }) == "" {
+	if permuted(func() scheduler { return newNaive(naiveStride{tiesByArrival: true}) }) == "" {
 		t.Error("the control, which breaks ties by arrival, passes: the check is blind")
 	}
 }
 
-func permuted(make func() discipline) string {
+func permuted(make func() scheduler) string {
 	rnd := rand.New(rand.NewPCG(4, 4))
 	keys := []string{"a", "b", "c", "d", "e", "f", "g"}
 	weights := []Weight{1000, 1000, 2000, 2000, 500, 1000, 3000}

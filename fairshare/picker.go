@@ -4,9 +4,9 @@ import (
 	"container/heap"
 )
 
-// cost is what a turn of the smallest weight costs; a turn of weight w costs cost/w. The weights that people write divide it, so their
+// turnStride is what a turn of the smallest weight costs; a turn of weight w costs cost/w. The weights that people write divide it, so their
 // passes are exact. Of any other weight a billion turns are less than one turn off.
-const cost = 1_441_440_000_000_000
+const turnStride = 1_441_440_000_000_000
 
 const (
 	// maxDebts is how many keys without work are remembered with their debts. Where each message has a key of its own and the backlog
@@ -23,10 +23,10 @@ const (
 // is ready. Do not copy it once it is in use.
 type Picker struct {
 	keys    map[string]*entry
-	active  entries // have work
-	resting entries // have no work, and are in debt
-	virtual uint64  // the pass at which the latest turn began
-	contest uint64  // changes whenever a key is charged a cost while no other key has work
+	active  entryHeap // have work
+	debtors entryHeap // have no work, and are in debt
+	virtual uint64    // the pass at which the latest turn began
+	contest uint64    // changes whenever a key is charged a cost while no other key has work
 }
 
 // entry is what a Picker knows of a key. It is in one of the two heaps.
@@ -56,7 +56,7 @@ func (p *Picker) Wake(key string, order uint64) {
 		}
 		return
 	default:
-		heap.Remove(&p.resting, e.index)
+		heap.Remove(&p.debtors, e.index)
 	}
 	e.pass, e.order, e.active = max(e.pass, p.virtual), order, true
 	heap.Push(&p.active, e)
@@ -70,8 +70,8 @@ func (p *Picker) Sleep(key string) {
 	}
 	heap.Remove(&p.active, e.index)
 	e.active = false
-	heap.Push(&p.resting, e)
-	p.forget()
+	heap.Push(&p.debtors, e)
+	p.dropDebts()
 }
 
 // Waiting returns the number of keys that have work.
@@ -93,13 +93,13 @@ func (p *Picker) Serve(w Weight) {
 	}
 }
 
-// forget drops the debts that virtual time has passed, and those beyond the bound. When no key has work, it drops all of them: nobody
+// dropDebts drops the debts that virtual time has passed, and those beyond the bound. When no key has work, it drops all of them: nobody
 // waits to whom they are owed.
-func (p *Picker) forget() {
+func (p *Picker) dropDebts() {
 	over := len(p.active) == 0
-	for len(p.resting) > 0 && (over || p.resting[0].pass <= p.virtual || len(p.resting) > maxDebts) {
-		delete(p.keys, p.resting[0].key)
-		heap.Pop(&p.resting)
+	for len(p.debtors) > 0 && (over || p.debtors[0].pass <= p.virtual || len(p.debtors) > maxDebts) {
+		delete(p.keys, p.debtors[0].key)
+		heap.Pop(&p.debtors)
 	}
 }
 
@@ -112,12 +112,12 @@ func (p *Picker) rebase() {
 	p.virtual = 0
 }
 
-// entries is a heap. Its order is total, so that neither its shape nor the history of insertions decides who is next.
-type entries []*entry
+// entryHeap is a heap. Its order is total, so that neither its shape nor the history of insertions decides who is next.
+type entryHeap []*entry
 
-func (h entries) Len() int { return len(h) }
+func (h entryHeap) Len() int { return len(h) }
 
-func (h entries) Less(i, j int) bool {
+func (h entryHeap) Less(i, j int) bool {
 	a, b := h[i], h[j]
 	switch {
 	case a.pass != b.pass:
@@ -128,18 +128,18 @@ func (h entries) Less(i, j int) bool {
 	return a.key < b.key
 }
 
-func (h entries) Swap(i, j int) {
+func (h entryHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].index, h[j].index = i, j
 }
 
-func (h *entries) Push(x any) {
+func (h *entryHeap) Push(x any) {
 	e := x.(*entry)
 	e.index = len(*h)
 	*h = append(*h, e)
 }
 
-func (h *entries) Pop() any {
+func (h *entryHeap) Pop() any {
 	last := len(*h) - 1
 	e := (*h)[last]
 	(*h)[last] = nil

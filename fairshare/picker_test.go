@@ -7,24 +7,26 @@ import (
 	"pgregory.net/rapid"
 )
 
-// lanes are tenants whose messages wait, and a Picker that decides.
-type lanes struct {
+// tenantQueues are tenants whose messages wait, and a Picker that decides.
+type tenantQueues struct {
 	p       Picker
 	waiting map[string]int
 	weights map[string]Weight
 }
 
-func newLanes() *lanes { return &lanes{waiting: map[string]int{}, weights: map[string]Weight{}} }
+func newTenantQueues() *tenantQueues {
+	return &tenantQueues{waiting: map[string]int{}, weights: map[string]Weight{}}
+}
 
-func (l *lanes) arrive(key string, w Weight) { l.publish(key, w, 1) }
+func (l *tenantQueues) arrive(key string, w Weight) { l.publish(key, w, 1) }
 
-func (l *lanes) publish(key string, w Weight, n int) {
+func (l *tenantQueues) publish(key string, w Weight, n int) {
 	l.waiting[key] += n
 	l.weights[key] = w
 	l.p.Wake(key, 0)
 }
 
-func (l *lanes) next() (string, bool) {
+func (l *tenantQueues) next() (string, bool) {
 	key, ok := l.p.Next()
 	if !ok {
 		return "", false
@@ -37,7 +39,7 @@ func (l *lanes) next() (string, bool) {
 }
 
 // take returns how many of the next n turns each key gets.
-func (l *lanes) take(n int) map[string]int {
+func (l *tenantQueues) take(n int) map[string]int {
 	got := map[string]int{}
 	for range n {
 		if key, ok := l.next(); ok {
@@ -48,7 +50,7 @@ func (l *lanes) take(n int) map[string]int {
 }
 
 func TestThreeToOneInEveryWindowOfFour(t *testing.T) {
-	l := newLanes()
+	l := newTenantQueues()
 	l.publish("light", 1000, 1000)
 	l.publish("heavy", 3000, 1000)
 	var turns []string
@@ -70,7 +72,7 @@ func TestThreeToOneInEveryWindowOfFour(t *testing.T) {
 
 // 30,000 of one tenant wait, some are done, then another publishes 10.
 func TestSmallBacklogIsNotBehindABigOne(t *testing.T) {
-	l := newLanes()
+	l := newTenantQueues()
 	l.publish("big", One, 30_000)
 	l.take(500)
 	l.publish("small", One, 10)
@@ -81,7 +83,7 @@ func TestSmallBacklogIsNotBehindABigOne(t *testing.T) {
 
 // A message is paid for at its own weight, and one that is not valid at that of One.
 func TestAMessageIsPaidAtItsWeight(t *testing.T) {
-	l := newLanes()
+	l := newTenantQueues()
 	l.publish("a", One, 1000)
 	l.publish("b", One, 1000)
 	for _, c := range []struct {
@@ -157,7 +159,7 @@ func TestAgainstTheRule(t *testing.T) {
 
 // Ten thousand tenants come, are served and go, beside one whose backlog never ends: only those in debt are remembered, and not too many.
 func TestMemoryFollowsDebts(t *testing.T) {
-	l := newLanes()
+	l := newTenantQueues()
 	l.publish("busy", One, 1<<30)
 	for i := range 10_000 {
 		l.arrive(fmt.Sprint(i), One)
@@ -190,7 +192,7 @@ func TestPassesAreRebased(t *testing.T) {
 		n[key]++
 		p.Serve(map[string]Weight{"light": 2, "lighter": 1}[key])
 		for _, e := range p.keys {
-			if p.virtual > rebaseAbove || e.pass-p.virtual > cost {
+			if p.virtual > rebaseAbove || e.pass-p.virtual > turnStride {
 				t.Fatalf("virtual time is %d, and %s is at %d", p.virtual, e.key, e.pass)
 			}
 		}

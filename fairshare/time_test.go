@@ -60,7 +60,7 @@ func worstLead(seed uint64, choose func(key int) int) (worst float64) {
 	inHand := func(k key) float64 { return float64(k.most*k.length) / float64(k.weight) }
 	deposit := 0.0
 	for _, k := range keys {
-		deposit = max(deposit, float64(k.most)*float64(Microseconds(1e6)/step)/float64(k.weight)+inHand(k)/depositPart)
+		deposit = max(deposit, float64(k.most)*float64(Microseconds(1e6)/step)/float64(k.weight)+inHand(k)/depositDivisor)
 	}
 	for _, k := range keys {
 		worst = max(worst, k.lead/(2*inHand(k)+inHand(keys[0])+2*deposit))
@@ -99,7 +99,7 @@ func TestTimeSurvivesHugePassesAndForgetsIdleKeys(t *testing.T) {
 				p.End((round+1)*length, key, ticket, length)
 			}
 		}
-		if a, b := p.keys["a"].pass, p.keys["b"].pass; min(a, b) < 0 || max(a, b) >= maxPass || max(a-b, b-a) > weighed(2*slots, int64(length)) {
+		if a, b := p.keys["a"].pass, p.keys["b"].pass; min(a, b) < 0 || max(a, b) >= maxPass || max(a-b, b-a) > scaledTime(2*slots, int64(length)) {
 			t.Fatalf("round %d: passes of %d and %d", round, a, b)
 		}
 	}

@@ -7,64 +7,64 @@ import (
 	"time"
 )
 
-// bench drives one machine by hand. Times are in milliseconds since its start; its TTL is 10 s.
-type bench struct {
+// machineDriver drives one machine by hand. Times are in milliseconds since its start; its TTL is 10 s.
+type machineDriver struct {
 	*Machine
-	t     *testing.T
-	last  map[ActionKind]Action
-	story []string // what the machine asked for since the last expect
+	t         *testing.T
+	last      map[ActionKind]Action
+	actionLog []string // what the machine asked for since the last expect
 }
 
-func newBench(t *testing.T) *bench {
+func newMachineDriver(t *testing.T) *machineDriver {
 	m := New(Config{ID: "me", Boot: "boot", TTL: 10 * time.Second}, func(int64) int64 { return 0 }, moment(0))
-	return &bench{Machine: m, t: t, last: map[ActionKind]Action{}}
+	return &machineDriver{Machine: m, t: t, last: map[ActionKind]Action{}}
 }
 
 func moment(ms int64) time.Time { return clockTime(1e15+ms*1e6, 0) }
 
 // do lets an event happen at a moment.
-func (b *bench) do(at int64, event func(m *Machine, now time.Time)) *bench {
+func (b *machineDriver) do(at int64, event func(m *Machine, now time.Time)) *machineDriver {
 	event(b.Machine, moment(at))
 	for _, a := range b.Actions() {
 		b.last[a.Kind] = a
 		switch {
 		case a.Kind == Read:
-			b.story = append(b.story, "read")
+			b.actionLog = append(b.actionLog, "read")
 		case a.Kind == Write && a.Record.Released:
-			b.story = append(b.story, fmt.Sprintf("release for %q", a.Record.Successor))
+			b.actionLog = append(b.actionLog, fmt.Sprintf("release for %q", a.Record.Successor))
 		case a.Kind == Write && a.Record.Fence != b.Status().Fence:
-			b.story = append(b.story, "claim")
+			b.actionLog = append(b.actionLog, "claim")
 		case a.Kind == Write:
-			b.story = append(b.story, "renew")
+			b.actionLog = append(b.actionLog, "renew")
 		case a.Kind == Begin:
-			b.story = append(b.story, "begin")
+			b.actionLog = append(b.actionLog, "begin")
 		case a.Kind == End:
-			b.story = append(b.story, "end "+string(a.Reason))
+			b.actionLog = append(b.actionLog, "end "+string(a.Reason))
 		case a.Kind == HandOver:
-			b.story = append(b.story, "hand over?")
+			b.actionLog = append(b.actionLog, "hand over?")
 		case a.Kind == Keep:
-			b.story = append(b.story, "keep")
+			b.actionLog = append(b.actionLog, "keep")
 		}
 	}
 	return b
 }
 
 // expect compares what was asked for since the last time.
-func (b *bench) expect(want string) *bench {
+func (b *machineDriver) expect(want string) *machineDriver {
 	b.t.Helper()
-	if got := strings.Join(b.story, ", "); got != want {
+	if got := strings.Join(b.actionLog, ", "); got != want {
 		b.t.Fatalf("the machine did %q, want %q", got, want)
 	}
-	b.story = nil
+	b.actionLog = nil
 	return b
 }
 
 // reads answers the last read, stored the last write.
-func (b *bench) reads(at int64, s Seen, err error) *bench {
+func (b *machineDriver) reads(at int64, s Seen, err error) *machineDriver {
 	return b.do(at, func(m *Machine, now time.Time) { m.ReadDone(now, b.last[Read].Request, s, err) })
 }
 
-func (b *bench) stored(at int64, revision uint64) *bench {
+func (b *machineDriver) stored(at int64, revision uint64) *machineDriver {
 	w := b.last[Write]
 	return b.do(at, func(m *Machine, now time.Time) { m.Stored(now, w.Request, Seen{revision, w.Record}) })
 }
@@ -74,9 +74,9 @@ func peers(others ...Peer) func(m *Machine, now time.Time) {
 }
 
 // holding is a machine that has held the lease since 10, at revision 5.
-func holding(t *testing.T) *bench {
+func holding(t *testing.T) *machineDriver {
 	t.Helper()
-	return newBench(t).do(0, (*Machine).Want).expect("read").reads(2, Seen{}, nil).expect("claim").stored(10, 5).expect("begin")
+	return newMachineDriver(t).do(0, (*Machine).Want).expect("read").reads(2, Seen{}, nil).expect("claim").stored(10, 5).expect("begin")
 }
 
 func TestStandbyClaims(t *testing.T) {
@@ -105,11 +105,11 @@ func TestStandbyClaims(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := Seen{9, c.record}
-			newBench(t).do(0, peers(c.peers...)).do(0, (*Machine).Want).claims(s, c.at)
+			newMachineDriver(t).do(0, peers(c.peers...)).do(0, (*Machine).Want).claims(s, c.at)
 		})
 	}
 	t.Run("deleted, and one with a longer TTL may have held it last", func(t *testing.T) {
-		b := newBench(t).do(0, (*Machine).Want).reads(998, Seen{7, with(func(r *Record) { r.TTL = 15 * time.Second })}, nil)
+		b := newMachineDriver(t).do(0, (*Machine).Want).reads(998, Seen{7, with(func(r *Record) { r.TTL = 15 * time.Second })}, nil)
 		b.do(999, func(m *Machine, now time.Time) {
 			m.Stored(now, 0, Seen{8, with(func(r *Record) { r.TTL = 5 * time.Second })})
 		})
@@ -118,7 +118,7 @@ func TestStandbyClaims(t *testing.T) {
 }
 
 // claims expects a claim at a time, or up to 20 ms later, when reads show s from 1000 on.
-func (b *bench) claims(s Seen, want int64) {
+func (b *machineDriver) claims(s Seen, want int64) {
 	b.t.Helper()
 	b.do(1000, func(m *Machine, now time.Time) { m.Stored(now, 0, s) })
 	at := int64(1000)
@@ -158,7 +158,7 @@ func TestAClaimThatTurnsUpLate(t *testing.T) {
 		{1500, (*Machine).Unwant, `read, release for ""`},
 		{8000, (*Machine).Tick, "read, claim"},
 	} {
-		b := newBench(t).do(0, (*Machine).Want).reads(2, Seen{}, nil).expect("read, claim")
+		b := newMachineDriver(t).do(0, (*Machine).Want).reads(2, Seen{}, nil).expect("read, claim")
 		b.do(c.at, c.then).reads(c.at+1, Seen{5, b.last[Write].Record}, nil).expect(c.want)
 	}
 }

@@ -25,12 +25,12 @@ func (m *Machine) Peers(now time.Time, priority int, others []Peer) {
 		}
 	}
 	m.priority, m.peers = priority, others
-	m.act(now)
+	m.advance(now)
 }
 
-// outranked says that a higher candidate than this one lives. One that has just held the lease, and released it or died,
+// isOutranked says that a higher candidate than this one lives. One that has just held the lease, and released it or died,
 // does not count.
-func (m *Machine) outranked() bool {
+func (m *Machine) isOutranked() bool {
 	for _, p := range m.peers {
 		if p.Priority > m.priority && p.ID != m.view.Holder {
 			return true
@@ -39,33 +39,33 @@ func (m *Machine) outranked() bool {
 	return false
 }
 
-// yield hands over to a higher candidate that has come to stay.
-func (m *Machine) yield(now time.Time) {
-	t, higher := &m.tenure, m.higher(now)
+// advanceHandover hands over to a higher candidate that has come to stay.
+func (m *Machine) advanceHandover(now time.Time) {
+	t, higher := &m.current, m.pickSuccessor(now)
 	switch {
 	case higher == "" && t.yielding:
 		t.yielding, t.idle = false, false
-		m.out = append(m.out, Action{Kind: Keep})
+		m.actions = append(m.actions, Action{Kind: Keep})
 	case higher != "" && !t.yielding:
 		t.yielding = true
-		m.out = append(m.out, Action{Kind: HandOver})
+		m.actions = append(m.actions, Action{Kind: HandOver})
 	case higher != "" && t.idle:
 		m.successor, m.declined = higher, min(m.declined+1, maxDeclined)
-		m.end(HandedOver)
+		m.endEpoch(HandedOver)
 	}
 }
 
-// higher names the candidate that should hold the lease instead of this one: the highest of those that have stayed for half a TTL in
+// pickSuccessor names the candidate that should hold the lease instead of this one: the highest of those that have stayed for half a TTL in
 // this tenure, the first by name among equals; "" is nobody. It sets the deadline for the next one to have stayed.
-func (m *Machine) higher(now time.Time) string {
+func (m *Machine) pickSuccessor(now time.Time) string {
 	var best Peer
 	for _, p := range m.peers {
 		if p.Priority <= m.priority {
 			continue
 		}
 		since := p.since
-		if m.tenure.began.After(since) {
-			since = m.tenure.began
+		if m.current.began.After(since) {
+			since = m.current.began
 		}
 		if !m.due(now, since.Add(m.cfg.TTL/2<<m.declined)) {
 			continue
@@ -81,6 +81,6 @@ func (m *Machine) higher(now time.Time) string {
 // next [Begin].
 func (m *Machine) Idle(now time.Time) {
 	m.expire(now)
-	m.tenure.idle = m.tenure.yielding
-	m.act(now)
+	m.current.idle = m.current.yielding
+	m.advance(now)
 }

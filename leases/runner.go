@@ -28,7 +28,7 @@ type Runner struct {
 	bucket Bucket
 	key    string
 	cfg    Config
-	tell   func(Action)
+	notify func(Action)
 
 	status   atomic.Pointer[Status]
 	ctx      context.Context // of all requests
@@ -37,10 +37,10 @@ type Runner struct {
 	stop     sync.Once
 	err      error // of Stop
 
-	loop  *loop.Loop // owns what follows
-	m     *Machine
-	timer *time.Timer
-	quiet chan struct{} // closed when the release is confirmed; nil before Stop
+	loop     *loop.Loop // owns what follows
+	m        *Machine
+	timer    *time.Timer
+	released chan struct{} // closed when the release is confirmed; nil before Stop
 }
 
 // Event is something that a machine is told.
@@ -48,8 +48,8 @@ type Event func(m *Machine, now time.Time)
 
 // Run starts a candidate for the lease that is kept in a record of the bucket. tell is told of Begin, End, HandOver and Keep, in order, from
 // one goroutine; it must not block. The status has changed already then.
-func Run(b Bucket, key string, cfg Config, tell func(Action)) *Runner {
-	r := &Runner{bucket: b, key: key, cfg: cfg, tell: tell, loop: loop.New(), m: New(cfg, rand.Int64N, time.Now())}
+func Run(b Bucket, key string, cfg Config, notify func(Action)) *Runner {
+	r := &Runner{bucket: b, key: key, cfg: cfg, notify: notify, loop: loop.New(), m: New(cfg, rand.Int64N, time.Now())}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.status.Store(&Status{})
 	r.timer = time.AfterFunc(time.Hour, func() { r.Tell((*Machine).Tick) })
@@ -60,7 +60,7 @@ func Run(b Bucket, key string, cfg Config, tell func(Action)) *Runner {
 func (r *Runner) Tell(e Event) {
 	r.loop.Post(func() {
 		e(r.m, time.Now())
-		r.after()
+		r.runActions()
 	})
 }
 
@@ -68,11 +68,11 @@ func (r *Runner) Tell(e Event) {
 // something to release. Nothing may be in flight. It can be called again, with the same answer.
 func (r *Runner) Stop(ctx context.Context) error {
 	r.stop.Do(func() {
-		quiet := make(chan struct{})
-		r.loop.Post(func() { r.quiet = quiet })
+		released := make(chan struct{})
+		r.loop.Post(func() { r.released = released })
 		r.Tell((*Machine).Unwant)
 		select {
-		case <-quiet:
+		case <-released:
 		case <-ctx.Done():
 		}
 		r.cancel()
@@ -98,11 +98,11 @@ func (r *Runner) Status() Status { return *r.status.Load() }
 
 // Watched says that the bucket's watch has shown the lease's record.
 func (r *Runner) Watched(e bucket.Entry) {
-	r.Tell(func(m *Machine, now time.Time) { m.Stored(now, 0, seen(e)) })
+	r.Tell(func(m *Machine, now time.Time) { m.Stored(now, 0, decodeEntry(e)) })
 }
 
-// after makes what the machine says come true, in the order that [Machine] asks for.
-func (r *Runner) after() {
+// runActions makes what the machine says come true, in the order that [Machine] asks for.
+func (r *Runner) runActions() {
 	if s := r.m.Status(); s != *r.status.Load() {
 		r.status.Store(&s)
 	}
@@ -113,25 +113,25 @@ func (r *Runner) after() {
 		case Write:
 			r.requests.Go(func() { r.write(a) })
 		default:
-			r.tell(a)
+			r.notify(a)
 		}
 	}
 	if at := r.m.Deadline(); !at.IsZero() {
 		r.timer.Reset(time.Until(at))
 	}
-	if r.quiet != nil && r.m.Quiet() {
-		close(r.quiet)
-		r.quiet = nil
+	if r.released != nil && r.m.Quiet() {
+		close(r.released)
+		r.released = nil
 	}
 }
 
-// limited returns the context of a request. An answer is worth having after the machine has asked again, too.
-func (r *Runner) limited() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(r.ctx, 2*r.cfg.patience())
+// requestContext returns the context of a request. An answer is worth having after the machine has asked again, too.
+func (r *Runner) requestContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.ctx, 2*r.cfg.requestTimeout())
 }
 
 func (r *Runner) write(a Action) {
-	ctx, cancel := r.limited()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	revision, err := r.bucket.Swap(ctx, r.key, a.Record.encode(), a.Expected)
 	r.Tell(func(m *Machine, now time.Time) {
@@ -144,13 +144,13 @@ func (r *Runner) write(a Action) {
 }
 
 func (r *Runner) read(number uint64) {
-	ctx, cancel := r.limited()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	e, err := r.bucket.Read(ctx, r.key)
 	if errors.Is(err, wire.ErrStreamMissing) {
 		err = ErrGone
 	}
-	r.Tell(func(m *Machine, now time.Time) { m.ReadDone(now, number, seen(e), err) })
+	r.Tell(func(m *Machine, now time.Time) { m.ReadDone(now, number, decodeEntry(e), err) })
 }
 
-func seen(e bucket.Entry) Seen { return Seen{e.Revision, decode(e.Value)} }
+func decodeEntry(e bucket.Entry) Seen { return Seen{e.Revision, decode(e.Value)} }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// control is a way to get it wrong.
-type control uint8
+// plantedBug is a way to get it wrong.
+type plantedBug uint8
 
 const (
-	right        control = iota
-	noDeadline           // holds until it sees that it was replaced
-	trustFromNow         // trust counts from when an answer came
-	watchOnly            // does not poll
+	right        plantedBug = iota
+	noDeadline              // holds until it sees that it was replaced
+	trustFromNow            // trust counts from when an answer came
+	watchOnly               // does not poll
 	// storeTTL leaves it to the store to delete a silent holder's record, with a TTL on the key, which renewals drop: what
 	// an update of a key does to it.
 	storeTTL
@@ -20,13 +20,13 @@ const (
 
 // simAgent is the shell of one machine.
 type simAgent struct {
-	w      *world
+	w      *simulation
 	index  int
 	id     string
 	m      *Machine
 	cfg    Config
 	clock  simClock
-	flaw   control
+	flaw   plantedBug
 	boots  int
 	life   int // grows when it is killed
 	timer  int // grows when the timer is set anew
@@ -54,7 +54,7 @@ type simAgent struct {
 	open  bool
 }
 
-func newSimAgent(w *world, index int, ttl time.Duration) *simAgent {
+func newSimAgent(w *simulation, index int, ttl time.Duration) *simAgent {
 	a := &simAgent{w: w, index: index, id: fmt.Sprintf("agent%d", index)}
 	a.cfg = Config{ID: a.id, TTL: ttl}
 	a.start()
@@ -74,22 +74,22 @@ func (a *simAgent) start() {
 	a.sent = map[uint64]int64{}
 	a.dead, a.silent, a.working, a.asked = false, false, false, false
 	a.fence, a.stored, a.acked, a.pausedUntil = 0, 0, 0, 0
-	a.roster()
-	a.w.show(a, a.w.store.current())
+	a.updatePeers()
+	a.w.sendWatchUpdate(a, a.w.store.current())
 }
 
 // kill ends a process without warning; a new one starts after a time.
-func (w *world) kill(a *simAgent, down int64) {
+func (w *simulation) kill(a *simAgent, down int64) {
 	if a.dead {
 		return
 	}
-	w.note("%s is killed", a.id)
+	w.logf("%s is killed", a.id)
 	a.life++
 	a.dead, a.diedAt, a.fence = true, w.at, 0
-	w.after(w.stale, func() { w.rosters() })
+	w.after(w.stale, func() { w.updateAllPeers() })
 	w.after(down, func() {
 		a.start()
-		w.note("%s starts again", a.id)
+		w.logf("%s starts again", a.id)
 		if a.wanted {
 			a.wanted = false
 			a.want(true)
@@ -99,8 +99,8 @@ func (w *world) kill(a *simAgent, down int64) {
 
 func (a *simAgent) want(wanted bool) {
 	a.wanted = wanted
-	a.w.note("%s wants it: %v", a.id, wanted)
-	a.w.tell(a, 0, func(now time.Time) {
+	a.w.logf("%s wants it: %v", a.id, wanted)
+	a.w.deliverEvent(a, 0, func(now time.Time) {
 		if a.wanted { // a later change may have overtaken this one
 			a.m.Want(now)
 		} else {
@@ -108,19 +108,19 @@ func (a *simAgent) want(wanted bool) {
 			a.m.Unwant(now)
 		}
 	})
-	a.w.rosters()
+	a.w.updateAllPeers()
 }
 
-// rosters lets everybody know who else lives and wants the lease.
-func (w *world) rosters() {
+// updateAllPeers lets everybody know who else lives and wants the lease.
+func (w *simulation) updateAllPeers() {
 	for _, a := range w.agents {
-		a.roster()
+		a.updatePeers()
 	}
 }
 
-func (a *simAgent) roster() {
+func (a *simAgent) updatePeers() {
 	w := a.w
-	w.tell(a, w.latency()*3, func(now time.Time) {
+	w.deliverEvent(a, w.latency()*3, func(now time.Time) {
 		var others []Peer
 		for _, p := range w.agents {
 			if p != a && p.wanted && (!p.dead || w.at-p.diedAt < w.stale) {
@@ -132,24 +132,24 @@ func (a *simAgent) roster() {
 	})
 }
 
-// tell gives an event to a's machine, once the process runs.
-func (w *world) tell(a *simAgent, d int64, event func(time.Time)) {
+// deliverEvent gives an event to a's machine, once the process runs.
+func (w *simulation) deliverEvent(a *simAgent, d int64, event func(time.Time)) {
 	life := a.life
 	w.after(d, func() {
 		if a.life != life || a.dead {
 			return
 		}
 		if a.pausedUntil > w.at {
-			w.tell(a, a.pausedUntil-w.at+int64(w.rnd.IntN(2_000_000)), event)
+			w.deliverEvent(a, a.pausedUntil-w.at+int64(w.rnd.IntN(2_000_000)), event)
 			return
 		}
 		event(a.clock.local(w.at))
-		a.after()
+		a.runActions()
 	})
 }
 
-// after carries out what the machine asks for, and checks what it may do now.
-func (a *simAgent) after() {
+// runActions carries out what the machine asks for, and checks what it may do now.
+func (a *simAgent) runActions() {
 	w := a.w
 	if a.flaw == storeTTL && !a.m.view.heldUntil.IsZero() {
 		a.m.view.heldUntil = a.clock.local(w.at).Add(time.Hour)
@@ -160,46 +160,46 @@ func (a *simAgent) after() {
 			a.over = true // that, at least, every control obeys
 		}
 	}
-	a.settle()
+	a.applyStatus()
 	a.over = false
 	for _, act := range actions {
 		switch act.Kind {
 		case Begin:
 			w.begun++
-			w.note("%s begins tenure %d", a.id, act.Fence)
+			w.logf("%s begins tenure %d", a.id, act.Fence)
 			if act.Fence <= w.fence {
 				w.fail("S4: %s begins tenure %d after %d", a.id, act.Fence, w.fence)
 			}
 			w.fence, a.asked = act.Fence, false
 		case End:
 			w.ends[act.Reason]++
-			w.note("%s ends tenure %d: %s", a.id, act.Fence, act.Reason)
-			a.ended(act)
+			w.logf("%s ends tenure %d: %s", a.id, act.Fence, act.Reason)
+			a.checkEnd(act)
 		case HandOver:
 			a.asked = true
-			a.idle()
+			a.reportIdle()
 		case Keep:
 			a.asked = false
 		case Read, Write:
-			if act.Kind == Read && a.flaw == watchOnly && !a.m.uncertain && a.m.view.known {
+			if act.Kind == Read && a.flaw == watchOnly && !a.m.outcomeUnknown && a.m.view.known {
 				continue
 			}
 			a.sent[act.Request] = a.nanos()
 			if act.Kind == Write && act.Expected == 0 {
-				a.blind = a.m.view.top == 0
+				a.blind = a.m.view.highestFence == 0
 			}
-			w.note("%s sends %d (%d): %+v at %d", a.id, act.Request, act.Kind, act.Record, act.Expected)
+			w.logf("%s sends %d (%d): %+v at %d", a.id, act.Request, act.Kind, act.Record, act.Expected)
 			w.request(a, act)
 		}
 	}
-	a.arm()
-	a.handOut()
+	a.resetTimer()
+	a.deliver()
 }
 
 func (a *simAgent) nanos() int64 { return int64(a.clock.local(a.w.at).Sub(clockTime(0, 0))) }
 
-// settle takes over what the machine grants, and checks that nobody else has it.
-func (a *simAgent) settle() {
+// applyStatus takes over what the machine grants, and checks that nobody else has it.
+func (a *simAgent) applyStatus() {
 	w, now, s := a.w, a.clock.local(a.w.at), a.m.Status()
 	before, until := a.fence, a.until
 	if s.Fence != 0 && now.Before(s.Until) {
@@ -217,7 +217,7 @@ func (a *simAgent) settle() {
 		if a.fence == 0 {
 			a.fence = before
 		}
-		a.until, a.open = max(until, a.repliedAt+int64(a.cfg.trust())), true
+		a.until, a.open = max(until, a.repliedAt+int64(a.cfg.trustPeriod())), true
 		if a.until <= w.at {
 			a.fence = 0
 		}
@@ -240,8 +240,8 @@ func (a *simAgent) settle() {
 	}
 }
 
-// ended checks that a tenure was not given up for nothing.
-func (a *simAgent) ended(act Action) {
+// checkEnd checks that a tenure was not given up for nothing.
+func (a *simAgent) checkEnd(act Action) {
 	r := a.w.store.current()
 	if (act.Reason == Replaced || act.Reason == Vanished) && !a.w.store.gone && a.w.at >= a.w.excused && r.held() && r.Boot == a.cfg.Boot && r.Fence == act.Fence {
 		a.w.fail("L5: %s gives %d up (%s), but it is still its own", a.id, act.Fence, act.Reason)
@@ -251,7 +251,7 @@ func (a *simAgent) ended(act Action) {
 	}
 }
 
-func (a *simAgent) arm() {
+func (a *simAgent) resetTimer() {
 	a.timer++
 	timer := a.timer
 	if at := a.m.Deadline(); !at.IsZero() {
@@ -262,14 +262,14 @@ func (a *simAgent) arm() {
 		life := a.life
 		w.after(max(0, a.clock.global(at)-w.at)+int64(w.rnd.IntN(500_000)), func() {
 			if a.life == life && a.timer == timer {
-				w.tell(a, 0, func(now time.Time) { a.m.Tick(now) })
+				w.deliverEvent(a, 0, func(now time.Time) { a.m.Tick(now) })
 			}
 		})
 	}
 }
 
-// handOut gives the application a message if it may, and none is in its hands.
-func (a *simAgent) handOut() {
+// deliver gives the application a message if it may, and none is in its hands.
+func (a *simAgent) deliver() {
 	w := a.w
 	if a.fence == 0 || !a.open || a.until <= w.at || a.working || a.dead || a.pausedUntil > w.at {
 		return
@@ -281,7 +281,7 @@ func (a *simAgent) handOut() {
 		w.fail("S1: %s delivers under %d after %d", a.id, a.fence, w.sink)
 	}
 	w.sink = a.fence
-	if age := a.nanos() - a.stored; age > int64(a.cfg.trust())+10 {
+	if age := a.nanos() - a.stored; age > int64(a.cfg.trustPeriod())+10 {
 		w.fail("S2: %s delivers %s after it sent the last write that was carried out", a.id, time.Duration(age))
 	}
 	a.working = true
@@ -289,19 +289,19 @@ func (a *simAgent) handOut() {
 	w.after(int64(w.rnd.IntN(800))*1e6, func() {
 		if a.life == life {
 			a.working = false
-			a.idle()
+			a.reportIdle()
 			w.after(1e6, func() {
 				if a.life == life {
-					a.handOut()
+					a.deliver()
 				}
 			})
 		}
 	})
 }
 
-func (a *simAgent) idle() {
+func (a *simAgent) reportIdle() {
 	if a.asked && !a.working {
-		a.w.tell(a, 0, func(now time.Time) {
+		a.w.deliverEvent(a, 0, func(now time.Time) {
 			if a.asked && !a.working {
 				a.asked = false
 				a.m.Idle(now)

@@ -7,25 +7,25 @@ import (
 
 var errRefused = errors.New("refused")
 
-// weather is how badly the world treats requests, in parts per thousand.
-type weather struct {
+// faultRates is how badly the world treats requests, in parts per thousand.
+type faultRates struct {
 	lost, unanswered, falseConflict, twice, refused, stale, slow int
 	cut, pause, kill, demand, silence, bucket, remove, lose      int // per chance, twice a second
 }
 
 var (
-	fair  = weather{}
-	storm = weather{
+	fair  = faultRates{}
+	storm = faultRates{
 		lost: 40, unanswered: 50, falseConflict: 40, twice: 30, refused: 30, stale: 60, slow: 60,
 		cut: 30, pause: 20, kill: 8, demand: 15, silence: 15, bucket: 3, remove: 4, lose: 4,
 	}
 	// spite is what must never cost a holder its lease.
-	spite = weather{lost: 40, unanswered: 40, falseConflict: 200, twice: 50, refused: 50, stale: 100, slow: 40}
+	spite = faultRates{lost: 40, unanswered: 40, falseConflict: 200, twice: 50, refused: 50, stale: 100, slow: 40}
 )
 
 // simStore is the bucket: one record, linearizable.
 type simStore struct {
-	w        *world
+	w        *simulation
 	revision uint64
 	floor    uint64 // where this bucket's revisions begin
 	log      []Seen // of this bucket
@@ -33,7 +33,7 @@ type simStore struct {
 	born     int64 // when it was made anew
 }
 
-func newSimStore(w *world) *simStore {
+func newSimStore(w *simulation) *simStore {
 	return &simStore{w: w, revision: 1_700_000_000_000_000, floor: 1_700_000_000_000_000}
 }
 
@@ -48,7 +48,7 @@ func (s *simStore) commit(r Record) uint64 {
 	s.revision += 1 + uint64(s.w.rnd.IntN(5)) // other records share the bucket
 	s.log = append(s.log, Seen{s.revision, r})
 	for _, a := range s.w.agents {
-		s.w.show(a, s.current())
+		s.w.sendWatchUpdate(a, s.current())
 	}
 	return s.revision
 }
@@ -67,7 +67,7 @@ func (s *simStore) lose() {
 		return
 	}
 	lost := 1 + s.w.rnd.IntN(min(len(s.log), 6))
-	s.w.note("the last %d writes are lost", lost)
+	s.w.logf("the last %d writes are lost", lost)
 	s.log = s.log[:len(s.log)-lost]
 	s.revision = max(s.current().Revision, s.floor)
 	s.w.excused = s.w.at + int64(10*time.Second)
@@ -84,26 +84,26 @@ func (s *simStore) recreate() {
 }
 
 // request carries an action of a's machine to the store, and the answer back.
-func (w *world) request(a *simAgent, act Action) {
+func (w *simulation) request(a *simAgent, act Action) {
 	life := a.life
 	reach := func() bool { return a.life == life && !w.isCut(a) }
-	if w.isCut(a) || w.roll(w.now.lost) {
+	if w.isCut(a) || w.roll(w.faults.lost) {
 		return
 	}
 	copies := 1
-	if act.Kind == Write && w.roll(w.now.twice) {
+	if act.Kind == Write && w.roll(w.faults.twice) {
 		copies = 2
 	}
 	for range copies {
-		stay, back := w.travel(), w.travel()
+		stay, back := w.networkDelay(), w.networkDelay()
 		w.after(stay, func() {
 			answer := w.serve(a, act)
-			if w.roll(w.now.unanswered) {
+			if w.roll(w.faults.unanswered) {
 				return
 			}
 			w.after(back, func() {
 				if reach() {
-					w.tell(a, 0, answer)
+					w.deliverEvent(a, 0, answer)
 				}
 			})
 		})
@@ -111,7 +111,7 @@ func (w *world) request(a *simAgent, act Action) {
 }
 
 // serve carries a request out at the store and returns the answer as an event of the machine.
-func (w *world) serve(a *simAgent, act Action) func(time.Time) {
+func (w *simulation) serve(a *simAgent, act Action) func(time.Time) {
 	s := w.store
 	id := act.Request
 	not := func(why error) func(time.Time) {
@@ -121,17 +121,17 @@ func (w *world) serve(a *simAgent, act Action) func(time.Time) {
 		return func(now time.Time) { a.m.NotStored(now, id) }
 	}
 	switch {
-	case w.roll(w.now.refused):
+	case w.roll(w.faults.refused):
 		return not(errRefused)
 	case s.gone:
 		return not(ErrGone)
 	case act.Kind == Read:
 		seen := s.current()
-		if n := len(s.log); n > 1 && w.roll(w.now.stale) {
+		if n := len(s.log); n > 1 && w.roll(w.faults.stale) {
 			seen = s.log[max(0, n-1-w.rnd.IntN(4))]
 		}
 		return func(now time.Time) { a.m.ReadDone(now, id, seen, nil) }
-	case s.current().Revision != act.Expected, w.roll(w.now.falseConflict):
+	case s.current().Revision != act.Expected, w.roll(w.faults.falseConflict):
 		return not(nil)
 	}
 	revision := s.commit(act.Record)
@@ -142,8 +142,8 @@ func (w *world) serve(a *simAgent, act Action) func(time.Time) {
 			}
 		})
 	}
-	w.landed(a, act)
-	if w.roll(w.now.falseConflict) {
+	w.recordWrite(a, act)
+	if w.roll(w.faults.falseConflict) {
 		return not(nil)
 	}
 	return func(now time.Time) {
@@ -153,24 +153,24 @@ func (w *world) serve(a *simAgent, act Action) func(time.Time) {
 	}
 }
 
-// show lets a's watch show a record, in time, late, or not at all.
-func (w *world) show(a *simAgent, s Seen) {
+// sendWatchUpdate lets a's watch show a record, in time, late, or not at all.
+func (w *simulation) sendWatchUpdate(a *simAgent, s Seen) {
 	if a.silent || a.dead {
 		return
 	}
-	w.after(w.travel(), func() {
+	w.after(w.networkDelay(), func() {
 		if !w.isCut(a) && !a.silent {
-			w.tell(a, 0, func(now time.Time) { a.m.Stored(now, 0, s) })
+			w.deliverEvent(a, 0, func(now time.Time) { a.m.Stored(now, 0, s) })
 		}
 	})
 }
 
-// travel is how long a message is under way.
-func (w *world) travel() int64 {
-	if w.roll(w.now.slow) {
+// networkDelay is how long a message is under way.
+func (w *simulation) networkDelay() int64 {
+	if w.roll(w.faults.slow) {
 		return int64(w.rnd.IntN(3_000_000_000))
 	}
 	return w.latency()
 }
 
-func (w *world) latency() int64 { return 200_000 + int64(w.rnd.IntN(4_800_000)) }
+func (w *simulation) latency() int64 { return 200_000 + int64(w.rnd.IntN(4_800_000)) }

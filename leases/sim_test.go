@@ -15,12 +15,12 @@ var (
 	simSeeds = flag.Int("sim.seeds", longtest.Size(200, 2000), "how many seeds TestStorm runs")
 )
 
-// stormWorld is a minute of everything, then calm.
-func stormWorld(seed uint64, flaw control, keep bool) *world {
-	return badWorld(seed, flaw, keep, storm)
+// newStormSimulation is a minute of everything, then calm.
+func newStormSimulation(seed uint64, flaw plantedBug, keep bool) *simulation {
+	return newFaultySimulation(seed, flaw, keep, storm)
 }
 
-func badWorld(seed uint64, flaw control, keep bool, bad weather) *world {
+func newFaultySimulation(seed uint64, flaw plantedBug, keep bool, bad faultRates) *simulation {
 	ttls := []time.Duration{10 * time.Second, 10 * time.Second, 10 * time.Second, 10 * time.Second}
 	if seed%2 == 0 {
 		// Candidates of several TTLs, whose clocks are wrong. Nothing is deleted or lost then: who has not seen a holder cannot know how
@@ -28,7 +28,7 @@ func badWorld(seed uint64, flaw control, keep bool, bad weather) *world {
 		ttls[1], ttls[2] = 15*time.Second, 5*time.Second
 		bad.bucket, bad.remove, bad.lose = 0, 0, 0
 	}
-	w := newWorld(seed, ttls[:2+seed%3]...)
+	w := newSimulation(seed, ttls[:2+seed%3]...)
 	w.keep = keep
 	for i, a := range w.agents {
 		a.flaw = flaw
@@ -36,21 +36,21 @@ func badWorld(seed uint64, flaw control, keep bool, bad weather) *world {
 		a.wanted = false
 		w.after(int64(i)*int64(w.rnd.IntN(3e9)), func() { a.want(true) })
 	}
-	w.now, w.calm = bad, 63e9
-	w.after(2e9, w.chances)
+	w.faults, w.calm = bad, 63e9
+	w.after(2e9, w.injectFaults)
 	w.run(60 * time.Second)
 	// Calm, but for watches that fell silent. What is under way takes up to 6 seconds.
-	w.now = fair
+	w.faults = fair
 	w.store.recreate()
 	w.run(66 * time.Second)
-	w.demand(15*time.Second + time.Second)
+	w.requireHolder(15*time.Second + time.Second)
 	w.run(100 * time.Second)
 	return w
 }
 
 func TestStorm(t *testing.T) {
 	if *simSeed != 0 {
-		w := stormWorld(*simSeed, right, true)
+		w := newStormSimulation(*simSeed, right, true)
 		t.Logf("%s\n%s", strings.Join(w.history, "\n"), w.failure)
 		if w.failure != "" {
 			t.Fail()
@@ -63,7 +63,7 @@ func TestStorm(t *testing.T) {
 			t.Parallel()
 			begun, ends := 0, map[Reason]int{}
 			for seed := uint64(1 + shard); seed <= uint64(*simSeeds); seed += shards {
-				w := stormWorld(seed, right, false)
+				w := newStormSimulation(seed, right, false)
 				if w.failure != "" {
 					t.Fatalf("seed %d: %s (run with -sim.seed=%d)", seed, w.failure, seed)
 				}
@@ -84,11 +84,11 @@ func TestStorm(t *testing.T) {
 
 // TestStormControls breaks a rule: the same checks must notice.
 func TestStormControls(t *testing.T) {
-	slow := weather{slow: 300, pause: 60}
+	slow := faultRates{slow: 300, pause: 60}
 	for _, c := range []struct {
 		name    string
-		flaw    control
-		weather weather
+		flaw    plantedBug
+		weather faultRates
 	}{
 		{"no local deadline", noDeadline, storm},
 		{"trust from the time of the answer", trustFromNow, slow},
@@ -96,10 +96,10 @@ func TestStormControls(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			for seed := uint64(1); seed <= 500; seed++ {
-				if w := badWorld(seed, right, false, c.weather); w.failure != "" {
+				if w := newFaultySimulation(seed, right, false, c.weather); w.failure != "" {
 					t.Fatalf("seed %d without the flaw: %s", seed, w.failure)
 				}
-				w := badWorld(seed, c.flaw, false, c.weather)
+				w := newFaultySimulation(seed, c.flaw, false, c.weather)
 				if strings.Contains(w.failure, ": S3: ") {
 					t.Logf("seed %d: %s", seed, w.failure)
 					return
@@ -110,10 +110,10 @@ func TestStormControls(t *testing.T) {
 	}
 }
 
-// calmWorld has n agents that want the lease; it returns when one holds it.
-func calmWorld(t *testing.T, seed uint64, n int, ttl time.Duration) (*world, *simAgent) {
+// newCalmSimulation has n agents that want the lease; it returns when one holds it.
+func newCalmSimulation(t *testing.T, seed uint64, n int, ttl time.Duration) (*simulation, *simAgent) {
 	t.Helper()
-	w := newWorld(seed, slices.Repeat([]time.Duration{ttl}, n)...)
+	w := newSimulation(seed, slices.Repeat([]time.Duration{ttl}, n)...)
 	for _, a := range w.agents {
 		w.after(int64(w.rnd.IntN(500e6)), func() { a.want(true) })
 	}
@@ -121,7 +121,7 @@ func calmWorld(t *testing.T, seed uint64, n int, ttl time.Duration) (*world, *si
 	return w, holder(t, w)
 }
 
-func holder(t *testing.T, w *world) *simAgent {
+func holder(t *testing.T, w *simulation) *simAgent {
 	t.Helper()
 	if w.failure != "" {
 		t.Fatal(w.failure)
@@ -137,16 +137,16 @@ func holder(t *testing.T, w *world) *simAgent {
 
 func TestTakeoverTimes(t *testing.T) {
 	const ttl = 10 * time.Second
-	type ending func(w *world, a *simAgent)
+	type ending func(w *simulation, a *simAgent)
 	var (
-		stop ending = func(w *world, a *simAgent) { a.want(false) }
-		kill ending = func(w *world, a *simAgent) { w.kill(a, int64(time.Hour)) }
+		stop ending = func(w *simulation, a *simAgent) { a.want(false) }
+		kill ending = func(w *simulation, a *simAgent) { w.kill(a, int64(time.Hour)) }
 	)
 	for _, c := range []struct {
 		name    string
 		end     ending
 		silent  bool
-		flaw    control
+		flaw    plantedBug
 		allowed time.Duration
 	}{
 		{"clean stop", stop, false, right, 250 * time.Millisecond},
@@ -160,18 +160,18 @@ func TestTakeoverTimes(t *testing.T) {
 			t.Parallel()
 			worst, least := time.Duration(0), time.Hour
 			for seed := uint64(1); seed <= longtest.Size[uint64](50, 500); seed++ {
-				w, first := calmWorld(t, seed, 2+int(seed%4), ttl)
+				w, first := newCalmSimulation(t, seed, 2+int(seed%4), ttl)
 				for _, a := range w.agents {
 					a.priority = w.rnd.IntN(3)
 					a.clock.drift = 0 // the bound is in one clock's time
 					a.silent, a.flaw = c.silent, c.flaw
 				}
-				w.rosters()
+				w.updateAllPeers()
 				w.run(time.Duration(w.at) + 100*time.Millisecond + time.Duration(w.rnd.IntN(4e9)))
 				if holder(t, w) != first {
 					continue // it had just been handed over
 				}
-				w.demand(c.allowed)
+				w.requireHolder(c.allowed)
 				c.end(w, first)
 				w.run(time.Duration(w.at) + ttl + 2*time.Second)
 				if c.flaw != right && strings.Contains(w.failure, ": L4: ") {
@@ -198,11 +198,11 @@ func TestTakeoverTimes(t *testing.T) {
 func TestSpite(t *testing.T) {
 	expired := 0
 	for seed := uint64(1); seed <= longtest.Size[uint64](20, 500); seed++ {
-		w, first := calmWorld(t, seed, 3, 10*time.Second)
+		w, first := newCalmSimulation(t, seed, 3, 10*time.Second)
 		begun := w.begun
-		w.now = spite
+		w.faults = spite
 		w.run(5 * time.Minute)
-		w.now = fair
+		w.faults = fair
 		if w.failure != "" {
 			t.Fatalf("seed %d: %s", seed, w.failure)
 		}
@@ -223,14 +223,14 @@ func TestSpite(t *testing.T) {
 // TestHighestHolds: the lease goes to the highest candidate that stays, once, and comes back when that one leaves.
 func TestHighestHolds(t *testing.T) {
 	for seed := uint64(1); seed <= longtest.Size[uint64](20, 200); seed++ {
-		w, _ := calmWorld(t, seed, 4, 10*time.Second)
+		w, _ := newCalmSimulation(t, seed, 4, 10*time.Second)
 		order := w.rnd.Perm(4)
 		for i, a := range w.agents {
 			a.priority = order[i] - 2 // also zero and negative ones
 		}
-		w.rosters()
+		w.updateAllPeers()
 		w.run(20 * time.Second)
-		w.demand(250 * time.Millisecond) // handing over leaves the lease to nobody for a moment only
+		w.requireHolder(250 * time.Millisecond) // handing over leaves the lease to nobody for a moment only
 		for rank := 3; rank >= 0; rank-- {
 			w.run(time.Duration(w.at) + 10*time.Second)
 			top := holder(t, w)
@@ -249,7 +249,7 @@ func TestHighestHolds(t *testing.T) {
 
 // TestComingAndGoing: a higher candidate gets the lease each time that it comes back, and no later than the first time.
 func TestComingAndGoing(t *testing.T) {
-	w, _ := calmWorld(t, 1, 2, 10*time.Second)
+	w, _ := newCalmSimulation(t, 1, 2, 10*time.Second)
 	high := w.agents[1]
 	high.priority = 1
 	for range 6 {
@@ -265,14 +265,14 @@ func TestComingAndGoing(t *testing.T) {
 
 // TestNoSuccessor: a higher candidate that never takes the lease costs less and less, also where several live below it.
 func TestNoSuccessor(t *testing.T) {
-	w, _ := calmWorld(t, 1, 2, 10*time.Second)
+	w, _ := newCalmSimulation(t, 1, 2, 10*time.Second)
 	w.agents[1].priority = -1
 	for _, a := range w.agents {
-		w.tell(a, 0, func(now time.Time) {
+		w.deliverEvent(a, 0, func(now time.Time) {
 			a.m.Peers(now, a.priority, []Peer{{ID: "ghost", Priority: 5}, {ID: w.agents[1-a.index].id, Priority: w.agents[1-a.index].priority}})
 		})
 	}
-	w.demand(250 * time.Millisecond)
+	w.requireHolder(250 * time.Millisecond)
 	w.run(20 * time.Minute)
 	holder(t, w)
 	if n := w.ends[HandedOver]; n < 3 || n > 20 {

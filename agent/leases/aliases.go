@@ -59,6 +59,6 @@ func New(cfg Config, jitter Jitter, now time.Time) *Machine {
 }
 
 // Run calls [leases.Run].
-func Run(b Bucket, key string, cfg Config, tell func(Action)) *Runner {
-	return leases.Run(b, key, cfg, tell)
+func Run(b Bucket, key string, cfg Config, notify func(Action)) *Runner {
+	return leases.Run(b, key, cfg, notify)
 }

@@ -28,8 +28,8 @@ type Message struct {
 	history
 }
 
-// names counts tokens and sessions. No two agents give out the same one.
-var names atomic.Int64
+// lastID counts tokens and sessions. No two agents give out the same one.
+var lastID atomic.Int64
 
 // Agent is the agent in memory. Its methods are safe for several goroutines.
 type Agent struct {
@@ -65,20 +65,20 @@ type Agent struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu          sync.Mutex
-	changed     chan struct{} // closed and replaced at every change
-	queues      []*queue      // read it through allQueues
-	turns       int           // how many jobs were handed out
-	byToken     map[string]*Message
-	sessions    map[string]chan api.Event
-	subscribers map[*subscriber]struct{}
-	settled     []api.Settlement
-	schedules   []api.Schedule // see Schedules
-	events      []Event        // see Events
-	requests    int
-	draining    bool
-	broken      *api.Error
-	deaf        int // settlements
+	mu                 sync.Mutex
+	changed            chan struct{} // closed and replaced at every change
+	queues             []*queue      // read it through allQueues
+	turns              int           // how many jobs were handed out
+	byToken            map[string]*Message
+	sessions           map[string]chan api.Event
+	subscribers        map[*subscriber]struct{}
+	settled            []api.Settlement
+	schedules          []api.Schedule // see Schedules
+	events             []Event        // see Events
+	requests           int
+	draining           bool
+	broken             *api.Error
+	unavailableSettles int // settlements
 }
 
 // New starts an agent with the queue and capsule "default" and the levels high, medium and low. It ends with the test.
@@ -138,7 +138,7 @@ func (a *Agent) Drain() {
 func (a *Agent) Break(err *api.Error) { a.update(func() { a.broken = err }) }
 
 // Deafen has the next n settlements answered with unavailable.
-func (a *Agent) Deafen(n int) { a.update(func() { a.deaf = n }) }
+func (a *Agent) Deafen(n int) { a.update(func() { a.unavailableSettles = n }) }
 
 // Revoke tells every session that token is revoked.
 func (a *Agent) Revoke(token, reason string) {
@@ -179,13 +179,13 @@ func (a *Agent) Await(tb testing.TB, what string, ok func() bool) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	if !a.until(ctx, ok) {
+	if !a.waitUntil(ctx, ok) {
 		tb.Fatalf("waited too long for: %s", what)
 	}
 }
 
-// until reports whether ok became true before ctx ended. It asks at least once.
-func (a *Agent) until(ctx context.Context, ok func() bool) bool {
+// waitUntil reports whether ok became true before ctx ended. It asks at least once.
+func (a *Agent) waitUntil(ctx context.Context, ok func() bool) bool {
 	for {
 		a.mu.Lock()
 		changed := a.changed
@@ -206,10 +206,10 @@ func (a *Agent) update(change func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change()
-	a.tellLocked()
+	a.notifyLocked()
 }
 
-func (a *Agent) tellLocked() {
+func (a *Agent) notifyLocked() {
 	close(a.changed)
 	a.changed = make(chan struct{})
 }
@@ -262,27 +262,27 @@ func (a *Agent) take(from capsule, limit int, lease time.Duration, session strin
 		best.taken, best.session = true, session
 		best.Attempt++
 		best.MaxAttempts = a.MaxAttempts
-		best.Token = "t" + strconv.FormatInt(names.Add(1), 10)
+		best.Token = "t" + strconv.FormatInt(lastID.Add(1), 10)
 		best.Deadline = time.Now().Add(lease)
 		a.byToken[best.Token] = best
-		a.beginLocked(best)
-		q.served[best.lane()] += 1 / best.Weight
+		a.startAttemptLocked(best)
+		q.served[best.shareKey()] += 1 / best.Weight
 		a.turns++
 		q.lastTurn = a.turns
 		out = append(out, best.Delivery)
 	}
 	if len(out) > 0 {
-		a.tellLocked()
+		a.notifyLocked()
 	}
 	return out, a.draining
 }
 
-func (m *Message) lane() string { return strconv.Itoa(m.Priority) + "/" + m.Key }
+func (m *Message) shareKey() string { return strconv.Itoa(m.Priority) + "/" + m.Key }
 
 func (q *queue) nextLocked() *Message {
 	var best *Message
 	for _, m := range q.messages {
-		if m.taken || m.finished || q.set.paused || q.set.keys[m.Key] {
+		if m.taken || m.finished || q.controls.paused || q.controls.pausedKeys[m.Key] {
 			continue
 		}
 		if best == nil || q.beforeLocked(m, best) {
@@ -302,7 +302,7 @@ func (q *queue) beforeLocked(m, n *Message) bool {
 	if m.Key == n.Key {
 		return m.Seq < n.Seq
 	}
-	x, y := q.served[m.lane()], q.served[n.lane()]
+	x, y := q.served[m.shareKey()], q.served[n.shareKey()]
 	if diff := x - y; diff > 1e-9 || diff < -1e-9 {
 		return x < y
 	}
@@ -324,8 +324,8 @@ func (a *Agent) settle(settlements []api.Settlement) []api.SettleResult {
 func (a *Agent) settleLocked(s api.Settlement) api.Status {
 	m := a.byToken[s.Token]
 	switch {
-	case a.deaf > 0:
-		a.deaf--
+	case a.unavailableSettles > 0:
+		a.unavailableSettles--
 		return api.StatusUnavailable
 	case m == nil:
 		return api.StatusUnknown

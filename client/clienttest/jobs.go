@@ -32,8 +32,8 @@ type history struct {
 	deadReason string
 }
 
-// declare reads the cost and the time limit of a publish; "" is not given.
-func (m *Message) declare(cost, timeout string) *api.Error {
+// setCostAndTimeout reads the cost and the time limit of a publish; "" is not given.
+func (m *Message) setCostAndTimeout(cost, timeout string) *api.Error {
 	var err error
 	m.Cost, err = parse.Int(cmp.Or(cost, "1"))
 	if err != nil || m.Cost < 0 || m.Cost > api.MaxCost {
@@ -46,8 +46,8 @@ func (m *Message) declare(cost, timeout string) *api.Error {
 	return nil
 }
 
-// identify reads the kind and the dedup of a publish; "" is not given.
-func (m *Message) identify(kind, dedup string) *api.Error {
+// setKindAndDedup reads the kind and the dedup of a publish; "" is not given.
+func (m *Message) setKindAndDedup(kind, dedup string) *api.Error {
 	m.Kind, m.dedup = strings.TrimSpace(kind), api.Dedup(strings.ToLower(dedup))
 	switch {
 	case len(m.Kind) > api.MaxKind:
@@ -60,8 +60,8 @@ func (m *Message) identify(kind, dedup string) *api.Error {
 	return nil
 }
 
-// beginLocked records the start of an attempt, and arms its time limit.
-func (a *Agent) beginLocked(m *Message) {
+// startAttemptLocked records the start of an attempt, and arms its time limit.
+func (a *Agent) startAttemptLocked(m *Message) {
 	m.revoked = ""
 	m.progress = ""
 	m.attempts = append(m.attempts, api.JobAttempt{Attempt: m.Attempt, StartedAt: time.Now(), Agent: "test-1"})
@@ -161,11 +161,11 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 			j.State = api.JobRunning
 		default:
 			j.State = api.JobWaiting
-			j.Ahead = new(ahead[m.lane()])
-			ahead[m.lane()]++
+			j.Ahead = new(ahead[m.shareKey()])
+			ahead[m.shareKey()]++
 		}
 		if payloads && (!m.finished || m.outcome == api.JobDead) {
-			j.SetContent(shown(m.Content))
+			j.SetContent(encodeContent(m.Content))
 		}
 		all = append(all, j)
 	}
@@ -173,15 +173,15 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 		j := api.Job{Queue: q.name(), Delayed: d.Handle, ID: d.ID, Kind: d.Kind, Key: d.Key, Priority: d.Priority, State: api.JobDelayed, NextAt: d.At}
 		j.Lock, j.LockLimit = d.Lock, d.LockLimit
 		if payloads {
-			j.SetContent(shown(q.later[d.Handle]))
+			j.SetContent(encodeContent(q.delayedContent[d.Handle]))
 		}
 		all = append(all, j)
 	}
 	return all
 }
 
-// shown returns stored content as JSON carries it.
-func shown(c api.Content) *api.Content {
+// encodeContent returns stored content as JSON carries it.
+func encodeContent(c api.Content) *api.Content {
 	c.Data, c.DataBase64 = api.Text(c.DataBase64)
 	return &c
 }
@@ -191,7 +191,7 @@ func (q *queue) find(r *http.Request, match func(api.Job) bool) (found []api.Job
 	wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	q.agent.until(ctx, func() bool {
+	q.agent.waitUntil(ctx, func() bool {
 		found = slices.DeleteFunc(q.snapshot(r.URL.Query().Get("payload") == "true"), func(j api.Job) bool { return !match(j) })
 		return !slices.ContainsFunc(found, func(j api.Job) bool { return !j.State.Ended() })
 	})
@@ -216,7 +216,7 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 		return nil, badRequest(errors.New(`the after parameter is not a cursor of this list: pass the "next" value from the previous page`))
 	}
 	found := q.find(r, func(j api.Job) bool {
-		return allows(query, "id", j.ID) && allows(query, "key", j.Key) && allows(query, "state", string(j.State)) && allows(query, "kind", j.Kind)
+		return matchesFilter(query, "id", j.ID) && matchesFilter(query, "key", j.Key) && matchesFilter(query, "state", string(j.State)) && matchesFilter(query, "kind", j.Kind)
 	})
 	if query.Has("id") {
 		slices.Reverse(found)
@@ -231,7 +231,7 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	return out, nil
 }
 
-func allows(query url.Values, name, value string) bool {
+func matchesFilter(query url.Values, name, value string) bool {
 	return !query.Has(name) || query.Get(name) == value
 }
 
@@ -258,14 +258,14 @@ func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (
 }
 
 func (q *queue) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
-	meant := func(seq uint64, id, key string) bool {
+	matches := func(seq uint64, id, key string) bool {
 		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || in.ID == id) && (in.Key == nil || *in.Key == key)
 	}
 	delayed := len(q.delayed)
-	q.delayed = slices.DeleteFunc(q.delayed, func(d api.Delayed) bool { return meant(0, d.ID, d.Key) })
+	q.delayed = slices.DeleteFunc(q.delayed, func(d api.Delayed) bool { return matches(0, d.ID, d.Key) })
 	out.Waiting = delayed - len(q.delayed)
 	for _, m := range q.messages {
-		if m.finished || !meant(m.Seq, m.ID, m.Key) {
+		if m.finished || !matches(m.Seq, m.ID, m.Key) {
 			continue
 		}
 		q.withdrawLocked(m, api.JobCancelled)

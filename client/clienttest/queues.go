@@ -17,22 +17,22 @@ type queue struct {
 	agent    *Agent
 	declared string // its name in Agent.Queues; "" for the first queue, whose name a test may change
 
-	messages []*Message
-	served   map[string]float64
-	ids      map[string]bool
-	delayed  []api.Delayed
-	later    map[string]api.Content // of the delayed ones, by handle
-	set      settings
-	lastTurn int // the value of Agent.turns when it last handed out a job
+	messages       []*Message
+	served         map[string]float64
+	ids            map[string]bool
+	delayed        []api.Delayed
+	delayedContent map[string]api.Content // of the delayed ones, by handle
+	controls       controls
+	lastTurn       int // the value of Agent.turns when it last handed out a job
 }
 
 func newQueue(a *Agent, declared string) *queue {
 	return &queue{
 		agent: a, declared: declared,
-		served: map[string]float64{},
-		ids:    map[string]bool{},
-		later:  map[string]api.Content{},
-		set:    settings{keys: map[string]bool{}, weight: map[string]float64{}, plan: map[string]string{}},
+		served:         map[string]float64{},
+		ids:            map[string]bool{},
+		delayedContent: map[string]api.Content{},
+		controls:       controls{pausedKeys: map[string]bool{}, weight: map[string]float64{}, plan: map[string]string{}},
 	}
 }
 

@@ -91,10 +91,10 @@ func (q *queue) listSchedules(_ http.ResponseWriter, r *http.Request, _ []string
 		}
 	}
 	from, _ := strconv.Atoi(query.Get("after"))
-	most, _ := strconv.Atoi(query.Get("max"))
-	from, most = min(max(from, 0), len(all)), cmp.Or(max(most, 0), 100)
-	if len(all) > from+most {
-		return api.ScheduleList{Schedules: all[from : from+most], Next: strconv.Itoa(from + most)}, nil
+	limit, _ := strconv.Atoi(query.Get("max"))
+	from, limit = min(max(from, 0), len(all)), cmp.Or(max(limit, 0), 100)
+	if len(all) > from+limit {
+		return api.ScheduleList{Schedules: all[from : from+limit], Next: strconv.Itoa(from + limit)}, nil
 	}
 	return api.ScheduleList{Schedules: all[from:]}, nil
 }

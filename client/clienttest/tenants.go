@@ -26,15 +26,15 @@ func (q *queue) plan(_ http.ResponseWriter, r *http.Request, names []string) (an
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
 	if r.Method != http.MethodGet {
-		q.set.plan[names[1]] = body.Plan
+		q.controls.plan[names[1]] = body.Plan
 	}
 	return q.planLocked(names[1]), nil
 }
 
 func (q *queue) planLocked(key string) api.KeyPlan {
-	p := api.KeyPlan{Queue: q.name(), Key: key, Plan: q.set.plan[key]}
+	p := api.KeyPlan{Queue: q.name(), Key: key, Plan: q.controls.plan[key]}
 	if p.Plan != "" {
-		p.From, p.Said = api.PlanOverride, api.Said{Agent: "test-1", At: start}
+		p.From, p.Said = api.PlanOverride, api.Said{Agent: "test-1", At: fixedTime}
 	}
 	return p
 }
@@ -46,9 +46,9 @@ func (q *queue) tenant(_ http.ResponseWriter, _ *http.Request, names []string) (
 	plan := q.planLocked(key)
 	t := api.Tenant{
 		Queue: q.name(), PlanFrom: plan.From, Budgets: []api.Budget{}, HeldBack: []api.HeldBack{},
-		KeyStat: api.KeyStat{Key: key, Plan: plan.Plan, Weight: 1, From: api.WeightMessages, Paused: q.set.keys[key]},
+		KeyStat: api.KeyStat{Key: key, Plan: plan.Plan, Weight: 1, From: api.WeightMessages, Paused: q.controls.pausedKeys[key]},
 	}
-	if weight, ok := q.set.weight[key]; ok {
+	if weight, ok := q.controls.weight[key]; ok {
 		t.Weight, t.From = weight, api.WeightOverride
 	}
 	for _, m := range q.messages {
@@ -91,9 +91,9 @@ func (q *queue) erase(_ http.ResponseWriter, _ *http.Request, names []string) (a
 			delete(q.ids, key+"\x00"+m.ID)
 		}
 		out.Schedules = q.eraseSchedulesLocked(key)
-		delete(q.set.plan, key)
-		delete(q.set.weight, key)
-		delete(q.set.keys, key)
+		delete(q.controls.plan, key)
+		delete(q.controls.weight, key)
+		delete(q.controls.pausedKeys, key)
 	})
 	return out, nil
 }

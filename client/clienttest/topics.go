@@ -40,7 +40,7 @@ func (a *Agent) subscribe(w http.ResponseWriter, r *http.Request, names []string
 	a.update(func() { a.subscribers[s] = struct{}{} })
 	defer a.update(func() { delete(a.subscribers, s) })
 	w.Header().Set("Content-Type", api.TypeNDJSON)
-	a.until(r.Context(), func() (gone bool) {
+	a.waitUntil(r.Context(), func() (gone bool) {
 		a.mu.Lock()
 		lines := s.lines
 		s.lines = nil

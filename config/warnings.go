@@ -21,9 +21,9 @@ import (
 // foreignVariable matches the variables of shells, Kubernetes and Windows.
 var foreignVariable = regexp.MustCompile(`(?:^|/)(\$[A-Z0-9_]+\b|\$\(\w+\)|%[A-Z_]{3,}%)`)
 
-// oddity says why a text, as written and as expanded, is probably not meant; "" if nothing is odd.
+// textWarning says why a text, as written and as expanded, is probably not meant; "" if nothing is odd.
 // It does not repeat a secret text.
-func oddity(written, text string, secret bool) string {
+func textWarning(written, text string, secret bool) string {
 	name := func(shown string) string {
 		if secret {
 			return "the value"
@@ -42,17 +42,17 @@ func oddity(written, text string, secret bool) string {
 	return ""
 }
 
-func (f field) is(names ...string) bool {
+func (f field) hasKind(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return f.kind == kinds[name] })
 }
 
 // warnOfSpelling looks at one value of a file.
 func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 	switch {
-	case f.is("path", "folder", "socket", "user", "tenant", "template", "stream", "header", "field", "address"):
-		odd := oddity(written, text, f.isSecret())
-		d.warn(odd != "", at, "%s", odd)
-	case f.is("config.Rate", "config.CostRate"):
+	case f.hasKind("path", "folder", "socket", "user", "tenant", "template", "stream", "header", "field", "address"):
+		warning := textWarning(written, text, f.isSecret())
+		d.warn(warning != "", at, "%s", warning)
+	case f.hasKind("config.Rate", "config.CostRate"):
 		if r, err := parse.Rate(text); err == nil && r.Converted {
 			d.warn(true, at, "the value is read as %s, because a rate must be per second, minute, hour or day", CostRate{r.Count, r.Per})
 		}
@@ -61,10 +61,10 @@ func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 
 // resolvePath reads a path as a shell would, and a socket as FAIRLEAD_SOCKET has it. Other values stay as they are.
 func (d *decoder) resolvePath(path, at string, f field) string {
-	if !f.is("path", "folder", "socket") {
+	if !f.hasKind("path", "folder", "socket") {
 		return path
 	}
-	if f.is("socket") {
+	if f.hasKind("socket") {
 		if rest, ok := strings.CutPrefix(path, "unix:"); ok && strings.Trim(rest, "/") != "" {
 			path = strings.TrimPrefix(rest, "//")
 		}
@@ -78,7 +78,7 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 	switch {
 	case home == "" || !strings.HasPrefix(path, "~/"):
 		d.warn(true, at, "~ is taken literally here: write the full path. The agent expands ~/ only at the start of a path, and only if HOME is set")
-	case !f.is("socket") && d.exists != nil && d.exists(path):
+	case !f.hasKind("socket") && d.exists != nil && d.exists(path):
 		// Earlier versions took ~ literally. Their store must not be left behind.
 		d.warn(true, at, "./%s exists in a folder that is literally named ~, so the agent uses that path. Move it to your home folder, or start the path with ./ to keep it there", path)
 	default:
@@ -89,7 +89,7 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 
 // keyName returns the name of a tenant or a plan, with its variables expanded. taken has the names in the same mapping.
 func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) string {
-	name, odd := key.Value, ""
+	name, warning := key.Value, ""
 	if d.lookup == nil {
 		return name
 	}
@@ -98,21 +98,21 @@ func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) stri
 		other, twice := taken[expanded]
 		switch {
 		case err != nil:
-			odd = "this key is taken literally, because its variable cannot be expanded: " + err.Error()
+			warning = "this key is taken literally, because its variable cannot be expanded: " + err.Error()
 		case expanded == "":
-			odd = "the variable is empty, so the key is taken literally: write ${VAR:-default}"
+			warning = "the variable is empty, so the key is taken literally: write ${VAR:-default}"
 		case twice:
-			odd = fmt.Sprintf("this key expands to %q, which is already set on line %d: remove one of the two", shorten(expanded), other.key.Line)
+			warning = fmt.Sprintf("this key expands to %q, which is already set on line %d: remove one of the two", shorten(expanded), other.key.Line)
 		default:
 			name = expanded
 			taken[name] = pair{key: key}
 		}
 	}
 	if strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") {
-		odd = "* is not a wildcard here, so this key names one tenant: use plans.default for all other tenants"
+		warning = "* is not a wildcard here, so this key names one tenant: use plans.default for all other tenants"
 	}
-	if odd = cmp.Or(odd, oddity(key.Value, name, false)); odd != "" && len(d.warnings) < maxProblems {
-		d.warnings = append(d.warnings, d.newProblem(key, join(at, key.Value), "%s", odd))
+	if warning = cmp.Or(warning, textWarning(key.Value, name, false)); warning != "" && len(d.warnings) < maxProblems {
+		d.warnings = append(d.warnings, d.newProblem(key, join(at, key.Value), "%s", warning))
 	}
 	return name
 }

@@ -16,14 +16,14 @@ import (
 
 // What operators see and set. Times and neighbours are made up, and always the same.
 
-var start = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
+var fixedTime = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 
-// settings is what operators have set.
-type settings struct {
-	paused bool
-	keys   map[string]bool // paused
-	weight map[string]float64
-	plan   map[string]string
+// controls is what operators have set.
+type controls struct {
+	paused     bool
+	pausedKeys map[string]bool // paused
+	weight     map[string]float64
+	plan       map[string]string
 }
 
 // keyIn returns the key that a path names, or nil.
@@ -37,13 +37,13 @@ func keyIn(names []string) *string {
 func (q *queue) pause(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	out := api.Paused{Queue: q.name(), Key: keyIn(names), Paused: strings.HasSuffix(r.URL.Path, "/pause")}
 	if out.Paused {
-		out.Said = api.Said{Agent: "test-1", At: start}
+		out.Said = api.Said{Agent: "test-1", At: fixedTime}
 	}
 	q.agent.update(func() {
 		if out.Key == nil {
-			q.set.paused = out.Paused
+			q.controls.paused = out.Paused
 		} else {
-			q.set.keys[*out.Key] = out.Paused
+			q.controls.pausedKeys[*out.Key] = out.Paused
 		}
 	})
 	return out, nil
@@ -62,19 +62,19 @@ func (q *queue) weight(_ http.ResponseWriter, r *http.Request, names []string) (
 	q.agent.update(func() {
 		switch r.Method {
 		case http.MethodPut:
-			q.set.weight[out.Key] = body.Weight
+			q.controls.weight[out.Key] = body.Weight
 		case http.MethodDelete:
-			delete(q.set.weight, out.Key)
+			delete(q.controls.weight, out.Key)
 		}
-		if weight, ok := q.set.weight[out.Key]; ok {
-			out.Weight, out.From, out.Said = weight, api.WeightOverride, api.Said{Agent: "test-1", At: start}
+		if weight, ok := q.controls.weight[out.Key]; ok {
+			out.Weight, out.From, out.Said = weight, api.WeightOverride, api.Said{Agent: "test-1", At: fixedTime}
 		}
 	})
 	return out, nil
 }
 
 func (q *queue) purge(_ http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
-	most, _ := strconv.Atoi(r.URL.Query().Get("max"))
+	limit, _ := strconv.Atoi(r.URL.Query().Get("max"))
 	until, _ := strconv.ParseUint(r.URL.Query().Get("until"), 10, 64)
 	out := api.Purged{Queue: q.name(), Key: keyIn(names)}
 	q.agent.update(func() {
@@ -83,7 +83,7 @@ func (q *queue) purge(_ http.ResponseWriter, r *http.Request, names []string) (a
 			if m.taken || m.finished || m.Seq > out.Until || out.Key != nil && m.Key != *out.Key {
 				continue
 			}
-			if out.More = most > 0 && out.Removed == most; out.More {
+			if out.More = limit > 0 && out.Removed == limit; out.More {
 				break
 			}
 			q.withdrawLocked(m, api.JobPurged)
@@ -99,7 +99,7 @@ func (a *Agent) drain(w http.ResponseWriter, r *http.Request, _ []string) (any, 
 	wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	if a.until(ctx, func() bool { _, inFlight := a.Waiting(); return inFlight == 0 }) {
+	if a.waitUntil(ctx, func() bool { _, inFlight := a.Waiting(); return inFlight == 0 }) {
 		return map[string]string{"state": "drained"}, nil
 	}
 	w.WriteHeader(http.StatusAccepted)
@@ -113,10 +113,10 @@ func (a *Agent) status(w http.ResponseWriter, _ *http.Request, _ []string) (any,
 	defer a.mu.Unlock()
 	var queues []api.CapsuleQueue
 	for _, q := range all {
-		queues = append(queues, api.CapsuleQueue{Name: q.name(), Paused: q.set.paused})
+		queues = append(queues, api.CapsuleQueue{Name: q.name(), Paused: q.controls.paused})
 	}
 	return &api.AgentStatus{
-		Agent: "test-1", Version: "v0.0.0", State: w.Header().Get(api.HeaderState), PID: 42, StartedAt: start, UptimeSeconds: 3725,
+		Agent: "test-1", Version: "v0.0.0", State: w.Header().Get(api.HeaderState), PID: 42, StartedAt: fixedTime, UptimeSeconds: 3725,
 		Broker: api.BrokerStatus{Connected: a.broken == nil, URL: "nats://127.0.0.1:4222", Server: "test 2.15.3"},
 		Capsules: []api.CapsuleStatus{{
 			Name: "default", Concurrency: 10, InFlight: inFlight, Pulls: 1, Demand: true,
@@ -148,7 +148,7 @@ func (q *queue) summary() api.QueueSummary {
 	waiting, inFlight := q.counts()
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
-	s := api.QueueSummary{Name: q.name(), Levels: len(q.agent.Levels), Waiting: uint64(waiting), InFlight: uint64(inFlight), Paused: q.set.paused, HeldBack: []api.HeldBack{}}
+	s := api.QueueSummary{Name: q.name(), Levels: len(q.agent.Levels), Waiting: uint64(waiting), InFlight: uint64(inFlight), Paused: q.controls.paused, HeldBack: []api.HeldBack{}}
 	for _, m := range q.messages {
 		if !m.finished {
 			s.Bytes += uint64(len(m.DataBase64))
@@ -171,8 +171,8 @@ func (q *queue) describe(_ http.ResponseWriter, r *http.Request, _ []string) (an
 		i := slices.IndexFunc(out.Keys, func(k api.KeyStat) bool { return k.Key == m.Key })
 		if i < 0 {
 			i = len(out.Keys)
-			k := api.KeyStat{Key: m.Key, Weight: m.Weight, From: api.WeightMessages, Paused: q.set.keys[m.Key]}
-			if weight, ok := q.set.weight[m.Key]; ok {
+			k := api.KeyStat{Key: m.Key, Weight: m.Weight, From: api.WeightMessages, Paused: q.controls.pausedKeys[m.Key]}
+			if weight, ok := q.controls.weight[m.Key]; ok {
 				k.Weight, k.From = weight, api.WeightOverride
 			}
 			out.Keys = append(out.Keys, k)
@@ -189,19 +189,19 @@ func (q *queue) describe(_ http.ResponseWriter, r *http.Request, _ []string) (an
 		return cmp.Or(cmp.Compare(l.Waiting, k.Waiting), cmp.Compare(k.Key, l.Key))
 	})
 	out.KeysTotal = len(out.Keys)
-	if most, err := strconv.Atoi(r.URL.Query().Get("keys")); err == nil && len(out.Keys) > most {
-		out.Keys = out.Keys[:most]
+	if limit, err := strconv.Atoi(r.URL.Query().Get("keys")); err == nil && len(out.Keys) > limit {
+		out.Keys = out.Keys[:limit]
 	}
 	return out, nil
 }
 
 func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	query := r.URL.Query()
-	most, err := strconv.Atoi(query.Get("max"))
+	limit, err := strconv.Atoi(query.Get("max"))
 	if err != nil {
-		most = 10
+		limit = 10
 	}
-	level, bad := q.agent.level(query.Get("priority"))
+	level, bad := q.agent.parseLevel(query.Get("priority"))
 	if bad != nil {
 		return nil, bad
 	}
@@ -209,7 +209,7 @@ func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
 	for _, m := range q.messages {
-		if m.taken || m.finished || len(out.Messages) == most || query.Has("priority") && m.Priority != level || query.Has("key") && m.Key != query.Get("key") {
+		if m.taken || m.finished || len(out.Messages) == limit || query.Has("priority") && m.Priority != level || query.Has("key") && m.Key != query.Get("key") {
 			continue
 		}
 		p := api.Peeked{Queue: q.name(), Priority: m.Priority, Key: m.Key, Seq: m.Seq, ID: m.ID, Kind: m.Kind, EnqueuedAt: m.EnqueuedAt, Content: api.Content{Headers: m.Headers}}
@@ -225,21 +225,21 @@ func (q *queue) delay(m *Message, after time.Duration) string {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
 	d := api.Delayed{
-		Handle: fmt.Sprintf("00000000000-%012x", len(q.later)+1), At: time.Now().Add(after).UTC(),
+		Handle: fmt.Sprintf("00000000000-%012x", len(q.delayedContent)+1), At: time.Now().Add(after).UTC(),
 		Priority: m.Priority, Key: m.Key, ID: m.ID, Kind: m.Kind, Lock: m.Lock, LockLimit: m.LockLimit, Bytes: len(m.DataBase64), PublishedAt: time.Now().UTC(),
 	}
-	q.delayed, q.later[d.Handle] = append(q.delayed, d), m.Content
+	q.delayed, q.delayedContent[d.Handle] = append(q.delayed, d), m.Content
 	return d.Handle
 }
 
 func (q *queue) listDelayed(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
-	most, err := strconv.Atoi(r.URL.Query().Get("max"))
+	limit, err := strconv.Atoi(r.URL.Query().Get("max"))
 	if err != nil {
-		most = 100
+		limit = 100
 	}
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
-	return api.DelayedList{Delayed: slices.Clone(q.delayed[:min(len(q.delayed), most)]), Total: uint64(len(q.delayed))}, nil
+	return api.DelayedList{Delayed: slices.Clone(q.delayed[:min(len(q.delayed), limit)]), Total: uint64(len(q.delayed))}, nil
 }
 
 func (q *queue) cancelDelayed(w http.ResponseWriter, _ *http.Request, names []string) (any, *api.Error) {

@@ -21,11 +21,11 @@ import (
 
 // A call answers requests of one kind with JSON, unless it writes something else and returns nothing. names are the names in the path:
 // of a queue or a capsule, and then of a key or a delayed message.
-type call func(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error)
+type handler func(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error)
 
-// calls returns the calls by method and path. q is the queue that the path names, if it names one.
-func (a *Agent) calls(q *queue) map[string]call {
-	return map[string]call{
+// routes returns the calls by method and path. q is the queue that the path names, if it names one.
+func (a *Agent) routes(q *queue) map[string]handler {
+	return map[string]handler{
 		"POST queues/*/messages":        q.publish,
 		"POST queues/*/batch":           q.batch,
 		"POST capsules/*/pull":          a.pull,
@@ -96,7 +96,7 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	})
 	w.Header().Set(api.HeaderState, state)
 	w.Header().Set("Content-Type", api.TypeJSON)
-	answer := a.calls(q)[r.Method+" "+strings.Join(words, "/")]
+	answer := a.routes(q)[r.Method+" "+strings.Join(words, "/")]
 	var out any
 	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // the client then gives each wait a connection
 		answer = nil
@@ -125,8 +125,8 @@ func badRequest(err error) *api.Error {
 	return &api.Error{Code: api.CodeBadRequest, Message: err.Error()}
 }
 
-// level resolves a number or a name.
-func (a *Agent) level(s string) (int, *api.Error) {
+// parseLevel resolves a number or a name.
+func (a *Agent) parseLevel(s string) (int, *api.Error) {
 	if s == "" {
 		return (len(a.Levels) - 1) / 2, nil
 	}
@@ -141,7 +141,7 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 	if err != nil {
 		return nil, badRequest(err)
 	}
-	level, bad := q.agent.level(r.Header.Get(api.HeaderPriority))
+	level, bad := q.agent.parseLevel(r.Header.Get(api.HeaderPriority))
 	if bad != nil {
 		return nil, bad
 	}
@@ -151,10 +151,10 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 		Priority: level, Key: key, ID: r.Header.Get(api.HeaderID),
 		Content: api.Content{ContentType: r.Header.Get("Content-Type"), DataBase64: data, Headers: map[string]string{}},
 	}}
-	if bad := m.declare(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
+	if bad := m.setCostAndTimeout(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
 		return nil, bad
 	}
-	if bad := m.identify(r.Header.Get(api.HeaderKind), r.Header.Get(api.HeaderDedup)); bad != nil {
+	if bad := m.setKindAndDedup(r.Header.Get(api.HeaderKind), r.Header.Get(api.HeaderDedup)); bad != nil {
 		return nil, bad
 	}
 	if bad := m.readLock(r.Header); bad != nil {
@@ -199,7 +199,7 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 	if err := json.Unmarshal(line, &in); err != nil {
 		return api.BatchResult{Error: badRequest(err)}
 	}
-	level, bad := q.agent.level(strings.Trim(string(in.Priority), `"`))
+	level, bad := q.agent.parseLevel(strings.Trim(string(in.Priority), `"`))
 	if bad != nil {
 		return api.BatchResult{Error: bad}
 	}
@@ -211,7 +211,7 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 	m := &Message{Weight: weight, Delivery: api.Delivery{
 		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{DataBase64: []byte(text), Headers: map[string]string{}},
 	}}
-	if bad := cmp.Or(m.declare(strings.Trim(string(in.Cost), `"`), in.Timeout), m.identify(in.Kind, string(in.Dedup)), m.setLock(in.Lock, in.LockLimit)); bad != nil {
+	if bad := cmp.Or(m.setCostAndTimeout(strings.Trim(string(in.Cost), `"`), in.Timeout), m.setKindAndDedup(in.Kind, string(in.Dedup)), m.setLock(in.Lock, in.LockLimit)); bad != nil {
 		return api.BatchResult{Error: bad}
 	}
 	seq, duplicate := q.store(m)
@@ -257,7 +257,7 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, names []string) (an
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	var messages []api.Delivery
-	a.until(ctx, func() bool {
+	a.waitUntil(ctx, func() bool {
 		if 0 < wait && wait < a.Slow {
 			return false
 		}
@@ -317,7 +317,7 @@ func (a *Agent) settleAll(_ http.ResponseWriter, r *http.Request, _ []string) (a
 
 func (a *Agent) session(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	events := make(chan api.Event, 64)
-	id := "s" + strconv.FormatInt(names.Add(1), 10)
+	id := "s" + strconv.FormatInt(lastID.Add(1), 10)
 	a.update(func() { a.sessions[id] = events })
 	defer a.update(func() {
 		delete(a.sessions, id)

@@ -1,42 +1,42 @@
 package fairshare
 
-// slot is an account in a heap. It holds what the order depends on, so that comparing two rarely touches their accounts.
-type slot struct {
-	value int64
-	tie   uint64
-	of    *account
-	at    *int // where the account keeps its position
+// heapItem is an account in a heap. It holds what the order depends on, so that comparing two rarely touches their accounts.
+type heapItem struct {
+	value   int64
+	tie     uint64
+	account *account
+	index   *int // where the account keeps its position
 }
 
-func (s *slot) before(o *slot) bool {
+func (s *heapItem) before(o *heapItem) bool {
 	switch {
 	case s.value != o.value:
 		return s.value < o.value
 	case s.tie != o.tie:
 		return s.tie < o.tie
 	}
-	return s.of.key < o.of.key
+	return s.account.key < o.account.key
 }
 
-// accounts is a binary heap in a total order. Each job moves its key several times, so this avoids the indirect calls of container/heap.
-type accounts []slot
+// accountHeap is a binary heap in a total order. Each job moves its key several times, so this avoids the indirect calls of container/heap.
+type accountHeap []heapItem
 
-func (h *accounts) push(s slot) {
+func (h *accountHeap) push(s heapItem) {
 	*h = append(*h, s)
 	h.sift(len(*h)-1, s)
 }
 
-func (h *accounts) remove(i int) {
+func (h *accountHeap) remove(i int) {
 	last := len(*h) - 1
 	s := (*h)[last]
-	(*h)[last] = slot{}
+	(*h)[last] = heapItem{}
 	*h = (*h)[:last]
 	if i < last {
 		h.sift(i, s)
 	}
 }
 
-func (h accounts) fix(i int, value int64, tie uint64) {
+func (h accountHeap) fix(i int, value int64, tie uint64) {
 	if s := h[i]; s.value != value || s.tie != tie {
 		s.value, s.tie = value, tie
 		h.sift(i, s)
@@ -44,7 +44,7 @@ func (h accounts) fix(i int, value int64, tie uint64) {
 }
 
 // sift fills position i, and moves s up or down from there to where it belongs.
-func (h accounts) sift(i int, s slot) {
+func (h accountHeap) sift(i int, s heapItem) {
 	for parent := (i - 1) / 2; i > 0 && s.before(&h[parent]); parent = (i - 1) / 2 {
 		h.put(i, h[parent])
 		i = parent
@@ -62,7 +62,7 @@ func (h accounts) sift(i int, s slot) {
 	h.put(i, s)
 }
 
-func (h accounts) put(i int, s slot) {
+func (h accountHeap) put(i int, s heapItem) {
 	h[i] = s
-	*s.at = i
+	*s.index = i
 }
