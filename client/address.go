@@ -9,14 +9,15 @@ import (
 	"github.com/fairlead/fairlead/internal/devagent"
 )
 
-// DefaultSocket is where an agent listens when nothing else was said.
+// DefaultSocket is the path at which an agent listens by default.
 const DefaultSocket = "/run/fairlead/agent.sock"
 
-// maxSocketPath is what the kernel takes: sun_path has 108 bytes, the last of them a zero.
+// maxSocketPath is the longest socket path that the kernel accepts. sun_path has 108 bytes, including the terminating
+// zero.
 const maxSocketPath = 107
 
-// ParseSocket returns the path in an address as FAIRLEAD_SOCKET has it: unix:///path, unix:path or just a path.
-// The error is ErrNotSocket.
+// ParseSocket extracts the socket path from an address in the format of FAIRLEAD_SOCKET: unix:///path, unix:path or a
+// plain path. For an invalid address, it returns an error that wraps ErrNotSocket.
 func ParseSocket(address string) (string, error) {
 	path := address
 	if rest, ok := strings.CutPrefix(address, "unix:"); ok {
@@ -41,9 +42,9 @@ func ParseSocket(address string) (string, error) {
 	return path, nil
 }
 
-// Socket returns the path of the agent's socket. For a client without a path it is DefaultSocket if that exists, and else the socket of
-// this user's "fairlead run --dev". A client that has seen DefaultSocket stays with it, so that it does not drift to a dev agent while
-// the real one restarts.
+// Socket returns the path of the agent's socket. A client that was created without a path uses DefaultSocket if that
+// exists, and otherwise the socket of this user's "fairlead run --dev". Once the client has found DefaultSocket, it
+// keeps using it, so that it does not switch to a dev agent while the real agent restarts.
 func (c *Client) Socket() string {
 	if c.socket != "" {
 		return c.socket
@@ -58,8 +59,9 @@ func (c *Client) Socket() string {
 	return DefaultSocket
 }
 
-// NewFromEnvironment returns a client of the agent that FAIRLEAD_SOCKET names. If the variable is empty, the client looks for the
-// agent as [Client.Socket] describes. Like New, it does not connect. The error is ErrNotSocket.
+// NewFromEnvironment returns a client for the agent at FAIRLEAD_SOCKET. If the variable is empty, the client looks for
+// the agent as [Client.Socket] describes. Like New, it does not connect. If the address is invalid, the error wraps
+// ErrNotSocket.
 func NewFromEnvironment() (*Client, error) {
 	path, err := socketFromEnvironment()
 	if err != nil {
@@ -77,10 +79,10 @@ func socketFromEnvironment() (string, error) {
 	return ParseSocket(address)
 }
 
-// sharedClients are those of the functions Publish and Work, by path.
+// sharedClients caches one *Client per socket path for the package-level functions, such as Publish and Work.
 var sharedClients sync.Map
 
-// sharedClient returns the client of the agent that FAIRLEAD_SOCKET names.
+// sharedClient returns the cached client for the agent at FAIRLEAD_SOCKET, and creates it on first use.
 func sharedClient() (*Client, error) {
 	path, err := socketFromEnvironment()
 	if err != nil {

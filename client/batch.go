@@ -15,18 +15,21 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// BatchLine is the result of one line of a batch.
+// BatchLine is the result of publishing one input line with [Client.PublishBatch].
 type BatchLine struct {
-	Line   int // in what was read, from 1; blank lines count, but have no result
+	Line   int // the input line's number, from 1; blank lines count, but have no result
 	Result api.BatchResult
 }
 
-// PublishBatch sends lines, NDJSON with one api.BatchMessage each, and calls each for every line in order, while later
-// lines are still being sent: memory stays flat however many there are. It returns when all were answered, or at the
-// first error of the agent as a whole, of lines or of each. A line that failed alone is no error: its Result has it.
+// PublishBatch publishes a stream of jobs to queue. lines is NDJSON with one api.BatchMessage per line. The callback
+// each receives the result of every line in order, while later lines are still being sent, so memory use is constant.
 //
-// After ErrConnectionLost, the error says from which line on the outcome is unknown. PublishBatch may return while a
-// Read of lines is still under way; what that reads is not sent.
+// PublishBatch returns when all lines have a result. It returns early with an error if the whole request fails, if
+// reading lines fails, or if the callback returns an error. The failure of a single job appears only in that line's
+// Result.
+//
+// After ErrConnectionLost, the error names the first line whose outcome is unknown. PublishBatch may return while a
+// Read of lines is still in progress. The data from that Read is not sent.
 func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader, each func(BatchLine) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -63,7 +66,8 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, lines io.Reader
 	return nil
 }
 
-// readBatchResult reads one line of the answer, and the usual one without reflection.
+// readBatchResult parses one line of a batch response. It has a fast path without reflection for a job that was stored
+// normally.
 func readBatchResult(line []byte) (api.BatchResult, error) {
 	rest, opens := bytes.CutPrefix(line, []byte(`{"seq":`))
 	if digits, closes := bytes.CutSuffix(rest, []byte(`,"duplicate":false}`)); opens && closes {
@@ -76,18 +80,19 @@ func readBatchResult(line []byte) (api.BatchResult, error) {
 	return result, err
 }
 
-// batchBody is the body of a batch: the input as it is. It notes which lines wait for a result.
+// batchBody is the request body of PublishBatch. It passes the input through unchanged, and tracks the numbers of the
+// lines that have no result yet.
 type batchBody struct {
 	in io.Reader
 
 	mu       sync.Mutex
-	line     int   // the one that is read, from 1
-	nonBlank bool  // it has more than spaces: the agent will answer it
-	pending  []int // lines that were read and not answered, oldest first
-	err      error // why no more is read: io.EOF at the end
+	line     int   // the number of the current line, from 1
+	nonBlank bool  // the current line is not blank, so it will get a result
+	pending  []int // the lines that were read and have no result, oldest first
+	err      error // the error of the last Read; io.EOF at the end
 }
 
-// Read implements io.Reader.
+// Read reads from the input, and records each non-blank line as pending.
 func (f *batchBody) Read(p []byte) (int, error) {
 	n, err := f.in.Read(p)
 	f.mu.Lock()
@@ -106,7 +111,8 @@ func (f *batchBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// popPending takes the oldest line that waits for a result.
+// popPending removes and returns the number of the oldest line that has no result yet. It returns false if there is
+// none.
 func (f *batchBody) popPending() (int, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,7 +124,8 @@ func (f *batchBody) popPending() (int, bool) {
 	return line, true
 }
 
-// annotateError adds to err from which line on the outcome is unknown, and puts an error of the input first: it is the cause.
+// annotateError returns the error to report for a failed batch. If reading the input failed, it returns that error,
+// because it is the cause of err. If the connection was lost, it adds the first line whose outcome is unknown.
 func (f *batchBody) annotateError(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -131,7 +138,7 @@ func (f *batchBody) annotateError(err error) error {
 	return err
 }
 
-// finished reports whether all was read and answered.
+// finished reports whether the input has been read to its end and every line has a result.
 func (f *batchBody) finished() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,37 +17,40 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// MaxAnswer is the most that is read of one answer, in bytes: 256 MiB. Streams (sessions, results of a batch) have no
-// limit as a whole, only one of 1 MiB a line.
+// MaxAnswer is the largest response that a Client reads, in bytes (256 MiB). Streaming responses, such as sessions and
+// batch results, have no total limit, but each line is limited to 1 MiB.
 const MaxAnswer = 256 << 20
 
 const (
-	// maxPublishing is how many messages are published at the same time; more wait for their turn. Each needs a connection, and an agent takes
-	// 1024 from all its apps.
+	// maxPublishing limits a client's concurrent publishes. Further calls wait. Each publish needs a connection, and an
+	// agent accepts 1024 connections from all of its apps together.
 	maxPublishing = 256
 
 	maxErrorBody = 64 << 10
 	maxLine      = 1 << 20
 )
 
-// Client talks to one socket of an agent: the app socket, or the admin socket, which answers all reads as well and
-// alone knows Drain and what operators set. It is safe for use by several goroutines. Make it with New.
+// Client calls an agent's API through either the app socket or the admin socket. The admin socket also serves all
+// reads, and is required for Drain and the operators' settings. A Client is safe for concurrent use. Create one with
+// New.
 type Client struct {
 	socket      string
 	seenDefault atomic.Bool
 	dial        func(context.Context) (net.Conn, error)
-	streams     *http.Client // for calls whose request and answer go on at the same time, or that stay open
+	streams     *http.Client // for full-duplex and long-lived requests
 
-	publishing chan struct{} // has a place for each Publish that may go on
+	publishing chan struct{} // a semaphore that limits concurrent publishes
 
 	waits waits
 
 	mu        sync.Mutex
-	idleConns []*conn // that no call uses, the last used one at the end
+	idleConns []*conn // the most recently used connection is last
 }
 
-// New returns a client of the socket at path, see ParseSocket for addresses. It does not connect: the first call does.
-// With an empty path, the client looks for the agent each time it connects: see Socket.
+// New returns a client for the socket at path. Use ParseSocket to get the path from an address. New does not connect;
+// the first call does. If path is empty, the client looks for the agent each time it connects, as [Client.Socket]
+// describes.
+//
 // New does not read FAIRLEAD_SOCKET; NewFromEnvironment does.
 func New(path string) *Client {
 	c := &Client{socket: path, publishing: make(chan struct{}, maxPublishing)}
@@ -67,16 +70,18 @@ func New(path string) *Client {
 	return c
 }
 
-// NewWithDialer is New for an agent that is not reached through a socket file, such as one in a test's own process. The name stands
-// for the socket's path in errors. A connection should have a CloseWrite method; without it, the jobs in an answer that races
-// with the end of a pull wait until their leases end.
+// NewWithDialer returns a client that opens its connections with dial, for example to reach an agent in a test's own
+// process. Errors show name in place of a socket path.
+//
+// The connections should have a CloseWrite method. Without it, jobs that the agent sends just as a worker ends its pull
+// are not delivered again until their leases expire.
 func NewWithDialer(name string, dial func(context.Context) (net.Conn, error)) *Client {
 	c := New(name)
 	c.dial = dial
 	return c
 }
 
-// Close drops the idle connections. Calls under way go on, and the client can still be used.
+// Close closes the idle connections. Calls in progress continue, and the client can still be used.
 func (c *Client) Close() {
 	c.streams.CloseIdleConnections()
 	c.mu.Lock()
@@ -88,17 +93,17 @@ func (c *Client) Close() {
 	c.idleConns = nil
 }
 
-// request is one call: what differs between them.
+// request describes one non-streaming HTTP request to the agent.
 type request struct {
 	method string
-	path   string // escaped, with the query
+	path   string // URL-escaped, including the query
 	body   []byte
-	json   any // instead of body
+	json   any // if set, encoded as JSON in place of body
 	header http.Header
-	hangUp context.Context // when it ends, the agent is to answer at once; nil: never
+	hangUp context.Context // if set, its end asks the agent to respond at once
 }
 
-// do sends r, and returns the answer with its whole body. A status of 400 or more becomes an *api.Error.
+// do sends r, and returns the response and its complete body. It converts a status of 400 or more to an *api.Error.
 func (c *Client) do(ctx context.Context, r request) (*http.Response, []byte, error) {
 	if r.json != nil {
 		var err error
@@ -116,8 +121,8 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, []byte, err
 	return res, body, nil
 }
 
-// stream sends a request whose answer is read while it goes on. A status of 400 or more becomes an *api.Error; otherwise the caller closes the
-// answer's body.
+// stream sends a request, and returns the response as soon as its headers arrive. The caller reads and closes the
+// response's body. A status of 400 or more is converted to an *api.Error.
 func (c *Client) stream(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://fairlead"+path, body) // the host is never resolved
 	if err != nil {
@@ -143,7 +148,8 @@ func (c *Client) stream(ctx context.Context, method, path string, header http.He
 	return nil, c.decodeError(res.StatusCode, text)
 }
 
-// decodeError returns the error that the agent answered.
+// decodeError converts the body of an error response to an *api.Error. If the body is not in the API's error format,
+// the result is an internal error that quotes it.
 func (c *Client) decodeError(status int, text []byte) error {
 	var body api.ErrorBody
 	if json.Unmarshal(text, &body) == nil && body.Error != nil && body.Error.Code != "" {
@@ -155,7 +161,7 @@ func (c *Client) decodeError(status int, text []byte) error {
 	}
 }
 
-// call sends r and decodes the JSON answer.
+// call sends r, and decodes the JSON response into a new T.
 func call[T any](ctx context.Context, c *Client, r request) (*T, error) {
 	_, text, err := c.do(ctx, r)
 	if err != nil {
@@ -172,8 +178,9 @@ func get[T any](ctx context.Context, c *Client, path string) (*T, error) {
 	return call[T](ctx, c, request{method: http.MethodGet, path: path})
 }
 
-// IsRetryable reports whether the same call may succeed a moment later: nobody answers, the agent went away, or it has no
-// broker or no room just now. It says nothing about whether repeating is safe, see ErrConnectionLost.
+// IsRetryable reports whether err is temporary, so that the same call may succeed later. Examples are an unreachable or
+// overloaded agent, a lost connection and an outage of NATS. It does not say whether a retry is safe; see
+// ErrConnectionLost.
 func IsRetryable(err error) bool {
 	if errors.Is(err, ErrNoAgent) || errors.Is(err, ErrConnectionLost) {
 		return true

@@ -13,31 +13,34 @@ import (
 )
 
 const (
-	// idleTimeout is how long a connection is kept that no call uses.
+	// idleTimeout is how long an unused connection stays open.
 	idleTimeout = 90 * time.Second
-	// maxIdleConns is how many are kept. One pull waits on each connection, so it is as many as there may be waiting pulls.
+	// maxIdleConns limits the pool of idle connections. Each waiting pull needs its own connection, so the limit equals
+	// the number of pulls that may wait.
 	maxIdleConns = 1024
 )
 
-// conn is a connection to the agent, for one call at a time. Who calls writes and reads by itself: the transport of net/http hands each
-// request on between three goroutines, which took a third of the client's time.
+// conn is an HTTP/1.1 connection to the agent that serves one request at a time. The calling goroutine does all writing
+// and reading itself. That is faster than net/http's transport, which passes each request between three goroutines at
+// the cost of a third of the client's time.
 type conn struct {
 	net.Conn
-	limit     io.LimitedReader // what may still be read of this answer
-	in        *bufio.Reader    // from left
+	limit     io.LimitedReader // enforces MaxAnswer on the current response
+	in        *bufio.Reader    // reads from limit
 	out       *bufio.Writer
-	sentAny   bool        // something of the request was sent
-	idleTimer *time.Timer // closes it; nil before its first call has ended
+	sentAny   bool        // at least one byte of the current request was sent
+	idleTimer *time.Timer // closes the idle connection; nil until it is first pooled
 }
 
-// Write implements io.Writer, for out.
+// Write writes to the connection, and records whether any byte of the request was sent.
 func (k *conn) Write(p []byte) (int, error) {
 	n, err := k.Conn.Write(p)
 	k.sentAny = k.sentAny || n > 0
 	return n, err
 }
 
-// closeWrite ends the sending half, or the whole connection if it has no halves.
+// closeWrite shuts down the sending side of the connection. If the connection does not support that, it closes the
+// whole connection.
 func (k *conn) closeWrite() error {
 	if half, ok := k.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -45,10 +48,11 @@ func (k *conn) closeWrite() error {
 	return k.Close()
 }
 
-// getConn returns the connection that was used last, so that those which many calls at once have needed become idle, or a new one.
+// getConn returns an idle connection, or dials a new one. It picks the most recently used connection, so that the extra
+// connections from a burst stay idle and time out.
 func (c *Client) getConn(ctx context.Context) (*conn, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, err // nothing is sent for a call that is over
+		return nil, err // do not send a request whose context has ended
 	}
 	c.mu.Lock()
 	if last := len(c.idleConns) - 1; last >= 0 {
@@ -68,7 +72,8 @@ func (c *Client) getConn(ctx context.Context) (*conn, error) {
 	return k, nil
 }
 
-// putConn keeps a connection for the next call.
+// putConn returns a connection to the idle pool and starts its idle timer. If the pool is full, it closes the
+// connection.
 func (c *Client) putConn(k *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +89,7 @@ func (c *Client) putConn(k *conn) {
 	c.idleConns = append(c.idleConns, k)
 }
 
-// closeIfIdle closes a connection, unless a call has it again.
+// closeIfIdle closes a connection whose idle timer has fired, unless a call has taken it from the pool in the meantime.
 func (c *Client) closeIfIdle(k *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,8 +99,8 @@ func (c *Client) closeIfIdle(k *conn) {
 	}
 }
 
-// roundTrip sends r, and returns the answer and its whole body. It takes another connection only if one that was kept has ended before
-// anything was sent.
+// roundTrip sends r, and returns the response and its complete body. It retries on another connection only if a pooled
+// connection fails before any byte was sent, so the agent never gets a request twice.
 func (c *Client) roundTrip(ctx context.Context, r *request) (*http.Response, []byte, error) {
 	for {
 		k, err := c.getConn(ctx)
@@ -115,25 +120,27 @@ func (c *Client) roundTrip(ctx context.Context, r *request) (*http.Response, []b
 	}
 }
 
-// roundTrip is one request and its answer, which says by Close if the connection cannot be used again.
+// roundTrip writes r to this connection and reads the complete response. It sets the response's Close field if the
+// connection cannot be reused.
 func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
 	k.sentAny, k.limit.N = false, MaxAnswer
 	fmt.Fprintf(k.out, "%s %s HTTP/1.1\r\nHost: fairlead\r\nContent-Length: %d\r\n", r.method, r.path, len(r.body))
 	_ = r.header.Write(k.out)
 	_, _ = k.out.WriteString("\r\n")
 	_, _ = k.out.Write(r.body)
-	writeErr := k.out.Flush() // the first error of all of them
+	writeErr := k.out.Flush() // Flush also returns the first error of the writes above
 	if writeErr != nil && !k.sentAny {
 		return nil, nil, writeErr
 	}
 	stopHangUp := func() bool { return true }
 	if r.hangUp != nil {
-		// The agent takes that for a client that has left, and its pull ends. But an answer that it wrote before can still be read, and the
-		// messages in it are not lost until their leases end.
+		// The agent treats a half-closed connection as a client that has left, and ends the pull. The client can still
+		// read a response that the agent has already written, so the jobs in it do not have to wait for their leases to
+		// expire.
 		stopHangUp = context.AfterFunc(r.hangUp, func() { _ = k.closeWrite() })
 		defer stopHangUp()
 	}
-	// An agent can refuse a request before it has read all of it.
+	// Read the response even if the write failed, because the agent can refuse a request before it has read all of it.
 	res, err := http.ReadResponse(k.in, nil)
 	if err != nil {
 		return nil, nil, err
@@ -143,7 +150,8 @@ func (k *conn) roundTrip(r *request) (*http.Response, []byte, error) {
 	return res, body, err
 }
 
-// readBody reads an answer whole. Memory grows with what arrives, not with what Content-Length promises.
+// readBody reads the complete body of a response, or returns ErrAnswerTooLarge. It preallocates at most 1 MiB, so a
+// wrong Content-Length cannot waste memory.
 func (k *conn) readBody(res *http.Response) ([]byte, error) {
 	if res.ContentLength > MaxAnswer {
 		return nil, ErrAnswerTooLarge

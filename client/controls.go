@@ -10,46 +10,48 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// The calls of this file are known to the admin socket only. What they set holds for all agents, which follow within a
-// second. They return once it is stored; after [ErrConnectionLost] it may be, and asking again does no harm.
+// The calls in this file require the admin socket. Their changes apply to all agents within a second. Each call returns
+// once its change is stored. After [ErrConnectionLost] the change may have been stored, and it is safe to repeat the
+// call.
 
-// Pause stops that anything is taken from a queue; of one key if key is not nil, where "" are the messages without a key.
-// What is in the hands of apps can be settled, and publishing goes on.
+// Pause stops the delivery of a queue's jobs. If key is not nil, it pauses only that tenant, and "" selects the jobs
+// without a tenant. Running jobs can still be settled, and publishing continues.
 func (c *Client) Pause(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: controlPath(queue, key) + "/pause"})
 }
 
-// Resume takes a pause back.
+// Resume undoes [Client.Pause] for a queue, or for one tenant if key is not nil.
 func (c *Client) Resume(ctx context.Context, queue string, key *string) (*api.Paused, error) {
 	return call[api.Paused](ctx, c, request{method: http.MethodPost, path: controlPath(queue, key) + "/resume"})
 }
 
-// Weight returns the weight of a key, and who set it.
+// Weight returns the fair-share weight of the tenant key, and where that weight was set.
 func (c *Client) Weight(ctx context.Context, queue, key string) (*api.KeyWeight, error) {
 	return get[api.KeyWeight](ctx, c, weightPath(queue, key))
 }
 
-// SetWeight overrides the weight of a key: above 0, at most 1000, with at most three decimals.
+// SetWeight overrides the fair-share weight of the tenant key. The weight must be above 0 and at most 1000, with at
+// most three decimals.
 func (c *Client) SetWeight(ctx context.Context, queue, key string, weight float64) (*api.KeyWeight, error) {
 	body := map[string]json.Number{"weight": json.Number(strconv.FormatFloat(weight, 'f', -1, 64))}
 	return call[api.KeyWeight](ctx, c, request{method: http.MethodPut, path: weightPath(queue, key), json: body})
 }
 
-// UnsetWeight takes an override back, and returns the weight that counts then.
+// UnsetWeight removes the override that [Client.SetWeight] made, and returns the weight that now applies.
 func (c *Client) UnsetWeight(ctx context.Context, queue, key string) (*api.KeyWeight, error) {
 	return call[api.KeyWeight](ctx, c, request{method: http.MethodDelete, path: weightPath(queue, key)})
 }
 
-// PurgeRequest says which waiting messages to remove.
+// PurgeRequest selects the waiting jobs that [Client.Purge] removes.
 type PurgeRequest struct {
 	Queue string
-	Key   *string // only this key's; nil means all, "" the messages without a key
-	Max   int     // at most so many in this call; 0 is no bound
-	Until uint64  // of an earlier answer, to go on with that purge; 0 begins one
+	Key   *string // only this tenant's jobs; nil means all, and "" the jobs without a tenant
+	Max   int     // the most jobs to remove in this call; 0 means no limit
+	Until uint64  // the Until of the previous response, to continue; 0 starts a new purge
 }
 
-// Purge removes waiting messages, and leaves those that apps work on. To show progress, set Max and call it again with
-// the answer's Until as long as the answer says More.
+// Purge removes waiting jobs from a queue. Running jobs are not affected. To purge in steps and show progress, set
+// r.Max, and call Purge again with the response's Until for as long as the response's More is true.
 func (c *Client) Purge(ctx context.Context, r PurgeRequest) (*api.Purged, error) {
 	query := url.Values{"max": {formatOptional(r.Max)}}
 	if r.Until > 0 {
@@ -58,17 +60,19 @@ func (c *Client) Purge(ctx context.Context, r PurgeRequest) (*api.Purged, error)
 	return call[api.Purged](ctx, c, request{method: http.MethodPost, path: controlPath(r.Queue, r.Key) + "/purge?" + query.Encode()})
 }
 
-// Cancel removes messages that wait, delayed ones too, and takes those back that apps work on: their handlers' contexts end, and nothing
-// that they say counts. Name one by its id or its sequence, or all of a tenant.
+// Cancel cancels a job by its id or sequence, or all jobs of a tenant. Waiting and delayed jobs are removed. Running
+// jobs are revoked: their handlers' contexts end, and their results are ignored.
 func (c *Client) Cancel(ctx context.Context, queue string, r api.CancelRequest) (*api.Cancelled, error) {
 	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/cancel", json: r})
 }
 
-// DashboardLink returns a new link to the agent's dashboard. The browser that opens it may do what operators do.
+// DashboardLink returns a new link to the agent's dashboard. The browser that opens the link gets an operator's
+// permissions.
 func (c *Client) DashboardLink(ctx context.Context) (*api.DashboardLink, error) {
 	return call[api.DashboardLink](ctx, c, request{method: http.MethodPost, path: "/v1/dashboard"})
 }
 
+// controlPath returns the API path of a queue, or of one of its tenants if key is not nil.
 func controlPath(queue string, key *string) string {
 	if key == nil {
 		return queuePath(queue)

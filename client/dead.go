@@ -11,26 +11,28 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// The calls of this file are the admin socket's.
+// The calls in this file require the admin socket.
 
-// Dead lists a queue's dead letters without their payloads, the oldest first, at most most of them; 0 leaves the number to
-// the agent.
+// Dead returns up to limit of a queue's dead letters, oldest first and without their payloads. With a limit of 0, the
+// agent chooses the number.
 func (c *Client) Dead(ctx context.Context, queue string, limit int) (*api.DeadList, error) {
 	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?max="+formatOptional(limit))
 }
 
-// DeadPage is Dead with filters. For the next page, pass the answer's Next as q.After.
+// DeadPage returns one page of the dead letters that match q, without their payloads. For the next page, pass the
+// response's Next as q.After.
 func (c *Client) DeadPage(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadList, error) {
 	return get[api.DeadList](ctx, c, queuePath(queue)+"/dead?"+encodeDeadQuery(q))
 }
 
-// DeadSummary groups the dead letters that q selects by kind and by the first line of their error, ignoring numbers and ids.
-// q.Max bounds the groups, and q.After must be empty.
+// DeadSummary groups the dead letters that match q by their kind and by the first line of their error, ignoring numbers
+// and ids. q.Max limits the number of groups, and q.After must be empty.
 func (c *Client) DeadSummary(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadSummary, error) {
 	return get[api.DeadSummary](ctx, c, queuePath(queue)+"/dead/summary?"+encodeDeadQuery(q))
 }
 
-// encodeDeadQuery encodes the fields that are set. An agent refuses a filter that it does not know, so an older one never ignores a new filter.
+// encodeDeadQuery returns the fields of q that are set as a URL query. Agents refuse unknown parameters, so an older
+// agent cannot silently ignore a newer filter.
 func encodeDeadQuery(q api.DeadQuery) string {
 	query := url.Values{}
 	for name, value := range map[string]string{
@@ -56,8 +58,8 @@ func (c *Client) DeadLetter(ctx context.Context, queue string, seq uint64) (*api
 	return get[api.DeadLetter](ctx, c, queuePath(queue)+"/dead/"+strconv.FormatUint(seq, 10))
 }
 
-// RetryDead puts dead letters back into their queue. What could not be put back is in the answer; when nothing was, and all
-// for the same reason, that is the error.
+// RetryDead moves dead letters back into their queue. The response lists those that could not be moved. If all of them
+// failed for the same reason, RetryDead returns that reason as its error.
 func (c *Client) RetryDead(ctx context.Context, queue string, r api.DeadRetry) (*api.DeadRetried, error) {
 	return call[api.DeadRetried](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/dead/retry", json: r})
 }
@@ -67,18 +69,20 @@ func (c *Client) DropDead(ctx context.Context, queue string, seq uint64) error {
 	return c.remove(ctx, queuePath(queue)+"/dead/"+strconv.FormatUint(seq, 10))
 }
 
-// PurgeDead deletes all dead letters of a queue and returns how many.
+// PurgeDead deletes all dead letters of a queue, and returns their number.
 func (c *Client) PurgeDead(ctx context.Context, queue string) (uint64, error) {
 	return c.purgeDead(ctx, queuePath(queue)+"/dead/purge")
 }
 
-// PurgeDeadOf is PurgeDead for one tenant, where "" are the messages without a key.
+// PurgeDeadOf deletes the dead letters of the tenant key, and returns their number. The key "" selects the jobs without
+// a tenant.
 func (c *Client) PurgeDeadOf(ctx context.Context, queue, key string) (uint64, error) {
 	return c.purgeDead(ctx, queuePath(queue)+"/dead/purge?key="+url.QueryEscape(key))
 }
 
-// PurgeDeadMatching deletes the dead letters that q selects. With q.Max it deletes at most that many: pass the answer's Next as q.After
-// to go on. It refuses a query without a filter, which usually comes from an unset variable; use PurgeDead to delete all.
+// PurgeDeadMatching deletes the dead letters that match q. If q.Max is set, it deletes at most that many; to continue,
+// pass the response's Next as q.After. It refuses a query without a filter, because an unset variable is the usual
+// cause. Use PurgeDead to delete all dead letters.
 func (c *Client) PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error) {
 	if q == (api.DeadQuery{Max: q.Max, After: q.After}) {
 		return nil, errors.New("client: the query has no filter: set one, or use PurgeDead to delete all dead letters")

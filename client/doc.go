@@ -1,8 +1,9 @@
-// Package client works through the queues of a Fairlead agent, publishes to them, and operates them.
+// Package client publishes jobs to a Fairlead agent, runs them, and administers the agent's queues.
 //
 // # Work
 //
-// Name a capsule, which is a list of queues in the agent's file, and how many messages to work on at a time:
+// Pass [Work] the name of a capsule, which is a list of queues in the agent's configuration, and the number of jobs to
+// run at a time:
 //
 //	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 //	defer stop()
@@ -10,47 +11,52 @@
 //		return ship(ctx, m.Data)
 //	})
 //
-// A message whose handler returns nil is done. One whose handler fails is tried again after the queue's backoff; [Reject] sends it to
-// the dead letters instead, and [RetryAfter] says when to try again. [Snooze], [SnoozeKey] and [SnoozeQueue] wait without using an attempt. Messages
-// come at least once: a handler can see one twice.
+// If the handler returns nil, the job is done. If it returns an error, the job is retried after the queue's backoff.
+// [Reject] sends the job to the dead letters instead, and [RetryAfter] sets the delay of the retry. [Snooze], [SnoozeKey]
+// and [SnoozeQueue] postpone the job without using an attempt. Delivery is at least once, so a handler can see the same
+// job twice.
 //
-// A handler reports on its job with [Message.SetProgress], [Message.SetOutput] and [Message.SetCost]. Others read that with [Job] and
-// [Wait].
+// A handler reports on its job with [Message.SetProgress], [Message.SetOutput] and [Message.SetCost]. Other processes
+// look the job up with [Job] and [Wait].
 //
 // # Publish
 //
 //	published, err := client.Publish(ctx, "orders", client.Message{Data: data, Key: "acme", Priority: "high"})
 //
-// The agent answers when JetStream has stored the message. With an ID it is safe to publish again when that is not known.
-// [PublishInOrder] publishes a list of jobs, and stops at the first error.
+// The agent responds once JetStream has stored the job. If the outcome is unknown, it is safe to publish a job with an ID
+// again. [PublishInOrder] publishes a list of jobs, and stops at the first error.
 //
-// FAIRLEAD_SOCKET says where the agent is: unix:///path. Without it, the client uses [DefaultSocket], or else a running
-// "fairlead run --dev". Package clienttest is an agent in memory, for tests.
+// FAIRLEAD_SOCKET holds the agent's address, as unix:///path. Without it, the client uses [DefaultSocket], or else a
+// running "fairlead run --dev". Package clienttest provides an in-memory agent for tests.
 //
 // # Other calls
 //
-// A [Client] knows all calls of an agent's sockets. It is a path and a pool of keep-alive connections to it: [Client.PublishBatch] for
-// streams of messages, [Client.Pull] and [Client.Settle] for workers of another kind, and what operators need, on the admin socket.
+// A [Client] holds a pool of keep-alive connections to one socket, and has a method for each API call. These include
+// [Client.PublishBatch] for streams of jobs, [Client.Pull] and [Client.Settle] for custom workers, and the calls for
+// operators on the admin socket.
 //
-// Errors are of three kinds. An [*Error] is the agent's own answer. [ErrNoAgent] means that nobody listens on the
-// socket: nothing was asked. [ErrConnectionLost] means that the agent went away before it answered: what was asked may or
-// may not have happened. Whatever ended because its context ended matches context.Canceled or context.DeadlineExceeded.
+// There are three kinds of error. An [*Error] is an error response from the agent. [ErrNoAgent] means that no agent is
+// listening on the socket, so the request was not sent. [ErrConnectionLost] means that the connection broke before the
+// agent responded, so the request may or may not have taken effect. A call that ends because of its context returns an
+// error that matches context.Canceled or context.DeadlineExceeded.
 //
 // # Guarantees
 //
-//   - Work takes no more messages than it has free handlers, so none waits here while another worker is idle.
-//   - Nothing waits for a slow handler: each result is told within milliseconds, with the next pull or by itself.
-//   - Leases are extended while handlers run. After a restart the agent hears at once what still runs.
-//   - A handler is told by the end of its context when its message is not this worker's any more.
-//   - A cancelled or timed-out job is settled only when its handler has returned. Until then, or until its lease runs out, the next job
-//     of its ordered key does not start.
-//   - A worker that dies gives its messages back at once: they belong to a session, which ends with its connection.
-//   - A Client may be used by any number of goroutines. What it reads from the agent is bounded, see [MaxAnswer].
-//   - But for Work, nothing is retried behind the caller's back, so a publish is stored at most once per call. (A request goes to
-//     another connection only when the first one was closed before any of it was sent.)
+//   - Work pulls no more jobs than it has free handlers, so no job waits in this worker while another worker is idle.
+//   - A slow handler delays no other job. Each result is sent within milliseconds, with the next pull or in a separate
+//     request.
+//   - Work extends leases while handlers run. After an agent restarts, Work reports the running jobs to it at once.
+//   - A handler's context ends when its job is revoked.
+//   - A cancelled or timed-out job is settled only when its handler has returned. With ordered_keys, the tenant's next job
+//     does not start until then, or until the lease expires.
+//   - If a worker dies, its jobs return to the queue at once. They belong to a session, which ends with its connection.
+//   - A Client is safe for concurrent use. The size of the responses that it reads is limited; see [MaxAnswer].
+//   - Except in Work, the client does not retry requests, so one call of Publish stores a job at most once. A request moves
+//     to another connection only if the first connection was closed before any byte was sent.
 //
 // # Non-guarantees
 //
-//   - Work cannot end a handler that never returns. It waits for it, unless the job has a time limit: see [ErrAbandoned].
-//   - Calls of a Client have no time limit but that of the context.
+//   - Work cannot stop a handler that never returns. It waits for the handler, unless the job has a time limit: see
+//     [ErrAbandoned].
+//   - A Client's calls have no timeout other than their context's.
 package client

@@ -11,27 +11,28 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Error is the agent's own answer: a code for programs, such as queue_full, and what to do about it.
+// Error is an error response from the agent. It has a machine-readable code, such as queue_full, and a message that
+// says what to do.
 type Error = api.Error
 
 var (
-	// ErrNoAgent is returned when nobody listens on the socket. Nothing was sent.
+	// ErrNoAgent is returned when no agent is listening on the socket. The request was not sent.
 	ErrNoAgent = errors.New("no agent answers here")
 
-	// ErrConnectionLost is returned when the agent went away, or said something that is not its protocol, before its
-	// answer was complete. What was asked may or may not have been done.
+	// ErrConnectionLost is returned when the connection broke, or the agent violated the protocol, before the response
+	// was complete. The request may or may not have taken effect.
 	ErrConnectionLost = errors.New("the agent went away before it answered")
 
-	// ErrAnswerTooLarge is returned when an answer is over MaxAnswer. Deliveries of such an answer stay with this client
-	// until their leases or its session end; ask for fewer at a time.
+	// ErrAnswerTooLarge is returned when a response exceeds MaxAnswer. The jobs in such a response stay assigned to
+	// this client until their leases or its session end. Pull fewer jobs at a time.
 	ErrAnswerTooLarge = errors.New("the answer is too large")
 
 	// ErrNotSocket is returned by ParseSocket for an address that cannot name a Unix socket.
 	ErrNotSocket = errors.New("not the address of a Unix socket")
 )
 
-// transportError translates an error of the HTTP transport. It names the socket's path, because a wrong path is the
-// usual cause.
+// transportError converts a network error to one of this package's errors, or to the context's cause if ctx has ended.
+// The message includes the socket's path, because a wrong path is the usual cause.
 func (c *Client) transportError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return fmt.Errorf("client: %s: %w", c.Socket(), cause)
@@ -53,7 +54,8 @@ func (c *Client) transportError(ctx context.Context, err error) error {
 	return fmt.Errorf("client: %s: %w: %w", c.Socket(), ErrNoAgent, err)
 }
 
-// protocolError reports an answer that the agent should not have given.
+// protocolError returns the error for a response that violates the protocol. It wraps ErrConnectionLost, because the
+// outcome of the request is unknown.
 func (c *Client) protocolError(format string, args ...any) error {
 	return fmt.Errorf("client: %s: %w (%w)", c.Socket(), ErrConnectionLost, fmt.Errorf(format, args...))
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// keepSession keeps one session open after the other until ctx ends.
+// keepSession keeps a session with the agent open until ctx ends. It reopens a lost session, with backoff after
+// failures.
 func (w *worker) keepSession(ctx context.Context) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
 		s, err := w.client.openSession(ctx, processHeader)
@@ -25,7 +26,7 @@ func (w *worker) keepSession(ctx context.Context) {
 			w.session = s
 			w.sessions++
 			w.announceStop(ctx)
-			// This may be another agent than the one that delivered what still runs.
+			// Extend all leases now, because this may not be the agent that delivered the running jobs.
 			w.extendLeases(ctx, time.Now(), 0)
 		})
 		w.readSession(s)
@@ -34,19 +35,20 @@ func (w *worker) keepSession(ctx context.Context) {
 	}
 }
 
-// announceStop tells the agent of a worker that is stopping, so that a kill during the drain costs its jobs nothing.
+// announceStop tells the agent that the worker is shutting down, if it is. The agent then does not count it as a crash
+// of the running jobs if the worker is killed while it drains.
 func (w *worker) announceStop(ctx context.Context) {
 	if s := w.session; s != nil && s.canAnnounceStop && w.stopping {
-		w.calls.Go(func() { _ = s.AnnounceStop(ctx) }) // without it, the kill counts as a crash
+		w.calls.Go(func() { _ = s.AnnounceStop(ctx) }) // if this fails, a kill counts as a crash
 	}
 }
 
-// readSession handles the events of a session until it ends.
+// readSession passes a session's revocation events to the worker's loop until the session ends.
 func (w *worker) readSession(s *Session) {
 	for {
 		e, err := s.Next()
 		if err != nil {
-			return // the next request notices what it is about
+			return // the next request will report the cause
 		}
 		if e.Event == "revoked" {
 			w.post(func() { w.revoke(e.Token, e.Reason) })
@@ -54,6 +56,7 @@ func (w *worker) readSession(s *Session) {
 	}
 }
 
+// sleep waits for d, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -63,7 +66,8 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// extendLeases extends the leases that began at least age ago, and those of jobs with new progress.
+// extendLeases asks the agent to extend each lease that was last extended at least age ago. It also includes the jobs
+// that have new progress to report.
 func (w *worker) extendLeases(ctx context.Context, now time.Time, age time.Duration) {
 	w.extendAt = now.Add(w.extendPeriod)
 	var all []api.Settlement
@@ -76,13 +80,13 @@ func (w *worker) extendLeases(ctx context.Context, now time.Time, age time.Durat
 			s.Lease = w.lease.String()
 		}
 		if !j.noProgress {
-			s.Progress = j.report.takeProgress() // also when unchanged: a new leader does not have it
+			s.Progress = j.report.takeProgress() // resend unchanged progress too, for a new leader
 		}
 		j.progressed = false
 		all = append(all, s)
 	}
 	for list := range slices.Chunk(all, maxSettleBatch) {
-		// Not longer than the time to the next extension: that should come before the lease is over.
+		// Time out when the next extension is due, so that the next one is still sent before the lease expires.
 		ctx, cancel := context.WithTimeout(ctx, w.extendPeriod)
 		w.request(func() func() {
 			defer cancel()
@@ -97,7 +101,8 @@ func (w *worker) extendLeases(ctx context.Context, now time.Time, age time.Durat
 	}
 }
 
-// disableProgress has the jobs of a refused list extended without progress from now on.
+// disableProgress stops sending progress for the jobs in list, after the agent has refused the request that extended
+// their leases.
 func (w *worker) disableProgress(list []api.Settlement, err error) {
 	w.warnOfRefusal(err)
 	for _, s := range list {
@@ -107,7 +112,8 @@ func (w *worker) disableProgress(list []api.Settlement, err error) {
 	}
 }
 
-// handleExtendResults notes the answers to the extensions of then.
+// handleExtendResults processes the response to the lease extensions that were sent at sentAt. It revokes the jobs
+// whose lease is lost, and schedules an early retry after a temporary failure.
 func (w *worker) handleExtendResults(sentAt time.Time, answers []api.SettleResult, err error) {
 	again := err != nil && !errors.Is(err, context.DeadlineExceeded)
 	for _, a := range answers {
@@ -120,7 +126,7 @@ func (w *worker) handleExtendResults(sentAt time.Time, answers []api.SettleResul
 			again = true
 		default:
 			if j := w.held[a.Token]; j != nil && !j.running && a.Status == api.StatusAlreadySettled {
-				delete(w.held, a.Token) // the pull that told it still waits
+				delete(w.held, a.Token) // the pull that carried its result has not returned yet
 				continue
 			}
 			w.revoke(a.Token, string(a.Status))
@@ -131,7 +137,8 @@ func (w *worker) handleExtendResults(sentAt time.Time, answers []api.SettleResul
 	}
 }
 
-// scheduleProgress schedules an extension that carries a job's progress. Changes within progressInterval share one request.
+// scheduleProgress schedules a lease extension that carries a job's new progress. Updates within progressInterval share
+// one request.
 func (w *worker) scheduleProgress(token string) {
 	j := w.held[token]
 	if j == nil || j.noProgress {

@@ -12,8 +12,9 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// A frame is: u32 length of the rest, u32 length of the metadata, metadata, payload; big-endian. The metadata is a delivery as JSON
-// without its data, or, in the first frame, {"settle_failed":[…]}.
+// A frame consists of the length of the rest of the frame, the length of the metadata, the metadata and the payload.
+// Both lengths are big-endian uint32 values. The metadata is a delivery in JSON, without its data. In the first frame,
+// it can be {"settle_failed":[…]} instead.
 
 var (
 	errFrameShort  = errors.New("a frame is cut off")
@@ -21,7 +22,7 @@ var (
 	errNoToken     = errors.New("a delivery has no token")
 )
 
-// decodeFrames reads the frames of body into out. Payloads point into body.
+// decodeFrames parses a pull response in the Frames format into out. The payloads share memory with body.
 func decodeFrames(body []byte, out *PullResult) error {
 	for len(body) > 0 {
 		meta, payload, rest, err := cutFrame(body)
@@ -46,7 +47,7 @@ func decodeFrames(body []byte, out *PullResult) error {
 	return nil
 }
 
-// decodeLines reads an NDJSON answer into out.
+// decodeLines parses a pull response in the NDJSON format into out.
 func decodeLines(body []byte, out *PullResult) error {
 	for text := range bytes.Lines(body) {
 		if len(bytes.TrimSpace(text)) == 0 {
@@ -71,7 +72,8 @@ func decodeLines(body []byte, out *PullResult) error {
 	return nil
 }
 
-// cutFrame splits the first frame off b. Lengths are compared as uint64, so that no pair of them can wrap around.
+// cutFrame returns the metadata and payload of the first frame in b, and the bytes after that frame. It compares
+// lengths as uint64, so that they cannot overflow.
 func cutFrame(b []byte) (meta, payload, rest []byte, err error) {
 	if len(b) < 8 {
 		return nil, nil, nil, errFrameShort
@@ -87,7 +89,8 @@ func cutFrame(b []byte) (meta, payload, rest []byte, err error) {
 	return frame[:metaLength:metaLength], frame[metaLength:], b[4+length:], nil
 }
 
-// decodeDelivery decodes the metadata of a frame. With encoding/json that would take as long as all else that a client does for a message.
+// decodeDelivery parses the JSON metadata of a frame. It avoids encoding/json, which would double the client's work for
+// each job.
 func decodeDelivery(meta []byte) api.Delivery {
 	d := api.Delivery{Content: api.Content{Headers: map[string]string{}}}
 	gjson.ParseBytes(meta).ForEach(func(name, value gjson.Result) bool {

@@ -14,14 +14,16 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// jobWait is how long one request of Wait stays open.
+// jobWait is how long each long-poll request of Wait stays open.
 const jobWait = 5 * time.Minute
 
-// JobRef names one job, by Seq or by ID.
+// JobRef identifies one job, by either Seq or ID.
 type JobRef struct {
-	Seq uint64  // as Publish returned it; a delayed job has none yet
-	ID  string  // of several jobs with this ID, the newest is meant
-	Key *string // with ID: the tenant, as in new("acme"). If it is nil, a lookup searches all tenants, but CancelJob matches only jobs without a tenant
+	Seq uint64 // the sequence that Publish returned; a delayed job has none yet
+	ID  string // if several jobs have this ID, the newest is selected
+	// Key selects the tenant of ID, as in new("acme"). If it is nil, a lookup searches all tenants, but CancelJob
+	// matches only jobs without a tenant.
+	Key *string
 }
 
 func (r JobRef) check() error {
@@ -37,15 +39,17 @@ func (c *Client) Job(ctx context.Context, queue string, ref JobRef) (*api.Job, e
 	return c.lookUp(ctx, queue, ref, 0)
 }
 
-// JobWithPayload is Job with the payload, its content type and its headers, if the job has not ended or is a dead letter. It is for
-// those who may pull from the queue.
+// JobWithPayload is like [Client.Job], but also returns the payload, content type and headers of an unfinished job or a
+// dead letter. The caller needs permission to pull from the queue.
 func (c *Client) JobWithPayload(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	return c.find(ctx, queue, ref, api.JobQuery{Payload: true})
 }
 
-// Wait blocks until a job has ended, in whatever state, or ctx ends. It does not poll, and once it has found the job it waits through
-// an outage of the agent or of NATS. Give the queue a history: without one, a job that ended before the call is unknown_job.
-// Any number of goroutines may wait: beyond the first few, they share a connection.
+// Wait blocks until a job has ended, successfully or not, and returns the job. It returns an error if ctx ends first.
+//
+// The agent notifies Wait, so it does not poll. Once it has found the job, it keeps waiting through an outage of the
+// agent or of NATS. Unless the queue has a history, a job that ended before the call gives the error unknown_job. Any
+// number of goroutines may call Wait; all but the first few share a connection.
 func (c *Client) Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	if err := ref.check(); err != nil {
 		return nil, err
@@ -84,11 +88,13 @@ func isOverloaded(err error) bool {
 	return ok && refusal.Code == api.CodeOverloaded
 }
 
+// lookUp returns one job. If wait is positive, the agent first waits up to that long for the job to end.
 func (c *Client) lookUp(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
 	return c.find(ctx, queue, ref, api.JobQuery{Wait: wait})
 }
 
-// find looks one job up, with the options of a query.
+// find returns the job that ref identifies, using the options in q. It returns an unknown_job error if there is no such
+// job.
 func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQuery) (*api.Job, error) {
 	if err := ref.check(); err != nil {
 		return nil, err
@@ -108,7 +114,7 @@ func (c *Client) find(ctx context.Context, queue string, ref JobRef, q api.JobQu
 	return &list.Jobs[0], nil
 }
 
-// Jobs returns one page of a queue's jobs. For the next page, pass the answer's Next as q.After.
+// Jobs returns one page of a queue's jobs. For the next page, pass the response's Next as q.After.
 func (c *Client) Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	return get[api.JobList](ctx, c, queuePath(queue)+"/jobs?"+encodeJobQuery(q))
 }
@@ -132,8 +138,9 @@ func encodeJobQuery(q api.JobQuery) string {
 	return query.Encode()
 }
 
-// CancelJob cancels one job through the app socket, which the queue must allow with app_cancel. A waiting job is removed, and
-// the context of a running one ends. Here an ID without a Key means the job that has no key. Operators use Cancel.
+// CancelJob cancels one job through the app socket. The queue must allow this with app_cancel. A waiting job is
+// removed, and a running job's context is cancelled. An ID without a Key matches only a job without a tenant. Operators
+// use [Client.Cancel] instead.
 func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
 	if err := ref.check(); err != nil {
 		return nil, err
@@ -142,13 +149,13 @@ func (c *Client) CancelJob(ctx context.Context, queue string, ref JobRef) (*api.
 	return call[api.Cancelled](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/cancel", json: body})
 }
 
-// PurgeJobs removes all waiting jobs through the app socket, which the queue must allow with app_cancel: true. Delayed and running jobs
-// stay. Operators use Purge.
+// PurgeJobs removes all waiting jobs through the app socket. The queue must allow this with app_cancel: true. Delayed
+// and running jobs are not affected. Operators use [Client.Purge] instead.
 func (c *Client) PurgeJobs(ctx context.Context, queue string) (*api.Purged, error) {
 	return call[api.Purged](ctx, c, request{method: http.MethodPost, path: queuePath(queue) + "/jobs/purge"})
 }
 
-// Job is Client.Job with the agent that Publish uses.
+// Job calls [Client.Job] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Job(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -157,7 +164,7 @@ func Job(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	return c.Job(ctx, queue, ref)
 }
 
-// Wait is Client.Wait with the agent that Publish uses.
+// Wait calls [Client.Wait] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -166,7 +173,7 @@ func Wait(ctx context.Context, queue string, ref JobRef) (*api.Job, error) {
 	return c.Wait(ctx, queue, ref)
 }
 
-// Jobs is Client.Jobs with the agent that Publish uses.
+// Jobs calls [Client.Jobs] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -175,7 +182,7 @@ func Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, erro
 	return c.Jobs(ctx, queue, q)
 }
 
-// CancelJob is Client.CancelJob with the agent that Publish uses.
+// CancelJob calls [Client.CancelJob] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func CancelJob(ctx context.Context, queue string, ref JobRef) (*api.Cancelled, error) {
 	c, err := sharedClient()
 	if err != nil {

@@ -9,58 +9,60 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// ZeroCost is the Cost with which to publish a job that uses nothing. A Cost of 0 means the default.
+// ZeroCost is the value of Message.Cost that publishes a job with a cost of zero. It is needed because a Cost of 0
+// selects the default.
 const ZeroCost int64 = math.MinInt64
 
-// The values of a Message's Dedup.
+// The values of Message.Dedup, which say when a repeated ID makes a job a duplicate.
 const (
-	DedupWindow     = api.DedupWindow     // within the queue's dedup_window; the default too, but only this value covers delayed and undelayed jobs together
-	DedupUnfinished = api.DedupUnfinished // while a job of that ID has not ended
+	DedupWindow     = api.DedupWindow     // within dedup_window; unlike the default, compares delayed with undelayed jobs too
+	DedupUnfinished = api.DedupUnfinished // while a job with that ID is unfinished
 	DedupNone       = api.DedupNone       // never
 )
 
-// Message is what Publish sends and a Handler gets.
+// Message is a job, as Publish sends it and a Handler receives it.
 type Message struct {
 	Data        []byte
-	Key         string            // the tenant: any UTF-8, at most 128 bytes once the agent has encoded it; "" is none
-	Priority    string            // the level: its number, 0 the highest, or its name. A Handler gets the number
-	ID          string            // finds the job, and suppresses duplicates of the same key: see Dedup
+	Key         string            // the tenant, or "" for none: any UTF-8, at most 128 bytes once the agent has encoded it
+	Priority    string            // the level's name or number, where 0 is the highest; a Handler gets the number
+	ID          string            // identifies the job for lookups, and for deduplication within the tenant: see Dedup
 	Kind        string            // what the job does, such as "billing.send_invoice": at most 128 bytes
-	ContentType string            //
-	Headers     map[string]string // of the application; a Handler gets the names in lower case
-	Cost        int64             // what the job will use, such as tokens: at most 10⁹. Publish takes 0 for the default, 1; see ZeroCost
-	Lock        string            // a name that the job holds from its first start until it ends, such as "doc-17": at most 256 bytes
-	LockLimit   int               // the job starts only while Lock has fewer holders: at most 10⁶. Publish takes 0 for the default, 1
+	ContentType string            // the media type of Data
+	Headers     map[string]string // application headers; a Handler gets the names in lower case
+	Cost        int64             // the expected usage, such as tokens: at most 10⁹. In Publish, 0 means 1; see ZeroCost
+	Lock        string            // a lock such as "doc-17", held from the job's first start to its end: at most 256 bytes
+	LockLimit   int               // the job starts only while Lock has fewer holders than this: at most 10⁶. In Publish, 0 means 1
 
-	// These are for Publish. Their zero values mean: not given, the queue decides.
+	// The following fields are options for Publish. A zero value selects the queue's default.
 
-	Plan     string        // of the tenant, from now on: a name under the queue's plans
-	Weight   string        // 0 < weight ≤ 1000; three decimals count
-	Dedup    api.Dedup     // when the ID makes this one a duplicate: DedupWindow, DedupUnfinished or DedupNone
-	Replace  string        // with an ID: "true" takes the place of the waiting message of that ID; a duration bounds how long that can go on
-	Delay    time.Duration // deliver not before this long from now
-	At       time.Time     // or not before then
-	TTL      time.Duration // after this long it no longer starts, not even for a retry
-	Compress string        // "gzip": compress this one, whatever the queue says
+	Plan     string        // assigns one of the queue's plans to the tenant from now on
+	Weight   string        // the fair-share weight: above 0 and at most 1000, read to three decimals
+	Dedup    api.Dedup     // when a repeated ID is a duplicate: DedupWindow, DedupUnfinished or DedupNone
+	Replace  string        // "true" replaces the waiting job with the same ID; a duration limits how long replacing can go on
+	Delay    time.Duration // the job is not delivered until this much time has passed
+	At       time.Time     // the job is not delivered before this time; an alternative to Delay
+	TTL      time.Duration // the job expires after this long, and is not started or retried again
+	Compress string        // "gzip" compresses this payload, regardless of the queue's setting
 	Timeout  time.Duration // the time limit of each attempt
 
-	// These are for a Handler. Publish ignores them.
+	// The following fields are set for a Handler. Publish ignores them.
 
 	Queue      string
-	Seq        uint64    // its number in the queue
+	Seq        uint64    // the job's sequence number in the queue
 	Attempt    int       // 1 at the first delivery
-	EnqueuedAt time.Time // when it was stored
-	Fence      uint64    // of a queue with a single active consumer: only grows, so that storage can refuse who comes too late
-	Token      string    // names this delivery
+	EnqueuedAt time.Time // when the job was stored
+	Fence      uint64    // a single active consumer's fencing token; it only grows, so storage can refuse a former consumer
+	Token      string    // identifies this delivery
 
-	MaxAttempts int       // the job is given up when this attempt fails; 0 is never
-	Snoozes     int       // how often it was snoozed
-	TimeoutAt   time.Time // when this attempt is revoked; zero without a time limit
+	MaxAttempts int       // the number of the last allowed attempt; 0 means no limit
+	Snoozes     int       // how often the job was snoozed
+	TimeoutAt   time.Time // when this attempt times out; zero without a time limit
 
-	report *report // what the handler has set; nil until then in a message that no worker made
+	report *report // the handler's progress, output and cost; created on first use outside Work
 }
 
-// newMessage makes a Message of d. It copies the payload, so that a slow message does not keep the others of its answer in memory.
+// newMessage converts a delivery to the Message for a handler. It copies the payload, so that a slow job does not keep
+// the whole pull response in memory.
 func newMessage(d *api.Delivery) *Message {
 	m := &Message{
 		Data: bytes.Clone(d.Payload()), Key: d.Key, Priority: strconv.Itoa(d.Priority), ID: d.ID, Kind: d.Kind, ContentType: d.ContentType, Headers: d.Headers,

@@ -7,11 +7,11 @@ import (
 	"fmt"
 )
 
-// ErrUnknownKind is wrapped by the error of a job for whose kind a Mux has no handler.
+// ErrUnknownKind is wrapped by the error that [Mux.Run] returns if it has no handler for a job's kind.
 var ErrUnknownKind = errors.New("client: no handler")
 
-// Mux has one Handler for each kind of job. The key "" is for jobs without a kind. Pass its method Run to Work, and do not change it
-// afterwards.
+// Mux maps each job kind to its Handler. The key "" matches jobs without a kind. Pass the Run method to Work, and do
+// not modify the map afterwards.
 type Mux map[string]Handler
 
 // Run calls the handler for the job's kind. A job of an unknown kind fails its attempt with ErrUnknownKind. It is not rejected, because
@@ -28,8 +28,8 @@ func (mux Mux) Run(ctx context.Context, m *Message) error {
 
 // JSON returns a Handler that decodes each payload into a new T with encoding/json, and passes it to handle.
 //
-// A payload that is not JSON is rejected, because no attempt can succeed. JSON that does not fit T fails only the attempt, because a
-// newer worker may have another T.
+// If the payload is not JSON, the job is rejected, because no retry can succeed. If the JSON does not fit T, only the
+// attempt fails, because a newer worker may use a different type.
 func JSON[T any](handle func(ctx context.Context, m *Message, payload T) error) Handler {
 	return func(ctx context.Context, m *Message) error {
 		var payload T

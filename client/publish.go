@@ -14,10 +14,11 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// headerName is a token of RFC 9110.
+// headerName matches a valid HTTP header name, which RFC 9110 calls a token.
 var headerName = regexp.MustCompile("^[!#$%&'*+.^_`|~0-9A-Za-z-]+$")
 
-// header returns the metadata of m as request headers. What no header can carry is refused as the agent would.
+// header encodes the metadata of m as HTTP request headers. If a name or value cannot be sent in a header, it returns
+// the invalid-header error that the agent would return.
 func (m *Message) header() (http.Header, error) {
 	h := http.Header{}
 	var bad error
@@ -30,7 +31,7 @@ func (m *Message) header() (http.Header, error) {
 		}
 	}
 	set(api.HeaderPriority, m.Priority)
-	set(api.HeaderKey, url.PathEscape(m.Key)) // the agent always decodes it; a + would stay one
+	set(api.HeaderKey, url.PathEscape(m.Key)) // the agent always percent-decodes the key, and keeps a + as it is
 	set(api.HeaderPlan, m.Plan)
 	set(api.HeaderWeight, m.Weight)
 	set(api.HeaderID, m.ID)
@@ -59,7 +60,7 @@ func (m *Message) header() (http.Header, error) {
 	} else if m.Cost != 0 {
 		set(api.HeaderCost, strconv.FormatInt(m.Cost, 10))
 	}
-	// Without one, the transport's own guess would be stored as if the publisher had said it.
+	// Send no default Content-Type, because the agent would store it as if the publisher had set it.
 	h["Content-Type"] = nil
 	set("Content-Type", m.ContentType)
 	for name, value := range m.Headers {
@@ -71,7 +72,7 @@ func (m *Message) header() (http.Header, error) {
 				bad = &api.Error{Code: api.CodeInvalidHeader, Message: fmt.Sprintf("%q is not a valid header name: use letters, digits and hyphens", name)}
 			}
 			set(api.HeaderPrefix+name, value)
-			if value == "" { // an application's empty header is one too
+			if value == "" { // set skips empty values, but an application header may be empty
 				h[http.CanonicalHeaderKey(api.HeaderPrefix+name)] = []string{""}
 			}
 		}
@@ -79,7 +80,8 @@ func (m *Message) header() (http.Header, error) {
 	return h, bad
 }
 
-// Publish is Client.Publish with the agent at FAIRLEAD_SOCKET, or at DefaultSocket. Its connections are kept for the next one.
+// Publish calls [Client.Publish] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket. Connections are reused between
+// calls.
 func Publish(ctx context.Context, queue string, m Message) (api.Published, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -88,13 +90,15 @@ func Publish(ctx context.Context, queue string, m Message) (api.Published, error
 	return c.Publish(ctx, queue, m)
 }
 
-// Publish stores m in queue and returns once JetStream has confirmed it. An *api.Error with outcome_unknown, and
-// ErrConnectionLost, mean that it may have been stored; publishing again is safe with an ID, but for DedupNone.
+// Publish stores m as a job in queue, and returns once JetStream has confirmed it.
+//
+// After ErrConnectionLost, or an *api.Error with the code outcome_unknown, the job may or may not have been stored. It
+// is then safe to publish again if m has an ID and does not use DedupNone.
 func (c *Client) Publish(ctx context.Context, queue string, m Message) (api.Published, error) {
 	return postMessage[api.Published](ctx, c, queuePath(queue)+"/messages", &m)
 }
 
-// PublishInOrder is Client.PublishInOrder with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
+// PublishInOrder calls [Client.PublishInOrder] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func PublishInOrder(ctx context.Context, queue string, jobs []Message) ([]api.Published, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -120,7 +124,8 @@ func (c *Client) PublishInOrder(ctx context.Context, queue string, jobs []Messag
 	return results, nil
 }
 
-// postMessage posts a message to a path, and returns the answer.
+// postMessage sends m to path in a POST request, and decodes the response into a T. It first waits if the client
+// already has maxPublishing such requests in flight.
 func postMessage[T any](ctx context.Context, c *Client, path string, m *Message) (none T, err error) {
 	header, err := m.header()
 	if err != nil {

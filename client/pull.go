@@ -10,49 +10,55 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Format is the encoding of a pull's answer. The deliveries are the same in both.
+// Format selects the encoding of a pull's response. Both formats carry the same deliveries.
 type Format int
 
-// The formats.
+// The formats of a pull's response.
 const (
 	Frames Format = iota // length-prefixed: faster, because payloads are not escaped
 	NDJSON
 )
 
-// PullRequest asks for deliveries. Its zero value, but for Capsule, asks for one that is waiting now.
+// PullRequest holds the parameters of [Client.Pull]. If only Capsule is set, the pull asks for one job and does not
+// wait for new jobs.
 type PullRequest struct {
-	Capsule string        // its name, or "queues:a,b" for these queues in turns
-	Max     int           // the credit; 0 means 1
-	Wait    time.Duration // how long to wait for the first, at most 5 minutes; 0 means one full round
-	Lease   time.Duration // how long each may take before it is settled or extended; 0 means the capsule's
-	Session string        // whose connection they depend on; "" means only the lease decides
-	Slots   int           // with Session: how many jobs it can run at once, which raises a concurrency that the file does not set
+	Capsule string        // the capsule's name, or "queues:a,b" to serve these queues in turns
+	Max     int           // the most jobs to return; 0 means 1
+	Wait    time.Duration // how long to wait for the first job, at most 5 minutes; 0 checks each queue once
+	Lease   time.Duration // the time to settle or extend each job; 0 means the capsule's lease
+	Session string        // the session whose end returns the jobs to the queue; "" relies on the lease alone
+	Slots   int           // with Session: the worker's concurrency, which raises a capsule's unconfigured limit
 	Format  Format
 
-	// Settle holds settlements of earlier deliveries. They run beside the take. Those that did not end as ok are in
-	// PullResult.SettleFailed. If Pull returns an error, what became of them is unknown: send them again.
+	// Settle holds the results of earlier deliveries. The agent processes them concurrently with the pull, and lists
+	// the unsuccessful ones in PullResult.SettleFailed. If Pull returns an error, their outcome is unknown, so send
+	// them again.
 	Settle []api.Settlement
 }
 
-// PullResult is the answer to a pull. Without deliveries, nothing came in time.
+// PullResult is the response to [Client.Pull]. It has no deliveries if no job became available in time.
 type PullResult struct {
-	// Deliveries in the order to be worked on. Payloads of one answer share memory: keep a copy of what outlives the rest.
+	// Deliveries are the jobs, in the order in which to run them. Their payloads share one buffer, so copy a payload
+	// that you keep for longer than the others.
 	Deliveries   []api.Delivery
 	SettleFailed []api.SettleResult
-	Draining     bool // the agent is going away, and hands out nothing more
-	// Concurrency is the capsule's limit, which all its workers at this agent share; 0 if the agent does not say.
+	Draining     bool // the agent is shutting down, and delivers no more jobs
+	// Concurrency is the capsule's limit on running jobs, which all of its workers at this agent share. It is 0 if the
+	// agent does not report it.
 	Concurrency int
-	// Limited reports that workers have free handlers which that limit keeps idle.
+	// Limited is true if that limit keeps free handlers idle.
 	Limited bool
 }
 
-// Pull asks for up to r.Max deliveries and blocks until there is one, r.Wait has passed or ctx ends. If ctx ends while
-// the agent answers, what was in the answer comes back to the queue when the lease or the session ends.
+// Pull requests up to r.Max jobs. It blocks until at least one job is available, r.Wait has passed or ctx ends. If ctx
+// ends while the agent is responding, the jobs in that response return to the queue when their lease or the session
+// ends.
 func (c *Client) Pull(ctx context.Context, r PullRequest) (*PullResult, error) {
 	return c.pullUntil(ctx, nil, r)
 }
 
-// pullUntil is Pull that the agent ends when until does: nothing more is taken, and what is on its way arrives.
+// pullUntil is like Pull, but asks the agent to end the pull when hangUp ends. Unlike cancelling ctx, that still
+// returns the jobs that the agent has already sent. hangUp may be nil.
 func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest) (*PullResult, error) {
 	q := request{method: http.MethodPost, path: r.path(), header: http.Header{"Accept": {api.TypeFrames}}, hangUp: hangUp}
 	decode := decodeFrames
@@ -76,7 +82,7 @@ func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest) (*PullRes
 	if res.StatusCode == http.StatusNoContent {
 		return out, nil
 	}
-	// Beside its payload, a delivery has more than 200 bytes.
+	// Each delivery has more than 200 bytes of metadata, which bounds their number.
 	out.Deliveries = make([]api.Delivery, 0, min(max(r.Max, 1), len(body)/200))
 	if err := decode(body, out); err != nil {
 		return nil, c.protocolError("pull: %w", err)
@@ -84,7 +90,7 @@ func (c *Client) pullUntil(ctx, hangUp context.Context, r PullRequest) (*PullRes
 	return out, nil
 }
 
-// path returns the path with the query.
+// path returns the URL path and query of the pull request.
 func (r *PullRequest) path() string {
 	query := url.Values{"max": {formatOptional(r.Max)}}
 	if r.Wait > 0 {

@@ -12,13 +12,14 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Status returns the agent's own state.
+// Status returns the state of the agent itself.
 func (c *Client) Status(ctx context.Context) (*api.AgentStatus, error) {
 	return get[api.AgentStatus](ctx, c, "/v1/status")
 }
 
-// Overview returns all that the agent has to show, as it was a moment ago: at most half a second, or longer where there is
-// much to look at. Rates need two calls: the agent begins to count with the first one, and stops 10 s after the last one.
+// Overview returns a recent snapshot of the agent's status and queues. The snapshot is at most half a second old,
+// unless there is a lot of data to collect. Rates appear from the second call on, because the agent starts counting at
+// the first call, and stops 10 s after the last.
 func (c *Client) Overview(ctx context.Context) (*api.Overview, error) {
 	return get[api.Overview](ctx, c, "/v1/overview")
 }
@@ -28,20 +29,21 @@ func (c *Client) Queues(ctx context.Context) (*api.QueueList, error) {
 	return get[api.QueueList](ctx, c, "/v1/queues")
 }
 
-// Queue returns one queue with its levels and its largest keys, at most keys of them; 0 leaves the number to the agent.
+// Queue returns the status of one queue, with its levels and its largest tenants. keys limits the number of tenants;
+// with 0, the agent chooses the number.
 func (c *Client) Queue(ctx context.Context, name string, keys int) (*api.QueueStatus, error) {
 	return get[api.QueueStatus](ctx, c, queuePath(name)+"?keys="+formatOptional(keys))
 }
 
-// PeekRequest says which waiting messages to look at.
+// PeekRequest selects the waiting jobs that [Client.Peek] returns.
 type PeekRequest struct {
 	Queue    string
-	Max      int     // 0 leaves the number to the agent
+	Max      int     // the most jobs to return; with 0, the agent chooses
 	Priority string  // only this level: a number or a name; "" means all
-	Key      *string // only this key; nil means all, "" the messages without a key
+	Key      *string // only this tenant; nil means all, and "" the jobs without a tenant
 }
 
-// Peek returns waiting messages without taking them.
+// Peek returns waiting jobs without removing them from the queue.
 func (c *Client) Peek(ctx context.Context, r PeekRequest) (*api.PeekList, error) {
 	query := url.Values{"max": {formatOptional(r.Max)}}
 	if r.Priority != "" {
@@ -53,15 +55,16 @@ func (c *Client) Peek(ctx context.Context, r PeekRequest) (*api.PeekList, error)
 	return get[api.PeekList](ctx, c, queuePath(r.Queue)+"/peek?"+query.Encode())
 }
 
-// Drain asks the agent to take no more work, and waits until its apps have settled theirs, at most for wait. It
-// reports whether the agent has stopped waiting: all was settled, or its drain_timeout has passed. Only the admin socket knows this call.
+// Drain tells the agent to stop delivering jobs, and waits up to wait for the running jobs to be settled. It returns
+// true if the drain is over, either because all jobs were settled or because the agent's drain_timeout has passed. The
+// call requires the admin socket.
 func (c *Client) Drain(ctx context.Context, wait time.Duration) (bool, error) {
 	res, _, err := c.do(ctx, request{method: http.MethodPost, path: "/v1/drain?wait=" + wait.String()})
 	return err == nil && res.StatusCode != http.StatusAccepted, err
 }
 
-// WaitReady returns when the socket answers, whatever it says, or when ctx ends. It asks again every 20 ms at first,
-// later every half second.
+// WaitReady blocks until the agent responds, even with an error. It returns an error if ctx ends first. It polls with a
+// backoff that grows from 20 ms to half a second.
 func (c *Client) WaitReady(ctx context.Context) error {
 	var last error
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
@@ -80,7 +83,8 @@ func (c *Client) WaitReady(ctx context.Context) error {
 	}
 }
 
-// formatOptional writes the value of a parameter that is left to the agent if it is 0.
+// formatOptional formats n as a query parameter. If n is not positive, it returns "", which selects the agent's
+// default.
 func formatOptional(n int) string {
 	if n <= 0 {
 		return ""

@@ -11,36 +11,38 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// progressInterval is how long new progress waits for more, so that a handler may report in a tight loop.
+// progressInterval is how long the worker collects progress updates before it sends them, so that a handler can call
+// SetProgress in a tight loop.
 const progressInterval = 250 * time.Millisecond
 
-// maxOutput is how many bytes of output fit into the 4 MiB of a settle request.
+// maxOutput is the largest job output, in bytes, that fits into a settle request of 4 MiB.
 const maxOutput = 4<<20 - 1<<10
 
-// Report is what a handler has set on its message.
+// Report holds the progress, output and cost that a handler has set on its Message.
 type Report struct {
 	Progress api.JSON // "" if none was set
 	Output   api.JSON // "" if none was set
-	Cost     *int64   // nil if the declared cost stands
+	Cost     *int64   // nil if the declared cost was not corrected
 
 	OutputDropped bool // the last output could not be sent
 }
 
-// report passes a Report from a handler's goroutines to the worker's.
+// report guards a job's Report, which the handler's goroutines write and the worker reads.
 type report struct {
-	worker *worker // nil in a message that a test made
+	worker *worker // nil in a Message that was created outside Work
 
 	mu     sync.Mutex
 	values Report
-	unsent bool            // the worker knows that there is new progress
-	warned map[string]bool // what was ignored, so that a loop logs it once
+	unsent bool            // the worker was notified of progress that it has not sent yet
+	warned map[string]bool // the kinds of invalid value already logged, to log each once
 }
 
-// SetProgress publishes how far the job is: any value of at most 1 KiB as JSON. Readers of the job see the latest one within two
-// seconds. It does not wait for the agent. Like SetOutput and SetCost, it is safe for several goroutines of a handler.
+// SetProgress reports the job's progress. v can be any value that encodes to at most 1 KiB of JSON. Lookups of the job
+// show the latest value within two seconds. SetProgress does not wait for the agent. Like SetOutput and SetCost, it is
+// safe for concurrent use by a handler's goroutines.
 //
-// No report fails a job. Under Work, the three methods log a value that they cannot use, and return nil. They return the error only on a
-// message that a test made.
+// An invalid progress, output or cost never fails the job. Under Work, the three methods log the invalid value and
+// return nil. They return the error only for a Message that was created outside Work, as in a test.
 func (m *Message) SetProgress(v any) error {
 	text, err := encodeReport(v, api.MaxProgress)
 	if err != nil {
@@ -57,8 +59,9 @@ func (m *Message) SetProgress(v any) error {
 	return nil
 }
 
-// SetOutput sets the job's result to v as JSON. It is stored when the handler returns nil, if the queue has a history. If v is not JSON
-// of at most 4 MiB, the job is done all the same, and says that its output was dropped.
+// SetOutput sets the job's output to v, encoded as JSON. The output is stored when the handler returns nil, if the
+// queue has a history. If v does not encode to at most 4 MiB of JSON, the job still succeeds, and its record shows that
+// the output was dropped.
 func (m *Message) SetOutput(v any) error {
 	text, err := encodeReport(v, maxOutput)
 	r := m.lockReport()
@@ -70,7 +73,8 @@ func (m *Message) SetOutput(v any) error {
 	return nil
 }
 
-// SetCost corrects the declared cost to what this attempt has used, from 0 to 10⁹. It counts however the handler ends.
+// SetCost replaces the job's declared cost with the amount that this attempt has used, from 0 to 10⁹. The new cost
+// applies whether the handler succeeds or fails.
 func (m *Message) SetCost(cost int64) error {
 	if cost < 0 || cost > api.MaxCost {
 		return m.reportInvalid("cost", fmt.Errorf("%d is not a number from 0 to %d", cost, api.MaxCost))
@@ -81,17 +85,18 @@ func (m *Message) SetCost(cost int64) error {
 	return nil
 }
 
-// Report returns what was set on the message, for tests that call a handler directly.
+// Report returns the progress, output and cost that were set on m. It is meant for tests that call a handler directly.
 func (m *Message) Report() Report {
 	r := m.lockReport()
 	defer r.mu.Unlock()
 	return r.values
 }
 
-// encodeReport returns v as JSON of at most limit bytes.
+// encodeReport encodes a progress or output value as JSON. It returns an error if encoding fails or panics, or if the
+// result is not UTF-8 or exceeds limit bytes.
 func encodeReport(v any, limit int) (_ api.JSON, err error) {
 	defer func() {
-		if p := recover(); p != nil { // in a MarshalJSON
+		if p := recover(); p != nil { // a MarshalJSON method of the application panicked
 			err = fmt.Errorf("encoding it panicked: %v", p)
 		}
 	}()
@@ -107,7 +112,8 @@ func encodeReport(v any, limit int) (_ api.JSON, err error) {
 	return api.JSON(text), nil
 }
 
-// reportInvalid logs a value that cannot be reported. Without a worker, it returns the error instead.
+// reportInvalid handles an invalid progress, output or cost value; what names which of the three. Under Work, it logs
+// the first such error and returns nil. For a Message without a worker, it returns the error.
 func (m *Message) reportInvalid(what string, err error) error {
 	r := m.lockReport()
 	first := !r.warned[what]
@@ -125,6 +131,8 @@ func (m *Message) reportInvalid(what string, err error) error {
 	return nil
 }
 
+// lockReport returns the message's report with its mutex held, and creates the report if necessary. The caller must
+// unlock it.
 func (m *Message) lockReport() *report {
 	if m.report == nil {
 		m.report = &report{}
@@ -133,6 +141,7 @@ func (m *Message) lockReport() *report {
 	return m.report
 }
 
+// takeProgress returns the latest progress, and marks it as sent.
 func (r *report) takeProgress() api.JSON {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -140,7 +149,7 @@ func (r *report) takeProgress() api.JSON {
 	return r.values.Progress
 }
 
-// addTo adds the cost and the output to a handler's result.
+// addTo copies the reported cost into the settlement s. If s is an ack, it copies the output too.
 func (r *report) addTo(s *api.Settlement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

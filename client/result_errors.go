@@ -11,41 +11,46 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Reject returns an error that sends the message to the dead letters now, with err as the reason. For what no further attempt
-// can mend. It may be wrapped; nil is a rejection without a reason.
+// Reject returns a handler error that sends the job to the dead letters at once, with err as the reason. Use it when a
+// retry cannot succeed. The returned error may be wrapped, and err may be nil.
 func Reject(err error) error { return &resultError{err: err, result: api.Reject} }
 
-// RetryAfter returns an error that has the message tried again after d, instead of the queue's backoff. d below 0 is 0, and
-// more than a year is a year. It uses an attempt, so the job is a dead letter after max_attempts: to wait out a rate
-// limit, use Snooze. It may be wrapped, and err may be nil.
+// RetryAfter returns a handler error that retries the job after d instead of after the queue's backoff. d is clamped to
+// the range from 0 to one year. The returned error may be wrapped, and err may be nil.
+//
+// The failure counts towards max_attempts, after which the job becomes a dead letter. To wait for a rate limit, use
+// Snooze.
 func RetryAfter(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Nack, delay: boundedDelay(d)}
 }
 
-// Snooze returns an error that has the job delivered again after d without using an attempt. d is bounded as in RetryAfter, and
-// the job's TTL still applies. It may be wrapped, and err may be nil. An agent too old to know snoozes gets a RetryAfter.
+// Snooze returns a handler error that postpones the job by d without using an attempt. d is clamped as in RetryAfter,
+// and the job's TTL still applies. The returned error may be wrapped, and err may be nil. If the agent is too old to
+// support snoozes, Snooze acts like RetryAfter.
 func Snooze(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d)}
 }
 
-// SnoozeKey is Snooze for the job's whole tenant: none of its jobs starts in this queue for d, on any agent. Return it when a
-// provider answers 429 for that tenant.
+// SnoozeKey is like Snooze, but postpones the job's whole tenant. None of the tenant's jobs in this queue starts for d,
+// on any agent. Return it when a provider responds with 429 for that tenant.
 func SnoozeKey(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeKey}
 }
 
-// SnoozeQueue is Snooze for the whole queue: no job of any tenant starts for d. Return it when a quota that all tenants share is used up.
-// An agent too old to know it gets a SnoozeKey.
+// SnoozeQueue is like Snooze, but postpones the whole queue, so no job of any tenant starts for d. Return it when a
+// quota that all tenants share is used up. If the agent is too old to support it, SnoozeQueue acts like SnoozeKey.
 func SnoozeQueue(d time.Duration, err error) error {
 	return &resultError{err: err, result: api.Snooze, delay: boundedDelay(d), scope: api.ScopeQueue}
 }
 
+// boundedDelay clamps d to the range that the agent accepts, and formats it for a settlement.
 func boundedDelay(d time.Duration) string {
-	const year = 365 * 24 * time.Hour // what the agent takes
+	const year = 365 * 24 * time.Hour // the agent's maximum
 	return min(max(d, 0), year).String()
 }
 
-// resultError is an error of a handler that says more than that it failed.
+// resultError is the error type of Reject, RetryAfter and the Snooze functions. It tells the worker how to settle the
+// job.
 type resultError struct {
 	err    error
 	result api.Result
@@ -65,10 +70,11 @@ func (v *resultError) Error() string {
 	return "to be tried again after " + v.delay
 }
 
-// maxReason is how much of a reason the agent keeps, in bytes.
+// maxReason is how many bytes of a job's error message the agent keeps.
 const maxReason = 4 << 10
 
-// panicError describes a panic with the frames that led to it. Call it from the deferred function that recovered.
+// panicError converts a recovered panic value to an error with a stack trace. The trace omits the frames of the runtime
+// and of this package. Call it from the deferred function that recovered.
 func panicError(value any) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "panic: %.*s", maxReason*3/4, fmt.Sprint(value))
@@ -84,16 +90,17 @@ func panicError(value any) error {
 	return errors.New(text.String())
 }
 
-// packagePrefix begins the name of every function of this package.
+// packagePrefix is the prefix of this package's function names in stack traces.
 var packagePrefix = reflect.TypeFor[resultError]().PkgPath() + "."
 
-// settlementOf returns the settlement of a message whose handler returned err.
+// settlementOf converts a handler's return value to the settlement for the agent. nil gives an ack, and an error gives
+// a nack unless it wraps a resultError.
 func settlementOf(token string, err error) (s api.Settlement) {
 	s = api.Settlement{Token: token, Result: api.Ack}
 	if err == nil {
 		return s
 	}
-	// The methods of an error are the handler's code too. Those of a nil pointer usually panic.
+	// The error's methods are application code and can panic, as they usually do on a nil pointer.
 	defer func() {
 		if recover() != nil {
 			s = api.Settlement{Token: token, Result: api.Nack, Reason: fmt.Sprintf("an error of type %T whose methods panic", err)}

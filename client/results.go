@@ -9,15 +9,18 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Bounds of one list of results. Even if every byte of its reasons is escaped, it stays below the 4 MiB that an agent takes.
+// These constants limit the results in one request. They keep it below the agent's limit of 4 MiB, even if every byte
+// of the error messages has to be escaped.
 const (
 	maxSettleBatch = 512
-	maxSettleBytes = 512 << 10 // bytes of outputs and reasons; a larger output travels by itself
-	// maxSettleBytesInFlight bounds those bytes in all requests under way. A slow agent would otherwise get everything again before it has answered.
+	maxSettleBytes = 512 << 10 // bytes of outputs and error messages; a larger output is sent alone
+	// maxSettleBytesInFlight limits the bytes of outputs and error messages in all settle requests in flight. Without
+	// it, a slow agent would get all results again before it has responded.
 	maxSettleBytesInFlight = 2 * maxSettleBytes
 )
 
-// finishJob notes the result of a handler.
+// finishJob frees the slot of a job whose handler has returned, and queues the job's result for the agent. It drops the
+// result if the job was revoked and the agent has no more use for it.
 func (w *worker) finishJob(j *job) {
 	j.cancel(nil)
 	j.running = false
@@ -29,8 +32,8 @@ func (w *worker) finishJob(j *job) {
 	switch {
 	case j.ignoreAck:
 		j.result = api.Settlement{Token: j.Token, Result: api.Nack, Reason: "revoked: " + j.revoked, Cost: j.result.Cost}
-	case j.result.Result == api.Ack: // it can still count, also after a revocation
-	case j.revoked == api.RevokedCancelled: // the job keeps its slot until the agent hears this
+	case j.result.Result == api.Ack: // an ack can still count after a revocation
+	case j.revoked == api.RevokedCancelled: // the job occupies its slot until the agent gets this result
 	case j.revoked != "":
 		delete(w.held, j.Token)
 		return
@@ -43,7 +46,7 @@ func (w *worker) finishJob(j *job) {
 	w.queueResult(j)
 }
 
-// queueResult adds j to the open results.
+// queueResult adds a job to the list of results that are waiting to be sent.
 func (w *worker) queueResult(j *job) {
 	if len(w.pending) == 0 {
 		w.pendingSince = time.Now()
@@ -51,10 +54,10 @@ func (w *worker) queueResult(j *job) {
 	w.pending = append(w.pending, j)
 }
 
-// retryResults is for results that are not known to be heard.
+// retryResults queues the results of jobs again after a backoff, because the agent has not confirmed them.
 func (w *worker) retryResults(jobs []*job) {
 	for _, j := range jobs {
-		if w.pullCtx.Err() != nil && j.backoff == 0 { // the worker itself has ended the pull that told it
+		if w.pullCtx.Err() != nil && j.backoff == 0 { // no backoff: the worker ended the pull itself
 			j.backoff = minBackoff
 			w.queueResult(j)
 			continue
@@ -64,7 +67,8 @@ func (w *worker) retryResults(jobs []*job) {
 	}
 }
 
-// takePending takes results for one request.
+// takePending removes and returns the next batch of jobs whose results are waiting to be sent. The batch fits into one
+// request.
 func (w *worker) takePending() []*job {
 	n, size := 0, 0
 	for _, j := range w.pending[:min(len(w.pending), maxSettleBatch)] {
@@ -89,7 +93,8 @@ func settlementsOf(jobs []*job) []api.Settlement {
 	return all
 }
 
-// sendResults sends the open results.
+// sendResults sends the next batch of pending results to the agent in a settle request. It does not wait for the
+// response.
 func (w *worker) sendResults(ctx context.Context) {
 	jobs, size := w.takePending(), 0
 	for _, j := range jobs {
@@ -110,7 +115,8 @@ func (w *worker) sendResults(ctx context.Context) {
 	})
 }
 
-// handleSettleResults notes the answers to settlements. Those without an answer are ok.
+// handleSettleResults processes the agent's response to the results of jobs. It retries a result whose status is
+// unavailable, and stops tracking the other jobs. A job that is missing from answers was settled successfully.
 func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 	status := make(map[string]api.Status, len(answers))
 	for _, a := range answers {
@@ -124,7 +130,7 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 		case "", api.StatusOK, api.StatusAlreadySettled, api.StatusCancelled:
 		default:
 			if j.revoked != "" {
-				break // logged then
+				break // the revocation was already logged
 			}
 			w.log.Warn("client: a result came too late, so the job may be delivered again", "queue", j.Queue, "seq", j.Seq, "result", j.result.Result, "status", s)
 		}
@@ -132,10 +138,11 @@ func (w *worker) handleSettleResults(jobs []*job, answers []api.SettleResult) {
 	}
 }
 
-// resend schedules the results of a failed request again, and reports whether their content may explain err.
+// resend queues the results of a failed request again. It returns true if err may be caused by result fields that an
+// older agent does not support.
 //
-// An agent refuses a whole list for one entry: an older one knows no snooze, cost or output. Such entries are then sent one by one,
-// and only an entry that is refused by itself is reduced to what every agent takes.
+// An older agent refuses the whole request if one result has a snooze, cost or output. Such results are then sent one
+// at a time, and a result is downgraded only if the agent refuses it alone.
 func (w *worker) resend(jobs []*job, err error) bool {
 	reducible := func(j *job) bool { return downgrade(j.result) != j.result }
 	if !isRefusal(err) || !slices.ContainsFunc(jobs, reducible) {
@@ -153,8 +160,8 @@ func (w *worker) resend(jobs []*job, err error) bool {
 	return true
 }
 
-// downgrade reduces a result to what agents of every version take. The snooze of a queue first becomes that of a tenant, which still
-// uses no attempt.
+// downgrade returns s without the features that an older agent may not support. It drops the cost and output, and turns
+// a snooze into a nack. A queue-wide snooze first becomes only a tenant-wide snooze, which still uses no attempt.
 func downgrade(s api.Settlement) api.Settlement {
 	if s.Scope == api.ScopeQueue {
 		s.Scope = api.ScopeKey
@@ -166,12 +173,13 @@ func downgrade(s api.Settlement) api.Settlement {
 	return api.Settlement{Token: s.Token, Result: s.Result, Delay: s.Delay, Reason: s.Reason}
 }
 
-// isRefusal reports whether the agent refused a request for its content.
+// isRefusal reports whether err means that the agent refused a request as invalid or too large.
 func isRefusal(err error) bool {
 	var answered *api.Error
 	return errors.As(err, &answered) && (answered.Code == api.CodeBadRequest || answered.Code == api.CodePayloadTooLarge)
 }
 
+// warnOfRefusal logs, once per worker, that the agent has refused a settlement and may need an upgrade.
 func (w *worker) warnOfRefusal(err error) {
 	if !w.warnedOfRefusal {
 		w.warnedOfRefusal = true

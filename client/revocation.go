@@ -11,26 +11,29 @@ import (
 
 const (
 	defaultAbandonAfter = 5 * time.Second
-	// timeoutGrace is how long past a time limit the worker waits for the agent's revocation before it revokes the job itself.
+	// timeoutGrace is how long after a job's time limit the worker waits for the agent's revocation, before it revokes
+	// the job itself.
 	timeoutGrace = 250 * time.Millisecond
-	// minOutage is the least time without an agent after which running jobs are presumed lost. It is the default ack_wait, after which
-	// a leader hands out the jobs of a silent agent again.
+	// minOutage is the minimum time without an agent after which the worker treats its running jobs as lost. It equals
+	// the default ack_wait, after which the leader redelivers the jobs of a silent agent.
 	minOutage = 30 * time.Second
 )
 
-// revoke cancels the handler of a message that this worker has lost.
+// revoke cancels the context of the running job with this token, because the job was taken away from the worker. If the
+// token is unknown and a pull is in flight, it saves the revocation for when the job arrives.
 func (w *worker) revoke(token, reason string) {
 	j := w.held[token]
 	if j == nil && w.pullsInFlight > 0 {
 		if len(w.earlyRevocations) > w.concurrency {
-			clear(w.earlyRevocations) // mostly jobs that were settled already; an extension reveals the others
+			clear(w.earlyRevocations) // mostly settled jobs; a lease extension detects the others
 		}
 		w.earlyRevocations[token] = reason
 	}
 	if j == nil || !j.running || j.revoked != "" {
 		return
 	}
-	// The answer to an extension says expired for a timeout too, and can overtake the session's event.
+	// The response to a lease extension reports a timeout as expired, and can arrive before the session's timeout
+	// event.
 	if reason == api.RevokedExpired && !j.TimeoutAt.IsZero() && time.Until(j.TimeoutAt) < timeoutGrace {
 		reason = api.RevokedTimeout
 	}
@@ -45,12 +48,13 @@ func (w *worker) revoke(token, reason string) {
 	w.abandonLater(j)
 }
 
-// after has the worker's goroutine call f after d.
+// after runs f on the worker's loop once d has passed. Stopping the returned timer before it fires cancels the call.
 func (w *worker) after(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, func() { w.post(f) })
 }
 
-// watchTimeout enforces a job's time limit even if the agent is away by then, or has revoked the job for another reason.
+// watchTimeout starts a timer for the job's time limit, if it has one. The timer enforces the limit even if the agent
+// is unreachable, or has already revoked the job for another reason.
 func (w *worker) watchTimeout(j *job) {
 	if j.TimeoutAt.IsZero() {
 		return
@@ -61,6 +65,7 @@ func (w *worker) watchTimeout(j *job) {
 	})
 }
 
+// abandonLater gives a timed-out job's handler abandonAfter to return, and then abandons it.
 func (w *worker) abandonLater(j *job) {
 	if j.timeoutTimer != nil {
 		j.timeoutTimer.Stop()
@@ -68,7 +73,8 @@ func (w *worker) abandonLater(j *job) {
 	j.timeoutTimer = w.after(w.abandonAfter, func() { w.abandon(j) })
 }
 
-// abandon stops waiting for a handler, and ends the worker when such handlers fill half of its slots.
+// abandon stops waiting for a handler that ignores its time limit. Once abandoned handlers occupy half of the slots, it
+// stops the worker with ErrAbandoned.
 func (w *worker) abandon(j *job) {
 	if !j.running || w.abandoned[j] {
 		return
@@ -86,7 +92,9 @@ func (w *worker) abandon(j *job) {
 	w.err = fmt.Errorf("%w: %s", ErrAbandoned, strings.Join(names, ", "))
 }
 
-// handleSessionEnd revokes the running jobs unless an agent is back within their lease: nobody else can tell their handlers.
+// handleSessionEnd starts a timer when the session is lost. If no new session is open after one lease period, and at
+// least minOutage, the timer revokes all running jobs. The worker must do this itself, because no agent is there to
+// send the revocations.
 func (w *worker) handleSessionEnd() {
 	w.session = nil
 	if w.running == 0 {

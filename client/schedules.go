@@ -11,19 +11,21 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// The app socket has the calls of this file if the queue sets limits.max_schedules_per_key, and the admin socket always. All of them are
-// safe to repeat.
+// The calls in this file always work on the admin socket. They work on the app socket if the queue sets
+// limits.max_schedules_per_key. All of them are safe to repeat.
 
-// When gives a schedule its times. Set either Cron or Every.
+// When specifies the times at which a schedule publishes its job. Set either Cron or Every.
 type When struct {
 	Cron     string        // five fields as in a crontab, such as "0 8 * * 1", or a word such as "@daily"
-	Timezone string        // of Cron, such as "Europe/Berlin"; "" is UTC
-	Every    time.Duration // at least a second. The agent derives the offset from the tenant and the name
+	Timezone string        // the time zone of Cron, such as "Europe/Berlin"; "" is UTC
+	Every    time.Duration // the interval, at least a second; the agent derives its offset from the tenant and the name
 }
 
-// Schedule creates or replaces the schedule with this name of the tenant m.Key. Each tick publishes m. Calling it again with the same
-// times moves no tick, so every process may do it at its start. m must have no ID, Delay, At or Replace. With DedupUnfinished, a tick is
-// skipped while the previous job has not ended.
+// Schedule creates or replaces a named schedule for the tenant m.Key. The schedule publishes m at each of the times
+// that when specifies. Repeating the call with the same times does not shift the schedule, so every process may call it
+// at startup.
+//
+// m must have no ID, Delay, At or Replace. With DedupUnfinished, a run is skipped while the previous job is unfinished.
 func (c *Client) Schedule(ctx context.Context, queue, name string, when When, m Message) (*api.Schedule, error) {
 	header, err := m.header()
 	if err != nil {
@@ -41,7 +43,8 @@ func (c *Client) Schedule(ctx context.Context, queue, name string, when When, m 
 	return call[api.Schedule](ctx, c, request{method: http.MethodPut, path: schedulePath(queue, name), body: m.Data, header: header})
 }
 
-// Unschedule deletes a tenant's schedule, and reports whether there was one. Jobs that it has published stay.
+// Unschedule deletes a tenant's schedule, and reports whether it existed. Jobs that the schedule has already published
+// are not affected.
 func (c *Client) Unschedule(ctx context.Context, queue, name, key string) (bool, error) {
 	_, _, err := c.do(ctx, request{method: http.MethodDelete, path: schedulePath(queue, name) + "?key=" + url.QueryEscape(key)})
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeUnknownSchedule {
@@ -60,7 +63,7 @@ func (c *Client) Schedules(ctx context.Context, queue string, q api.ScheduleQuer
 	return get[api.ScheduleList](ctx, c, queuePath(queue)+"/schedules?"+encodeJobQuery(api.JobQuery{Key: q.Key, Max: q.Max, After: q.After}))
 }
 
-// Schedule is Client.Schedule with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
+// Schedule calls [Client.Schedule] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Schedule(ctx context.Context, queue, name string, when When, m Message) (*api.Schedule, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -69,7 +72,7 @@ func Schedule(ctx context.Context, queue, name string, when When, m Message) (*a
 	return c.Schedule(ctx, queue, name, when, m)
 }
 
-// Unschedule is Client.Unschedule with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
+// Unschedule calls [Client.Unschedule] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Unschedule(ctx context.Context, queue, name, key string) (bool, error) {
 	c, err := sharedClient()
 	if err != nil {
@@ -78,7 +81,7 @@ func Unschedule(ctx context.Context, queue, name, key string) (bool, error) {
 	return c.Unschedule(ctx, queue, name, key)
 }
 
-// Schedules is Client.Schedules with the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
+// Schedules calls [Client.Schedules] on the agent at FAIRLEAD_SOCKET, or at DefaultSocket.
 func Schedules(ctx context.Context, queue string, q api.ScheduleQuery) (*api.ScheduleList, error) {
 	c, err := sharedClient()
 	if err != nil {

@@ -14,11 +14,14 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// streamTimeout is how long a session may be quiet before its agent counts as gone: agents ping every 15 s.
+// streamTimeout is how long a session or subscription may receive nothing before the agent counts as gone. Agents send
+// a ping every 15 s.
 const streamTimeout = 50 * time.Second
 
-// Session is a connection that deliveries depend on: those of pulls that name its ID are given back at once when it
-// ends, however it ends. Make it with Client.Session. Next is for one goroutine; Close may be called from any.
+// Session is a long-lived connection that shows the agent that a worker is alive. When the session ends for any reason,
+// the jobs that were pulled with its ID return to the queue at once.
+//
+// Create one with [Client.Session]. Only one goroutine may call Next, but any goroutine may call Close.
 type Session struct {
 	ID string
 
@@ -28,15 +31,18 @@ type Session struct {
 	body            io.ReadCloser
 	lines           *bufio.Scanner
 	idleTimer       *time.Timer
-	canAnnounceStop bool // the agent has confirmed the process, so it knows announcements
+	canAnnounceStop bool // the agent echoed the process header, so it supports AnnounceStop
 }
 
-// Session opens a session. It lives until Close, until ctx ends or until the connection is lost, which Next tells.
+// Session opens a session with the agent. The session lasts until it is closed, ctx ends or the connection is lost.
+// [Session.Next] then returns an error.
 func (c *Client) Session(ctx context.Context) (*Session, error) { return c.openSession(ctx, nil) }
 
-// processHeader marks the sessions of workers, whose jobs one crash takes down together.
+// processHeader carries a random id of this process. Workers send it with their sessions, so that the agent knows which
+// jobs one crash would interrupt together.
 var processHeader = http.Header{api.HeaderProcess: {rand.Text()}}
 
+// openSession opens a session with the given request headers, and waits for the agent to send the session's ID.
 func (c *Client) openSession(ctx context.Context, header http.Header) (*Session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	res, err := c.stream(ctx, http.MethodGet, "/v1/session", header, nil)
@@ -47,7 +53,7 @@ func (c *Client) openSession(ctx context.Context, header http.Header) (*Session,
 	s := &Session{client: c, ctx: ctx, cancel: cancel, body: res.Body, lines: bufio.NewScanner(res.Body)}
 	s.canAnnounceStop = res.Header.Get(api.HeaderProcess) != ""
 	s.lines.Buffer(nil, maxLine)
-	// Closing the body ends a Read that waits; the context stays as it is, so that the error is told as a lost connection.
+	// Closing the body interrupts a blocked Read. The context is not cancelled, so that Next reports a lost connection.
 	s.idleTimer = time.AfterFunc(streamTimeout, func() { _ = s.body.Close() })
 	first, err := s.Next()
 	if err == nil && first.Session == "" {
@@ -61,8 +67,9 @@ func (c *Client) openSession(ctx context.Context, header http.Header) (*Session,
 	return s, nil
 }
 
-// Next blocks until the next event: draining, revoked or ping. Its error is ErrConnectionLost when the session is over
-// because the agent went away, and then everything it held is lost; or that of the context; or net/http's after Close.
+// Next blocks until the agent sends an event: draining, revoked or ping. If the agent has gone away, Next returns
+// ErrConnectionLost, and the worker has lost all jobs of the session. If the context has ended, or after Close, Next
+// returns the error of the context or of net/http.
 func (s *Session) Next() (api.Event, error) {
 	for s.lines.Scan() {
 		s.idleTimer.Reset(streamTimeout)
@@ -82,14 +89,14 @@ func (s *Session) Next() (api.Event, error) {
 	return api.Event{}, s.client.transportError(s.ctx, err)
 }
 
-// AnnounceStop tells the agent that the app is about to stop on purpose. If the session then ends with jobs, that does not count as a
-// crash. An older agent answers not_found.
+// AnnounceStop tells the agent that the app is about to stop on purpose. If the session then ends while jobs are
+// running, the agent does not count that as a crash. An older agent returns not_found.
 func (s *Session) AnnounceStop(ctx context.Context) error {
 	_, _, err := s.client.do(ctx, request{method: http.MethodPost, path: "/v1/session/" + url.PathEscape(s.ID) + "/stop"})
 	return err
 }
 
-// Close ends the session: what it still holds is given back at once. It can be called twice.
+// Close ends the session, and its unsettled jobs return to the queue at once. It is safe to call Close twice.
 func (s *Session) Close() {
 	s.idleTimer.Stop()
 	s.cancel()

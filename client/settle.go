@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Settle settles deliveries, and returns the status of each, in order. An ack whose result is ok was confirmed by
-// JetStream. See api.Status for what the others mean.
+// Settle sends the results of deliveries to the agent, and returns one status for each, in order. For an ack, the
+// status ok means that JetStream has confirmed it. See api.Status for the other values.
 func (c *Client) Settle(ctx context.Context, settlements []api.Settlement) ([]api.SettleResult, error) {
 	if len(settlements) == 0 {
 		return nil, nil
@@ -24,7 +24,8 @@ func (c *Client) Settle(ctx context.Context, settlements []api.Settlement) ([]ap
 	return out.Results, nil
 }
 
-// Next takes one message, or nil when none came within wait. lease is as in PullRequest.
+// Next pulls one job from a capsule. It returns nil if no job becomes available within wait. lease has the same meaning
+// as PullRequest.Lease.
 func (c *Client) Next(ctx context.Context, capsule string, wait, lease time.Duration) (*api.Delivery, error) {
 	got, err := c.Pull(ctx, PullRequest{Capsule: capsule, Max: 1, Wait: wait, Lease: lease})
 	if err != nil || len(got.Deliveries) == 0 {

@@ -7,30 +7,32 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Only the admin socket has the calls of this file. All of them are safe to repeat.
+// The calls in this file require the admin socket. All of them are safe to repeat.
 
-// Tenant returns a tenant's plan, weight, counts and budgets, and what holds it back. Every key has one, also if it has never published.
+// Tenant returns a tenant's plan, weight, job counts and budgets, and the reasons why its jobs are held back. It works
+// for any key, even one that has never published a job.
 func (c *Client) Tenant(ctx context.Context, queue, key string) (*api.Tenant, error) {
 	return get[api.Tenant](ctx, c, controlPath(queue, &key))
 }
 
-// Plan returns a tenant's plan, and where it comes from.
+// Plan returns a tenant's plan, and where that plan was assigned.
 func (c *Client) Plan(ctx context.Context, queue, key string) (*api.KeyPlan, error) {
 	return get[api.KeyPlan](ctx, c, planPath(queue, key))
 }
 
-// SetPlan assigns one of the queue's plans on all agents. It wins over the file and over publishers until [Client.UnsetPlan].
+// SetPlan assigns one of the queue's plans to a tenant, on all agents. The assignment overrides the configuration file
+// and the publishers' choice until [Client.UnsetPlan] is called.
 func (c *Client) SetPlan(ctx context.Context, queue, key, plan string) (*api.KeyPlan, error) {
 	return call[api.KeyPlan](ctx, c, request{method: http.MethodPut, path: planPath(queue, key), json: map[string]string{"plan": plan}})
 }
 
-// UnsetPlan takes an assignment back, and returns the plan that applies then.
+// UnsetPlan removes the assignment that [Client.SetPlan] made, and returns the plan that now applies.
 func (c *Client) UnsetPlan(ctx context.Context, queue, key string) (*api.KeyPlan, error) {
 	return call[api.KeyPlan](ctx, c, request{method: http.MethodDelete, path: planPath(queue, key)})
 }
 
-// Erase cancels a tenant's jobs, and deletes its schedules, dead letters, history and settings in one queue. It cannot be undone. After an error
-// the tenant may be erased in part: call it again.
+// Erase cancels a tenant's jobs in one queue, and deletes its schedules, dead letters, history and settings there. It
+// cannot be undone. After an error, the tenant may be partly erased, so call Erase again.
 func (c *Client) Erase(ctx context.Context, queue, key string) (*api.Erased, error) {
 	return call[api.Erased](ctx, c, request{method: http.MethodPost, path: controlPath(queue, &key) + "/erase"})
 }

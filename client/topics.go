@@ -13,18 +13,21 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// maxTopicLine allows for a broadcast whose every byte is escaped.
+// maxTopicLine is the longest line that a subscription reads. It fits the largest broadcast even if every byte is
+// escaped.
 const maxTopicLine = 6*api.MaxBroadcast + maxLine
 
-// Broadcast is a message for everybody who subscribes to a topic at that moment. Nothing stores it.
+// Broadcast is a message to all current subscribers of a topic. It is not stored.
 type Broadcast struct {
 	Data        []byte // at most 1 MiB
 	ContentType string
-	// Dropped is for subscribers: how many broadcasts before this one they have missed, because they read too slowly.
+	// Dropped is set by [Subscription.Next]. It counts the broadcasts before this one that the subscriber missed
+	// because it read too slowly.
 	Dropped int
 }
 
-// Broadcast sends b to the subscribers of a topic, at all agents. It returns once NATS has it, also if nobody subscribes.
+// Broadcast sends b to the subscribers of a topic on all agents. It returns once NATS has received the message, even if
+// there are no subscribers.
 func (c *Client) Broadcast(ctx context.Context, topic string, b Broadcast) error {
 	header, err := (&Message{ContentType: b.ContentType}).header()
 	if err != nil {
@@ -34,7 +37,8 @@ func (c *Client) Broadcast(ctx context.Context, topic string, b Broadcast) error
 	return err
 }
 
-// Subscription is the broadcasts of one topic. Make it with Client.Subscribe. Next is for one goroutine; Close may be called from any.
+// Subscription receives the broadcasts of one topic. Create one with [Client.Subscribe]. Only one goroutine may call
+// Next, but any goroutine may call Close.
 type Subscription struct {
 	client *Client
 	ctx    context.Context
@@ -43,7 +47,8 @@ type Subscription struct {
 	lines  *bufio.Scanner
 }
 
-// Subscribe returns once NATS has the subscription. That lives until Close, until ctx ends or until the agent goes away, which Next tells.
+// Subscribe subscribes to a topic's broadcasts, and returns once NATS has registered the subscription. The subscription
+// lasts until it is closed, ctx ends or the agent goes away. [Subscription.Next] then returns an error.
 func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	res, err := c.stream(ctx, http.MethodGet, topicPath(topic), nil, nil)
@@ -64,7 +69,8 @@ func (c *Client) Subscribe(ctx context.Context, topic string) (*Subscription, er
 	return s, nil
 }
 
-// Next blocks until the next broadcast. After ErrConnectionLost, subscribe again: what is broadcast meanwhile is lost.
+// Next blocks until the next broadcast arrives. After ErrConnectionLost, subscribe again. Broadcasts that are sent in
+// the meantime are lost.
 func (s *Subscription) Next() (Broadcast, error) {
 	for dropped := 0; ; {
 		switch line, err := s.readLine(); {
@@ -79,7 +85,8 @@ func (s *Subscription) Next() (Broadcast, error) {
 	}
 }
 
-// readLine reads one line. An agent that does not even ping counts as gone.
+// readLine reads and decodes the next line of the subscription. It fails if nothing, not even a ping, arrives within
+// streamTimeout.
 func (s *Subscription) readLine() (readLine api.TopicLine, err error) {
 	defer time.AfterFunc(streamTimeout, func() { _ = s.body.Close() }).Stop()
 	if !s.lines.Scan() {
@@ -89,7 +96,7 @@ func (s *Subscription) readLine() (readLine api.TopicLine, err error) {
 		return readLine, s.client.transportError(s.ctx, err)
 	}
 	if err := json.Unmarshal(s.lines.Bytes(), &readLine); err != nil {
-		if !s.lines.Scan() { // the agent went away in the middle of it
+		if !s.lines.Scan() { // the connection broke in the middle of the line
 			return readLine, s.client.transportError(s.ctx, io.ErrUnexpectedEOF)
 		}
 		return readLine, s.client.protocolError("subscription: %w", err)
@@ -97,7 +104,7 @@ func (s *Subscription) readLine() (readLine api.TopicLine, err error) {
 	return readLine, nil
 }
 
-// Close ends the subscription. It can be called twice.
+// Close ends the subscription. It is safe to call Close twice.
 func (s *Subscription) Close() {
 	s.cancel()
 	_ = s.body.Close()

@@ -13,29 +13,31 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// maxDedicatedWaits is how many callers of Wait have a connection each. The others share one for each queue.
+// maxDedicatedWaits is how many concurrent calls of Wait get their own connection. Further calls share one connection
+// per queue.
 const maxDedicatedWaits = 16
 
-// waits is the state of a client's calls of Wait.
+// waits tracks the connections that a client's concurrent calls of Wait use.
 type waits struct {
 	mu        sync.Mutex
 	dedicated int
-	streams   map[string]*waitStream // by queue; each has a caller
+	streams   map[string]*waitStream // shared streams by queue; each has at least one caller
 	lastRef   uint64
 }
 
-// waitStream is one call of jobs/wait. It ends when its last caller leaves.
+// waitStream is a streaming jobs/wait request that several calls of Wait share. It ends when its last caller leaves.
 type waitStream struct {
-	ctx  context.Context // its cause is why the stream has ended
+	ctx  context.Context // its cause says why the stream ended
 	end  context.CancelCauseFunc
-	wake chan struct{} // written when there is more to send; read by the request's body
+	wake chan struct{} // sendLocked signals waitBody.Read that unsent has data
 
 	// Guarded by waits.mu.
 	unsent  bytes.Buffer
 	callers map[uint64]chan *api.JobWaited
 }
 
-// await is lookUp for a caller who may be one of thousands.
+// await looks up a job, and waits up to wait for it to end. The first maxDedicatedWaits concurrent callers use their
+// own connections. Further callers share the queue's stream, so that thousands of them can wait at once.
 func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.Duration) (*api.Job, error) {
 	if c.waits.acquireDedicated() {
 		defer c.waits.releaseDedicated()
@@ -55,11 +57,12 @@ func (c *Client) await(ctx context.Context, queue string, ref JobRef, wait time.
 	}
 	err := context.Cause(s.ctx)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && (refusal.Code == api.CodeNotFound || refusal.Code == api.CodeMethodNotAllowed) {
-		return c.lookUp(ctx, queue, ref, wait) // an older agent
+		return c.lookUp(ctx, queue, ref, wait) // an older agent has no jobs/wait route
 	}
 	return nil, err
 }
 
+// acquireDedicated reserves one of the dedicated connections for Wait. It returns false if all of them are in use.
 func (w *waits) acquireDedicated() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,7 +79,8 @@ func (w *waits) releaseDedicated() {
 	w.dedicated--
 }
 
-// joinWaitStream sends a wait on the queue's stream, which it opens if there is none.
+// joinWaitStream sends line on the queue's shared stream, and opens the stream if necessary. It returns the stream, the
+// reference number to pass to leave, and the channel that receives the response.
 func (c *Client) joinWaitStream(queue string, line api.JobWait) (*waitStream, uint64, <-chan *api.JobWaited) {
 	w := &c.waits
 	w.mu.Lock()
@@ -95,7 +99,8 @@ func (c *Client) joinWaitStream(queue string, line api.JobWait) (*waitStream, ui
 	return s, line.Ref, s.callers[line.Ref]
 }
 
-// leave cancels a wait that has no answer, and ends a stream that nobody needs.
+// leave removes the caller with this reference number from a shared stream, and cancels its wait if no response has
+// arrived. The last caller to leave closes the stream.
 func (w *waits) leave(queue string, s *waitStream, number uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -112,15 +117,17 @@ func (w *waits) leave(queue string, s *waitStream, number uint64) {
 	}
 }
 
+// sendLocked appends line to the stream's request body. The caller must hold waits.mu.
 func (s *waitStream) sendLocked(line api.JobWait) {
-	_ = json.NewEncoder(&s.unsent).Encode(line) // cannot fail: numbers and strings
+	_ = json.NewEncoder(&s.unsent).Encode(line) // cannot fail: the line has only plain values
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// readWaits makes a stream's call, hands each answer to its caller, and returns why the call has ended.
+// readWaits sends the request of a shared stream, and passes each response to the caller that waits for it. It returns
+// the error that ended the stream.
 func (c *Client) readWaits(queue string, s *waitStream) error {
 	res, err := c.stream(s.ctx, http.MethodPost, queuePath(queue)+"/jobs/wait", nil, waitBody{&c.waits, s})
 	if err != nil {
@@ -140,19 +147,19 @@ func (c *Client) readWaits(queue string, s *waitStream) error {
 		c.waits.mu.Lock()
 		if caller := s.callers[waited.Ref]; caller != nil {
 			caller <- waited
-			s.callers[waited.Ref] = nil // it keeps the stream open until it has taken the answer
+			s.callers[waited.Ref] = nil // the entry keeps the stream open until the caller leaves
 		}
 		c.waits.mu.Unlock()
 	}
 }
 
-// waitBody is the body of a stream's request.
+// waitBody is the request body of a waitStream. It supplies the lines that callers of Wait add.
 type waitBody struct {
 	waits  *waits
 	stream *waitStream
 }
 
-// Read implements io.Reader.
+// Read blocks until there are lines to send. It returns io.EOF when the stream has ended.
 func (l waitBody) Read(p []byte) (int, error) {
 	for {
 		l.waits.mu.Lock()

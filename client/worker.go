@@ -18,43 +18,46 @@ import (
 const (
 	pullWait           = 30 * time.Second
 	extensionsPerLease = 3
-	// A pull asks for a share of the handlers, so that several are under way and the round trip to a distant leader is hidden. Below
-	// minPull a pull would cost more than its messages. maxPull messages of 1 MiB still fit into MaxAnswer.
+	// Each pull asks for 1/pullShares of the worker's concurrency, so that several pulls overlap and hide the round
+	// trip to a distant leader. The size stays between minPull and maxPull. A smaller pull would cost more than its
+	// jobs, and maxPull jobs of 1 MiB still fit into MaxAnswer.
 	minPull    = 64
 	maxPull    = 224
 	pullShares = 4
 	maxPulls   = 16
-	// linger is how long a request waits for handlers that are about to finish, so that many quick messages cost one request.
+	// linger is how long the worker delays a request for handlers that are about to finish, so that many quick jobs
+	// share one request.
 	linger = time.Millisecond
 
-	minBackoff = 50 * time.Millisecond // after a failed request; doubles up to maxBackoff
+	minBackoff = 50 * time.Millisecond // the delay after a failed request; doubles up to maxBackoff
 	maxBackoff = 500 * time.Millisecond
 
-	idleWait      = 200 * time.Millisecond // for a message, where Work ends when nothing waits
-	hangUpTimeout = 2 * time.Second        // for the answer to the last pull
-	flushTimeout  = 10 * time.Second       // for telling the last results, while the agent confirms none
+	idleWait      = 200 * time.Millisecond // how long a pull waits for a job with UntilEmpty
+	hangUpTimeout = 2 * time.Second        // how long a stopping worker waits for its last pulls
+	flushTimeout  = 10 * time.Second       // how long a stopping worker waits while no result is confirmed
 )
 
-// job is a message in this worker's hands: from its delivery until the agent has confirmed what became of it.
+// job is the worker's state for one delivery. The worker keeps it until the agent has confirmed the job's result.
 type job struct {
 	*api.Delivery
-	ctx          context.Context // of its handler
+	ctx          context.Context // the handler's context
 	cancel       context.CancelCauseFunc
-	running      bool        // its handler has not returned
-	revoked      string      // why; "" while the job is this worker's
-	ignoreAck    bool        // an ack must not count: the handler was told to stop, and the agent may not know that
-	extendedAt   time.Time   // when its lease began last
-	timeoutTimer *time.Timer // watches its time limit; nil without one
+	running      bool        // the handler has not returned yet
+	revoked      string      // why the job was revoked; "" if it was not
+	ignoreAck    bool        // the result becomes a nack: the handler was stopped, maybe without the agent's knowledge
+	extendedAt   time.Time   // when the lease was granted or last extended
+	timeoutTimer *time.Timer // enforces the time limit; nil if there is none
 	report       report
 	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
-	backoff      time.Duration  // before the result is told again
-	sendAlone    bool           // the agent refused a list with this result, so it travels by itself
+	backoff      time.Duration  // the delay before the result is sent again
+	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
-	progressed bool // its progress has changed since it was last sent
-	noProgress bool // the agent refuses progress
+	progressed bool // the progress has changed since it was last sent
+	noProgress bool // the agent refused this job's progress, so none is sent
 }
 
-// worker is one call of Work. One goroutine, that of run, owns its fields; others send it functions to call.
+// worker holds the state of one call of Work. Only the event loop in run changes its fields. Other goroutines pass
+// callbacks to that loop with post.
 //
 //	session ──► pull ──► handler, handler, … ──► result: with the next pull, or at once while a pull waits
 //	                        └── every third of the lease: extend
@@ -64,39 +67,39 @@ type worker struct {
 	concurrency  int
 	handler      Handler
 	middleware   []Middleware
-	lease        time.Duration // as asked for; 0 is the capsule's
-	remaining    int           // messages that it may still take
+	lease        time.Duration // the requested lease; 0 means the capsule's
+	remaining    int           // how many more jobs the worker may pull
 	untilEmpty   bool
 	abandonAfter time.Duration
 	log          *slog.Logger
-	handlerCtx   context.Context // of handlers
-	pullCtx      context.Context // ends when no more is to be taken
+	handlerCtx   context.Context // the parent of the handlers' contexts
+	pullCtx      context.Context // ends when the worker stops pulling
 
-	inbox    chan func()   // written by requests and the session; read by run
-	returned chan *job     // whose handlers have returned
-	done     chan struct{} // closed when nobody reads inbox any more
+	inbox    chan func()   // callbacks from requests, timers and the session; read by run
+	returned chan *job     // jobs whose handlers have returned; read by run
+	done     chan struct{} // closed when run stops reading inbox
 	calls    sync.WaitGroup
 
-	session          *Session // nil while there is none
-	maxPerPull       int      // of one pull
+	session          *Session // nil while no session is open
+	maxPerPull       int      // the most jobs that one pull requests
 	held             map[string]*job
-	running          int       // handlers
-	lastStart        time.Time // when the last handlers began
-	pending          []*job    // whose results are to be told
+	running          int       // the number of running handlers
+	lastStart        time.Time // when the latest handlers started
+	pending          []*job    // jobs whose results are waiting to be sent
 	pendingSince     time.Time
-	settleBytes      int       // bytes of text in the settle requests under way
-	pullsInFlight    int       // pulls under way
-	requested        int       // messages, by them
-	pullAt           time.Time // not before
+	settleBytes      int // bytes of outputs and error messages in the settle requests in flight
+	pullsInFlight    int
+	requested        int       // the number of jobs that the pulls in flight have requested
+	pullAt           time.Time // the earliest time for the next pull
 	pullBackoff      time.Duration
 	extendAt         time.Time
-	extendPeriod     time.Duration     // between extensions
-	agentDown        bool              // the agent does not answer
-	sessions         int               // opened so far
-	warnedOfLimit    bool              // the capsule's concurrency was logged
+	extendPeriod     time.Duration     // the time between lease extensions
+	agentDown        bool              // the last request to the agent failed
+	sessions         int               // the number of sessions opened so far
+	warnedOfLimit    bool              // the capsule's concurrency limit was logged
 	warnedOfRefusal  bool              // a refusal of newer settlement fields was logged
-	abandoned        map[*job]bool     // still counted in running
-	earlyRevocations map[string]string // revocations that may have overtaken the answer to a pull
+	abandoned        map[*job]bool     // abandoned handlers, which still count in running
+	earlyRevocations map[string]string // reasons by token, for jobs whose pull response may still arrive
 	stopping         bool
 	err              error
 }
@@ -110,7 +113,7 @@ func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, 
 	}
 }
 
-// post has run call f. It does nothing when run has ended.
+// post passes f to the worker's event loop, which calls it. If the loop has ended, f is dropped.
 func (w *worker) post(f func()) {
 	select {
 	case w.inbox <- f:
@@ -118,11 +121,13 @@ func (w *worker) post(f func()) {
 	}
 }
 
-// request runs call on a goroutine of its own, and then the function that it returns in the loop.
+// request runs call in a new goroutine. It then runs the callback that call returns on the worker's event loop.
 func (w *worker) request(call func() func()) {
 	w.calls.Go(func() { w.post(call()) })
 }
 
+// run is the worker's event loop. It pulls and runs jobs until ctx ends, the job limit is reached or a permanent error
+// occurs. It then waits for the handlers and sends their results before it returns.
 func (w *worker) run(ctx context.Context) error {
 	pullCtx, stop := context.WithCancel(ctx)
 	w.pullCtx = pullCtx
@@ -136,7 +141,7 @@ func (w *worker) run(ctx context.Context) error {
 	w.calls.Go(func() { w.keepSession(requests) })
 
 	var giveUp <-chan time.Time
-	var unsettled int // when giveUp was set
+	var unsettled int // the number of unsettled jobs when giveUp was set
 	stopped := pullCtx.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -172,7 +177,8 @@ func (w *worker) run(ctx context.Context) error {
 	}
 }
 
-// step starts the requests that are due, and returns the time until the next one.
+// step starts the pulls, settle requests and lease extensions that are due. It returns how long the loop may sleep
+// before the next one is due. Pulls use the context pulls, and the other requests use ctx.
 func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	next := time.Hour
 	due := func(at time.Time) bool {
@@ -182,7 +188,7 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		}
 		return wait <= 0
 	}
-	lingerUntil := w.lastStart.Add(linger) // what still runs then is not about to finish
+	lingerUntil := w.lastStart.Add(linger) // handlers that still run by then are not about to finish
 	if w.running == 0 {
 		lingerUntil = now
 	}
@@ -204,15 +210,16 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	return next
 }
 
-// pull asks for n messages, and sends the open results with it.
+// pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
+// starts the handlers.
 func (w *worker) pull(ctx context.Context, n int) {
 	jobs, session := w.takePending(), w.session
 	w.pullsInFlight++
 	w.requested += n
 	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(w.concurrency, api.MaxSlots), Settle: settlementsOf(jobs)}
-	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // what is in hand may come back, and there is no other pull
+	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // no held job can return to the queue, and no other pull is in flight
 	switch {
-	case idle: // without a wait, the agent answers only when it knows what waits
+	case idle: // without a wait, the agent responds only once it knows whether jobs are waiting
 	case w.untilEmpty:
 		r.Wait = idleWait
 	default:
@@ -237,7 +244,7 @@ func (w *worker) pull(ctx context.Context, n int) {
 				}
 				return
 			}
-			if w.pullCtx.Err() != nil { // the agent refuses a pull that was hung up on, whatever it carried
+			if w.pullCtx.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
 				w.retryResults(jobs)
 				return
 			}
@@ -245,7 +252,7 @@ func (w *worker) pull(ctx context.Context, n int) {
 				return
 			}
 			if e := (*api.Error)(nil); errors.As(err, &e) && e.Code == api.CodeUnknownSession {
-				session.Close() // another one will be opened
+				session.Close() // keepSession opens a new session
 				return
 			}
 			if errors.Is(err, ErrAnswerTooLarge) && n > 1 {
@@ -259,7 +266,8 @@ func (w *worker) pull(ctx context.Context, n int) {
 	})
 }
 
-// warnOfCapsuleLimit warns, once, that the capsule keeps handlers of this worker idle.
+// warnOfCapsuleLimit logs a warning, once, if the capsule's concurrency limit keeps some of this worker's handlers
+// idle.
 func (w *worker) warnOfCapsuleLimit(got *PullResult) {
 	if w.warnedOfLimit || got.Concurrency == 0 || !got.Limited && got.Concurrency >= w.concurrency {
 		return
@@ -269,7 +277,7 @@ func (w *worker) warnOfCapsuleLimit(got *PullResult) {
 		"capsule", w.capsule, "capsule_concurrency", got.Concurrency, "worker_concurrency", w.concurrency)
 }
 
-// startHandlers has the handlers of deliveries run.
+// startHandlers registers the deliveries of one pull response as running jobs, and starts their handlers.
 func (w *worker) startHandlers(ds []api.Delivery) {
 	w.pullBackoff = 0
 	w.remaining -= len(ds)
@@ -299,14 +307,15 @@ func (w *worker) startHandlers(ds []api.Delivery) {
 	go w.runBatch(b)
 }
 
-// batch is the messages of one answer.
+// batch distributes the jobs of one pull response among handler goroutines.
 type batch struct {
-	waiting chan *job   // for a goroutine
-	standby atomic.Bool // one is about to take the next
+	waiting chan *job   // jobs that no goroutine has taken yet
+	standby atomic.Bool // a new goroutine is about to take the next job
 }
 
-// runBatch runs handlers of b until none waits. While it runs one, another goroutine stands by for the next. So all can run at the same
-// time, but quick ones do not need a goroutine each.
+// runBatch runs the handlers of b's jobs until none is left. Before it runs a handler, it makes sure that a spare
+// goroutine is starting for the next job. All jobs can therefore run concurrently, but quick jobs do not need one
+// goroutine each.
 func (w *worker) runBatch(b *batch) {
 	b.standby.Store(false)
 	for j := range b.waiting {
@@ -317,10 +326,11 @@ func (w *worker) runBatch(b *batch) {
 	}
 }
 
-// errExited is the error of a handler that called runtime.Goexit, as the FailNow of a test does.
+// errExited is the error of a handler that called runtime.Goexit, as testing.T.FailNow does.
 var errExited = errors.New("the handler ended its goroutine")
 
-// handle runs the handler of j.
+// handle calls the handler for j, and passes the job with its result back to the event loop. It converts a panic or
+// runtime.Goexit to a failed attempt.
 func (w *worker) handle(j *job) {
 	err := errExited
 	defer func() {
@@ -332,20 +342,21 @@ func (w *worker) handle(j *job) {
 		j.report.addTo(&j.result)
 		select {
 		case w.returned <- j:
-		case <-w.done: // it was abandoned
+		case <-w.done: // the worker has abandoned this handler and returned
 		}
 	}()
 	m := newMessage(j.Delivery)
-	j.DataBase64 = nil // it would keep the whole answer in memory
+	j.DataBase64 = nil // this slice would keep the whole pull response in memory
 	m.report = &j.report
 	err = w.handler(j.ctx, m)
 }
 
-// recordAgentResult notes whether the agent answers, and logs each change once. An error that no waiting mends ends the worker.
+// recordAgentResult tracks whether the agent is reachable, given the error of the latest request, and logs each change
+// once. An error that is not retryable stops the worker.
 func (w *worker) recordAgentResult(err error) {
 	switch {
 	case w.pullCtx.Err() != nil:
-		return // the worker itself has ended its pulls
+		return // errors are expected once the worker has ended its pulls
 	case err == nil && w.agentDown:
 		w.log.Info("client: the agent answers again")
 	case err == nil:
@@ -357,7 +368,9 @@ func (w *worker) recordAgentResult(err error) {
 	w.agentDown = err != nil
 }
 
+// nextBackoff doubles pause, and keeps it between minBackoff and maxBackoff.
 func nextBackoff(pause time.Duration) time.Duration { return min(max(2*pause, minBackoff), maxBackoff) }
 
-// jitter keeps the workers of one agent from all coming back in the same moment.
+// jitter returns a random duration between pause/2 and pause, so that an agent's workers do not all retry at the same
+// moment.
 func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause/2+1) }

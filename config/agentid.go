@@ -11,9 +11,11 @@ const (
 	idHashLength = 6 // bytes
 )
 
-// sanitizeAgentID turns a pod's or host's name into an id that is one token of a NATS subject: peers
-// watch hb.*.*, and would miss the heartbeats of an id with a dot. Dots become underscores,
-// which DNS names lack, so different pods keep different ids. A long name ends in its hash.
+// sanitizeAgentID converts a pod or host name to an agent id that is a single NATS subject token. Peers watch hb.*.*,
+// so they would miss the heartbeats of an id that contains a dot.
+//
+// Dots become underscores, which DNS names never contain, so different pods keep different ids. A name that is too long
+// is truncated and gets a hash as its suffix.
 func sanitizeAgentID(name string) string {
 	id := strings.ReplaceAll(name, ".", "_")
 	if len(id) <= maxAgentID {

@@ -5,13 +5,14 @@ import (
 	"sync"
 )
 
-// In which order a capsule serves its queues: see Capsule.Order.
+// The values of Capsule.Order, which sets the order in which a capsule serves its queues.
 const (
 	OrderStrict = "strict"
 	OrderTurns  = "turns"
 )
 
-// NewCapsule returns the capsule of which a file says only the name and the queues. It does not check them.
+// NewCapsule returns a capsule with the given name and queues, and the defaults for all other settings. It does not
+// validate its arguments.
 func NewCapsule(name string, queues ...string) Capsule {
 	c := defaultCapsule()
 	c.Name, c.Queues, c.FollowsSlots = name, queues, true

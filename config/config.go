@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Config is one agent's whole configuration, defaults filled in and checked.
-// It is a value like any other: reading it from several goroutines is safe as
-// long as nobody writes to it.
+// Config is the complete, validated configuration of one agent, with defaults filled in. Several goroutines may read it
+// concurrently as long as none modifies it.
 type Config struct {
 	// The agent's identity and shutdown.
 	Agent Agent `yaml:"agent"`
@@ -33,11 +32,11 @@ type Config struct {
 	Capsules []Capsule `yaml:"capsules" items:"0 1000 capsules"`
 }
 
-// Agent is the agent's own conduct.
+// Agent holds the settings of the agent process itself.
 type Agent struct {
 	// The id must be unique among running agents. In a pod, use ${POD_NAME}. Dots become underscores, and an id longer than 128 characters is shortened. Default: the host's name and a random suffix.
-	ID string `yaml:"id" as:"agent"` // Parse leaves an absent one empty, Load fills it in
-	// Load made the ID up, because the file has none.
+	ID string `yaml:"id" as:"agent"` // if absent, Parse leaves it empty and Load generates it
+	// MadeUp is true if Load generated the ID because the file sets none.
 	MadeUp bool
 	// How long a stopping agent waits for jobs to finish. With 0s, jobs return to the queue at once.
 	DrainTimeout time.Duration `yaml:"drain_timeout" default:"30s" range:"0s 24h"`
@@ -45,8 +44,8 @@ type Agent struct {
 	PollInterval time.Duration `yaml:"poll_interval" default:"250ms" range:"10ms 1m"`
 }
 
-// NATS says where the messages are stored. Exactly one of URLs and Embedded
-// is set, and at most one way to sign in.
+// NATS holds the settings for the NATS server that stores the jobs. Exactly one of URLs and Embedded is set, and at
+// most one authentication method.
 type NATS struct {
 	// A server's address, or a list of the servers of one cluster. The scheme is nats://, tls://, ws:// or wss://.
 	URLs URLs `yaml:"url" as:"server" items:"1 100 NATS addresses"`
@@ -67,10 +66,10 @@ type NATS struct {
 	// Path of a file that holds a token, or env:NAME.
 	TokenFile string `yaml:"token_file" as:"path" secret:"true"`
 	// PEM files for TLS. Each is a path, or env:NAME.
-	TLS *TLS `yaml:"tls"` // nil: as the URL's scheme says, with the system's roots
+	TLS *TLS `yaml:"tls"` // if nil, the URL's scheme decides, with the system's root certificates
 }
 
-// Embedded is a JetStream server that runs inside the agent.
+// Embedded configures a JetStream server that runs inside the agent.
 type Embedded struct {
 	// Folder of the server's files. In a container, put it on a volume.
 	StoreDir string `yaml:"store_dir" as:"folder" default:"./data"`
@@ -80,10 +79,11 @@ type Embedded struct {
 	SyncInterval time.Duration `yaml:"sync_interval" as:"sync" default:"2m" range:"1ms 1h"`
 }
 
-// URLs are servers of one cluster.
+// URLs lists the server addresses of one NATS cluster.
 type URLs []string
 
-// String lists them as they may be shown, without who signs in: a user without a password is a token.
+// String returns the addresses separated by commas, with credentials redacted. It also hides user names, because a user
+// name without a password is a token.
 func (l URLs) String() string {
 	shown := make([]string, len(l))
 	for i, s := range l {
@@ -102,10 +102,10 @@ func (l URLs) String() string {
 // hasStrayAt reports whether a URL has an @ after its host. That happens if a password contains /, ? or #.
 func hasStrayAt(u *url.URL) bool { return strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") }
 
-// SyncAlways is the SyncInterval with which every write reaches the disk before its acknowledgement.
+// SyncAlways is the value of Embedded.SyncInterval that syncs every write to disk before it is acknowledged.
 const SyncAlways time.Duration = -1
 
-// TLS has the paths of the PEM files for a TLS connection. All are optional.
+// TLS holds the paths of the PEM files for a TLS connection. All of them are optional.
 type TLS struct {
 	// Certificates of the authorities to trust.
 	CA string `yaml:"ca" as:"path" secret:"true"`
@@ -117,13 +117,13 @@ type TLS struct {
 	HandshakeFirst bool `yaml:"handshake_first" default:"false"`
 }
 
-// The addresses of a file that does not name them.
+// The default addresses of the probes and the dashboard.
 const (
 	DefaultProbesHTTP    = "127.0.0.1:9464"
 	DefaultDashboardHTTP = "127.0.0.1:9465"
 )
 
-// Listen says where the agent is reached.
+// Listen configures the agent's sockets and HTTP addresses, and who may use them.
 type Listen struct {
 	// The socket for apps. Its path can have up to 107 bytes.
 	Socket string `yaml:"socket" as:"socket" default:"/run/fairlead/agent.sock"`
@@ -145,8 +145,8 @@ type Listen struct {
 	PublishGIDs []uint32 `yaml:"publish_gids" items:"0 1000 numbers" range:"0 4294967294"`
 }
 
-// Coordination is how agents find and trust each other. All agents of a
-// bucket want the same values.
+// Coordination configures the heartbeats and leases through which agents cooperate. All agents that share a bucket
+// should use the same values.
 type Coordination struct {
 	// The KV bucket for heartbeats, leases, pauses and weights. Default: fairlead, or fairlead-PREFIX if nats.prefix is not fl.
 	Bucket string `yaml:"bucket" as:"bucket"`
@@ -161,10 +161,10 @@ type Coordination struct {
 	// Size limit of the bucket. Absent: no limit, unless the NATS account requires one.
 	MaxBytes int64 `yaml:"max_bytes" as:"size" range:"1MiB 1048576GiB"`
 
-	Replicas int // of the bucket: the largest of the queues; not a setting
+	Replicas int // not a setting: the bucket gets the highest replica count of any queue
 }
 
-// Log is how the agent logs.
+// Log configures the agent's logging.
 type Log struct {
 	// The agent logs lines of this level and above.
 	Level string `yaml:"level" oneof:"trace debug info warn error" default:"info"`
@@ -172,19 +172,19 @@ type Log struct {
 	Format string `yaml:"format" oneof:"json text" default:"json"`
 }
 
-// Metrics are the settings of the metrics.
+// Metrics configures the agent's metrics.
 type Metrics struct {
 	// How many of each queue's largest tenants get their own metrics.
 	TopKeys int `yaml:"top_keys" default:"0" range:"0 1000"`
 }
 
-// Readiness is the condition under which the agent is ready.
+// Readiness configures when the agent's readiness probe succeeds.
 type Readiness struct {
 	// Whether the agent is ready only while NATS is connected.
 	Broker bool `yaml:"broker" default:"true"`
 }
 
-// Capsule is a named set of queues that an app works through.
+// Capsule is a named list of queues that workers pull jobs from.
 type Capsule struct {
 	// The name that workers use to pull from the capsule.
 	Name string `yaml:"name" as:"name" required:"'name: primary'"`
@@ -205,6 +205,7 @@ type Capsule struct {
 	// Primary groups whose members may pull from the capsule and peek at its queues.
 	AllowGIDs []uint32 `yaml:"allow_gids" items:"0 1000 numbers" range:"0 4294967294"`
 
-	// FollowsSlots is true if the file has no concurrency for the capsule. Concurrency is then only the least.
+	// FollowsSlots is true if the file sets no concurrency for the capsule. Concurrency is then a minimum, and the
+	// limit grows to fit the workers' concurrency.
 	FollowsSlots bool `json:"-"`
 }

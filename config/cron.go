@@ -14,20 +14,20 @@ import (
 	"github.com/netresearch/go-cron"
 )
 
-// cronParser reads crontabs as cron does, and also the extensions L, W and #. It has no cache, because apps can send any number of
-// expressions.
+// cronParser parses standard cron expressions, and the extensions L, W and #. It has no cache, because apps can send
+// any number of different expressions.
 var cronParser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
 	cron.DowOrDom | cron.StepWildcard | cron.StrictDays | cron.LenientSteps | cron.Extended)
 
-// foreignLastWeekday matches how other schedulers write the last Friday of a month. They number the weekdays differently, so
-// these forms are not translated.
+// foreignLastWeekday matches other schedulers' syntax for a day such as the last Friday of a month. These forms get a
+// hint instead of a translation, because schedulers number the weekdays differently.
 var foreignLastWeekday = regexp.MustCompile(`(?i)^(?:\S+\s+){4}(?:\S+,)?(?:[0-7]L|L[0-7]|\w+#(?:-1|last))(?:,\S+)?$`)
 
-// zones holds the time zones that were loaded, by name. Loading one reads a file.
+// zones caches time zones by name, because loading one reads a file.
 var zones sync.Map
 
 func loadZone(name string) (*time.Location, error) {
-	name = path.Clean(name) // the system accepts any number of spellings, such as Europe//Berlin
+	name = path.Clean(name) // bounds the cache: spellings such as Europe//Berlin are valid too
 	if zone, ok := zones.Load(name); ok {
 		return zone.(*time.Location), nil
 	}
@@ -38,7 +38,8 @@ func loadZone(name string) (*time.Location, error) {
 	return zone, err
 }
 
-// Times parses Cron and Timezone.
+// Times parses the schedule's Cron expression in its Timezone, which defaults to UTC. It returns an error if either is
+// invalid.
 func (s Schedule) Times() (*cron.SpecSchedule, error) {
 	zone, err := loadZone(cmp.Or(s.Timezone, "UTC"))
 	if err != nil {
@@ -59,8 +60,8 @@ func (s Schedule) Times() (*cron.SpecSchedule, error) {
 	return times, nil
 }
 
-// Warnings says why Cron and Timezone probably do not mean what their author expects. Each result is "" if there is nothing to
-// say, or if [Schedule.Times] fails.
+// Warnings returns a warning about Cron and a warning about Timezone, for values that are valid but probably mistaken.
+// Each result is "" if there is no warning, or if [Schedule.Times] fails.
 func (s Schedule) Warnings() (ofCron, ofTimezone string) {
 	times, err := s.Times()
 	if err != nil {
@@ -69,13 +70,14 @@ func (s Schedule) Warnings() (ofCron, ofTimezone string) {
 	return cmp.Or(stepWarning(s.Cron), gapWarning(times)), zoneWarning(s.Timezone)
 }
 
-// cronFields describes the five fields: how many values each has, and the period after which it starts again.
+// cronFields lists, for each of the five cron fields, its number of values and the period after which they repeat.
 var cronFields = []struct {
 	values int
 	period string
 }{{60, "hour"}, {24, "day"}, {31, "month"}, {12, "year"}, {7, "week"}}
 
-// stepWarning finds a step that is longer than its field, such as */90 for "every 90 minutes".
+// stepWarning returns a warning if a cron step exceeds the range of its field, such as */90 for "every 90 minutes".
+// Otherwise it returns "".
 func stepWarning(expression string) string {
 	for i, field := range strings.Fields(expression) {
 		for item := range strings.SplitSeq(field, ",") {
@@ -89,11 +91,12 @@ func stepWarning(expression string) string {
 	return ""
 }
 
-// gapWarning finds times that are too far apart for the search for the next tick, which gives up after five years.
+// gapWarning returns a warning if the cron expression can go more than five years without a match, and "" otherwise.
+// The search for the next run gives up after five years, which would stop the schedule.
 func gapWarning(times *cron.SpecSchedule) string {
 	const firstYear, cycle = 2000, 28 // dates fall on the same weekdays every 28 years
 	for year := firstYear; year < firstYear+cycle; year++ {
-		// An empty field is checked first, because the search would try every minute.
+		// Check for an empty field first, because Next would otherwise try every minute.
 		if times.Minute == 0 || times.Hour == 0 || times.Next(time.Date(year, time.July, 1, 0, 0, 0, 0, time.UTC)).IsZero() {
 			return "the expression can match no time for more than five years, and the schedule then stops: check its day and month"
 		}
@@ -101,17 +104,22 @@ func gapWarning(times *cron.SpecSchedule) string {
 	return ""
 }
 
-// standardTimes maps the abbreviations that the time zone database takes as fixed offsets to what people usually mean by them.
-// The other abbreviations in it are harmless: CET, EET, MET and WET follow daylight saving time, and Hawaii (HST) has none.
+// standardTimes lists the time zone abbreviations that are fixed offsets, although people usually expect daylight
+// saving time. Each maps to a zone with daylight saving time and to a zone without it.
+//
+// The database's other abbreviations are harmless: CET, EET, MET and WET follow daylight saving time, and Hawaii (HST)
+// has none.
 var standardTimes = map[string]struct{ seasonal, fixed string }{
 	"EST": {"America/New_York", "America/Panama"},
 	"MST": {"America/Denver", "America/Phoenix"},
 	"GMT": {"Europe/London", "UTC"},
 }
 
-// invertedOffset matches the zones whose sign is the opposite of the usual one, as in POSIX.
+// invertedOffset matches zone names such as Etc/GMT+5. As in POSIX, their sign is the opposite of the UTC offset.
 var invertedOffset = regexp.MustCompile(`^ETC/GMT([-+])([1-9][0-9]?)$`)
 
+// zoneWarning returns a warning if a time zone's name is easy to misunderstand, such as EST or Etc/GMT+5. Otherwise it
+// returns "".
 func zoneWarning(zone string) string {
 	name := strings.ToUpper(path.Clean(zone)) // some file systems ignore case
 	if meant, ok := standardTimes[name]; ok {

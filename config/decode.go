@@ -10,15 +10,15 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// value is one node as a setting sees it: aliases followed, variables expanded.
+// value is a YAML node after its alias was resolved and its variables were expanded.
 type value struct {
 	yaml.Node
 	expanded bool // the text came from a variable
 	secret   bool // the text may be a credential
 }
 
-// describe names the type of a value, for "wants …, not …". Plain scalars are what the core
-// schema of YAML 1.2 makes of them: yes, 1_000 and 0x10 are texts.
+// describe returns a phrase such as "a list" or "the number 5", for "expected …, not …" error messages. It classifies
+// unquoted scalars by the core schema of YAML 1.2, so yes, 1_000 and 0x10 are text.
 func (v value) describe() string {
 	switch {
 	case v.Kind == yaml.MappingNode:
@@ -41,40 +41,43 @@ func (v value) describe() string {
 	return "the text " + strconv.Quote(shorten(v.Value))
 }
 
-// coreTags are those that programs write into YAML. They say nothing that a setting does not know.
+// coreTags lists the standard YAML tags, which generated files often contain. The decoder ignores them, because each
+// setting already has a type.
 var coreTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!null", "!!map", "!!seq"}
 
-// isQuoted reports whether the value is text, whatever it looks like.
+// isQuoted reports whether the value is a quoted or block scalar, which YAML always treats as text.
 func (v value) isQuoted() bool {
 	return v.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) != 0
 }
 
-// decoder walks a tree of nodes along the fields of a struct and collects every
-// problem. It never visits what no field asks for: the depth of the walk is that
-// of the structs, whatever the file does.
+// decoder decodes a tree of YAML nodes into the settings structs, and collects all problems. It visits only nodes that
+// belong to a known field, so the structs bound the recursion depth for any input.
 type decoder struct {
-	file               string
-	lookup             func(string) (string, bool) // nil: a stored definition, without variables, and maybe with keys of newer versions
-	exists             func(path string) bool      // nil: the file system is not asked
-	dev                bool                        // for LoadDev
-	privateDir         string                      // for LoadPrivate
-	queue              *Queue                      // the one that is being read; nil while its levels are not known
-	budget             int                         // how many values may still come; only with aliases are there more than the file has bytes
+	file string
+	// lookup returns a variable's value. It is nil for a stored queue definition, which has no variables and may have
+	// keys from newer versions.
+	lookup             func(string) (string, bool)
+	exists             func(path string) bool // if nil, the file system is not checked
+	dev                bool                   // for LoadDev
+	privateDir         string                 // for LoadPrivate
+	queue              *Queue                 // the current queue; nil while its levels are unknown
+	budget             int                    // how many more values may be read; limits alias expansion
 	problems, warnings []Problem
-	nodes              map[string]*yaml.Node // the values that were set, by path
-	bad                map[string]bool       // paths that have a problem already
-	stopped            bool                  // there are more problems than anybody wants to read
+	nodes              map[string]*yaml.Node // the values that the file sets, by path
+	bad                map[string]bool       // the paths that already have a problem
+	stopped            bool                  // a limit was reached, so decoding has stopped
 }
 
-// maxAliased is how many values a file may reach through aliases, so that a
-// small file cannot unfold into a big one.
+// maxAliased is how many extra values a file may reach through aliases. It keeps a small file from expanding into a
+// huge one.
 const maxAliased = 10_000
 
 func newDecoder(file string, size int, lookup func(string) (string, bool)) *decoder {
 	return &decoder{file: file, lookup: lookup, budget: size + maxAliased, nodes: make(map[string]*yaml.Node), bad: make(map[string]bool)}
 }
 
-// resolveAlias returns what an alias stands for.
+// resolveAlias returns the node that the alias n refers to, or n itself if it is not an alias. It counts the node
+// against the decoder's budget, and stops decoding when the budget runs out.
 func (d *decoder) resolveAlias(n *yaml.Node, at string) *yaml.Node {
 	if d.budget--; d.budget == 0 {
 		d.problemAt(n, at, "aliases expand to more than %d values: use fewer aliases", maxAliased)
@@ -83,8 +86,8 @@ func (d *decoder) resolveAlias(n *yaml.Node, at string) *yaml.Node {
 	return cmp.Or(n.Alias, n)
 }
 
-// read sets a field to what a node says. All values of a file pass here, so this
-// deals with aliases, tags, variables and empty values, once for all.
+// read decodes the node n of the setting f, and stores the result in into. at is the setting's path in error messages.
+// Every value passes through read, so it is the one place that handles aliases, tags, variables and empty values.
 func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	if n = d.resolveAlias(n, at); d.stopped {
 		return
@@ -108,9 +111,9 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 		d.problem(at, "%v", err)
 	case v.describe() != "an empty value" || v.expanded && v.Value != "":
 		d.set(v, at, f, into)
-	case section && !strings.HasSuffix(at, "]"): // an item has to say something
+	case section && !strings.HasSuffix(at, "]"): // a section may be empty, but a list item may not
 		d.warn(v.expanded, at, "the variable is empty, so the default applies. To choose your own fallback, write ${VAR:-VALUE}")
-		delete(d.nodes, at) // as if the key were not there
+		delete(d.nodes, at) // treat the key as absent
 	case v.expanded:
 		d.problem(at, "the variable is empty: write ${VAR:-default}, or put the variable in quotes to get an empty string")
 	case missingSpace.MatchString(at):
@@ -120,6 +123,8 @@ func (d *decoder) read(n *yaml.Node, at string, f field, into reflect.Value) {
 	}
 }
 
+// set parses the expanded value v according to the type of the setting f, and stores the result in into. It records any
+// problem under the path at.
 func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	isScalar := v.Kind == yaml.ScalarNode
 	switch {
@@ -134,7 +139,7 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 		d.readList(v, at, f, reflect.ValueOf(&d.queue.LevelNames).Elem())
 		d.queue.Levels = max(len(d.queue.LevelNames), 1)
 	case f.key == "app_cancel" && isScalar && strings.EqualFold(v.Value, "single"):
-		if d.queue != nil { // otherwise the queue has a problem already
+		if d.queue != nil { // if nil, a problem was already reported for the queue
 			d.queue.AppCancelSingle = true
 		}
 	case f.key == "url" && isScalar && into.Kind() == reflect.Slice:
@@ -174,6 +179,7 @@ func (d *decoder) set(v value, at string, f field, into reflect.Value) {
 	}
 }
 
+// readList decodes a YAML sequence into a slice, and checks the number of items.
 func (d *decoder) readList(v value, at string, f field, into reflect.Value) {
 	least, most, of := f.itemBounds()
 	switch n := len(v.Content); {
@@ -191,7 +197,7 @@ func (d *decoder) readList(v value, at string, f field, into reflect.Value) {
 	}
 }
 
-// readMap reads a mapping whose keys are the user's.
+// readMap decodes a YAML mapping with user-defined keys, such as tenant names, into a Go map.
 func (d *decoder) readMap(v value, at string, f field, into reflect.Value) {
 	written := map[string]pair{}
 	pairs := d.pairs(&v.Node, at, written, 0)
@@ -211,15 +217,15 @@ func (d *decoder) readMap(v value, at string, f field, into reflect.Value) {
 	}
 }
 
-// readStruct reads the fields of a struct in their order, so that a later one can
-// rely on an earlier one wherever they stand in the file.
+// readStruct decodes a YAML mapping into a settings struct. It applies defaults, and reports unknown and missing keys.
+// Fields are decoded in struct order, not in file order, so a later field can depend on an earlier one.
 func (d *decoder) readStruct(v value, at string, f field, into reflect.Value) {
 	given := map[string]pair{}
 	for _, p := range d.pairs(&v.Node, at, given, 0) {
 		if at == "" && strings.HasPrefix(p.key.Value, "x-") {
-			continue // a place for anchors, as in Compose files
+			continue // x- keys hold anchors, as in Compose files
 		}
-		if f.child(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // a suggestion costs too much to make it for nobody
+		if f.child(p.key.Value).key == "" && d.lookup != nil && !d.stopped { // skip the costly suggestion after a stop
 			d.problemAt(p.key, join(at, p.key.Value), "unknown key%s", cmp.Or(typingHint(p.key.Value), suggestKey(f, p.key.Value)))
 		}
 	}
@@ -240,17 +246,17 @@ func (d *decoder) readStruct(v value, at string, f field, into reflect.Value) {
 		want := f.Tag.Get("required")
 		d.check(want != "" && (!d.dev || here != "nats") && !d.isSet(here), here, "this setting is missing: write %s", strings.ReplaceAll(want, "'", "`"))
 		if f.key == "priority_levels" && !d.isValid(here) {
-			d.queue = nil // its levels are not known
+			d.queue = nil // the queue's levels are unknown
 		}
 	}
 }
 
-// pair is a key of a mapping with its value, still unopened.
+// pair is a key of a YAML mapping and its value, which has not been decoded yet.
 type pair struct{ key, value *yaml.Node }
 
-// pairs returns the keys of a mapping in file order, merged ones (<<: *base) last.
-// A key that stands twice is a problem and counts once; a merged one that is
-// there already does not count. depth is how many merges the mapping is in.
+// pairs returns the entries of a YAML mapping in file order, followed by the merged entries (<<: *base), and adds them
+// to seen. A duplicate key is reported as a problem and returned once. A merged key that is already present is skipped.
+// depth is the current nesting depth of merges.
 func (d *decoder) pairs(n *yaml.Node, at string, seen map[string]pair, depth int) (all []pair) {
 	where := n
 	if n = d.resolveAlias(n, at); d.stopped {
@@ -258,7 +264,7 @@ func (d *decoder) pairs(n *yaml.Node, at string, seen map[string]pair, depth int
 	}
 	var merged []*yaml.Node
 	switch {
-	case depth > 8: // a cycle of merges ends here
+	case depth > 8: // this also stops a cycle of merges
 		d.problemAt(where, at, "merges (<<) are nested too deep")
 		d.stopped = true
 	case n.Kind == yaml.SequenceNode:

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// LoadDev reads a production file for a trial run in dir. Queues and capsules are
-// the file's, with one replica and open to every user of the socket. The server, the
-// sockets and the agent's id are those of [Dev]; what the file says of them is not
+// LoadDev loads a production configuration file for a local development run in dir.
+//
+// It keeps the file's queues and capsules, but with one replica and without restrictions on the socket's users. The
+// server and the sockets come from [Dev], and the agent gets a random id. The file's values for these settings are not
 // read, so their variables and secrets need not exist.
 func LoadDev(path, dir string) (*Config, []Problem, error) {
 	c, warnings, err := load(path, func(d *decoder) { d.dev = true })
@@ -21,15 +22,17 @@ func LoadDev(path, dir string) (*Config, []Problem, error) {
 	return c, warnings, nil
 }
 
-// deploymentSettings lists the settings outside nats that only make sense where a file is deployed.
+// deploymentSettings lists the settings outside the nats section that LoadDev ignores, because they apply only to a
+// real deployment.
 var deploymentSettings = []string{"agent.id", "listen", "coordination.lead", "queues[].storage.replicas", "capsules[].allow_uids", "capsules[].allow_gids"}
 
-// isIgnoredInDev reports whether a trial run leaves a setting at its default.
+// isIgnoredInDev reports whether the decoder runs for LoadDev and must leave the setting f at its default.
 func (d *decoder) isIgnoredInDev(f field) bool {
 	return d.dev && (slices.Contains(deploymentSettings, f.path) || strings.HasPrefix(f.path, "nats.") && f.path != "nats.prefix")
 }
 
-// DevAgent is [Dev] for developing an app: its queue also has a day of history, and lets apps cancel jobs and set schedules.
+// DevAgent returns the [Dev] configuration with extra features for developing an app. Its queue keeps one day of
+// history, and lets apps cancel jobs and set schedules.
 func DevAgent(dir string) *Config {
 	c := Dev(dir)
 	q := &c.Queues[0]
@@ -38,8 +41,8 @@ func DevAgent(dir string) *Config {
 	return c
 }
 
-// WithDevQueue returns a copy of c with one more queue and its capsule, both like
-// those of [DevAgent]. The name must not be in use.
+// WithDevQueue returns a copy of c with an additional queue and capsule called name. Both have the settings that
+// [DevAgent] uses. The name must not be in use.
 func (c *Config) WithDevQueue(name string) (*Config, error) {
 	if err := kinds["name"].checkText(name); err != nil {
 		return nil, err

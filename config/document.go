@@ -14,10 +14,10 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// parseDocument turns the text of a file into the root of its tree of nodes, or
-// reports why that cannot be done and returns nil.
+// parseDocument parses the text of a configuration file, and returns its root YAML node. If the text cannot be parsed,
+// it records a problem and returns nil.
 func (d *decoder) parseDocument(text string) *yaml.Node {
-	if len(text) > maxFileSize { // before decoding: what readFile has cut off must not shrink below the limit
+	if len(text) > maxFileSize { // check first: decoding could shrink a truncated file below the limit
 		d.problemAt(newPosition(1, 1), "", "the file is larger than the limit of 1MiB")
 		return nil
 	}
@@ -52,13 +52,12 @@ func (d *decoder) parseDocument(text string) *yaml.Node {
 	return doc.Content[0]
 }
 
-// versionDirective is %YAML 1.2 at the head of a file. The parser takes only the
-// number 1.1, which makes no difference here: it does not interpret our scalars.
+// versionDirective matches a %YAML 1.2 directive at the start of a file. The YAML parser accepts only 1.1, so the
+// version is rewritten. That is safe because this package interprets all scalars itself.
 var versionDirective = regexp.MustCompile(`^((?:[ \t]*(?:#.*)?\r?\n)*%YAML[ \t]+)1\.2\b`)
 
-// nextDocument returns the next document that is not empty. It
-// guards against the parser's own panics: it has some that say
-// "internal error", and a file must never end the agent.
+// nextDocument returns the next non-empty YAML document from dec. It converts panics of the YAML parser to errors,
+// because a malformed file must never crash the agent.
 func nextDocument(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -73,7 +72,8 @@ func nextDocument(dec *yaml.Decoder) (doc *yaml.Node, err error) {
 	}
 }
 
-// findInvalidByte finds the first byte that cannot be part of a YAML file.
+// findInvalidByte returns the offset of the first control character or invalid UTF-8 byte that YAML forbids, and a
+// message about it. The message is "" if there is none.
 func findInvalidByte(text string) (at int, problem string) {
 	for i, r := range text {
 		switch {
@@ -86,7 +86,7 @@ func findInvalidByte(text string) (at int, problem string) {
 	return 0, ""
 }
 
-// positionOf finds the position of a byte.
+// positionOf returns a node that holds the line and column of byte offset i in text.
 func positionOf(text string, i int) *yaml.Node {
 	line := text[strings.LastIndexByte(text[:i], '\n')+1 : i]
 	return newPosition(strings.Count(text[:i], "\n")+1, utf8.RuneCountInString(line)+1)
@@ -94,8 +94,8 @@ func positionOf(text string, i int) *yaml.Node {
 
 var errorForm = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line ([0-9]+): )?(.*?)(?:unknown anchor '(.*)' referenced)?$`)
 
-// syntaxProblem finds the place and the words for an error of the YAML parser,
-// which gives a line at most, and not always the right one.
+// syntaxProblem converts an error of the YAML parser to a position in text and a helpful message. The parser reports no
+// column, and its line number is sometimes missing or wrong.
 func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	m := errorForm.FindStringSubmatch(err.Error())
 	if at := strings.Index(text, "*"+m[3]); m[3] != "" && at >= 0 {
@@ -103,19 +103,19 @@ func syntaxProblem(text string, err error) (*yaml.Node, string) {
 	}
 	line, _ := strconv.Atoi(m[1])
 	if strings.HasPrefix(m[2], "did not find expected") {
-		line++ // errors of its grammar count lines from 0, those of its scanner from 1
+		line++ // grammar errors count lines from 0, and scanner errors from 1
 	}
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	line = min(max(line, 1), len(lines))
 	if isReportedAtBlockStart(m[2]) {
 		line = findErrorLine(err, lines)
 	}
-	for n := line; n <= min(line+1, len(lines)); n++ { // of tabs it names the line before
+	for n := line; n <= min(line+1, len(lines)); n++ { // for a tab, the parser reports the previous line
 		if rest := strings.TrimLeft(lines[n-1], " "); strings.HasPrefix(rest, "\t") {
 			return newPosition(n, len(lines[n-1])-len(rest)+1), "a tab cannot indent YAML: use spaces"
 		}
 	}
-	if line > 1 && strings.Contains(lines[line-2], ":\u00a0") { // that key is read as a value, so the parser fails only in the next line
+	if line > 1 && strings.Contains(lines[line-2], ":\u00a0") { // that key parses as a value, so the error is one line late
 		line--
 	}
 	message, content := "the file is not YAML: "+m[2], lines[line-1]

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Events bounds the stream from which events are copied into the queues that subscribe to them.
+// Events sets the retention limits of the stream that stores events. Subscribed queues copy their events from that
+// stream.
 type Events struct {
 	// How long events are stored. If a queue stays full for longer, it misses events.
 	MaxAge time.Duration `yaml:"max_age" default:"72h" range:"1s 87600h"`
@@ -17,21 +18,22 @@ type Events struct {
 	MaxBytes int64 `yaml:"max_bytes" as:"size" default:"1GiB" range:"1MiB 1048576GiB"`
 }
 
-// DefaultEvents returns the bounds that apply unless a file has the section events.
+// DefaultEvents returns the limits that apply if the configuration has no events section.
 func DefaultEvents() Events { return Events{MaxAge: 72 * time.Hour, MaxBytes: 1 << 30} }
 
-// Bounds of an event's topic.
+// The limits on the size of an event's topic.
 const (
 	MaxTopicParts = 8
-	MaxTopicBytes = 128 // it becomes the kind of a job
+	MaxTopicBytes = 128 // the topic becomes the job's kind, which has this limit
 )
 
-// maxSubscriptionBytes bounds [Queue.SubscriptionBytes]. All headers of a stored message together may have 64 KiB.
+// maxSubscriptionBytes is the upper limit for [Queue.SubscriptionBytes]. It keeps a stored message's headers within
+// their total limit of 64 KiB.
 const maxSubscriptionBytes = 32 << 10
 
 var topicPartForm = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
-// CheckTopic returns an error that says why a text cannot be the topic of an event, or nil.
+// CheckTopic returns an error if topic is not a valid topic for an event. Wildcards are not allowed.
 func CheckTopic(topic string) error {
 	if strings.ContainsAny(topic, "*>") {
 		return errors.New("the topic has a wildcard: * and > are allowed only in a queue's \"subscribe\" setting")
@@ -39,7 +41,8 @@ func CheckTopic(topic string) error {
 	return checkPattern(topic)
 }
 
-// checkPattern is [CheckTopic] for an item of subscribe, which may have wildcards.
+// checkPattern returns an error if pattern is not a valid item of a queue's subscribe setting. A pattern is a topic
+// that may contain the wildcards * and >.
 func checkPattern(pattern string) error {
 	parts := strings.Split(pattern, ".")
 	switch {
@@ -62,12 +65,13 @@ func checkPattern(pattern string) error {
 	return nil
 }
 
-// SubscribesTo reports whether the queue gets the events of a topic.
+// SubscribesTo reports whether topic matches one of the queue's subscribe patterns.
 func (q *Queue) SubscribesTo(topic string) bool {
 	return slices.ContainsFunc(q.Subscribe, func(pattern string) bool { return SubjectsMeet(pattern, topic) })
 }
 
-// SubscriptionPatterns returns the queue's patterns in sorted order, with one pattern for each number of parts that a > can match.
+// SubscriptionPatterns returns the queue's subscribe patterns in sorted order. It expands a trailing > into one pattern
+// for each possible number of parts, so a.> becomes a.*, a.*.* and so on.
 func (q *Queue) SubscriptionPatterns() (patterns []string) {
 	for _, pattern := range slices.Sorted(slices.Values(q.Subscribe)) {
 		head, open := strings.CutSuffix(pattern, ">")
@@ -82,8 +86,8 @@ func (q *Queue) SubscriptionPatterns() (patterns []string) {
 	return patterns
 }
 
-// SubscriptionBytes returns an upper bound of the bytes that NATS adds to an event when it copies it into the queue. Each copy has a
-// header that lists all of the queue's patterns.
+// SubscriptionBytes returns an upper bound on the header bytes that NATS adds when it copies an event into the queue.
+// Each copy has a header that lists all of the queue's patterns.
 func (q *Queue) SubscriptionBytes() int {
 	const once, each = 640, 64
 	size := once
@@ -93,7 +97,8 @@ func (q *Queue) SubscriptionBytes() int {
 	return size
 }
 
-// checkSubscribe compares a queue's patterns with each other, and with its other settings.
+// checkSubscribe reports subscribe patterns that overlap or are too numerous, and queue settings that conflict with a
+// subscription.
 func (d *decoder) checkSubscribe(at string, q *Queue) {
 	if len(q.Subscribe) == 0 {
 		return
@@ -112,16 +117,18 @@ func (d *decoder) checkSubscribe(at string, q *Queue) {
 	d.warn(q.FairShare.KeyFrom != nil, at+".fair_share.key_from", "this setting does not apply to events: set the tenant's key when you emit each event")
 }
 
-// NATS stops copying into a stream when that is full, and starts again no sooner than copyRetry after its previous start
-// (sourceConsumerRetryThreshold in nats-server). So a backlog enters at one queue's capacity for each copyRetry, however fast workers are.
+// NATS stops copying messages into a full stream. It restarts no sooner than copyRetry after its previous start
+// (sourceConsumerRetryThreshold in nats-server). A backlog therefore enters at no more than one queue capacity per
+// copyRetry, however fast the workers are.
 const (
 	copyRetry = 2 * time.Second
-	// Queues below these sizes take fewer than about 1,000 small messages a second.
+	// A queue with a limit below these sizes receives fewer than about 1,000 small messages a second.
 	fewMessages = 2000
 	fewBytes    = 2 << 20
 )
 
-// warnOfSlowCopying warns of a size limit that slows down a queue's events or sources.
+// warnOfSlowCopying warns if a queue's size limit is so small that it slows the copying of events or source messages
+// into the queue.
 func (d *decoder) warnOfSlowCopying(at string, q *Queue) {
 	what := "events"
 	if len(q.Subscribe) == 0 {
@@ -135,7 +142,7 @@ func (d *decoder) warnOfSlowCopying(at string, q *Queue) {
 	d.warn(copies && bytes > 0 && bytes < fewBytes, at+".limits.max_bytes", text, copyRetry, what, bytes, "bytes")
 }
 
-// checkEvents refuses a source that reads the event stream of a queue that also subscribes to it.
+// checkEvents reports a problem if a queue subscribes to events and also lists the event stream as a source.
 func (d *decoder) checkEvents(c *Config) {
 	stream := strings.ToUpper(c.NATS.Prefix) + "_EVENTS"
 	for i, q := range c.Queues {
@@ -146,7 +153,7 @@ func (d *decoder) checkEvents(c *Config) {
 	}
 }
 
-// UsesEvents reports whether the file has the section events, or a queue that subscribes.
+// UsesEvents reports whether the configuration has an events section, or a queue that subscribes to events.
 func (c *Config) UsesEvents() bool { return c.Events != nil || AnySubscribes(c.Queues) }
 
 // AnySubscribes reports whether one of the queues subscribes to events.

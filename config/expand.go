@@ -13,9 +13,8 @@ var (
 	variableForm = regexp.MustCompile(`\$(\$|\{[^}]*\}?)`)
 )
 
-// expand replaces ${VAR}, ${VAR:-default} and ${VAR:?message} in a scalar.
-// $$ is a plain dollar sign, and a dollar sign before anything else is itself.
-// What a variable holds is never expanded again.
+// expand replaces ${VAR}, ${VAR:-default} and ${VAR:?message} in text, and returns the first error. $$ gives a literal
+// dollar sign, and any other dollar sign is left as it is. The values of variables are not expanded again.
 func expand(text string, lookup func(string) (string, bool)) (string, error) {
 	var first error
 	text = variableForm.ReplaceAllStringFunc(text, func(found string) string {
@@ -29,8 +28,8 @@ func expand(text string, lookup func(string) (string, bool)) (string, error) {
 	return text, first
 }
 
-// expandVariable gives what stands for one ${…}. As in a shell, the forms with a colon
-// treat an empty variable as unset.
+// expandVariable returns the value of the single ${…} expression in found. As in a shell, the :- and :? forms treat an
+// empty variable as unset.
 func expandVariable(found string, lookup func(string) (string, bool)) (string, error) {
 	inside, closed := strings.CutSuffix(found[len("${"):], "}")
 	name, rest, hasForm := strings.Cut(inside, ":")

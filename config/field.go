@@ -10,31 +10,32 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// A field is a setting: a field of a struct with a key. Its comment is what the
-// schema and the reference say of it. Its tags:
+// A field describes one setting, and is built from a struct field that has a yaml tag. The struct field's comment
+// becomes the setting's description in the schema and the reference. These tags are supported:
 //
-//	yaml      its key in the file
-//	default   what an absent one is, as one would write it
-//	required  what to write if it is missing
-//	as        what kind of value it is, if the Go type does not say enough
-//	oneof     the words that it can be
-//	range     its least and its greatest value
-//	items     how many items a list or a mapping has, and of what they are
-//	keys      what kind of text the keys of a mapping are
-//	secret    set if problems must not repeat its value
+//	yaml      the key in the file
+//	default   the default value, in YAML
+//	required  marks a required setting, and gives an example for the error message
+//	as        the name of the value's kind, if the Go type is not specific enough
+//	oneof     the allowed words
+//	range     the minimum and the maximum
+//	items     the minimum and maximum number of items in a list or mapping, and a noun for them
+//	keys      the name of the kind of a mapping's keys
+//	secret    set if error messages must not show the value
 type field struct {
 	reflect.StructField
 	key         string
-	path        string    // such as queues[].plans.*.rate: [] stands for each item of a list, * for each name that the user gives
-	kind        *kind     // of the value, or of each item; nil: a section
-	fields      []field   // of a section, or of each item
-	defaultNode yaml.Node // the default, as a document; without content: the zero value
+	path        string    // such as queues[].plans.*.rate, where [] is any list item and * any user-defined name
+	kind        *kind     // the kind of the value, or of each item; nil for a section
+	fields      []field   // the settings of a section, or of each item
+	defaultNode yaml.Node // the default as a YAML document; if empty, the zero value applies
 }
 
-// root is the whole file as a section.
+// root describes the whole configuration file, as a section that contains all settings.
 var root = newField(reflect.StructField{Type: reflect.TypeFor[Config]()}, "")
 
-// newField describes a field of the section at a path, which ends with a dot.
+// newField builds the description of the struct field s, and of all settings nested in it. section is the path of the
+// enclosing section with a trailing dot, or "" at the top level.
 func newField(s reflect.StructField, section string) field {
 	f := field{StructField: s, key: s.Tag.Get("yaml"), path: section + s.Tag.Get("yaml")}
 	t := s.Type
@@ -53,15 +54,15 @@ func newField(s reflect.StructField, section string) field {
 	}
 	text := s.Tag.Get("default")
 	if text == "" && f.kind == nil && s.Type == t {
-		text = "{}" // the defaults of all that is in the section
+		text = "{}" // applies the defaults of all settings in the section
 	}
 	if err := yaml.Unmarshal([]byte(text), &f.defaultNode); err != nil {
-		panic(err) // at the start of every program: no test can miss it
+		panic(err) // this runs at package initialization, so every test would catch it
 	}
 	return f
 }
 
-// child returns a setting of a section.
+// child returns the setting with this key in the section f, or the zero field if there is none.
 func (f field) child(key string) field {
 	for _, part := range f.fields {
 		if part.key == key {
@@ -71,7 +72,7 @@ func (f field) child(key string) field {
 	return field{}
 }
 
-// descendants returns the fields of a section, and then those of the sections in it.
+// descendants returns the settings of the section f, followed by the settings of all nested sections.
 func (f field) descendants() []field {
 	list := slices.Clone(f.fields)
 	for _, part := range f.fields {
@@ -80,10 +81,11 @@ func (f field) descendants() []field {
 	return list
 }
 
-// itemBounds returns how many items a list or a mapping has, and of what they are.
+// itemBounds parses the items tag of a list or mapping. It returns the minimum and maximum number of items, and the
+// noun that error messages use for them.
 func (f field) itemBounds() (least, most int, of string) {
 	part := strings.SplitN(f.Tag.Get("items"), " ", 3)
-	least, _ = strconv.Atoi(part[0]) // the tests read all of them
+	least, _ = strconv.Atoi(part[0]) // the tests cover every tag
 	most, _ = strconv.Atoi(part[1])
 	return least, most, part[2]
 }

@@ -9,23 +9,27 @@ import (
 )
 
 var (
-	// missingSpace matches the path of the key that YAML makes of {acme:3}.
+	// missingSpace matches the path of a key such as "acme:3". YAML parses {acme:3} as one key, because the space after
+	// the colon is missing.
 	missingSpace = regexp.MustCompile(`:[^ "]+"$`)
-	// specialStart captures the first character of a value, if YAML gives it a meaning.
+	// specialStart captures the first character of a value if that character has a special meaning in YAML.
 	specialStart = regexp.MustCompile("(?:^\\s*|[-:,] +|[\\[{])([*@%`>])(?:[^A-Za-z]|$)|: +([@%`])")
 	twoColons    = regexp.MustCompile(`: .*:(\s|$)`)
 	quotedValue  = regexp.MustCompile(`: +(".*".*"|'.*'.*')`)
-	// Inside {…} and […], an address such as :9464 is no value. An IPv6 address looks like a list anywhere.
+	// These patterns match unquoted addresses that YAML misreads. An address such as :9464 is invalid inside {…} and
+	// […], and an IPv6 address always looks like a list.
 	leadingColon = regexp.MustCompile(`(?:[:,] +|\[):\w`)
 	bareIPv6     = regexp.MustCompile(`[ \[]\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*\]:\d`)
 )
 
-// isReportedAtBlockStart reports whether the parser gives this error the line where the enclosing block begins.
+// isReportedAtBlockStart reports whether the YAML parser attributes this error to the first line of the enclosing
+// block, and not to the faulty line.
 func isReportedAtBlockStart(problem string) bool {
 	return problem == "did not find expected key" || problem == "did not find expected '-' indicator"
 }
 
-// findErrorLine finds the line of a mistake by bisection: the shortest beginning of the file that has the same error ends there.
+// findErrorLine returns the number of the line that causes the YAML error failure. It bisects for the shortest prefix
+// of lines that produces the same error.
 func findErrorLine(failure error, lines []string) int {
 	return sort.Search(len(lines), func(n int) bool {
 		dec := yaml.NewDecoder(strings.NewReader(strings.Join(lines[:n], "\n")))
@@ -37,7 +41,8 @@ func findErrorLine(failure error, lines []string) int {
 	})
 }
 
-// syntaxHint names the usual cause of an error of the parser in a line; "" if there is none.
+// syntaxHint returns advice to append to a YAML syntax error, based on the parser's message and the faulty line. It
+// returns "" if it recognizes no common mistake.
 func syntaxHint(problem, line string) string {
 	misplacedColon := strings.HasPrefix(problem, "mapping values are not allowed")
 	special := specialStart.FindStringSubmatch(line)
@@ -70,7 +75,8 @@ func syntaxHint(problem, line string) string {
 	return ""
 }
 
-// typingHint explains an unknown key that comes from how its line was typed or pasted.
+// typingHint returns advice for an unknown key that looks like a typing or pasting mistake, such as a missing space
+// after a colon. Otherwise it returns "".
 func typingHint(key string) string {
 	switch {
 	case strings.ContainsRune(key, '\u00a0'):

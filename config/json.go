@@ -14,13 +14,12 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// ErrDefinition is wrapped by Queue.UnmarshalJSON when the JSON is not a
-// usable queue definition. The queue is left as it was.
+// ErrDefinition is wrapped by the error of Queue.UnmarshalJSON if the JSON is not a valid queue definition. The Queue
+// is then left unchanged.
 var ErrDefinition = errors.New("config: not a usable queue definition")
 
-// MarshalJSON writes the definition with the keys of the YAML file: every
-// value, times as text with units, sizes in bytes. Equal definitions give
-// equal bytes.
+// MarshalJSON encodes the queue definition with the same keys as the YAML file, including default values. Durations are
+// strings with units, and sizes are in bytes. Equal definitions give equal bytes.
 func (q Queue) MarshalJSON() ([]byte, error) {
 	data, err := json.Marshal(root.child("queues").storedValue(reflect.ValueOf(q)))
 	if err == nil && q.AppCancelSingle {
@@ -29,11 +28,13 @@ func (q Queue) MarshalJSON() ([]byte, error) {
 	return data, err
 }
 
-// storedCancelSingle is the key under which app_cancel: single is stored. It leaves app_cancel a boolean, which older agents can
-// read. They name the unknown key in a warning, and follow their own configuration.
+// storedCancelSingle is the JSON key that represents app_cancel: single in a stored definition. A separate key keeps
+// app_cancel a boolean, which older agents can parse. Those agents log a warning about the unknown key, and follow
+// their own configuration.
 const storedCancelSingle = "app_cancel_single"
 
-// storedValue returns what encoding/json makes the stored form of.
+// storedValue converts v, the value of the setting f, to the form that encoding/json marshals for a stored queue
+// definition. It omits struct fields that are zero and have no default.
 func (f field) storedValue(v reflect.Value) any {
 	switch x := v.Interface().(type) {
 	case time.Duration:
@@ -68,7 +69,7 @@ func (f field) storedValue(v reflect.Value) any {
 				val = reflect.ValueOf(q.LevelNames)
 			}
 			if len(f.defaultNode.Content) > 0 || !val.IsZero() {
-				text, _ := json.Marshal(f.storedValue(val)) // cannot fail: texts, numbers and what is made of them
+				text, _ := json.Marshal(f.storedValue(val)) // cannot fail: it holds only plain JSON values
 				b = fmt.Appendf(b, "%q:%s,", f.key, text)
 			}
 		}
@@ -79,16 +80,16 @@ func (f field) storedValue(v reflect.Value) any {
 
 var notASCII = regexp.MustCompile(`[^\x00-\x7e]`)
 
-// UnmarshalJSON reads what MarshalJSON wrote, under the same rules as the YAML
-// file: absent keys get their defaults, and an unusable definition is an error
-// that wraps ErrDefinition and leaves q as it was. Two rules differ: nothing is
-// expanded, and unknown keys are passed over, because they come from an agent
-// of a newer version.
+// UnmarshalJSON decodes the output of MarshalJSON, with the same defaults and validation as the YAML file. For an
+// invalid definition, it returns an error that wraps ErrDefinition and leaves q unchanged.
+//
+// Unlike in the YAML file, variables are not expanded. Unknown keys are ignored, because a newer agent may have written
+// them.
 func (q *Queue) UnmarshalJSON(data []byte) error {
 	if !json.Valid(data) || !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
 		return fmt.Errorf("%w: it is not a JSON object", ErrDefinition)
 	}
-	// JSON is YAML but for some characters, which YAML wants escaped.
+	// JSON is valid YAML, except for some characters that YAML requires to be escaped.
 	data = notASCII.ReplaceAllFunc(data, func(c []byte) []byte { return fmt.Appendf(nil, `\U%08X`, []rune(string(c))[0]) })
 	var doc yaml.Node
 	if err := yaml.Unmarshal(data, &doc); err != nil {
@@ -108,10 +109,10 @@ func (q *Queue) UnmarshalJSON(data []byte) error {
 
 var zeroUnits = regexp.MustCompile(`([hm])(0m)?0s$`)
 
-// formatTime writes 2m and 720h, where String says 2m0s and 720h0m0s.
+// formatTime formats a duration without trailing zero units, such as 2m instead of 2m0s.
 func formatTime(t time.Duration) string { return zeroUnits.ReplaceAllString(t.String(), "$1") }
 
-// formatSize writes a size above 0 with the largest unit that it is a multiple of.
+// formatSize formats a positive number of bytes in the largest unit that divides it exactly, up to GiB.
 func formatSize(n int64) string {
 	i := min(bits.TrailingZeros64(uint64(n))/10, 3)
 	return strconv.FormatInt(n>>(10*i), 10) + []string{"", "KiB", "MiB", "GiB"}[i]

@@ -20,14 +20,14 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// A kind is how one type of value is written in the file.
+// A kind describes how to parse and validate one type of setting value, such as a duration or a queue name.
 type kind struct {
-	expected string                    // for "wants …, not …"
-	form     *regexp.Regexp            // what text must match, and what the schema tells editors; nil: any
-	rule     string                    // which values are right, where neither wants nor the tag `range` says it
-	read     func(string) (any, error) // fails with the errors of package parse; nil: it stays text
-	check    func(string) error        // of text; nil: the form says all
-	raw      bool                      // text that may have control characters
+	expected string                    // names the type in "expected …, not …" messages
+	form     *regexp.Regexp            // the pattern for text values and for the schema; nil allows any
+	rule     string                    // describes the valid values, if expected and the range tag do not
+	read     func(string) (any, error) // parses a value, with the errors of package parse; nil keeps it as text
+	check    func(string) error        // an optional extra check of a text value
+	raw      bool                      // the text may contain control characters
 }
 
 var (
@@ -46,10 +46,11 @@ const (
 	nameRule         = "write 1 to 48 of A-Z a-z 0-9 _ -"
 )
 
-// kinds are found by the tag `as` of a field, or else by its Go type.
+// kinds holds all value kinds by name. A setting selects its kind with its `as` tag, or otherwise by the name of its Go
+// type.
 var kinds = map[string]*kind{
 	"bool":             {expected: "true or false", form: boolForm, read: asReadFunc(parse.Bool)},
-	"cancel":           {expected: "true, false or single", read: asReadFunc(parse.Bool)}, // the decoder reads single itself
+	"cancel":           {expected: "true, false or single", read: asReadFunc(parse.Bool)}, // decoder.set handles "single"
 	"int":              {expected: "a whole number", form: intForm, read: readInt},
 	"int64":            {expected: "a whole number", form: intForm, read: readInt},
 	"uint32":           {expected: "a whole number", form: intForm, read: readInt},
@@ -93,7 +94,7 @@ var kinds = map[string]*kind{
 	"header value": {expected: "text"},
 }
 
-// oneOf lists what is known, for messages.
+// oneOf formats the allowed values for an error message, as "one of a, b, c". It lists at most ten.
 func oneOf(known []string) string {
 	if more := len(known) - 10; more > 0 {
 		return fmt.Sprintf("one of %s, or %d more", strings.Join(known[:10], ", "), more)
@@ -101,8 +102,8 @@ func oneOf(known []string) string {
 	return "one of " + strings.Join(known, ", ")
 }
 
-// parseValue reads a value of the field, in a queue or without one. It returns what it can also with an
-// error, for checks that refer to it.
+// parseValue parses and validates a scalar value of the setting f. q is the queue in which to look up priority levels,
+// and may be nil. parseValue can return a value together with an error, so that later checks can still use the value.
 func (f field) parseValue(v value, q *Queue) (any, error) {
 	k := f.kind
 	switch {
@@ -114,7 +115,7 @@ func (f field) parseValue(v value, q *Queue) (any, error) {
 		return readLevel(v.Value, q)
 	case f.hasKind("path", "folder", "socket") && !v.isQuoted() && !v.expanded && (boolForm.MatchString(v.Value) || numberForm.MatchString(v.Value)):
 		return nil, fmt.Errorf("expected %s, not %s: put the value in quotes if it really is a path", k.expected, v.describe())
-	case k.read == nil: // as it is written: 007 keeps its zeros
+	case k.read == nil: // keep the text as written, so 007 keeps its zeros
 		return v.Value, k.checkText(v.Value)
 	}
 	x, err := k.read(v.Value)
@@ -127,13 +128,13 @@ func (f field) parseValue(v value, q *Queue) (any, error) {
 	return x, err
 }
 
-// requirement says which values are right.
+// requirement describes the valid values of the setting for an error message, as in "be from 1 to 100".
 func (f field) requirement() string {
 	low, high, _ := strings.Cut(f.Tag.Get("range"), " ")
 	return cmp.Or(f.kind.rule, "be from "+low+" to "+high)
 }
 
-// isOutOfRange reports whether a number is not in the field's range.
+// isOutOfRange reports whether the number n violates the setting's range tag.
 func (f field) isOutOfRange(n reflect.Value) bool {
 	low, high, ranged := strings.Cut(f.Tag.Get("range"), " ")
 	if !ranged {
@@ -143,12 +144,13 @@ func (f field) isOutOfRange(n reflect.Value) bool {
 	y, _ := f.kind.read(high)
 	least, most := reflect.ValueOf(x), reflect.ValueOf(y)
 	if n.CanFloat() {
-		return !(n.Float() >= least.Float() && n.Float() <= most.Float()) // also .nan
+		return !(n.Float() >= least.Float() && n.Float() <= most.Float()) // NaN is out of range too
 	}
 	return n.Int() < least.Int() || n.Int() > most.Int()
 }
 
-// checkText checks what can be any text, but for its form and its check.
+// checkText validates a text value of this kind. It checks the encoding and the length, and then the kind's pattern and
+// check function.
 func (k *kind) checkText(s string) error {
 	const most = 4096
 	switch {
@@ -164,7 +166,8 @@ func (k *kind) checkText(s string) error {
 	return nil
 }
 
-// rejectPatterns makes a check of pairs: a form, and what is wrong with a text of that form.
+// rejectPatterns returns a validation function. The arguments alternate between a regular expression and an error
+// message. The function returns the message of the first expression that matches, or nil.
 func rejectPatterns(pairs ...string) func(string) error {
 	return func(s string) error {
 		for pair := range slices.Chunk(pairs, 2) {
@@ -177,7 +180,7 @@ func rejectPatterns(pairs ...string) func(string) error {
 }
 
 var (
-	// checkHeader refuses names that publishers cannot give to an application header.
+	// checkHeader returns an error for a name that publishers cannot use for an application header.
 	checkHeader = rejectPatterns(
 		`(?i)^fairlead-header-.`, "the name has the prefix Fairlead-Header-: remove the prefix",
 		`(?i)^(content-(type|encoding)$|nats-|fairlead-)`, "the value is not a valid name for an application header: write another name, such as X-Tenant")
@@ -193,13 +196,14 @@ var (
 )
 
 func checkSocket(path string) error {
-	const most = 107 // what fits into the address of a Unix socket on Linux
+	const most = 107 // the limit for a Unix socket's path on Linux
 	if len(path) > most {
 		return fmt.Errorf("the path has %d bytes, but the limit for a socket's path is %d: use a shorter folder", len(path), most)
 	}
 	return checkPath(path)
 }
 
+// checkAddress returns an error unless s is a host:port address, or is empty to turn the listener off.
 func checkAddress(s string) error {
 	if on, isSwitch := readSwitch(s); isSwitch && !on {
 		return errors.New(`this setting takes an address, not a boolean: write "" to switch the listener off`)
@@ -217,7 +221,8 @@ func checkAddress(s string) error {
 	return nil
 }
 
-// checkServer never repeats the address itself: it may hold a password.
+// checkServer returns an error if s is not a valid NATS server URL. The error never includes the URL, which may contain
+// a password.
 func checkServer(s string) error {
 	u, err := url.Parse(s)
 	if err != nil || u.Hostname() == "" {
@@ -232,7 +237,8 @@ func checkServer(s string) error {
 	return nil
 }
 
-// checkKey knows how long a tenant key is once it is a token of a subject.
+// checkKey returns an error if a tenant's key exceeds 128 bytes after it is escaped for a NATS subject. Each escaped
+// byte takes three bytes.
 func checkKey(key string) error {
 	const most = 128
 	if n := 3*len(key) - 2*len(notInID.ReplaceAllString(key, "")); n > most {

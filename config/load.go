@@ -17,28 +17,26 @@ import (
 	"syscall"
 )
 
-// Schema is the JSON Schema (draft 2020-12) of the YAML file, for editors and
-// checks before a deploy. It knows the types, words, bounds, defaults and
-// meanings of single settings. It does not know what spans several, so Parse
-// refuses more.
+// Schema is the JSON Schema (draft 2020-12) of the configuration file, for editors and for checks before a deploy. It
+// describes each setting's type, allowed values, default and meaning. It omits the rules that involve several settings,
+// so Parse is stricter.
 //
 //go:embed schema.json
 var Schema string
 
-// maxFileSize is how big a file may be, in bytes.
+// maxFileSize is the size limit of a configuration file, in bytes.
 const maxFileSize = 1 << 20
 
-// Load reads a file, with variables from the environment, and fills an absent
-// agent.id. It returns the configuration and what is probably not meant. If
-// anything is wrong, the configuration is nil and the error is an *Invalid
-// with all of it.
+// Load reads and validates the configuration file at path, and returns the configuration and any warnings. It expands
+// variables from the environment, and generates agent.id if the file sets none.
 //
-// Load blocks as long as the file system does.
+// If the file is invalid, the configuration is nil and the error is an *Invalid that lists all problems. Load blocks
+// for as long as the file system does.
 func Load(path string) (*Config, []Problem, error) {
 	return load(path, func(*decoder) {})
 }
 
-// load reads a file with a decoder that adjust has prepared.
+// load implements Load and its variants. It calls adjust to set the decoder's options before it parses the file.
 func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 	data, err := readFile(path)
 	if err != nil {
@@ -54,9 +52,8 @@ func load(path string, adjust func(*decoder)) (*Config, []Problem, error) {
 	return c, warnings, err
 }
 
-// Parse is Load for text that is already there. It is a pure function of its
-// arguments: file only names the text in problems, lookup is asked for the
-// variables (nil: there are none), and an absent agent.id stays empty.
+// Parse is like Load, but parses data and does no I/O. file is the name to show in problems. lookup returns the values
+// of variables; if it is nil, no variables are set. Unlike Load, Parse leaves a missing agent.id empty.
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, []Problem, error) {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }
@@ -69,6 +66,8 @@ func exists(path string) bool {
 	return err == nil
 }
 
+// parse decodes and validates the contents of a configuration file. It returns the configuration and the warnings, or
+// an *Invalid error if there are problems.
 func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 	c := new(Config)
 	if n := d.parseDocument(string(data)); n != nil {
@@ -78,7 +77,7 @@ func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 		d.warnOfNames(c)
 		d.warnOfOpenResults(c)
 	}
-	for _, list := range [][]Problem{d.problems, d.warnings} { // into the order of the file
+	for _, list := range [][]Problem{d.problems, d.warnings} { // sort by position in the file
 		slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })
 	}
 	if len(d.problems) > 0 {
@@ -87,13 +86,12 @@ func (d *decoder) parse(data []byte) (*Config, []Problem, error) {
 	return c, d.warnings, nil
 }
 
-// Dev returns the configuration of a trial run whose files are all in one
-// folder: an embedded JetStream in dir/jetstream, a queue "default" with the
-// levels high, medium and low and fair share, a capsule "default" that reads
-// it, and the sockets. It opens no TCP port. Each call makes a new agent id.
+// Dev returns a configuration for local development that keeps its sockets and all other files in dir.
+// It has an embedded JetStream server in dir/jetstream, and a capsule and a queue that are both named "default". The
+// queue has fair share, and the levels high, medium and low. No TCP port is opened, and each call generates a new
+// agent id.
 //
-// The paths are not checked: with a long dir, dir/agent.sock can be longer than
-// a socket's path may be.
+// The paths are not validated. If dir is long, dir/agent.sock can exceed the length limit of a socket path.
 func Dev(dir string) *Config {
 	c, _, err := Parse("the file of a trial run", []byte(`
 nats: {embedded: {}}
@@ -102,7 +100,7 @@ queues: [{name: default, priority_levels: [high, medium, low], fair_share: true}
 capsules: [{name: default, queues: [default], concurrency: 1024}]
 `), nil)
 	if err != nil {
-		panic(err) // a test reads it
+		panic(err) // the text is constant, and a test parses it
 	}
 	c.Agent.ID = randomID()
 	c.Listen.Socket = filepath.Join(dir, "agent.sock")
@@ -111,13 +109,13 @@ capsules: [{name: default, queues: [default], concurrency: 1024}]
 	return c
 }
 
-// readFile reads a file of bounded size. Without O_NONBLOCK, opening a named
-// pipe that nobody writes to would hang; with it, that pipe is an empty file.
+// readFile returns at most maxFileSize+1 bytes of a file. It opens the file with O_NONBLOCK, so that a named pipe
+// without a writer reads as empty instead of blocking for ever.
 func readFile(path string) (data []byte, err error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err == nil {
 		defer f.Close()
-		data, err = io.ReadAll(io.LimitReader(f, maxFileSize+1)) // one byte more is enough for document to refuse the file
+		data, err = io.ReadAll(io.LimitReader(f, maxFileSize+1)) // the extra byte lets parseDocument detect a file that is too large
 	}
 	if errors.Is(err, syscall.EISDIR) {
 		return nil, errors.New("this path is a folder: give the path of the configuration file")
@@ -129,8 +127,8 @@ func readFile(path string) (data []byte, err error) {
 
 var notInID = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
 
-// randomID names an agent after its host. The suffix keeps two agents of one
-// host apart.
+// randomID returns an agent id that consists of the host name and a random suffix. The suffix distinguishes agents on
+// the same host.
 func randomID() string {
 	host, _ := os.Hostname()
 	host = strings.Trim(notInID.ReplaceAllString(host, "-"), "-")

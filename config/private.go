@@ -2,16 +2,18 @@ package config
 
 import "path/filepath"
 
-// AnyLoopbackPort is the address of a listener that takes a free port on this host.
+// AnyLoopbackPort is a listen address that picks a free port on the loopback interface.
 const AnyLoopbackPort = "127.0.0.1:0"
 
-// LoadPrivate is [Load] for an agent that serves one command, and may share its host with other such agents. Unless the file says
-// otherwise, the sockets are in dir, the probes are off, and the dashboard takes a free port.
+// LoadPrivate is like [Load], but for an agent that serves a single command and may share its host with similar agents.
+// It changes the defaults so that the agents do not collide: the sockets are in dir, the probes are off, and the
+// dashboard uses a free port.
 func LoadPrivate(path, dir string) (*Config, []Problem, error) {
 	return load(path, func(d *decoder) { d.privateDir = dir })
 }
 
-// listenPrivately replaces the defaults that two agents cannot share. The admin socket follows the app's, in checkListen.
+// listenPrivately replaces the default socket path and ports, which two agents on one host cannot share. checkListen
+// later derives the admin socket's path from the app socket's.
 func (d *decoder) listenPrivately(l *Listen) {
 	if !d.isSet("listen.socket") {
 		l.Socket = filepath.Join(d.privateDir, "agent.sock")

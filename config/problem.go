@@ -12,20 +12,19 @@ import (
 	"github.com/fairlead/fairlead/internal/safetext"
 )
 
-// maxProblems bounds what a hostile file can make us say.
+// maxProblems limits how many problems, and how many warnings, are reported for one file. It bounds the output for a
+// malicious file.
 const maxProblems = 1000
 
-// Problem is one thing that is wrong in a file, or, among the warnings, one
-// that is probably not meant.
+// Problem is one error or warning about a configuration file, with its position.
 type Problem struct {
-	File         string // as the caller named it
+	File         string // the file's name, as the caller gave it
 	Line, Column int    // counted from 1, in characters, without a byte order mark
-	Path         string // of the setting, such as queues[0].limits.max_bytes; empty for the file as a whole
-	Message      string // what is wrong and what would be right
+	Path         string // the setting, such as queues[0].limits.max_bytes; empty for the whole file
+	Message      string // what is wrong and how to fix it
 }
 
-// String gives "file:line:column: path: message", the form that editors and
-// terminals turn into links.
+// String formats the problem as "file:line:column: path: message", which editors and terminals turn into a link.
 func (p Problem) String() string {
 	if p.Path != "" {
 		p.Path += ": "
@@ -33,15 +32,15 @@ func (p Problem) String() string {
 	return fmt.Sprintf("%s:%d:%d: %s%s", safetext.Escape(safetext.HideUserinfo(p.File)), p.Line, p.Column, p.Path, p.Message)
 }
 
-// Invalid says that a file cannot be used, with everything that is wrong in
-// it, in the order of the file. No part of such a file takes effect.
+// Invalid is the error for a configuration file that cannot be used. It lists all problems in file order. No part of an
+// invalid file takes effect.
 type Invalid struct {
 	Problems []Problem // at least one
 
 	cause error // why the file could not be read, if that is the problem
 }
 
-// Error lists all problems, a line each.
+// Error lists all problems, one per line.
 func (e *Invalid) Error() string {
 	lines := []string{fmt.Sprintf("config: %d problems", len(e.Problems))}
 	for _, p := range e.Problems {
@@ -53,11 +52,12 @@ func (e *Invalid) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Unwrap returns the error of the file system when the file could not be
-// read, so that errors.Is(err, fs.ErrNotExist) works; otherwise nil.
+// Unwrap returns the file system's error if the file could not be read, and nil otherwise. This makes errors.Is(err,
+// fs.ErrNotExist) work.
 func (e *Invalid) Unwrap() error { return e.cause }
 
-// problemAt records what is wrong at a place.
+// problemAt records a problem at the position of the node n, and marks the setting with the path at as invalid. After
+// maxProblems problems, it stops the decoder.
 func (d *decoder) problemAt(n *yaml.Node, at, format string, args ...any) {
 	d.bad[at] = true
 	if d.stopped {
@@ -69,7 +69,8 @@ func (d *decoder) problemAt(n *yaml.Node, at, format string, args ...any) {
 	d.problems = append(d.problems, d.newProblem(n, at, format, args...))
 }
 
-// newProblem escapes what the arguments repeat of the file. A message has several lines only if its format does.
+// newProblem builds a Problem at the position of the node n. It escapes invisible characters in the message, because
+// args may quote the file. Line breaks are kept only if format contains one.
 func (d *decoder) newProblem(n *yaml.Node, at, format string, args ...any) Problem {
 	escape := safetext.Escape
 	if strings.Contains(format, "\n") {
@@ -78,28 +79,28 @@ func (d *decoder) newProblem(n *yaml.Node, at, format string, args ...any) Probl
 	return Problem{d.file, n.Line, n.Column, at, escape(fmt.Sprintf(format, args...))}
 }
 
-// problem records what is wrong with the value at a path.
+// problem records a problem with the setting whose path is at.
 func (d *decoder) problem(at, format string, args ...any) {
 	d.problemAt(d.position(at), at, format, args...)
 }
 
-// check records a problem unless the value at the path has one already: a
-// mistake is told once.
+// check records a problem with the setting whose path is at, if wrong is true. It skips a setting that already has a
+// problem, so that each mistake is reported once.
 func (d *decoder) check(wrong bool, at, format string, args ...any) {
 	if wrong && d.isValid(at) {
 		d.problem(at, format, args...)
 	}
 }
 
-// warn records something that is probably not meant.
+// warn records a warning about the setting whose path is at, if suspicious is true.
 func (d *decoder) warn(suspicious bool, at, format string, args ...any) {
 	if n := d.position(at); suspicious && len(d.warnings) < maxProblems {
 		d.warnings = append(d.warnings, d.newProblem(n, at, format, args...))
 	}
 }
 
-// position finds where a path stands in the file: itself, else the nearest
-// enclosing value that is there, else the beginning.
+// position returns the node that locates a setting's path in the file. If the file does not set it, position falls back
+// to the nearest enclosing section, and then to the start of the file.
 func (d *decoder) position(at string) *yaml.Node {
 	for at != "" && d.nodes[at] == nil {
 		at = at[:max(0, strings.LastIndexAny(at, ".["))]
@@ -107,19 +108,18 @@ func (d *decoder) position(at string) *yaml.Node {
 	return cmp.Or(d.nodes[at], newPosition(1, 1))
 }
 
-// newPosition is a position without a value.
+// newPosition returns a YAML node that holds only a line and a column.
 func newPosition(line, column int) *yaml.Node { return &yaml.Node{Line: line, Column: column} }
 
-// isSet reports whether the file itself gives a value at this path.
+// isSet reports whether the file explicitly sets the setting with this path.
 func (d *decoder) isSet(at string) bool { return d.nodes[at] != nil }
 
-// isValid reports whether none of the paths has a problem.
+// isValid reports whether none of the settings with these paths has a problem so far.
 func (d *decoder) isValid(paths ...string) bool {
 	return !slices.ContainsFunc(paths, func(at string) bool { return d.bad[at] })
 }
 
-// join names the value that a key leads to from a path. A key that would not be
-// readable there is quoted.
+// join appends key to the setting path at. It quotes a key that is empty, is very long or has special characters.
 func join(at, key string) string {
 	if key == "" || len(key) > 128 || notInID.MatchString(key) {
 		key = strconv.Quote(shorten(key))
@@ -127,15 +127,16 @@ func join(at, key string) string {
 	return strings.TrimPrefix(at+"."+key, ".")
 }
 
-// index names an item of the list at a path, counted from 0.
+// index returns the path of item i of the list whose path is at, such as queues[0].
 func index(at string, i int) string { return at + "[" + strconv.Itoa(i) + "]" }
 
-// shorten keeps quoted values readable in a message, and hides the password of a URL.
+// shorten prepares a value for an error message. It hides the credentials of a URL, and truncates the value to 60
+// bytes.
 func shorten(s string) string {
 	const most = 60
-	s = safetext.HideUserinfo(s) // first, because the cut may remove the @
+	s = safetext.HideUserinfo(s) // do this first, because truncation may remove the @
 	if len(s) <= most {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…" // without half a character
+	return strings.ToValidUTF8(s[:most], "") + "…" // drops a character that was cut in half
 }

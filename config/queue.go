@@ -12,13 +12,12 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Queue is the definition of one queue. Its JSON form has the keys of the
-// YAML file and every value, so that it can be stored and read back without
-// loss, also by an agent with other defaults.
+// Queue is the definition of one queue. Its JSON form uses the keys of the YAML file and includes default values. It
+// can therefore be stored and read back without loss, even by an agent with different defaults.
 //
-// A field with a default tag is always stored, and so is part of the hash that
-// agents compare. A new setting therefore has no such tag and is off at its zero
-// value: an unchanged file must mean the same definition to older agents.
+// A field with a default tag is always stored, so it is part of the hash that agents compare. A new setting must
+// therefore have no default tag, and must be off at its zero value. Otherwise, an unchanged file would give older and
+// newer agents different definitions.
 type Queue struct {
 	// The queue's name, which is part of its subjects.
 	Name string `yaml:"name" as:"name" required:"'name: orders'"`
@@ -26,7 +25,8 @@ type Queue struct {
 	Revision int64 `yaml:"revision" default:"0" range:"0 9007199254740992"`
 	// Number of priority levels, or a list of their names, the highest first. Level 0 is the highest.
 	Levels int `yaml:"priority_levels" as:"levels" default:"1" range:"1 100" items:"1 100 level names"`
-	// LevelNames are nil when the file has a number. No name is all digits.
+	// LevelNames holds the names of the levels, or nil if the file gives only their number. No name consists of digits
+	// alone.
 	LevelNames []string
 	// Level of jobs without a priority. Default: the middle level, (levels-1)/2.
 	DefaultPriority int `yaml:"default_priority" as:"level" default:"0"`
@@ -54,7 +54,7 @@ type Queue struct {
 	History *History `yaml:"history"`
 	// With `single`, apps may cancel individual jobs of any tenant. With `true`, apps may also purge the waiting jobs of all tenants. Default: false.
 	AppCancel bool `yaml:"app_cancel" as:"cancel"`
-	// AppCancelSingle is true if the file says app_cancel: single. AppCancel is false then.
+	// AppCancelSingle is true if the file sets app_cancel: single. AppCancel is false in that case.
 	AppCancelSingle bool
 	// A job expires this long after it was published, and is not started or retried again. 0s means no limit.
 	TTL time.Duration `yaml:"ttl" default:"0s" range:"0s 87600h"`
@@ -76,7 +76,7 @@ type Queue struct {
 	Storage Storage `yaml:"storage"`
 }
 
-// FairShare is how the tenants of a queue share it.
+// FairShare configures how tenants share a queue.
 type FairShare struct {
 	// Turns fair sharing on or off.
 	Enabled bool `yaml:"enabled" default:"true"`
@@ -88,17 +88,17 @@ type FairShare struct {
 	KeyFrom *KeyFrom `yaml:"key_from"`
 }
 
-// What the tenants of a queue share: see FairShare.By.
+// The values of FairShare.By, which sets how a tenant's share is measured.
 const (
-	ShareByTurns = "" // also when the file says turns
+	ShareByTurns = "" // Parse converts "turns" to this value
 	ShareByTime  = "time"
 	ShareByCost  = "cost"
 )
 
-// Mode names what is shared as the file does: turns, time or cost.
+// Mode returns the share mode as it is written in the configuration file: turns, time or cost.
 func (f FairShare) Mode() string { return cmp.Or(f.By, "turns") }
 
-// History bounds what a queue remembers of jobs that have ended.
+// History limits the records that a queue keeps of ended jobs.
 type History struct {
 	// How long an ended job is kept.
 	MaxAge time.Duration `yaml:"max_age" default:"24h" range:"1s 87600h"`
@@ -108,11 +108,10 @@ type History struct {
 	MaxOutput int64 `yaml:"max_output" as:"size" default:"64KiB" range:"0 64MiB"`
 }
 
-// Weight is a tenant's share in thousandths.
+// Weight is a tenant's fair-share weight, in thousandths.
 type Weight = fairshare.Weight
 
-// KeyFrom says where the tenant key of a published message is found when the
-// publisher gives none. Exactly one field is set.
+// KeyFrom says where to find a job's tenant key if the publisher sets none. Exactly one field is set.
 type KeyFrom struct {
 	// The application header that holds the tenant. For Fairlead-Header-X-Tenant, write X-Tenant.
 	Header string `yaml:"header" as:"header"`
@@ -120,7 +119,7 @@ type KeyFrom struct {
 	JSON string `yaml:"json" as:"field"`
 }
 
-// Limits bound a queue; 0 is unlimited everywhere.
+// Limits restricts a queue's size, concurrency and rate. For the maximums and rates, zero means no limit.
 type Limits struct {
 	// The maximum number of jobs in the queue, including running ones. 0 means no limit.
 	MaxMessages int64 `yaml:"max_messages" default:"0" range:"0 9007199254740992"`
@@ -148,20 +147,20 @@ type Limits struct {
 	CostRate CostRate `yaml:"cost_rate"`
 }
 
-// What a full queue does: see Limits.Overflow.
+// The values of Limits.Overflow, which sets what a full queue does with a new job.
 const (
 	OverflowReject = "reject"
 	OverflowRing   = "ring"
-	OverflowNone   = "none" // only in files: Parse checks that there is no limit and gives OverflowReject
+	OverflowNone   = "none" // Parse checks that the queue has no size limit, and converts it to OverflowReject
 )
 
-// Rate is how many messages may start within a time. The zero value is any number.
+// Rate limits how many jobs may start per period. The zero value means no limit.
 type Rate struct {
 	Starts int           // 1 or more
 	Per    time.Duration // a second, a minute, an hour or a day
 }
 
-// String writes the rate as files do: 100/s; "" is any number.
+// String formats the rate as in the configuration file, such as 100/s. It returns "" if there is no limit.
 func (r Rate) String() string {
 	if r.Starts == 0 {
 		return ""
@@ -169,18 +168,18 @@ func (r Rate) String() string {
 	return strconv.Itoa(r.Starts) + "/" + r.Unit()[:1]
 }
 
-// Unit names the time: second, minute, hour or day.
+// Unit returns the name of the rate's period: second, minute, hour or day.
 func (r Rate) Unit() string { return periodNames[r.Per] }
 
 var periodNames = map[time.Duration]string{time.Second: "second", time.Minute: "minute", time.Hour: "hour", 24 * time.Hour: "day"}
 
-// CostRate is how much cost jobs may use within a time. The zero value is no limit.
+// CostRate limits the total cost of jobs per period. The zero value means no limit.
 type CostRate struct {
 	Cost int64         // 1 to 10¹²
 	Per  time.Duration // a second, a minute, an hour or a day
 }
 
-// String writes the rate as files do: 60000/m; "" is no limit.
+// String formats the rate as in the configuration file, such as 60000/m. It returns "" if there is no limit.
 func (r CostRate) String() string {
 	if r.Cost == 0 {
 		return ""
@@ -188,10 +187,10 @@ func (r CostRate) String() string {
 	return strconv.FormatInt(r.Cost, 10) + "/" + r.Unit()[:1]
 }
 
-// Unit names the time: second, minute, hour or day.
+// Unit returns the name of the rate's period: second, minute, hour or day.
 func (r CostRate) Unit() string { return periodNames[r.Per] }
 
-// Plan holds the weight and the limits of a tenant.
+// Plan is a named set of a weight and limits that can be assigned to tenants.
 type Plan struct {
 	// The `fair_share` weight of each tenant on the plan. Absent: the job's weight, or 1.
 	Weight Weight `yaml:"weight" range:"0.001 1000"`
@@ -205,10 +204,10 @@ type Plan struct {
 	CostRate CostRate `yaml:"cost_rate"`
 }
 
-// DefaultPlan is the name of the plan of tenants that have no other.
+// DefaultPlan is the name of the plan that applies to tenants without an assigned plan.
 const DefaultPlan = "default"
 
-// Retry is how failed messages are tried again.
+// Retry configures how often, and after what delays, failed jobs are retried.
 type Retry struct {
 	// How many attempts a job gets. With 0, it is retried for ever.
 	MaxAttempts int `yaml:"max_attempts" default:"5" range:"0 1000000"`
@@ -218,7 +217,7 @@ type Retry struct {
 	Jitter float64 `yaml:"jitter" default:"0.15" range:"0 1"`
 }
 
-// DeadLetters says what happens to messages that are given up.
+// DeadLetters configures how a queue keeps jobs that have failed permanently.
 type DeadLetters struct {
 	// Whether dead letters are kept. With false, failed jobs are counted and dropped.
 	Enabled bool `yaml:"enabled" default:"true"`
@@ -232,7 +231,7 @@ type DeadLetters struct {
 	Evicted bool `yaml:"evicted" default:"false"`
 }
 
-// Compress is which payloads are compressed.
+// Compress configures the compression of stored payloads.
 type Compress struct {
 	// How payloads are compressed.
 	Algorithm string `yaml:"algorithm" oneof:"gzip" default:"gzip"`
@@ -240,7 +239,7 @@ type Compress struct {
 	MinBytes int64 `yaml:"min_bytes" as:"size" default:"1KiB" range:"0 64MiB"`
 }
 
-// Source feeds a queue from another JetStream stream.
+// Source configures another JetStream stream whose messages become jobs of the queue.
 type Source struct {
 	// The stream to read from.
 	Stream string `yaml:"stream" as:"stream" required:"'stream: EVENTS'"`
@@ -252,21 +251,21 @@ type Source struct {
 	Priority *int `yaml:"priority" as:"level"`
 }
 
-// wildcardForm is a key that is taken from a subject.
+// wildcardForm matches a key template such as {{wildcard(1)}}, which takes the tenant from a message's subject.
 var wildcardForm = regexp.MustCompile(`^\{\{\s*wildcard\(\s*([0-9]{1,3})\s*\)\s*\}\}$`)
 
-// Wildcard returns which * of the source's subject is the key, counted from 1; 0
-// when the key is not taken from the subject.
+// Wildcard returns n if the source's Key is the template {{wildcard(n)}}, and 0 otherwise. The tenant is then the token
+// that matches the nth * of Subject, counted from 1.
 func (s Source) Wildcard() int {
 	m := wildcardForm.FindStringSubmatch(s.Key)
 	if m == nil {
 		return 0
 	}
-	n, _ := strconv.Atoi(m[1]) // up to three digits
+	n, _ := strconv.Atoi(m[1]) // cannot fail: at most three digits
 	return n
 }
 
-// Schedule publishes a message again and again. It has either Cron or Every.
+// Schedule configures a recurring job. Exactly one of Cron and Every is set.
 type Schedule struct {
 	// The schedule's name. Each job's id starts with this name.
 	Name string `yaml:"name" as:"name" required:"'name: nightly'"`
@@ -296,7 +295,7 @@ type Schedule struct {
 	Headers *map[string]string `yaml:"headers" keys:"header" as:"header value" items:"0 64 headers"` // a pointer keeps the struct comparable
 }
 
-// Storage is how JetStream keeps a queue.
+// Storage configures how JetStream stores a queue.
 type Storage struct {
 	// With `memory`, all jobs are lost when the server stops. The type of an existing queue cannot be changed.
 	Type string `yaml:"type" oneof:"file memory" default:"file"`
@@ -316,8 +315,8 @@ type Storage struct {
 	ScheduleBytes int64 `yaml:"schedule_bytes" as:"size" range:"1MiB 1048576GiB"`
 }
 
-// LevelByName returns the level that s names: a level's name, or its number
-// in plain decimal digits. It reports false when the queue has no such level.
+// LevelByName returns the priority level that s identifies, by name or by decimal number. It returns false if the queue
+// has no such level.
 func (q Queue) LevelByName(s string) (int, bool) {
 	if i := slices.Index(q.LevelNames, s); i >= 0 {
 		return i, true
@@ -329,8 +328,9 @@ func (q Queue) LevelByName(s string) (int, bool) {
 	return n, true
 }
 
-// PlanOf returns the name of a tenant's plan: the one that the file gives it,
-// else the one that a publisher has named, else the default one; "" is none.
+// PlanOf returns the name of the plan for the tenant key, or "" if no plan applies. It prefers the plan that the
+// configuration assigns, then the plan that the publisher requested in named, and then the default plan. It skips plans
+// that the queue does not define.
 func (q *Queue) PlanOf(key, named string) string {
 	for _, name := range []string{q.Tenants[key], named, DefaultPlan} {
 		if _, ok := q.Plans[name]; ok {
@@ -340,14 +340,15 @@ func (q *Queue) PlanOf(key, named string) string {
 	return ""
 }
 
-// KeysApart reports whether the messages of each key wait by themselves, so that
-// something can be done to those of one key alone.
+// KeysApart reports whether the queue keeps each tenant's waiting jobs separately, which operations on a single tenant
+// require. That is the case with fair share. Unless the queue has a single active consumer, it is also the case with
+// ordered keys, a per-tenant concurrency limit or plans.
 func (q Queue) KeysApart() bool {
 	return q.FairShare.Enabled || !q.SingleActiveConsumer && (q.OrderedKeys || q.ConcurrencyPerKey > 0 || len(q.Plans) > 0)
 }
 
-// Hash returns a short hash of the whole definition: 16 hex digits, the same
-// for equal definitions on every machine.
+// Hash returns a hash of the whole queue definition as 16 hex digits. Equal definitions have the same hash on every
+// machine.
 func (q Queue) Hash() string {
 	text, _ := q.MarshalJSON() // never fails
 	sum := sha256.Sum256(text)

@@ -7,16 +7,17 @@ import (
 	"strings"
 )
 
-// ReferencePage lists all settings as a Markdown page.
+// ReferencePage returns a Markdown page that documents all settings.
 func ReferencePage() []byte {
 	var schema any
-	_ = json.Unmarshal([]byte(Schema), &schema) // generated, and read by tests
+	_ = json.Unmarshal([]byte(Schema), &schema) // cannot fail: the schema is generated and tested
 	descriptions := map[string]string{}
 	collectDescriptions(schema, root, descriptions)
 	return referencePage(descriptions)
 }
 
-// collectDescriptions notes the descriptions that a part of the schema has for the settings in f, by their paths.
+// collectDescriptions walks the part of the JSON Schema that belongs to f, and stores each setting's description in
+// descriptions under the setting's path.
 func collectDescriptions(schema any, f field, descriptions map[string]string) {
 	node, ok := schema.(map[string]any)
 	if !ok {
@@ -35,18 +36,20 @@ func collectDescriptions(schema any, f field, descriptions map[string]string) {
 	}
 }
 
-// isReloadable tells whether a running agent takes over a change of a setting. The agent's tests hold the page against what it does.
+// isReloadable reports whether a running agent applies a change of the setting at path without a restart. The agent's
+// tests compare the generated reference with the real behaviour.
 func isReloadable(path string) bool {
 	switch path {
 	case "agent.drain_timeout", "capsules[].queues", "capsules[].order", "capsules[].concurrency", "capsules[].lease", "capsules[].allow_uids", "capsules[].allow_gids":
 		return true
-	case "queues[].name", "queues[].storage.type": // JetStream refuses another type
+	case "queues[].name", "queues[].storage.type": // JetStream cannot change a stream's storage type
 		return false
 	}
 	return strings.HasPrefix(path, "queues[].") || strings.HasPrefix(path, "events.")
 }
 
-// referencePage makes the page, with the meanings of the settings by their paths.
+// referencePage renders the configuration reference as Markdown. descriptions maps each setting's path to its
+// description.
 func referencePage(descriptions map[string]string) []byte {
 	b := []byte(`# Configuration reference
 
@@ -93,7 +96,7 @@ For examples, see the [configuration guide](configuration.md). <!-- make docs wr
 	return b
 }
 
-// visit calls do for each field of a section, in the order of the structs.
+// visit calls do for every setting below f, depth first and in the order of the struct fields.
 func (f field) visit(do func(field)) {
 	for _, part := range f.fields {
 		do(part)
@@ -101,7 +104,8 @@ func (f field) visit(do func(field)) {
 	}
 }
 
-// describeType says what a value of a type is in a field, and which ones are right.
+// describeType returns the text for the type and range columns of the setting f in the configuration reference. t is
+// the Go type of the setting, or of its items in a recursive call.
 func describeType(f field, t reflect.Type) (kind, bounds string) {
 	switch t.Kind() {
 	case reflect.Pointer:

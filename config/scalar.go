@@ -12,13 +12,13 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// The most that a rate may allow in its period.
+// The largest numbers that a Rate and a CostRate may allow per period.
 const (
 	maxStarts = 1_000_000
 	maxCost   = 1_000_000_000_000
 )
 
-// asReadFunc adapts a parser to kind.read.
+// asReadFunc adapts a typed parser to the signature of kind.read.
 func asReadFunc[T any](read func(string) (T, error)) func(string) (any, error) {
 	return func(s string) (any, error) {
 		x, err := read(s)
@@ -31,7 +31,7 @@ func asReadFunc[T any](read func(string) (T, error)) func(string) (any, error) {
 
 var octalForm = regexp.MustCompile(`^[-+]?0[0-9]+$`)
 
-// readInt refuses 010, which is 8 in YAML 1.1 and 10 in YAML 1.2.
+// readInt parses a whole number. It refuses leading zeros, because 010 is 8 in YAML 1.1 and 10 in YAML 1.2.
 func readInt(s string) (any, error) {
 	if octalForm.MatchString(s) {
 		return nil, fmt.Errorf("expected a whole number without leading zeros, not %s", shorten(s))
@@ -39,16 +39,17 @@ func readInt(s string) (any, error) {
 	return asReadFunc(parse.Int)(s)
 }
 
-// readSwitch reads a word for on or off. It takes no 1 or 0: in place of a section, they may be amounts.
+// readSwitch parses a boolean word, such as true or off. ok is false for other input, including 1 and 0, which could be
+// meant as amounts when they replace a section.
 func readSwitch(s string) (on, ok bool) {
 	on, err := parse.Bool(s)
 	return on, err == nil && len(strings.TrimSpace(s)) > 1
 }
 
-// synonyms are what other programs call the words of our settings.
+// synonyms maps words that other programs use to the equivalent values of our settings.
 var synonyms = map[string]string{"warning": "warn"}
 
-// readWord reads one of a few words, in any case. Words that are numbers become numbers.
+// readWord returns a parser that accepts one of words, ignoring case. The parser returns a numeric word as an int.
 func readWord(words []string) func(string) (any, error) {
 	return func(s string) (any, error) {
 		if n, err := readInt(s); err == nil {
@@ -82,6 +83,8 @@ func readCostRate(s string) (any, error) {
 	return CostRate{r.Count, r.Per}, err
 }
 
+// readFrequency parses a rate such as 100/s, whose count must be from 1 to most. "" and "0" give the zero value, which
+// means no limit.
 func readFrequency(s string, most int64) (parse.Frequency, error) {
 	if s == "" || s == "0" { // no limit, as for the other limits
 		return parse.Frequency{}, nil
@@ -93,19 +96,21 @@ func readFrequency(s string, most int64) (parse.Frequency, error) {
 	return r, err
 }
 
-// readMode wants the leading zero, quoted or not: 660 could be meant either way.
+// readMode parses an octal file mode, which must let the owner read and write. It requires the leading zero even in
+// quotes, because 660 could be meant as octal or as decimal.
 func readMode(s string) (any, error) {
 	if !modeForm.MatchString(s) {
 		return nil, parse.ErrSyntax
 	}
-	bits, _ := strconv.ParseUint(s, 0, 32) // three octal digits
+	bits, _ := strconv.ParseUint(s, 0, 32) // cannot fail: three octal digits
 	if bits < 0o600 {
 		return nil, parse.ErrRange
 	}
 	return fs.FileMode(bits), nil
 }
 
-// readLevel finds a level of a queue; nil is one whose levels are not known.
+// readLevel parses the name or number of one of q's priority levels. q is nil if the queue's levels are unknown, and
+// readLevel then returns neither a value nor an error.
 func readLevel(s string, q *Queue) (any, error) {
 	if q == nil {
 		return nil, nil

@@ -23,14 +23,15 @@ func checkLockName(name string) error {
 	return nil
 }
 
-// checkScheduleLock refuses a lock that a publish to the queue would refuse.
+// checkScheduleLock reports a problem if a schedule's lock settings would make the queue refuse its jobs.
 func (d *decoder) checkScheduleLock(at string, q *Queue, s Schedule) {
 	d.check(s.LockLimit > 0 && s.Lock == "" && d.isValid(at+".lock"), at+".lock_limit", "this setting needs a lock: add lock, or remove lock_limit")
 	d.check(s.Lock != "" && q.OrderedKeys, at+".lock", "a lock cannot be combined with ordered_keys: remove the lock, or use another queue")
 	d.check(s.Lock != "" && q.SingleActiveConsumer, at+".lock", "a lock cannot be combined with single_active_consumer: remove the lock, or use another queue")
 }
 
-// checkScheduleHeaders refuses application headers that a publish would refuse.
+// checkScheduleHeaders reports a problem if a schedule's application headers are duplicated, reserved or too large. A
+// publish would refuse such headers.
 func (d *decoder) checkScheduleHeaders(at string, headers *map[string]string) {
 	if headers == nil {
 		return

@@ -5,13 +5,15 @@ import (
 	"strings"
 )
 
-// This file keeps credentials out of problems. People write a secret where its file belongs, and problems end up in logs.
+// This file keeps credentials out of error messages. Users sometimes write a secret in place of its file's path, and
+// error messages end up in logs.
 
-// isSecret reports whether the field names the file of a credential.
+// isSecret reports whether the setting is the path of a credentials file.
 func (f field) isSecret() bool { return f.Tag.Get("secret") != "" }
 
-// mayHoldSecret reports whether a value must not be repeated in a problem. Besides the credentials, that is an address or a key in
-// place of its whole section.
+// mayHoldSecret reports whether error messages must hide the value v. That applies to credential settings. It also
+// applies to a scalar in place of the whole nats or tls section, which may be an address with a password, or a private key.
+// Such a scalar is hidden if it comes from a variable, or has an @ but no URL scheme.
 func (f field) mayHoldSecret(v value) bool {
 	isSection := f.key == "nats" || f.key == "tls"
 	return f.isSecret() || isSection && (v.expanded || strings.Contains(v.Value, "@") && !strings.Contains(v.Value, "://"))
@@ -20,7 +22,8 @@ func (f field) mayHoldSecret(v value) bool {
 // wholeVariable matches a value that consists of one variable.
 var wholeVariable = regexp.MustCompile(`^\$\{(\w+)(?::[-?][^}]*)?\}$`)
 
-// checkInlineSecret refuses a variable that has put the lines of a credentials file in place of its path.
+// checkInlineSecret reports a problem if a credential setting is a variable that expands to several lines. The variable
+// then holds the content of a credentials file instead of its path.
 func (d *decoder) checkInlineSecret(written, text, at string, f field) {
 	if m := wholeVariable.FindStringSubmatch(written); m != nil && f.isSecret() {
 		d.check(strings.Contains(text, "\n"), at, "the variable has several lines, but this setting takes a path: to read the content from the variable, write env:%s", m[1])

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// sectionExamples show a section to someone who wrote a single value in its place.
+// sectionExamples holds an example of each section, for the error message about a scalar in place of that section.
 var sectionExamples = map[string]string{
 	"nats":         "{url: nats://HOST:4222}",
 	"embedded":     "{store_dir: ./data}",
@@ -31,13 +31,14 @@ var sectionExamples = map[string]string{
 	"weights":      "{acme: 3}",
 }
 
-// optionalSections are the sections that switch something on by being there.
+// optionalSections lists the sections whose presence turns a feature on.
 var optionalSections = []string{"compress", "embedded", "history"}
 
-// readShortForm reads a single value that stands for a section or a list, and reports whether it was one.
+// readShortForm decodes a scalar that abbreviates a section or a one-item list, such as "history: 24h". It returns
+// false if v is not such an abbreviation.
 func (d *decoder) readShortForm(v value, at string, f field, into reflect.Value) bool {
 	if f.kind != nil {
-		// With a comma it is several items, which "1s, 5s" as one duration would add up.
+		// A value with a comma or space is meant as several items. Parsing "1s, 5s" as one duration would add them up.
 		single := into.Kind() == reflect.Slice && f.key != "url" && !strings.ContainsAny(v.Value, ", ")
 		if single {
 			into.Set(reflect.MakeSlice(into.Type(), 1, 1))
@@ -65,7 +66,7 @@ func (d *decoder) readShortForm(v value, at string, f field, into reflect.Value)
 	case on:
 		d.set(defaults, at, f, into)
 	default:
-		delete(d.nodes, at) // as if the key were not there
+		delete(d.nodes, at) // treat the key as absent
 	}
 	return true
 }

@@ -8,8 +8,12 @@ import (
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
-// foreignNames are what people write for a setting because another system calls it so: words without their _, in a mapping
-// or ("") in any but those of the agent itself, the setting's path, and what is different about it. The first match counts.
+// foreignNames maps the setting names of other queue systems to Fairlead's settings, for "did you mean" hints. The
+// first matching row wins.
+//
+// In each row, words lists the foreign names without underscores, and setting is the path to suggest. note explains any
+// difference in meaning. in restricts the row to one section; if it is "", the row applies at the top level and within
+// queues and capsules.
 var foreignNames = []struct{ words, in, setting, note string }{
 	{"dlq dlx deadletter deadletterqueue deadletterexchange deadlettertopic deadletterpolicy redrivepolicy", "", "queues[].dead_letters", ""},
 	{"priority", "capsules[]", "capsules[].consumer_priority", ""},
@@ -42,11 +46,12 @@ var foreignNames = []struct{ words, in, setting, note string }{
 	{"duplicatewindow deduplicationwindow dedup deduplication", "", "queues[].dedup_window", ""},
 }
 
-// suggestKey ends the message about a key that a section does not have with the setting that was probably meant.
+// suggestKey returns a "did you mean" suffix for the error about an unknown key in the section f. It returns "" if it
+// has no good guess.
 func suggestKey(f field, key string) string {
 	word, first := normalizeKey(key), f.fields[0]
 	section := strings.TrimSuffix(first.path, first.key)
-	// In other sections the same words are about other things: nats.timeout is none of a message.
+	// In other sections, the same words mean other things. For example, nats.timeout is not a job's timeout.
 	if top, _, _ := strings.Cut(section, "."); top == "" || top == "queues[]" || top == "capsules[]" {
 		for _, h := range foreignNames {
 			if (h.in == "" || h.in+"." == section) && slices.Contains(strings.Fields(h.words), word) {
@@ -55,14 +60,14 @@ func suggestKey(f field, key string) string {
 		}
 	}
 	var inside []string
-	best, rank, count := "", 3, 0 // of the settings with this name: those right here, those further inside, those elsewhere
+	best, rank, count := "", 3, 0 // rank is 0 in this section, 1 in a nested one, and 2 elsewhere
 	for _, s := range root.descendants() {
 		path, here := strings.CutPrefix(s.path, section)
 		at := min(strings.Count(path, "."), 1)
 		if here && !strings.ContainsAny(path, "[*") {
 			inside = append(inside, path)
 		} else if at = 2; s.key == "timeout" || !strings.Contains(s.key, "_") && s.path != "queues[]."+s.key && s.path != "capsules[]."+s.key {
-			continue // elsewhere, a single word does not say what it is
+			continue // outside this section, a one-word key is too ambiguous
 		}
 		if normalizeKey(s.key) == word && at <= rank {
 			if at < rank {
@@ -74,7 +79,7 @@ func suggestKey(f field, key string) string {
 	switch {
 	case count == 1:
 		return didYouMean(section, best) + "?"
-	case rank == 1: // enabled is there more than once: a guess can be the wrong one
+	case rank == 1: // several nested sections have this key, so a guess could be wrong
 		return ""
 	}
 	return suggest(key, inside)
@@ -82,8 +87,8 @@ func suggestKey(f field, key string) string {
 
 var ownerForm = regexp.MustCompile(`^(queue|capsule)s\[\]\.(.*)`)
 
-// didYouMean names a setting as one sees it from a section: what is inside by
-// its keys alone, and else with what it belongs to.
+// didYouMean formats a hint that suggests setting to a user who is editing section. A setting within that section is
+// named by its relative path. Any other setting is named with its owner, as in "lease of a capsule".
 func didYouMean(section, setting string) string {
 	if inside, ok := strings.CutPrefix(setting, section); ok && section != "" {
 		return ": did you mean " + inside
@@ -95,14 +100,15 @@ func didYouMean(section, setting string) string {
 	return ": did you mean " + setting
 }
 
-// suggest ends a message with what was probably meant, of what is known. A key can belong into a section inside.
+// suggest returns a "did you mean" suffix with the entry of known that is most similar to word, or "" if none is
+// similar. If an entry is a dotted path, only its last key is compared.
 func suggest(word string, known []string) string {
 	word = fold(word)
 	best, least := "", 4
 	for _, k := range known {
 		name := fold(k[strings.LastIndexByte(k, '.')+1:])
 		distance := spelling.Distance(word, name)
-		if distance > min(2, (len(name)-1)/3) { // one letter of two is no misspelling
+		if distance > min(2, (len(name)-1)/3) { // short names allow fewer edits
 			if len(word) < 4 || strings.Contains(k, ".") || !strings.Contains(name, word) && (len(name) < 3 || !strings.Contains(word, name)) {
 				continue
 			}
@@ -118,10 +124,11 @@ func suggest(word string, known []string) string {
 	return ": did you mean " + best + "?"
 }
 
-// fold brings max-messages and MAX_MESSAGES near max_messages.
+// fold normalizes a key for comparison, so that max-messages and MAX_MESSAGES both become max_messages.
 func fold(key string) string {
 	return strings.ToLower(strings.ReplaceAll(key[:min(len(key), 64)], "-", "_"))
 }
 
-// normalizeKey makes maxMessages, max-messages and MAX_MESSAGES the same.
+// normalizeKey converts a key to lower case and removes its separators, so that maxMessages, max-messages and
+// MAX_MESSAGES compare equal.
 func normalizeKey(key string) string { return strings.ReplaceAll(fold(key), "_", "") }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// validate fills in what one setting takes from another, and checks what spans several.
+// validate fills in the defaults that depend on other settings, and checks the rules that involve several settings.
 func (d *decoder) validate(c *Config) {
 	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
@@ -22,7 +22,7 @@ func (d *decoder) validate(c *Config) {
 	d.checkListen(&c.Listen)
 	d.checkNames("queues", len(c.Queues), func(i int) string { return c.Queues[i].Name })
 	d.checkNames("capsules", len(c.Capsules), func(i int) string { return c.Capsules[i].Name })
-	d.checkCapsules(c) // before the queues: it can make them those of a single active consumer
+	d.checkCapsules(c) // runs before checkQueue, because it can set a queue's single_active_consumer
 	c.Coordination.Replicas = 1
 	for i := range c.Queues {
 		q, at := &c.Queues[i], index("queues", i)
@@ -34,7 +34,7 @@ func (d *decoder) validate(c *Config) {
 	d.checkCoordination(c)
 }
 
-// checkNATS makes sure that there is one server and at most one way to sign in to it.
+// checkNATS checks that the nats section has either a url or an embedded server, and at most one authentication method.
 func (d *decoder) checkNATS(n *NATS) {
 	remote, embedded := d.isSet("nats.url"), d.isSet("nats.embedded")
 	d.check(remote && embedded, "nats.embedded", "url and embedded are both set: remove the one that the agent should not use")
@@ -52,7 +52,8 @@ func (d *decoder) checkNATS(n *NATS) {
 	}
 }
 
-// checkListen knows the default of admin_socket, which is also there when the section is not.
+// checkListen fills in the default of admin_socket, even if the listen section is absent. It then checks that the two
+// sockets differ, and that the two HTTP addresses differ.
 func (d *decoder) checkListen(l *Listen) {
 	const socket, admin = "listen.socket", "listen.admin_socket"
 	if !d.isSet(admin) {
@@ -68,7 +69,8 @@ func (d *decoder) checkListen(l *Listen) {
 		"probes_http and dashboard_http are the same address: use different ones")
 }
 
-// checkQueue checks what spans several settings of one queue.
+// checkQueue fills in a queue's derived defaults, and checks that its settings are consistent with each other. at is
+// the queue's path.
 func (d *decoder) checkQueue(at string, q *Queue) {
 	if !d.isSet(at + ".default_priority") {
 		q.DefaultPriority = (q.Levels - 1) / 2
@@ -90,10 +92,11 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 		limits+".overflow", "the value is \"ring\", but the queue has no size limit: set max_messages, max_bytes or max_messages_per_key")
 	if l.Overflow == OverflowNone {
 		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is \"none\", but the queue has limits: write \"reject\" or \"ring\", or remove the limits")
-		q.Limits.Overflow = OverflowReject // the same without limits, and every version can read it
+		q.Limits.Overflow = OverflowReject // equivalent without limits, and older versions can read it
 	}
 	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "the value is %s, but a job that large would not fit into max_bytes (%s)", formatSize(l.MaxPayload), formatSize(l.MaxBytes))
-	// What a ring drops is taken as a worker would take it, which is not possible where workers take one at a time.
+	// A ring evicts a job by taking it as a worker would. That is not possible if the queue limits how its jobs are
+	// taken.
 	for i, set := range []bool{q.SingleActiveConsumer, q.OrderedKeys, q.ConcurrencyPerKey > 0} {
 		name := []string{"single_active_consumer", "ordered_keys", "concurrency_per_key"}[i]
 		d.check(set && l.Overflow == OverflowRing, limits+".overflow", "the value is \"ring\", which cannot be combined with %s: write \"reject\", or remove %s", name, name)
@@ -108,7 +111,8 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.checkSchedules(at, q)
 }
 
-// checkIsolation checks that the share mode, headroom and burst have what they depend on.
+// checkIsolation checks that a queue's fair_share.by, limits.burst and limits.headroom have the other settings that
+// they require.
 func (d *decoder) checkIsolation(at string, q *Queue) {
 	if q.FairShare.By == "turns" {
 		q.FairShare.By = ShareByTurns
@@ -125,7 +129,7 @@ func (d *decoder) checkIsolation(at string, q *Queue) {
 	d.check(l.Headroom >= l.InFlight, headroom, "the value is %d, but must be below in_flight (%d), or the lower levels would never run", l.Headroom, l.InFlight)
 }
 
-// checkPlans compares a queue's plans with what refers to them.
+// checkPlans checks that tenants are assigned only to plans that exist, and that each plan's settings can take effect.
 func (d *decoder) checkPlans(at string, q *Queue) {
 	d.warn(len(q.Plans) > 0 && !q.KeysApart(), at+".plans", "plans have no effect on a queue with single_active_consumer unless fair_share is on")
 	for _, key := range slices.Sorted(maps.Keys(q.Tenants)) {
@@ -139,10 +143,11 @@ func (d *decoder) checkPlans(at string, q *Queue) {
 	}
 }
 
-// templateForm is something between braces, which no key has by accident.
+// templateForm matches double braces in a source's key, which indicate that the user meant to write a template.
 var templateForm = regexp.MustCompile(`\{\{.*\}\}|\{\{|\}\}`)
 
-// checkSources checks the keys of a queue's sources, and compares the sources with each other.
+// checkSources validates the tenant key or key template of each source of a queue, and reports sources whose subjects
+// overlap.
 func (d *decoder) checkSources(at string, q *Queue) {
 	for i, s := range q.Sources {
 		here := index(at+".sources", i)
@@ -169,8 +174,7 @@ func (d *decoder) checkSources(at string, q *Queue) {
 	d.warn(len(q.Sources) > 0 && q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key", "one tenant that reaches this limit blocks a source stream for all tenants: use max_messages instead")
 }
 
-// SubjectsMeet reports whether some subject matches both of these, which may
-// have wildcards.
+// SubjectsMeet reports whether the NATS subject patterns a and b overlap, so that at least one subject matches both.
 func SubjectsMeet(a, b string) bool {
 	one, restOfA, moreOfA := strings.Cut(a, ".")
 	other, restOfB, moreOfB := strings.Cut(b, ".")
@@ -181,7 +185,8 @@ func SubjectsMeet(a, b string) bool {
 	return alike && (!moreOfA || SubjectsMeet(restOfA, restOfB))
 }
 
-// checkSchedules checks that schedules have times and that no time can come twice.
+// checkSchedules validates the names, times and job options of a queue's schedules. It also checks that dedup_window is
+// long enough to prevent a scheduled job from being published twice.
 func (d *decoder) checkSchedules(at string, q *Queue) {
 	d.checkNames(at+".schedules", len(q.Schedules), func(i int) string { return q.Schedules[i].Name })
 	for i, s := range q.Schedules {
@@ -200,7 +205,8 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 		d.checkScheduleLock(here, q, s)
 		d.checkScheduleHeaders(here+".headers", s.Headers)
 	}
-	// So long the queue has to know what one leader has published when the next one goes on.
+	// The dedup window must outlast a change of leader, so that the new leader's repeated publish counts as a
+	// duplicate.
 	const least = time.Minute
 	d.check(len(q.Schedules) > 0 && q.DedupWindow < least, at+".dedup_window",
 		"the value is %s, but schedules need %s or more. Otherwise, a scheduled job can be published twice when the leader changes", formatTime(q.DedupWindow), formatTime(least))
@@ -208,7 +214,8 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 		"the value is %s: with less than %s, a scheduled job can be published twice when the leader crashes", formatTime(q.DedupWindow), formatTime(least))
 }
 
-// checkNames finds names that are used twice in a list.
+// checkNames reports duplicate names among the n items of the list whose path is list. name returns the name of each
+// item.
 func (d *decoder) checkNames(list string, n int, name func(int) string) {
 	first := map[string]int{}
 	for i := range n {
@@ -221,7 +228,8 @@ func (d *decoder) checkNames(list string, n int, name func(int) string) {
 	}
 }
 
-// checkCapsules ties capsules to queues, both ways. Afterwards each queue has a capsule.
+// checkCapsules checks that capsules list only existing queues, and copies a capsule's single_active_consumer to its
+// queues. It then adds a default capsule for each queue that no capsule lists.
 func (d *decoder) checkCapsules(c *Config) {
 	names := make([]string, len(c.Queues))
 	for i, q := range c.Queues {
@@ -234,7 +242,7 @@ func (d *decoder) checkCapsules(c *Config) {
 			at, n := index(index("capsules", i)+".queues", j), slices.Index(names, name)
 			if n < 0 || name == "" {
 				hasUnknownQueue = true
-				known := strings.Fields(strings.Join(names, " ")) // without those that have none
+				known := strings.Fields(strings.Join(names, " ")) // omits the queues without a name
 				d.check(len(known) > 0, at, "there is no queue %s%s", name, cmp.Or(suggest(name, known), ": write "+oneOf(known)))
 				continue
 			}
@@ -244,7 +252,7 @@ func (d *decoder) checkCapsules(c *Config) {
 		}
 	}
 	if hasUnknownQueue {
-		return // which queues are read is not known
+		return // it is unclear which queues need a default capsule
 	}
 	written := c.Capsules
 	for _, name := range names {
@@ -260,9 +268,11 @@ func (d *decoder) checkCapsules(c *Config) {
 	}
 }
 
-// checkCoordination compares times: a peer must be able to miss a heartbeat without
-// being taken for dead, and a holder of a queue that dies is noticed by its lease.
-// If its work came back sooner than that, it would wait for a holder that is not there yet.
+// checkCoordination fills in the defaults of the bucket and lease_ttl, and validates the coordination timeouts.
+//
+// stale_after and lease_ttl must let an agent miss one heartbeat without counting as dead. lease_ttl should not exceed
+// any queue's ack_wait. Otherwise, the jobs of a dead single active consumer would return to the queue before another
+// consumer can take over.
 func (d *decoder) checkCoordination(c *Config) {
 	const heartbeat, stale, lease = "coordination.heartbeat_interval", "coordination.stale_after", "coordination.lease_ttl"
 	if !d.isSet("coordination.bucket") {
@@ -291,8 +301,8 @@ func (d *decoder) checkCoordination(c *Config) {
 	d.check(d.isSet(lease) && ttl > shortest.AckWait, lease, "the value is %s, which is above the ack_wait of queue %s (%s): lower this value, or raise ack_wait", formatTime(ttl), shortest.Name, formatTime(shortest.AckWait))
 }
 
-// firstSet picks, of the settings that a problem lies between, the first one that
-// the file gives.
+// firstSet returns the first of paths that the file sets, or paths[0] if it sets none. It picks the setting at which to
+// report a conflict between several settings.
 func (d *decoder) firstSet(paths ...string) string {
 	return paths[max(slices.IndexFunc(paths, d.isSet), 0)]
 }

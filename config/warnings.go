@@ -15,14 +15,15 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// This file deals with text that is valid as it stands, and probably means something
-// else. Such files have always loaded, so it warns and never refuses.
+// This file detects values that are valid but probably mistaken. It only warns, because files with such values must
+// keep loading.
 
-// foreignVariable matches the variables of shells, Kubernetes and Windows.
+// foreignVariable matches the variable syntax of shells, Kubernetes and Windows, which this package does not expand.
 var foreignVariable = regexp.MustCompile(`(?:^|/)(\$[A-Z0-9_]+\b|\$\(\w+\)|%[A-Z_]{3,}%)`)
 
-// textWarning says why a text, as written and as expanded, is probably not meant; "" if nothing is odd.
-// It does not repeat a secret text.
+// textWarning returns a warning if a value has unsupported variable syntax, surrounding white space or typographic
+// quotes, and "" otherwise. written is the value in the file, and text is the value after expansion. If secret is true,
+// the warning does not quote the value.
 func textWarning(written, text string, secret bool) string {
 	name := func(shown string) string {
 		if secret {
@@ -42,11 +43,13 @@ func textWarning(written, text string, secret bool) string {
 	return ""
 }
 
+// hasKind reports whether the setting's kind is one of the named entries of kinds.
 func (f field) hasKind(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return f.kind == kinds[name] })
 }
 
-// warnOfSpelling looks at one value of a file.
+// warnOfSpelling warns if a text setting looks mistyped, or if a rate had to be converted to a supported period.
+// written is the value in the file, and text is the value after expansion.
 func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 	switch {
 	case f.hasKind("path", "folder", "socket", "user", "tenant", "template", "stream", "header", "field", "address"):
@@ -59,7 +62,8 @@ func (d *decoder) warnOfSpelling(written, text, at string, f field) {
 	}
 }
 
-// resolvePath reads a path as a shell would, and a socket as FAIRLEAD_SOCKET has it. Other values stay as they are.
+// resolvePath expands a leading ~/ in a path setting, and removes the unix: prefix from a socket setting. It returns
+// the values of all other settings unchanged.
 func (d *decoder) resolvePath(path, at string, f field) string {
 	if !f.hasKind("path", "folder", "socket") {
 		return path
@@ -71,7 +75,7 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 		d.warn(parse.IsNetworkAddress(path), at, "the value looks like a network address, but is used as a file name. "+
 			"The agent serves only on Unix sockets. Write a path such as /run/fairlead/agent.sock")
 	}
-	if !strings.HasPrefix(path, "~") || path == "~" { // alone, it is YAML's null
+	if !strings.HasPrefix(path, "~") || path == "~" { // a lone ~ is YAML's null
 		return path
 	}
 	home, _ := d.lookup("HOME")
@@ -79,7 +83,7 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 	case home == "" || !strings.HasPrefix(path, "~/"):
 		d.warn(true, at, "~ is taken literally here: write the full path. The agent expands ~/ only at the start of a path, and only if HOME is set")
 	case !f.hasKind("socket") && d.exists != nil && d.exists(path):
-		// Earlier versions took ~ literally. Their store must not be left behind.
+		// Earlier versions took ~ literally. Keep using that path, so that existing data is not left behind.
 		d.warn(true, at, "./%s exists in a folder that is literally named ~, so the agent uses that path. Move it to your home folder, or start the path with ./ to keep it there", path)
 	default:
 		return filepath.Join(home, path[len("~/"):])
@@ -87,7 +91,9 @@ func (d *decoder) resolvePath(path, at string, f field) string {
 	return path
 }
 
-// keyName returns the name of a tenant or a plan, with its variables expanded. taken has the names in the same mapping.
+// keyName returns a user-defined mapping key, such as a tenant or plan name, with its variables expanded. taken holds
+// the other keys of the mapping. If expansion fails or gives an empty or duplicate name, keyName warns and returns the
+// key as written.
 func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) string {
 	name, warning := key.Value, ""
 	if d.lookup == nil {
@@ -117,7 +123,8 @@ func (d *decoder) keyName(key *yaml.Node, at string, taken map[string]pair) stri
 	return name
 }
 
-// warnOfNames finds levels and plans that will not act as their names suggest.
+// warnOfNames warns about misleading names: a level "low" that outranks the level "high", or a plan that is called
+// "default" with different capitalisation.
 func (d *decoder) warnOfNames(c *Config) {
 	for i, q := range c.Queues {
 		at := index("queues", i)
@@ -131,7 +138,8 @@ func (d *decoder) warnOfNames(c *Config) {
 	}
 }
 
-// warnOfOpenResults finds capsules that keep users from pulling while those users may publish, and so look up the same jobs.
+// warnOfOpenResults warns if a capsule restricts who may pull, while every user of the socket may publish. Publishers
+// can look up jobs, so the restriction does not protect the jobs' results.
 func (d *decoder) warnOfOpenResults(c *Config) {
 	l := &c.Listen
 	if d.dev || len(l.PublishUIDs)+len(l.PublishGIDs) > 0 {

@@ -1,11 +1,12 @@
 package fairshare
 
-// heapItem is an account in a heap. It holds what the order depends on, so that comparing two rarely touches their accounts.
+// heapItem is an entry of an accountHeap. It holds a copy of the sort keys, so that comparisons rarely have to load the
+// accounts.
 type heapItem struct {
 	value   int64
 	tie     uint64
 	account *account
-	index   *int // where the account keeps its position
+	index   *int // the account's field that stores this item's position
 }
 
 func (s *heapItem) before(o *heapItem) bool {
@@ -18,7 +19,8 @@ func (s *heapItem) before(o *heapItem) bool {
 	return s.account.key < o.account.key
 }
 
-// accountHeap is a binary heap in a total order. Each job moves its key several times, so this avoids the indirect calls of container/heap.
+// accountHeap is a binary min-heap of tenants' accounts, ordered by value, tie and key. It avoids the indirect calls of
+// container/heap, because each job moves its tenant several times.
 type accountHeap []heapItem
 
 func (h *accountHeap) push(s heapItem) {
@@ -36,6 +38,7 @@ func (h *accountHeap) remove(i int) {
 	}
 }
 
+// fix sets the sort keys of the item at position i, and restores the heap order.
 func (h accountHeap) fix(i int, value int64, tie uint64) {
 	if s := h[i]; s.value != value || s.tie != tie {
 		s.value, s.tie = value, tie
@@ -43,7 +46,7 @@ func (h accountHeap) fix(i int, value int64, tie uint64) {
 	}
 }
 
-// sift fills position i, and moves s up or down from there to where it belongs.
+// sift inserts s at the vacant position i, and moves it up or down until the heap order holds.
 func (h accountHeap) sift(i int, s heapItem) {
 	for parent := (i - 1) / 2; i > 0 && s.before(&h[parent]); parent = (i - 1) / 2 {
 		h.put(i, h[parent])

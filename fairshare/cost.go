@@ -2,25 +2,30 @@ package fairshare
 
 import "container/heap"
 
-// MaxCost is the most that one job is charged. The least is 1: a key whose jobs were free would never yield.
+// MaxCost is the highest cost that a job is charged. The lowest is 1, because a tenant with free jobs would never give
+// up its turn.
 const MaxCost = 1_000_000_000
 
-// costStride is the stride of a cost of 1 at the smallest weight. MaxCost of them stay below rebaseAbove.
+// costStride is how far a cost of 1 advances a tenant's pass at the smallest weight. MaxCost times costStride stays
+// below rebaseAbove.
 const costStride = turnStride / 1_000_000
 
-// Ticket is what a picker needs to know about the start of a job when the job ends. The zero value stands for a job that another picker
-// started.
+// Ticket records the conditions under which a job started. Pass it to [Picker.Correct] or [TimePicker.End] when the job
+// ends. The zero value stands for a job that another picker started.
 type Ticket struct {
 	weight    Weight
-	contested bool   // another key was waiting
-	contest   uint64 // see Picker.contest
+	contested bool   // another tenant was waiting
+	contest   uint64 // the value of Picker.contest at the start
 }
 
+// stride returns how far a job of cost c advances the pass of a tenant with weight w. It clamps c to the range from 1
+// to MaxCost.
 func stride(c int64, w Weight) uint64 {
 	return uint64(min(max(c, 1), MaxCost)) * costStride / uint64(w.orOne())
 }
 
-// Charge charges a key one turn, like [Picker.Serve], whether it is next or not.
+// Charge charges the tenant key for one job of weight w. Unlike [Picker.Serve], it also works for a tenant that is not
+// next.
 func (p *Picker) Charge(key string, w Weight) {
 	amount := turnStride / uint64(w.orOne())
 	if w == Free {
@@ -29,7 +34,8 @@ func (p *Picker) Charge(key string, w Weight) {
 	p.chargeStart(key, amount)
 }
 
-// ChargeCost charges a key for the start of a job with a declared cost. Use either turns or costs with one Picker.
+// ChargeCost charges the tenant key for starting a job with a declared cost, and returns a Ticket for [Picker.Correct].
+// Do not mix it with Serve or Charge on the same Picker.
 func (p *Picker) ChargeCost(key string, w Weight, declared int64) Ticket {
 	if len(p.active) <= 1 {
 		p.contest++
@@ -38,8 +44,10 @@ func (p *Picker) ChargeCost(key string, w Weight, declared int64) Ticket {
 	return Ticket{weight: w, contested: len(p.active) > 1, contest: p.contest}
 }
 
-// Correct replaces the declared cost of a job with the actual one. A refund takes a key below virtual time only if keys have competed
-// ever since the job started. Otherwise a key could overstate its costs while it is alone, and spend the refund when others arrive.
+// Correct charges or refunds the difference between a job's declared and actual cost.
+//
+// A refund can move the tenant's pass below virtual time only if tenants have competed ever since the job started.
+// Otherwise a tenant could overstate its costs while it is alone, and spend the refund when others arrive.
 func (p *Picker) Correct(key string, t Ticket, declared, actual int64) {
 	paid, due := stride(declared, t.weight), stride(actual, t.weight)
 	if due > paid {
@@ -57,7 +65,8 @@ func (p *Picker) Correct(key string, t Ticket, declared, actual int64) {
 	p.setPass(e, pass)
 }
 
-// chargeStart charges a key, and moves virtual time if the turn was that key's.
+// chargeStart adds amount to a tenant's pass when one of its jobs starts. If the tenant was next in line, virtual time
+// first advances to its pass.
 func (p *Picker) chargeStart(key string, amount uint64) {
 	if len(p.active) == 0 || p.active[0].key != key {
 		p.addToPass(key, amount)
@@ -71,10 +80,10 @@ func (p *Picker) chargeStart(key string, amount uint64) {
 	}
 }
 
-// addToPass charges a key out of turn. It saturates.
+// addToPass adds amount to a tenant's pass without advancing virtual time. The pass is capped to prevent overflow.
 func (p *Picker) addToPass(key string, amount uint64) {
 	if len(p.active) == 0 {
-		return // nobody waits to whom it could be owed
+		return // no tenant is waiting, so there is no debt to record
 	}
 	e := p.keys[key]
 	if e == nil {
@@ -85,6 +94,7 @@ func (p *Picker) addToPass(key string, amount uint64) {
 	p.setPass(e, min(e.pass+amount, p.virtual+rebaseAbove))
 }
 
+// setPass changes a tenant's pass, restores the order of its heap, and drops the debts that have expired.
 func (p *Picker) setPass(e *entry, pass uint64) {
 	e.pass = pass
 	if e.active {

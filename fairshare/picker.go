@@ -4,42 +4,46 @@ import (
 	"container/heap"
 )
 
-// turnStride is what a turn of the smallest weight costs; a turn of weight w costs cost/w. The weights that people write divide it, so their
-// passes are exact. Of any other weight a billion turns are less than one turn off.
+// turnStride is how far one turn advances a tenant's pass at the smallest weight. At weight w, a turn advances it by
+// turnStride/w. Common weights divide turnStride exactly. With any other weight, the rounding error after a billion
+// turns is less than one turn.
 const turnStride = 1_441_440_000_000_000
 
 const (
-	// maxDebts is how many keys without work are remembered with their debts. Where each message has a key of its own and the backlog
-	// never ends, debts would pile up without end. Beyond the bound the smallest debt is forgiven: one turn.
+	// maxDebts limits how many idle tenants a picker remembers because their pass is ahead of virtual time. Without a
+	// limit, these entries would grow for ever if every job had a new tenant and the backlog never emptied. Above the
+	// limit, the smallest debt is dropped, which costs one turn.
 	maxDebts = 1 << 16
 
-	// rebaseAbove is the pass at which the origin moves up, long before the end of the numbers.
+	// rebaseAbove is the virtual time at which all passes are shifted back towards zero, long before they can overflow.
 	rebaseAbove = 1 << 62
 )
 
-// Picker decides whose turn it is among the keys of one priority level. See the package comment for the rules.
+// Picker picks the next tenant within one priority level, by weighted fair share. See the package comment for the
+// rules.
 //
-// A Picker is a value without a clock, a lock or a goroutine: the same calls give the same turns. One goroutine owns it. The zero value
-// is ready. Do not copy it once it is in use.
+// A Picker is deterministic, and has no clock, lock or goroutine. It is not safe for concurrent use. The zero value is
+// ready to use, and must not be copied after first use.
 type Picker struct {
 	keys    map[string]*entry
-	active  entryHeap // have work
-	debtors entryHeap // have no work, and are in debt
-	virtual uint64    // the pass at which the latest turn began
-	contest uint64    // changes whenever a key is charged a cost while no other key has work
+	active  entryHeap // tenants with waiting jobs
+	debtors entryHeap // idle tenants whose pass is ahead of virtual time
+	virtual uint64    // virtual time: the pass at which the latest turn began
+	contest uint64    // incremented when a tenant is charged a cost while no other tenant waits
 }
 
-// entry is what a Picker knows of a key. It is in one of the two heaps.
+// entry is a tenant's state in a Picker. It is in either the active heap or the debtors heap.
 type entry struct {
 	key    string
 	pass   uint64
 	order  uint64
 	active bool
-	index  int // in its heap
+	index  int // the position in its heap
 }
 
-// Wake says that a key has work, and where its next message stands in the order of arrival: of keys with equal passes the one with the
-// lowest number is next. A key that had no work starts at its own pass or at virtual time, whichever is later.
+// Wake marks the tenant key as having waiting jobs. order is the arrival number of its next job: among tenants with
+// equal passes, the lowest number goes first. A tenant that was idle resumes at its own pass or at virtual time,
+// whichever is later.
 func (p *Picker) Wake(key string, order uint64) {
 	e := p.keys[key]
 	switch {
@@ -62,7 +66,8 @@ func (p *Picker) Wake(key string, order uint64) {
 	heap.Push(&p.active, e)
 }
 
-// Sleep says that a key has no work. Its debt is remembered until virtual time has passed it.
+// Sleep marks the tenant key as having no waiting jobs. The picker remembers the tenant's pass until virtual time
+// reaches it, so going idle does not reset the tenant's usage.
 func (p *Picker) Sleep(key string) {
 	e := p.keys[key]
 	if e == nil || !e.active {
@@ -74,10 +79,11 @@ func (p *Picker) Sleep(key string) {
 	p.dropDebts()
 }
 
-// Waiting returns the number of keys that have work.
+// Waiting returns the number of tenants that have waiting jobs.
 func (p *Picker) Waiting() int { return len(p.active) }
 
-// Next returns the key whose turn it is. It returns false when no key has work.
+// Next returns the tenant that should be served next, without charging it. It returns false if no tenant has waiting
+// jobs.
 func (p *Picker) Next() (key string, ok bool) {
 	if len(p.active) == 0 {
 		return "", false
@@ -85,16 +91,16 @@ func (p *Picker) Next() (key string, ok bool) {
 	return p.active[0].key, true
 }
 
-// Serve gives the next key its turn, and charges it for a message of this weight. An invalid weight counts as [One], and [Free] as nothing. It does nothing
-// when no key has work.
+// Serve charges the tenant that [Picker.Next] returns for one job of weight w. An invalid weight counts as [One], and
+// [Free] charges nothing. Serve does nothing if no tenant has waiting jobs.
 func (p *Picker) Serve(w Weight) {
 	if key, ok := p.Next(); ok {
 		p.Charge(key, w)
 	}
 }
 
-// dropDebts drops the debts that virtual time has passed, and those beyond the bound. When no key has work, it drops all of them: nobody
-// waits to whom they are owed.
+// dropDebts deletes the idle tenants whose pass virtual time has reached, and the smallest debts beyond maxDebts. If no
+// tenant has waiting jobs, it deletes all idle tenants, because no tenant is left to be compensated.
 func (p *Picker) dropDebts() {
 	over := len(p.active) == 0
 	for len(p.debtors) > 0 && (over || p.debtors[0].pass <= p.virtual || len(p.debtors) > maxDebts) {
@@ -103,7 +109,8 @@ func (p *Picker) dropDebts() {
 	}
 }
 
-// rebase moves the origin up to virtual time. Only a refund can have left a pass behind it, and that ends here.
+// rebase subtracts virtual time from every pass and resets it to zero, to prevent overflow. A pass that a refund has
+// left below virtual time becomes zero.
 func (p *Picker) rebase() {
 	for _, e := range p.keys {
 		e.pass -= min(e.pass, p.virtual)
@@ -112,7 +119,8 @@ func (p *Picker) rebase() {
 	p.virtual = 0
 }
 
-// entryHeap is a heap. Its order is total, so that neither its shape nor the history of insertions decides who is next.
+// entryHeap is a min-heap of tenants, ordered by pass, arrival order and key. The order is total, so the next tenant
+// does not depend on the order of insertions.
 type entryHeap []*entry
 
 func (h entryHeap) Len() int { return len(h) }

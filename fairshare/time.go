@@ -1,62 +1,66 @@
 package fairshare
 
-// Microseconds is a [TimePicker]'s unit, for lengths of time and for instants since an origin of the caller's choice.
+// Microseconds is the time unit of a [TimePicker]. It measures both durations and instants, which count from an origin
+// that the caller chooses.
 type Microseconds int64
 
 const (
 	second = int64(1_000_000)
-	// A job in flight carries a deposit of one second and 1/depositDivisor of its key's mean duration.
+	// Each running job adds a deposit to its tenant's rank: one second, plus the tenant's mean job duration divided by
+	// depositDivisor.
 	depositDivisor = 4
-	// keyMeanWindow is the number of jobs over which that mean moves.
+	// keyMeanWindow is the number of jobs that a tenant's moving average of durations covers.
 	keyMeanWindow = 8
-	// A key that yields ranks higher by the time of yieldJobs typical jobs, or by maxYield.
+	// Yield adds the duration of yieldJobs average jobs to a tenant's rank, but at most maxYield.
 	yieldJobs = 16
 	maxYield  = second / 4
-	// overallMeanWindow is the number of jobs over which the mean of all keys moves.
+	// overallMeanWindow is the number of jobs that the moving average over all tenants covers.
 	overallMeanWindow = 64
-	// Passes saturate at maxPass, and the origin moves up well before.
+	// Passes are capped at maxPass. They are shifted back towards zero when virtual time reaches rebaseTime.
 	maxPass    = 1 << 61
 	rebaseTime = maxPass / 2
 )
 
-// TimePicker shares worker time among the keys of one priority level. It charges each key for the time that it holds slots, adds a
-// refundable deposit for each job in flight, and serves the lowest total. DESIGN.md has the rule and its bound.
+// TimePicker shares worker time among the tenants of one priority level. It charges each tenant for the time that its
+// jobs run, and adds a refundable deposit for each running job. The tenant with the lowest total goes next. DESIGN.md
+// has the rule and its bound.
 //
-// Every now is the time since an origin of the caller's choice, and must not decrease. One goroutine owns a TimePicker. The zero value is
-// ready. Do not copy it once it is in use.
+// Each now parameter is the time since an origin that the caller chooses, and must not decrease. A TimePicker is not
+// safe for concurrent use. The zero value is ready to use, and must not be copied after first use.
 type TimePicker struct {
 	keys    map[string]*account
-	byRank  accountHeap // the keys that wait
-	byPass  accountHeap // the same
-	debtors accountHeap // neither waiting nor running, and in debt; by pass
-	busy    accountHeap // the keys with jobs in flight; only their being there matters
+	byRank  accountHeap // waiting tenants, ordered by rank
+	byPass  accountHeap // waiting tenants, ordered by pass
+	debtors accountHeap // tenants in debt that neither wait nor run, ordered by pass
+	busy    accountHeap // tenants with running jobs; the order is not used
 
-	meanDuration int64 // the mean duration over all keys
+	meanDuration int64 // the mean job duration over all tenants
 	virtual      int64
-	round        uint64 // lasts as long as any key waits
-	roundStart   int64  // when it began
-	lastTick     int64  // the second in which all keys that wait were last updated
+	round        uint64 // numbers the periods in which at least one tenant waits
+	roundStart   int64  // when the current round began
+	lastTick     int64  // the second in which all busy tenants were last charged
 }
 
-// account is what a TimePicker knows of a key.
+// account is a tenant's state in a TimePicker.
 type account struct {
 	key      string
 	order    uint64
 	weight   int64
 	running  int64
-	mean     int64 // of the durations; 0: unknown
-	pass     int64 // time used, per weight
+	mean     int64 // the mean job duration; 0 if unknown
+	pass     int64 // the worker time used, divided by the weight
 	carry    int64 // the remainder of that division
-	rank     int64 // pass and deposits
+	rank     int64 // the pass plus deposits; the lowest rank goes next
 	since    int64 // when the pass was last updated
 	round    uint64
 	waiting  bool
 	yielding bool
 
-	inRank, inPass, inBusy int // positions in the heaps; inPass also serves for resting
+	inRank, inPass, inBusy int // positions in the heaps; debtors also uses inPass
 }
 
-// Wake says that a key has a job that may start, and where that stands in the order of arrival.
+// Wake marks the tenant key as having a job that may start. order is that job's arrival number, which breaks ties
+// between tenants.
 func (p *TimePicker) Wake(now Microseconds, key string, order uint64) {
 	if a := p.keys[key]; a != nil && a.waiting {
 		if a.order != order {
@@ -81,7 +85,7 @@ func (p *TimePicker) Wake(now Microseconds, key string, order uint64) {
 	p.byPass.push(heapItem{a.pass, order, a, &a.inPass})
 }
 
-// Sleep says that a key has no job that may start. Its running jobs are still charged.
+// Sleep marks the tenant key as having no job that may start. The tenant is still charged for its running jobs.
 func (p *TimePicker) Sleep(key string) {
 	a := p.keys[key]
 	if a == nil || !a.waiting {
@@ -93,8 +97,9 @@ func (p *TimePicker) Sleep(key string) {
 	p.parkIfIdle(a)
 }
 
-// Yield lets keys that are nearly level with a waiting key go first, until [TimePicker.Insist] or Sleep. Use it while the key's next job
-// is costly to fetch. It acts as a deposit of at most a quarter of a second, so the key loses none of its share.
+// Yield lets tenants with nearly the same usage go before the waiting tenant key, until [TimePicker.Insist] or Sleep is
+// called. Use it while the tenant's next job is expensive to fetch. It adds a temporary penalty of at most a quarter of
+// a second, so the tenant loses none of its share.
 func (p *TimePicker) Yield(key string) {
 	if a := p.keys[key]; a != nil && a.waiting {
 		a.yielding = true
@@ -102,7 +107,7 @@ func (p *TimePicker) Yield(key string) {
 	}
 }
 
-// Insist undoes [TimePicker.Yield].
+// Insist removes the temporary penalty that [TimePicker.Yield] gave the tenant key.
 func (p *TimePicker) Insist(key string) {
 	if a := p.keys[key]; a != nil && a.yielding {
 		a.yielding = false
@@ -110,10 +115,10 @@ func (p *TimePicker) Insist(key string) {
 	}
 }
 
-// Waiting returns the number of keys that wait.
+// Waiting returns the number of tenants that have a job that may start.
 func (p *TimePicker) Waiting() int { return len(p.byRank) }
 
-// Next returns the key that gets the next free slot. It returns false when no key waits.
+// Next returns the tenant that should get the next free worker slot. It returns false if no tenant is waiting.
 func (p *TimePicker) Next(now Microseconds) (key string, ok bool) {
 	if len(p.byRank) == 0 {
 		return "", false
@@ -122,7 +127,8 @@ func (p *TimePicker) Next(now Microseconds) (key string, ok bool) {
 	return p.byRank[0].account.key, true
 }
 
-// Start notes that a job of a key takes a slot. The key has this weight from now on. Follow each Start with one [TimePicker.End].
+// Start records that a job of the tenant key has started, and sets the tenant's weight to w. Call [TimePicker.End]
+// exactly once with the returned Ticket.
 func (p *TimePicker) Start(now Microseconds, key string, w Weight) Ticket {
 	a := p.activate(key)
 	p.chargeElapsed(a, int64(now))
@@ -136,7 +142,8 @@ func (p *TimePicker) Start(now Microseconds, key string, w Weight) Ticket {
 	return Ticket{weight: w.orOne(), contested: len(p.byRank) > 1 || len(p.byRank) == 1 && !a.waiting}
 }
 
-// End notes that a job has freed its slot, for any reason, after holding it for a time.
+// End records that a job of the tenant key has stopped running, for any reason. t is the Ticket from
+// [TimePicker.Start], and held is how long the job occupied its worker slot.
 func (p *TimePicker) End(now Microseconds, key string, t Ticket, held Microseconds) {
 	a := p.keys[key]
 	if a == nil || a.running == 0 {
@@ -147,7 +154,7 @@ func (p *TimePicker) End(now Microseconds, key string, t Ticket, held Microsecon
 		p.busy.remove(a.inBusy)
 	}
 	d := max(int64(held), 0)
-	if t != (Ticket{}) && !t.contested { // using idle workers leaves a debt of one job at most
+	if t != (Ticket{}) && !t.contested { // using idle workers leaves a debt of at most one job
 		a.pass = min(a.pass, p.virtual+scaledTime(1, d)/a.weight)
 	}
 	p.meanDuration += (d - p.meanDuration) / overallMeanWindow
@@ -159,7 +166,8 @@ func (p *TimePicker) End(now Microseconds, key string, t Ticket, held Microsecon
 	p.parkIfIdle(a)
 }
 
-// activate returns the account of a key that is about to wait or run.
+// activate returns the account of a tenant that is about to wait or run. It creates a missing account, and removes an
+// idle one from the debtors heap.
 func (p *TimePicker) activate(key string) *account {
 	a := p.keys[key]
 	switch {
@@ -175,7 +183,8 @@ func (p *TimePicker) activate(key string) *account {
 	return a
 }
 
-// parkIfIdle keeps the debt of a key that neither waits nor runs.
+// parkIfIdle moves a tenant to the debtors heap if it has no waiting or running jobs. It then drops the debts that have
+// expired.
 func (p *TimePicker) parkIfIdle(a *account) {
 	if !a.waiting && a.running == 0 {
 		p.debtors.push(heapItem{a.pass, a.order, a, &a.inPass})
@@ -183,7 +192,8 @@ func (p *TimePicker) parkIfIdle(a *account) {
 	p.dropDebts()
 }
 
-// dropDebts drops debts by the same rules as a Picker.
+// dropDebts deletes the idle tenants whose pass virtual time has reached, and the smallest debts beyond maxDebts. If no
+// tenant is waiting, it deletes all idle tenants.
 func (p *TimePicker) dropDebts() {
 	for len(p.debtors) > 0 && (len(p.byRank) == 0 || p.debtors[0].value <= p.virtual || len(p.debtors) > maxDebts) {
 		delete(p.keys, p.debtors[0].account.key)
@@ -191,7 +201,8 @@ func (p *TimePicker) dropDebts() {
 	}
 }
 
-// chargeElapsed charges a key for the slots that it has held since its last update. Earlier rounds do not count.
+// chargeElapsed adds to a tenant's pass the worker time that its jobs have used since the last update. Usage from
+// earlier rounds is discarded. A round ends when no tenant is waiting.
 func (p *TimePicker) chargeElapsed(a *account, now int64) {
 	if a.round != p.round {
 		a.round, a.since = p.round, p.roundStart
@@ -205,7 +216,7 @@ func (p *TimePicker) chargeElapsed(a *account, now int64) {
 	a.since = now
 }
 
-// updateRank computes a key's rank, and moves it in the heaps.
+// updateRank recomputes a tenant's rank from its pass and deposits, and restores the order of the heaps.
 func (p *TimePicker) updateRank(a *account) {
 	a.rank = a.pass + scaledTime(a.running, second+a.mean/depositDivisor)/a.weight
 	if a.yielding {
@@ -217,8 +228,8 @@ func (p *TimePicker) updateRank(a *account) {
 	}
 }
 
-// advance raises virtual time to the lowest pass of those that wait. Once a second it first updates all of them that have jobs in flight;
-// the deposit covers what a pass lacks in between.
+// advance raises virtual time to the lowest pass among the waiting tenants. Once a second, it first charges all tenants
+// that have running jobs. In between, their deposits cover the time that is not yet charged.
 func (p *TimePicker) advance(now int64) {
 	if tick := now / second; tick > p.lastTick {
 		p.lastTick = tick
@@ -238,7 +249,8 @@ func (p *TimePicker) advance(now int64) {
 	}
 }
 
-// rebase moves the origin up to virtual time. That keeps the order of every heap, because no pass in one lies behind it.
+// rebase subtracts virtual time from every pass and rank and resets it to zero, to prevent overflow. The heaps stay
+// ordered, because none of their values is below virtual time.
 func (p *TimePicker) rebase() {
 	for _, a := range p.keys {
 		a.pass = max(a.pass-p.virtual, 0)
@@ -252,7 +264,8 @@ func (p *TimePicker) rebase() {
 	p.virtual = 0
 }
 
-// scaledTime returns the time of n slots, ready to be divided by a weight. It saturates.
+// scaledTime returns the worker time of n jobs that run for d microseconds, multiplied by One so that it can be divided
+// by a Weight. The result is capped at maxPass.
 func scaledTime(n, d int64) int64 {
 	scale := n * int64(One)
 	if scale > 0 && d > maxPass/scale {

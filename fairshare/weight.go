@@ -5,31 +5,31 @@ import (
 	"strings"
 )
 
-// Weight is how large a share a key is due, in thousandths: 1000 is a weight
-// of one, 3000 is due three turns for each turn of a key that weighs 1000.
-// Valid weights are 1 (0.001) to [MaxWeight] (1000). Any other value but [Free],
-// the zero value included, counts as [One] wherever this package takes a weight:
-// a poisoned weight must never stall or favour anybody. Whoever reads weights
-// from outside checks them with [Weight.Valid] first and counts the bad ones.
+// Weight is a tenant's relative share, in thousandths. A tenant with Weight 3000 gets three turns for each turn of a
+// tenant with Weight 1000.
+//
+// Valid weights range from 1 (0.001) to [MaxWeight] (1000). This package treats any other value except [Free] as [One],
+// including zero, so that a corrupt weight cannot stall or favour a tenant. Callers should check weights from external
+// input with [Weight.Valid], and count the invalid ones.
 type Weight int32
 
 const (
-	// One is the weight of a key about which nothing else is known.
+	// One is the default weight.
 	One Weight = 1000
 	// MinWeight is the smallest valid weight, one thousandth.
 	MinWeight Weight = 1
 	// MaxWeight is the largest valid weight, one thousand.
 	MaxWeight Weight = 1_000_000
-	// Free is for turns that cost nothing. Where nobody pays, the key whose next message arrived first is next.
+	// Free is a special weight whose turns are not charged. If all turns are free, tenants are served in the arrival
+	// order of their jobs.
 	Free Weight = -1 << 31
 )
 
 // Valid reports whether w lies in [MinWeight, MaxWeight].
 func (w Weight) Valid() bool { return w >= MinWeight && w <= MaxWeight }
 
-// ParseWeight reads a decimal number from 0.001 to 1000. Further decimals, as
-// programs write them when they divide, are cut off. It reads digit by digit:
-// a float would round.
+// ParseWeight parses a decimal number from 0.001 to 1000, and reports whether it is valid. It truncates digits after
+// the third decimal, which programs often produce by division. It does not parse a float, because that would round.
 func ParseWeight(s string) (w Weight, ok bool) {
 	whole, decimals, dotted := strings.Cut(s, ".")
 	if whole == "" || dotted && decimals == "" {
@@ -44,12 +44,12 @@ func ParseWeight(s string) (w Weight, ok bool) {
 	return w, true
 }
 
-// String writes the weight as [ParseWeight] reads it: 3, 0.5.
+// String formats the weight as a decimal number that [ParseWeight] accepts, such as 3 or 0.5.
 func (w Weight) String() string {
 	return strconv.FormatFloat(float64(w)/1000, 'f', -1, 64)
 }
 
-// orOne gives w, or One when w is not valid.
+// orOne returns w if it is valid, and One otherwise.
 func (w Weight) orOne() Weight {
 	if w.Valid() {
 		return w

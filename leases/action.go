@@ -1,41 +1,44 @@
 package leases
 
-// ActionKind says what the shell has to do.
+// ActionKind identifies an [Action] that a [Machine] asks its owner to perform.
 type ActionKind uint8
 
 const (
-	// Read asks for the record at the store's leader; the answer is given to [Machine.ReadDone].
+	// Read asks the owner to read the lease record from the store's leader, and to pass the result to
+	// [Machine.ReadDone].
 	Read ActionKind = iota + 1
-	// Write asks for a compare-and-set; the answer is given to [Machine.Stored] or [Machine.NotStored].
+	// Write asks the owner to write the lease record by compare-and-set, and to pass the result to [Machine.Stored] or
+	// [Machine.NotStored].
 	Write
-	// Begin says that a tenure has begun.
+	// Begin reports that this candidate has acquired the lease.
 	Begin
-	// End says that a tenure has ended. Nothing may be handed out, and nothing of it may be settled any more.
+	// End reports that this candidate no longer holds the lease. The owner must stop delivering jobs, and must not
+	// settle jobs that it delivered under that lease.
 	End
-	// HandOver asks for [Machine.Idle] as soon as nothing is in flight. Nothing more is handed out meanwhile.
+	// HandOver asks the owner to stop delivering jobs, and to call [Machine.Idle] as soon as no job is in flight.
 	HandOver
-	// Keep takes HandOver back: the one it was for has gone.
+	// Keep cancels a HandOver, because the intended successor is gone.
 	Keep
 )
 
-// Action is something that the shell has to do. Actions are carried out in order; Read and Write do not wait for their
-// answers.
+// Action is a request or notification from a [Machine] to its owner. The owner performs actions in order. It starts a
+// Read or Write without waiting for the response.
 type Action struct {
 	Kind     ActionKind
-	Request  uint64 // Read, Write: to be given back with the answer
-	Record   Record // Write: what to write
-	Expected uint64 // Write: at which revision; 0 if there must be nothing
-	Fence    uint64 // Begin, End
-	Reason   Reason // End
+	Request  uint64 // Read, Write: the number to pass back with the result
+	Record   Record // Write: the record to store
+	Expected uint64 // Write: the expected revision; 0 if no record may exist
+	Fence    uint64 // Begin, End: the fencing token of the lease
+	Reason   Reason // End: why the lease ended
 }
 
-// Reason says why a tenure ended, as it is logged.
+// Reason says why a candidate stopped holding the lease. Its value appears in logs.
 type Reason string
 
 const (
-	Expired    Reason = "expired"     // trust ran out before a renewal was confirmed
-	Replaced   Reason = "replaced"    // another holder's record, or its release, was seen
+	Expired    Reason = "expired"     // no renewal was confirmed before the trust deadline
+	Replaced   Reason = "replaced"    // another holder's claim or release was seen
 	Vanished   Reason = "vanished"    // the record was deleted, or the bucket is gone
-	HandedOver Reason = "handed over" // given to a higher candidate, between two messages
-	Released   Reason = "released"    // no longer wanted here
+	HandedOver Reason = "handed over" // given to a higher-priority candidate between two jobs
+	Released   Reason = "released"    // this candidate no longer wants the lease
 )

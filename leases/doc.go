@@ -1,62 +1,71 @@
-// Package leases is the right to be a queue's single active consumer: of all candidates at most one holds it, someone
-// always gets it, and each time that it is held has a number, the fence, which only grows.
+// Package leases elects a queue's single active consumer. At most one candidate holds the lease at a time, and a free
+// lease is always claimed while a candidate wants it. Each new claim gets a higher fencing token.
 //
 // # Concepts
 //
-// A lease is one record of the coordination bucket. It names its holder, and is written by compare-and-set only. A candidate
-// wants the lease while it has demand. A tenure is one time of holding it, from a claim to its end. The fence is its number: higher than
-// every one that the claimant has seen, and no lower than the microseconds of its clock. What an application writes to can remember the
-// highest fence it has seen, and refuse lower ones.
+// A lease is one record in the coordination bucket. The record names the holder, and is written only by
+// compare-and-set. A candidate wants the lease while it has demand for jobs. A standby is a candidate that wants the
+// lease and does not hold it.
 //
-// A holder trusts its lease until
+// A lease epoch is one uninterrupted period in which a candidate holds the lease. The fence is the epoch's fencing
+// token. It is higher than every fence that the claimant has seen, and no lower than the claimant's clock in
+// microseconds. The application's storage can remember the highest fence it has seen, and refuse writes with a lower one.
+//
+// A holder relies on its lease until the trust deadline,
 //
 //	(time when the last acknowledged write was sent) + 2/3 TTL
 //
-// and renews it every TTL/5. A standby claims it when the record says that it was released, or when the record has been unchanged for
-// the holder's TTL since this standby first saw it. Both use their own monotonic clock. DESIGN.md has the proof that tenures do not
-// overlap.
+// and renews the lease every TTL/5. A standby claims the lease when the record is marked as released, or when the record
+// has not changed for the holder's TTL since the standby first saw it. Each candidate uses only its own monotonic clock.
+// DESIGN.md proves that epochs do not overlap.
 //
-//	           wanted                  claim landed, trust not over
+//	           wanted               claim stored before trust deadline
 //	┌──────┐ ──────────> ┌─────────┐ ──────────────────────────────> ┌─────────┐ ──┐ renewed
 //	│ idle │             │ standby │                                 │ holding │ <─┘ every TTL/5
 //	└──────┘ <────────── └─────────┘ <────────────────────────────── └─────────┘
 //	   ^      unwanted      expired, replaced, vanished, handed over   │     ^ │
-//	   │                                                               │     │ │ a higher candidate has come
-//	   │        released: trust ends first, then the record is written │     │ v to stay: nothing more is
-//	   └───────────────────────────────────────────────────────────────┘  yielding   handed out; Idle hands over
+//	   │                                                               │     │ │ a higher-priority candidate is
+//	   │        released: trust ends first, then the record is written │     │ v stable: deliveries stop, and
+//	   └───────────────────────────────────────────────────────────────┘  yielding   Idle completes the handover
 //
-// A tenure whose trust has passed is over for good: the same candidate may claim again at once, with a higher fence.
+// An epoch never resumes after its trust deadline has passed. The same candidate may claim again at once, with a higher
+// fence.
 //
-// Answers can be lost, late, repeated, out of order, or wrong about a conflict. After each write without a clear answer the record is
-// read again. It tells when the write that made it was sent, and so what it is good for, however late it turns up.
+// Responses from the bucket can be lost, late, repeated or reordered, and can report a false conflict. After each write
+// with an unknown outcome, the candidate reads the record again. The record contains the time at which its write was
+// sent, so the writer can compute the trust deadline no matter how late it sees the record.
 //
-// [Machine] decides all of this as a value: it takes events and the time, and returns actions and the next deadline.
-// [Runner] is its shell: one goroutine, one timer, and requests to the bucket.
+// [Machine] is a pure state machine that makes these decisions: it takes events and the time, and returns actions and
+// the next deadline. [Runner] drives a Machine with one goroutine, one timer and requests to the bucket.
 //
-// # Who holds it
+// # Priorities
 //
-// The live candidate with the highest priority. Standbys give way for a moment (a hundred milliseconds) to a higher one
-// and then claim all the same. A holder that has seen a higher candidate for half a TTL hands over between two messages: it
-// names the successor in the record. If that one does not take it, the next attempt waits twice as long.
+// The live candidate with the highest priority should hold the lease. A standby that knows of a higher-priority
+// candidate delays its claim by about 100 ms, and then claims anyway. A holder that has seen a higher-priority candidate
+// for half a TTL hands the lease over between two jobs, by naming that candidate as the successor in the record. If the
+// successor does not claim the lease, the holder waits twice as long before the next handover.
 //
 // # Guarantees
 //
-//   - Tenures never overlap, whatever is lost, late or repeated, as long as monotonic clocks differ in speed by less than a fifth.
-//   - Fences grow from tenure to tenure, whatever the clocks say. Where the record is lost (somebody deleted it, or the whole bucket, or
-//     a power cut took the server's last writes), they still grow if the agents' clocks agree, or if the next holder knew the last one.
-//   - A timeout or a false conflict does not end a tenure whose record is still its own, while it is trusted.
-//   - Never nobody: a standby claims after a release at once, after a crash when the TTL has passed, also when its watch
-//     has fallen silent. A write that was carried out although nobody was told is adopted, or released.
-//   - A holder ends its tenure as soon as it learns that the record was replaced or deleted, or that the bucket is gone.
-//   - A machine is deterministic and does nothing on its own. [Runner.Held] takes no lock.
+//   - Epochs never overlap, even if messages are lost, late or repeated, as long as the monotonic clocks differ in speed
+//     by less than a fifth.
+//   - The fence grows from epoch to epoch, whatever the clocks say. The record can be lost if it or the bucket is deleted,
+//     or if a power cut takes the server's last writes. The fence then still grows if the agents' clocks agree, or if the
+//     next holder has seen the previous fence.
+//   - Before the trust deadline, a timeout or a false conflict does not end an epoch whose record is still stored.
+//   - The lease does not stay vacant. A standby claims it at once after a release, and one TTL after a crash, even if the
+//     standby's watch has stalled. A candidate adopts or releases a claim that was stored without a confirmation.
+//   - A holder ends its epoch as soon as it learns that the record was replaced or deleted, or that the bucket is gone.
+//   - A Machine is deterministic and acts only when it is called. [Runner.Held] takes no lock.
 //
 // # Non-guarantees
 //
-//   - A lease does not stop a paused process, nor an application that works on what it was given before: only a fence that
-//     is checked where the effects happen does. Between the check and the write to the application there is a moment, too.
-//   - A machine that is suspended, or moved as a snapshot, may stop its monotonic clock: after that only the fence protects.
-//   - A candidate that first looks after the record was lost, or was cut off since before it was claimed, cannot know of a holder that has
-//     not noticed yet (at most TTL/5 when its renewals get through). All others wait, by the longest TTL that they have seen.
-//   - Nothing is fair among equal candidates: the first to claim holds.
-//   - Takeover after a crash takes the TTL, however clear the crash may look from outside; DESIGN.md says why.
+//   - A lease does not stop a paused process, or an application that is still running an earlier job. Only a fence that
+//     the storage checks can stop them. Time also passes between the lease check and the delivery to the application.
+//   - A host that is suspended, or moved as a snapshot, may stop its monotonic clock. Only the fence protects against that.
+//   - After the record is lost, the holder may not notice for up to TTL/5 if its renewals get through. A candidate that
+//     first reads after the loss, or that has been disconnected since before the holder's claim, cannot know of that
+//     holder. All other candidates wait for the longest TTL that they have seen.
+//   - There is no fairness among candidates of equal priority: the first to claim holds the lease.
+//   - A takeover after a crash always takes the TTL, even if the crash is obvious from outside. DESIGN.md says why.
 package leases

@@ -5,39 +5,40 @@ import (
 	"time"
 )
 
-// Config is what a candidate is made from. It does not change afterwards.
+// Config identifies a candidate for a lease and sets its TTL. It is fixed for the life of a [Machine].
 type Config struct {
-	ID   string // names the candidate, uniquely among those that live at the same time
-	Boot string // unique to this run of the candidate
-	// TTL is how long others wait for a holder that is silent. Candidates may differ: everybody goes by the holder's.
+	ID   string // the candidate's name, unique among running candidates
+	Boot string // the incarnation id, which differs at every start
+	// TTL is how long other candidates wait for a renewal before they claim the lease. Candidates may have different
+	// TTLs, and all of them use the current holder's.
 	TTL time.Duration
 }
 
-// trustPeriod is for how long after it was sent an acknowledged write is relied upon.
+// trustPeriod returns how long a holder may rely on an acknowledged write, counted from when the write was sent.
 func (c Config) trustPeriod() time.Duration { return c.TTL * 2 / 3 }
 
-// renewInterval is the time between two renewals: three can fail before trust ends.
+// renewInterval returns the time between two renewals. It lets three renewals fail before the trust period ends.
 func (c Config) renewInterval() time.Duration { return c.TTL / 5 }
 
-// requestTimeout is for how long an answer is waited for.
+// requestTimeout returns how long the machine waits for the response to a read or write.
 func (c Config) requestTimeout() time.Duration { return c.TTL / 12 }
 
-// ErrGone says that the bucket does not exist. No lease can be held until it is made again.
+// ErrGone means that the coordination bucket does not exist. No lease can be held until the bucket is created again.
 var ErrGone = errors.New("leases: the bucket is gone")
 
-// Jitter draws numbers in [0, n), as rand.Int64N does. Only waiting times come from it.
+// Jitter returns a random number in [0, n), as rand.Int64N does. A [Machine] uses it only to randomize delays.
 type Jitter func(n int64) int64
 
-// Machine decides for one candidate about one lease. It is a value without goroutine, lock, clock, random numbers or I/O:
-// its owner tells it what happened and when, by the process's monotonic clock, carries out [Machine.Actions], and calls
-// [Machine.Tick] when [Machine.Deadline] has come. Events may be late; time must not go back.
+// Machine is the state machine of one candidate for one lease. It has no goroutine, lock, clock, random source or I/O
+// of its own. Its owner reports each event with the time of the process's monotonic clock, performs [Machine.Actions],
+// and calls [Machine.Tick] at [Machine.Deadline]. Events may arrive late, but the time must never decrease.
 //
-// Every method that takes now is an event. After each of them the owner first takes over [Machine.Status], and only then
-// carries out the actions, so that nothing is handed out once others have been told that it is not.
+// Every method that takes now is an event. After each event, the owner must apply [Machine.Status] before it performs
+// the actions. This order ensures that deliveries stop before other candidates can see a release.
 type Machine struct {
 	cfg       Config
 	jitter    Jitter
-	startedAt time.Time // what records of this run say of times counts from it
+	startedAt time.Time // the origin of Record.Sent in this incarnation
 
 	wanted   bool
 	priority int
@@ -46,41 +47,44 @@ type Machine struct {
 	view    view
 	current leaseEpoch
 
-	writing        request // in flight; zero when none is
-	reading        request
-	outcomeUnknown bool // what became of a write is not known: nothing is written before a read has told
-	bucketGone     bool // there is no bucket
+	writing request // the write in flight; zero if there is none
+	reading request
+	// outcomeUnknown is set after a write has failed or timed out. It blocks further writes until a read succeeds.
+	outcomeUnknown bool
+	bucketGone     bool // the bucket does not exist
 	lastRequest    uint64
-	learnedAfter   uint64 // the serial when the view was last news
+	learnedAfter   uint64 // the value of lastRequest when the view last changed
 
-	failures  int       // in a row
-	retryAt   time.Time // no read before
-	pollAt    time.Time // when a standby reads although nothing is uncertain: its watch may have fallen silent
-	successor string    // handed over to this candidate, not written yet
-	declined  int       // how often in a row the lease was handed over and not taken
+	failures  int       // consecutive failed requests
+	retryAt   time.Time // the earliest time for the next read
+	pollAt    time.Time // when a standby next polls, in case its watch has stalled
+	successor string    // the candidate to name in the pending release
+	declined  int       // consecutive handovers that the successor did not claim
 
 	actions  []Action
 	deadline time.Time
 }
 
-// view is the newest record that is known.
+// view holds the newest lease record that this candidate has seen, and the times that derive from it.
 type view struct {
 	Seen
 	known      bool
-	since      time.Time // when it was seen for the first time
-	epochSince time.Time // when its tenure was
-	// heldUntil is until when a holder that is not this run may trust the lease, at most.
+	since      time.Time // when this revision was first seen
+	epochSince time.Time // when this record's fence was first seen
+	// heldUntil is the latest time until which another holder may still rely on the lease.
 	heldUntil    time.Time
-	longestTTL   time.Duration // of the TTLs that were seen
-	claimJitter  time.Duration // how much later than possible this candidate claims
-	highestFence uint64        // the highest fence that was ever seen
-	// older is what reads show although something newer is known, since olderSince.
+	longestTTL   time.Duration // the longest TTL seen, including this candidate's
+	claimJitter  time.Duration // a random delay that is added to this candidate's claim
+	highestFence uint64        // the highest fence ever seen
+	// older is a record that reads have returned since olderSince, although a newer revision is known.
 	older      Seen
 	olderSince time.Time
 }
 
+// leaseEpoch is one uninterrupted period in which this candidate holds the lease. The zero value means that the
+// candidate does not hold it.
 type leaseEpoch struct {
-	fence    uint64 // 0: none
+	fence    uint64 // the fencing token; 0 if the lease is not held
 	until    time.Time
 	renewAt  time.Time
 	began    time.Time
@@ -88,52 +92,54 @@ type leaseEpoch struct {
 	idle     bool
 }
 
+// request is a read or write in flight. The zero value means that there is none.
 type request struct {
 	number uint64
 	sent   time.Time
 }
 
-// New makes a machine that does not want the lease. It begins at now.
+// New returns a Machine that starts at now. It does not compete for the lease until [Machine.Want] is called.
 func New(cfg Config, jitter Jitter, now time.Time) *Machine {
 	return &Machine{cfg: cfg, jitter: jitter, startedAt: now}
 }
 
-// Actions returns what is to be done, in order, and forgets it. The slice is valid until the next event.
+// Actions returns the pending actions in order, and clears them. The slice is valid until the next event.
 func (m *Machine) Actions() []Action {
 	out := m.actions
 	m.actions = m.actions[:0]
 	return out
 }
 
-// Deadline returns when Tick is due; zero when nothing is.
+// Deadline returns the time at which the owner must call [Machine.Tick], or the zero time if no timer is needed.
 func (m *Machine) Deadline() time.Time { return m.deadline }
 
-// Quiet says that nothing of this candidate is stored as far as it knows, and nothing is under way: after Unwant it can
-// be forgotten.
+// Quiet reports whether the machine can be discarded after [Machine.Unwant]. That is the case when the candidate
+// neither wants nor holds the lease, no write is in flight or has an unknown outcome, and no claim is left to release.
 func (m *Machine) Quiet() bool {
 	return !m.wanted && m.current.fence == 0 && m.writing.number == 0 && !m.outcomeUnknown && !m.hasUnreleasedRecord()
 }
 
-// hasUnreleasedRecord says that the record names a tenure of this run that is over: nobody trusts it.
+// hasUnreleasedRecord reports whether the stored record still names this incarnation as the holder, although the
+// machine no longer holds the lease. No candidate relies on such a record.
 func (m *Machine) hasUnreleasedRecord() bool {
 	return m.current.fence == 0 && m.view.held() && m.view.Boot == m.cfg.Boot
 }
 
-// Tick says that time has passed.
+// Tick advances the machine to now. It handles timeouts, and starts the reads and writes that are due.
 func (m *Machine) Tick(now time.Time) {
 	m.expire(now)
 	m.advance(now)
 }
 
-// Want says that this candidate wants the lease from now on.
+// Want makes the candidate compete for the lease until [Machine.Unwant] is called.
 func (m *Machine) Want(now time.Time) {
 	m.expire(now)
 	m.wanted = true
 	m.advance(now)
 }
 
-// Unwant says that this candidate does not want the lease any more, and hands nothing out: a tenure ends at once and is
-// released.
+// Unwant stops competing for the lease. If the candidate holds the lease, it gives the lease up at once and writes a
+// release. The owner must already have stopped delivering jobs.
 func (m *Machine) Unwant(now time.Time) {
 	m.expire(now)
 	m.wanted = false
@@ -143,7 +149,7 @@ func (m *Machine) Unwant(now time.Time) {
 	m.advance(now)
 }
 
-// expire ends what has run out: trust, and patience with requests.
+// expire ends the lease epoch if its trust deadline has passed, and gives up on a request that has timed out.
 func (m *Machine) expire(now time.Time) {
 	if m.current.fence != 0 && !now.Before(m.current.until) {
 		m.endEpoch(Expired)
@@ -159,7 +165,8 @@ func (m *Machine) timedOut(r request, now time.Time) bool {
 	return r.number != 0 && !now.Before(r.sent.Add(m.cfg.requestTimeout()))
 }
 
-// advance does everything that is due. It runs at the end of every event, and sets the next deadline.
+// advance starts the reads, renewals, releases and claims that are due, and computes the next deadline. It runs at the
+// end of every event.
 func (m *Machine) advance(now time.Time) {
 	m.deadline = time.Time{}
 	if m.current.fence != 0 {
@@ -167,12 +174,12 @@ func (m *Machine) advance(now time.Time) {
 	}
 	m.readIfDue(now)
 	switch {
-	case m.writing.number != 0 || m.outcomeUnknown: // one write at a time, and none in the dark
+	case m.writing.number != 0 || m.outcomeUnknown: // a write waits until the outcome of the previous one is known
 	case m.current.fence != 0:
 		if m.due(now, m.current.renewAt) {
 			m.write(now, Record{Fence: m.current.fence})
 		}
-	case !now.Before(m.pollAt): // what is known is old: revisions can have been given again since
+	case !now.Before(m.pollAt): // read first: the server may have reused the known revision
 	case m.hasUnreleasedRecord() && (!m.wanted || m.successor != ""):
 		m.write(now, Record{Fence: m.view.Fence, Released: true, Successor: m.successor})
 	case m.wanted && m.view.known && !m.bucketGone:
@@ -190,7 +197,8 @@ func (m *Machine) advance(now time.Time) {
 	}
 }
 
-// readIfDue reads the record when something is uncertain, when nothing is known yet, and when the watch may have fallen silent.
+// readIfDue requests a read of the lease record if a write's outcome is unknown, if no record is known yet, or if the
+// watch may have stalled. It respects the backoff after failed requests.
 func (m *Machine) readIfDue(now time.Time) {
 	at := m.retryAt
 	switch {
@@ -209,7 +217,8 @@ func (m *Machine) readIfDue(now time.Time) {
 	}
 }
 
-// write sends a record of this run at the revision of the view.
+// write adds this candidate's identity, its TTL and the send time to r. It then requests a compare-and-set of r against
+// the newest known revision.
 func (m *Machine) write(now time.Time, r Record) {
 	m.lastRequest++
 	m.writing = request{m.lastRequest, now}
@@ -217,14 +226,14 @@ func (m *Machine) write(now time.Time, r Record) {
 	m.actions = append(m.actions, Action{Kind: Write, Request: m.lastRequest, Record: r, Expected: m.view.Revision})
 }
 
-// abandonWrite gives up the write in flight: whether it is carried out is unknown.
+// abandonWrite stops waiting for the write in flight, and marks its outcome as unknown.
 func (m *Machine) abandonWrite(now time.Time) {
 	m.writing, m.outcomeUnknown = request{}, true
 	m.backOff(now)
 }
 
-// backOff gives the read in flight up, and puts the next one off: not at all after the first failure, then longer and longer, up to a
-// twentieth of the TTL.
+// backOff counts a failed request, and stops waiting for the read in flight. From the third consecutive failure on, it
+// delays the next read exponentially, up to TTL/20.
 func (m *Machine) backOff(now time.Time) {
 	m.reading = request{}
 	if m.failures++; m.failures > 2 {
@@ -232,7 +241,9 @@ func (m *Machine) backOff(now time.Time) {
 	}
 }
 
-// claimAt is when this standby may claim what it sees.
+// claimAt returns the earliest time at which this standby may claim the lease. The time is never before the previous
+// holder's lease has expired. It is slightly later if another candidate is the named successor or has a higher
+// priority.
 func (m *Machine) claimAt() time.Time {
 	v := &m.view
 	at := v.since
@@ -249,13 +260,13 @@ func (m *Machine) claimAt() time.Time {
 	return at
 }
 
-// endEpoch ends the tenure.
+// endEpoch gives up the lease locally, and emits an End action with the reason.
 func (m *Machine) endEpoch(reason Reason) {
 	m.actions = append(m.actions, Action{Kind: End, Fence: m.current.fence, Reason: reason})
 	m.current = leaseEpoch{}
 }
 
-// due says whether a moment has come; if not, it sets the deadline.
+// due reports whether the time at has been reached. If not, it schedules a Tick no later than at.
 func (m *Machine) due(now, at time.Time) bool {
 	if now.Before(at) {
 		m.wakeAt(at)
@@ -264,13 +275,14 @@ func (m *Machine) due(now, at time.Time) bool {
 	return true
 }
 
+// wakeAt moves the machine's deadline to at, unless the deadline is already earlier.
 func (m *Machine) wakeAt(at time.Time) {
 	if m.deadline.IsZero() || at.Before(m.deadline) {
 		m.deadline = at
 	}
 }
 
-// jittered draws a time between half of d and d.
+// jittered returns a random duration between d/2 and d.
 func (m *Machine) jittered(d time.Duration) time.Duration {
 	return d/2 + time.Duration(m.jitter(int64(d/2)+1))
 }

@@ -2,17 +2,19 @@ package leases
 
 import "time"
 
-// Peer is another candidate: it is alive and wants the lease.
+// Peer is another live candidate that wants the same lease.
 type Peer struct {
 	ID       string
-	Priority int       // the highest holds
-	since    time.Time // it has had its priority
+	Priority int       // the candidate with the highest value should hold the lease
+	since    time.Time // when the peer was first seen with this priority
 }
 
-// maxDeclined bounds how much longer a holder waits each time that nobody took what it handed over: 64 times.
+// maxDeclined caps the handover backoff. The wait doubles after each handover that the successor does not claim, up to
+// 64 times its initial length.
 const maxDeclined = 6
 
-// Peers says which other candidates there are now, and this candidate's own priority. The slice is the machine's from now on.
+// Peers sets this candidate's priority and replaces the list of the other candidates. The machine takes ownership of
+// the slice others.
 func (m *Machine) Peers(now time.Time, priority int, others []Peer) {
 	m.expire(now)
 	for i := range others {
@@ -28,8 +30,8 @@ func (m *Machine) Peers(now time.Time, priority int, others []Peer) {
 	m.advance(now)
 }
 
-// isOutranked says that a higher candidate than this one lives. One that has just held the lease, and released it or died,
-// does not count.
+// isOutranked reports whether a live peer has a higher priority than this candidate. It ignores the previous holder,
+// which has just released the lease or died.
 func (m *Machine) isOutranked() bool {
 	for _, p := range m.peers {
 		if p.Priority > m.priority && p.ID != m.view.Holder {
@@ -39,7 +41,8 @@ func (m *Machine) isOutranked() bool {
 	return false
 }
 
-// advanceHandover hands over to a higher candidate that has come to stay.
+// advanceHandover starts, cancels or completes the handover of the lease to a higher-priority peer. The handover
+// completes only after the owner has called Idle.
 func (m *Machine) advanceHandover(now time.Time) {
 	t, higher := &m.current, m.pickSuccessor(now)
 	switch {
@@ -55,8 +58,10 @@ func (m *Machine) advanceHandover(now time.Time) {
 	}
 }
 
-// pickSuccessor names the candidate that should hold the lease instead of this one: the highest of those that have stayed for half a TTL in
-// this tenure, the first by name among equals; "" is nobody. It sets the deadline for the next one to have stayed.
+// pickSuccessor returns the ID of the peer that should take over the lease, or "" if there is none. A peer qualifies if
+// it has had a higher priority than this candidate for half a TTL of the current epoch, or for longer after unclaimed
+// handovers. The highest priority wins, and then the lowest ID. It schedules a Tick for when the next peer will
+// qualify.
 func (m *Machine) pickSuccessor(now time.Time) string {
 	var best Peer
 	for _, p := range m.peers {
@@ -77,8 +82,8 @@ func (m *Machine) pickSuccessor(now time.Time) string {
 	return best.ID
 }
 
-// Idle says that nothing is in flight, in answer to [HandOver], and that nothing will be handed out before [Keep] or the
-// next [Begin].
+// Idle reports to the machine that no job is in flight, in response to a [HandOver] action. The owner must not deliver
+// jobs again before a [Keep] or the next [Begin].
 func (m *Machine) Idle(now time.Time) {
 	m.expire(now)
 	m.current.idle = m.current.yielding

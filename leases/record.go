@@ -8,36 +8,40 @@ import (
 // MaxTTL is the longest TTL that a record may have.
 const MaxTTL = time.Hour
 
-// Record is what is stored of a lease. The zero Record stands for a lease without a record, or with a deleted one.
+// Record is the value that is stored in the bucket for a lease. The zero Record means that the value is missing or was
+// deleted.
 type Record struct {
-	Holder   string `json:"holder"` // the candidate that holds it, or has released it
+	Holder   string `json:"holder"` // the candidate that holds the lease, or that released it
 	Released bool   `json:"released,omitempty"`
-	Boot     string `json:"boot"`  // of the holder's run
-	Fence    uint64 `json:"fence"` // of the tenure
-	// Sent is when the record was sent, by the monotonic clock of the holder's run: only that one can tell what it means.
+	Boot     string `json:"boot"`  // the holder's incarnation id
+	Fence    uint64 `json:"fence"` // the fencing token of the holder's claim
+	// Sent is the time at which the record was sent, measured from the start of the holder's Machine. Only that Machine
+	// can interpret it.
 	Sent      time.Duration `json:"sent"`
-	TTL       time.Duration `json:"ttl"`                 // how long others wait for a holder that is silent
-	Successor string        `json:"successor,omitempty"` // of a released one: who is to claim it first; "" is anybody
+	TTL       time.Duration `json:"ttl"`                 // how long other candidates wait for a renewal
+	Successor string        `json:"successor,omitempty"` // in a release, the candidate that should claim first; "" is any
 }
 
-// Seen is a record at the revision at which it was stored. Without a record that is the revision of the mark of its deletion, or 0.
+// Seen is a lease record together with its revision in the bucket. If the record was deleted, Revision is that of the
+// delete marker. If there is no marker either, Revision is 0.
 type Seen struct {
 	Revision uint64
 	Record
 }
 
-// absent says that there is no record.
+// absent reports whether r is the zero Record, which stands for a missing or deleted record.
 func (r Record) absent() bool { return r == Record{} }
 
-// held says that the record names a holder.
+// held reports whether the record names a holder that has not released the lease.
 func (r Record) held() bool { return !r.absent() && !r.Released }
 
 func (r Record) encode() []byte {
-	b, _ := json.Marshal(r) // cannot fail: strings and numbers
+	b, _ := json.Marshal(r) // cannot fail: the record has only plain values
 	return b
 }
 
-// decode reads a stored value. Empty means that there is no record. A value that makes no sense is waited for like any other holder.
+// decode parses a stored lease record. An empty value gives the zero Record. An invalid value gives a record with a
+// placeholder holder, so that candidates wait for it to expire like any other lease.
 func decode(value []byte) (r Record) {
 	if len(value) == 0 {
 		return Record{}

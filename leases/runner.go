@@ -13,17 +13,18 @@ import (
 	"github.com/fairlead/fairlead/agent/loop"
 )
 
-// ErrNotReleased says that a runner stopped before the release was confirmed. The tenure is over here; others may have to wait for the TTL.
+// ErrNotReleased is returned by [Runner.Stop] if the release of the lease was not confirmed in time. The runner no
+// longer holds the lease, but other candidates may have to wait for the TTL.
 var ErrNotReleased = errors.New("leases: stopped without a confirmed release")
 
-// Bucket is what leases need of the coordination bucket. [bucket.Bucket] is one.
+// Bucket is the part of the coordination bucket that a [Runner] uses. [bucket.Bucket] implements it.
 type Bucket interface {
 	Read(ctx context.Context, key string) (bucket.Entry, error)
 	Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error)
 }
 
-// Runner runs one candidate for one lease: a loop that owns a [Machine], a timer, and requests to a [Bucket]. All its methods can be
-// called from several goroutines.
+// Runner competes for one lease on behalf of one candidate. It drives a [Machine] from an event loop with a timer, and
+// sends the machine's reads and writes to a [Bucket]. Its methods are safe for concurrent use.
 type Runner struct {
 	bucket Bucket
 	key    string
@@ -31,23 +32,25 @@ type Runner struct {
 	notify func(Action)
 
 	status   atomic.Pointer[Status]
-	ctx      context.Context // of all requests
+	ctx      context.Context // the parent context of all requests
 	cancel   context.CancelFunc
 	requests sync.WaitGroup
 	stop     sync.Once
-	err      error // of Stop
+	err      error // the result of Stop
 
-	loop     *loop.Loop // owns what follows
+	loop     *loop.Loop // owns the fields below
 	m        *Machine
 	timer    *time.Timer
 	released chan struct{} // closed when the release is confirmed; nil before Stop
 }
 
-// Event is something that a machine is told.
+// Event is a call of one of a [Machine]'s event methods, such as (*Machine).Want. Pass it to [Runner.Tell].
 type Event func(m *Machine, now time.Time)
 
-// Run starts a candidate for the lease that is kept in a record of the bucket. tell is told of Begin, End, HandOver and Keep, in order, from
-// one goroutine; it must not block. The status has changed already then.
+// Run starts a Runner for the lease that is stored under key in b.
+//
+// The Runner calls notify for each Begin, End, HandOver and Keep action, in order and from one goroutine. notify must
+// not block. When it is called, [Runner.Status] already reflects the action.
 func Run(b Bucket, key string, cfg Config, notify func(Action)) *Runner {
 	r := &Runner{bucket: b, key: key, cfg: cfg, notify: notify, loop: loop.New(), m: New(cfg, rand.Int64N, time.Now())}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -56,7 +59,7 @@ func Run(b Bucket, key string, cfg Config, notify func(Action)) *Runner {
 	return r
 }
 
-// Tell tells the machine something that has happened, such as (*Machine).Want.
+// Tell queues an event, such as (*Machine).Want, for the runner's state machine.
 func (r *Runner) Tell(e Event) {
 	r.loop.Post(func() {
 		e(r.m, time.Now())
@@ -64,8 +67,9 @@ func (r *Runner) Tell(e Event) {
 	})
 }
 
-// Stop ends a tenure, releases the lease and waits until everything is over, or ctx is: then it returns [ErrNotReleased], if there was
-// something to release. Nothing may be in flight. It can be called again, with the same answer.
+// Stop releases the lease, and waits until the release is confirmed and the runner has shut down. If ctx ends while a
+// release is still unconfirmed, Stop returns [ErrNotReleased]. No job may be in flight when Stop is called. Further
+// calls return the same result.
 func (r *Runner) Stop(ctx context.Context) error {
 	r.stop.Do(func() {
 		released := make(chan struct{})
@@ -86,22 +90,24 @@ func (r *Runner) Stop(ctx context.Context) error {
 	return r.err
 }
 
-// Held returns the fence of the present tenure, and until when it lasts unless a renewal is confirmed before: until then messages may be
-// handed out and settled. It takes no lock, and is to be asked as late as possible. The fence is 0 without a tenure.
+// Held returns the fencing token of the lease, or 0 if this candidate does not hold it. Jobs may be delivered and
+// settled before the time until, which each confirmed renewal extends. Held takes no lock, so call it immediately
+// before each use of the lease.
 func (r *Runner) Held() (fence uint64, until time.Time) {
 	s := r.status.Load()
 	return s.Fence, s.Until
 }
 
-// Status returns what is known, to be shown.
+// Status returns the latest known state of the lease, for display.
 func (r *Runner) Status() Status { return *r.status.Load() }
 
-// Watched says that the bucket's watch has shown the lease's record.
+// Watched passes the runner an update of the lease record from the bucket's watch.
 func (r *Runner) Watched(e bucket.Entry) {
 	r.Tell(func(m *Machine, now time.Time) { m.Stored(now, 0, decodeEntry(e)) })
 }
 
-// runActions makes what the machine says come true, in the order that [Machine] asks for.
+// runActions publishes the machine's status, performs its pending actions and resets the timer. The status comes first,
+// so that deliveries stop before a release is sent.
 func (r *Runner) runActions() {
 	if s := r.m.Status(); s != *r.status.Load() {
 		r.status.Store(&s)
@@ -125,11 +131,13 @@ func (r *Runner) runActions() {
 	}
 }
 
-// requestContext returns the context of a request. An answer is worth having after the machine has asked again, too.
+// requestContext returns the context for one bucket request. It lasts twice as long as the machine's request timeout,
+// because the machine can still use a late response.
 func (r *Runner) requestContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(r.ctx, 2*r.cfg.requestTimeout())
 }
 
+// write performs the compare-and-set of a Write action, and reports the outcome to the machine.
 func (r *Runner) write(a Action) {
 	ctx, cancel := r.requestContext()
 	defer cancel()
@@ -143,6 +151,7 @@ func (r *Runner) write(a Action) {
 	})
 }
 
+// read fetches the lease record, and reports it to the machine under the request's number.
 func (r *Runner) read(number uint64) {
 	ctx, cancel := r.requestContext()
 	defer cancel()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// plantedBug is a way to get it wrong.
+// plantedBug is a deliberate mistake that the simulation's checks must catch.
 type plantedBug uint8
 
 const (
@@ -49,7 +49,7 @@ type simAgent struct {
 	repliedAt int64
 
 	fence uint64 // of the tenure that it believes in
-	until int64  // of the world's time
+	until int64  // of the simulation's time
 	over  bool
 	open  bool
 }
@@ -157,7 +157,7 @@ func (a *simAgent) runActions() {
 	actions := a.m.Actions()
 	for _, act := range actions {
 		if act.Kind == End && act.Reason != Expired {
-			a.over = true // that, at least, every control obeys
+			a.over = true // that, at least, every planted bug obeys
 		}
 	}
 	a.applyStatus()
@@ -240,7 +240,7 @@ func (a *simAgent) applyStatus() {
 	}
 }
 
-// checkEnd checks that a tenure was not given up for nothing.
+// checkEnd checks that a lease was not given up for nothing.
 func (a *simAgent) checkEnd(act Action) {
 	r := a.w.store.current()
 	if (act.Reason == Replaced || act.Reason == Vanished) && !a.w.store.gone && a.w.at >= a.w.excused && r.held() && r.Boot == a.cfg.Boot && r.Fence == act.Fence {

@@ -8,12 +8,12 @@ import (
 
 // simClock is the clock of one process: it runs a little fast or slow, starts anywhere, and its time of day jumps.
 type simClock struct {
-	epoch int64 // monotonic nanoseconds at the world's time 0
+	epoch int64 // monotonic nanoseconds at the simulation's time 0
 	drift int64 // parts in a thousand
 	wall  time.Duration
 }
 
-// local returns the process's time at a moment of the world.
+// local returns the process's time at a moment of the simulation.
 func (c *simClock) local(at int64) time.Time {
 	return clockTime(c.epoch+at+at*c.drift/1000, c.wall+time.Duration(at))
 }

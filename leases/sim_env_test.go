@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// simulation is a simulation: agents, their machines, the store, and everything that goes wrong, all from one seed.
+// simulation holds the agents, their machines, the store, and everything that goes wrong, all from one seed.
 type simulation struct {
 	rnd    *rand.Rand
 	at     int64 // nanoseconds
@@ -70,7 +70,7 @@ func (w *simulation) after(d int64, do func()) {
 	heap.Push(&w.events, simEvent{w.at + d, w.serial, do})
 }
 
-// run runs the world up to a moment, or until a promise is broken.
+// run runs the simulation up to a moment, or until a promise is broken.
 func (w *simulation) run(until time.Duration) {
 	for w.failure == "" && len(w.events) > 0 && w.events[0].at <= int64(until) {
 		e := heap.Pop(&w.events).(simEvent)
@@ -98,7 +98,7 @@ func (w *simulation) logf(format string, args ...any) {
 	}
 }
 
-// injectFaults lets things happen to agents and to the bucket, twice a second, while the weather is bad.
+// injectFaults applies random faults to the agents and the bucket twice a second, at the current fault rates.
 func (w *simulation) injectFaults() {
 	for _, a := range w.agents {
 		switch {
@@ -149,7 +149,7 @@ func (w *simulation) cut(a *simAgent) {
 	})
 }
 
-// checkVacancy watches that the lease does not lie about, once that is asked for.
+// checkVacancy fails the run if the lease stays vacant for longer than requireHolder allows.
 func (w *simulation) checkVacancy() {
 	wanted := false
 	for _, a := range w.agents {
@@ -178,7 +178,7 @@ func (w *simulation) endVacancy() {
 	w.vacantSince = 0
 }
 
-// requireHolder lets nobody-holds count from now on, for longer than allowed.
+// requireHolder limits how long the lease may be vacant from now on.
 func (w *simulation) requireHolder(allowed time.Duration) {
 	w.demanding, w.allowed, w.worst = w.at, int64(allowed), 0
 }

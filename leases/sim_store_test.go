@@ -7,7 +7,7 @@ import (
 
 var errRefused = errors.New("refused")
 
-// faultRates is how badly the world treats requests, in parts per thousand.
+// faultRates holds the probability of each fault, in parts per thousand.
 type faultRates struct {
 	lost, unanswered, falseConflict, twice, refused, stale, slow int
 	cut, pause, kill, demand, silence, bucket, remove, lose      int // per chance, twice a second

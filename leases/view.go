@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Stored says that a record is stored at a revision: the write with this number was carried out, or the watch has shown it (0). It may
-// come late, and more than once.
+// Stored reports to the machine that the record s is in the bucket. number is the Request of the Write that succeeded,
+// or 0 if the record comes from the watch. The report may be late or repeated.
 func (m *Machine) Stored(now time.Time, number uint64, s Seen) {
 	m.expire(now)
 	if s.Revision > m.view.Revision {
@@ -18,8 +18,9 @@ func (m *Machine) Stored(now time.Time, number uint64, s Seen) {
 	m.advance(now)
 }
 
-// NotStored says that a write failed. It may have been carried out all the same, or may be later: also "conflict" has been said of writes
-// that were.
+// NotStored reports to the machine that the Write with this request number returned an error. The machine treats the
+// outcome as unknown, because the write may have been applied or may still be. Even a conflict error can be returned
+// for a write that was applied.
 func (m *Machine) NotStored(now time.Time, number uint64) {
 	m.expire(now)
 	if m.writing.number == number {
@@ -28,15 +29,19 @@ func (m *Machine) NotStored(now time.Time, number uint64) {
 	m.advance(now)
 }
 
-// ReadDone gives the record as the store's leader had it at some moment after the read was asked for, or why there is no answer. That
-// there is no bucket is [ErrGone].
+// ReadDone reports to the machine the result of the Read with this request number. s must be the record as the store's
+// leader had it at some moment after the Read was issued. If the read failed, err says why; pass [ErrGone] if the
+// bucket does not exist.
 func (m *Machine) ReadDone(now time.Time, number uint64, s Seen, err error) {
 	m.expire(now)
-	// That there is nothing has no revision: it counts only if it was asked after the newest thing that is known.
+	// A "not found" result has no revision to order it by. It counts only if the read was issued after the view last
+	// changed.
 	m.handleRead(now, s, err, s.Revision == 0 && number <= m.learnedAfter)
 	m.advance(now)
 }
 
+// handleRead updates the view with the result of a read. outdated marks a result without a revision that may be older
+// than the view. Such a result counts as a failed read.
 func (m *Machine) handleRead(now time.Time, s Seen, err error, outdated bool) {
 	v := &m.view
 	m.reading = request{}
@@ -54,10 +59,12 @@ func (m *Machine) handleRead(now time.Time, s Seen, err error, outdated bool) {
 	case s == v.Seen:
 	case s.Revision >= v.Revision, m.current.fence != 0 && s.Boot == m.cfg.Boot && s.Fence == m.current.fence:
 		m.learn(now, s)
-		m.pollAt = now.Add(m.pollInterval()) // the watch should have shown it
+		m.pollAt = now.Add(m.pollInterval()) // the watch has missed this record, so poll again soon
 	default:
-		// An old leader has answered, or the server has lost its last writes. Then this record is waited for like any other.
-		if v.older == (Seen{}) || s != v.older && !s.Released { // a release is worth no wait of its own
+		// The record is older than the view. Either a former stream leader has answered, or the server has lost its
+		// last writes. Accept the record only after it has stayed unchanged for its TTL, when no holder can still rely
+		// on it.
+		if v.older == (Seen{}) || s != v.older && !s.Released { // a release does not restart the wait
 			v.olderSince = now
 		}
 		v.older = s
@@ -74,19 +81,20 @@ func (m *Machine) handleRead(now time.Time, s Seen, err error, outdated bool) {
 	}
 }
 
-// pollInterval draws the time between two looks when the watch may have fallen silent.
+// pollInterval returns a randomized delay between two reads, for use while the watch may have stalled.
 func (m *Machine) pollInterval() time.Duration {
 	return m.jittered(min(m.cfg.TTL/33, 300*time.Millisecond))
 }
 
-// learnNoRecord takes in that there is no record, nor a mark of one.
+// learnNoRecord updates the view after a read has found neither a lease record nor a delete marker.
 func (m *Machine) learnNoRecord(now time.Time) {
 	if !m.view.known || m.view.Revision != 0 {
 		m.learn(now, Seen{})
 	}
 }
 
-// learn takes in a record that is another one than was known.
+// learn replaces the view with the record s, and recomputes when this candidate may next poll and claim. It then
+// extends, ends or begins this candidate's lease epoch, depending on whose record s is.
 func (m *Machine) learn(now time.Time, s Seen) {
 	v, mine := &m.view, s.held() && s.Boot == m.cfg.Boot
 	fresh, first := s.Fence > v.highestFence, s.Revision == 0 && v.highestFence == 0
@@ -99,14 +107,14 @@ func (m *Machine) learn(now time.Time, s Seen) {
 	m.failures, m.retryAt, m.learnedAfter = 0, time.Time{}, m.lastRequest
 	ttl := m.holderTTL(s)
 	if m.pollAt = now.Add(ttl/5 + m.jittered(ttl/100)); !s.held() {
-		m.pollAt = now // the watch can be late: it is read before it is claimed
+		m.pollAt = now // the watch can lag, so read the record before claiming
 	}
 	switch {
 	case s.Released, mine, s.absent() && (m.current.fence != 0 || first):
 		v.heldUntil = time.Time{}
 	case !s.absent():
 		v.heldUntil = now.Add(ttl)
-	default: // who held it last, seen or not, may not know yet that it is deleted
+	default: // the last holder, even an unseen one, may not have noticed the deletion yet
 		if at := now.Add(v.longestTTL); at.After(v.heldUntil) {
 			v.heldUntil = at
 		}
@@ -115,7 +123,7 @@ func (m *Machine) learn(now time.Time, s Seen) {
 		m.successor = ""
 	}
 	for _, p := range m.peers {
-		if p.ID == s.Holder && p.Priority > m.priority { // a higher one does take it
+		if p.ID == s.Holder && p.Priority > m.priority { // a higher-priority peer has claimed the lease
 			m.declined = 0
 		}
 	}
@@ -126,14 +134,15 @@ func (m *Machine) learn(now time.Time, s Seen) {
 		m.endEpoch(Vanished)
 	case t.fence != 0:
 		m.endEpoch(Replaced)
-	case mine && fresh && m.wanted && now.Before(m.startedAt.Add(s.Sent+m.cfg.trustPeriod())): // a claim, and good for something
+	case mine && fresh && m.wanted && now.Before(m.startedAt.Add(s.Sent+m.cfg.trustPeriod())): // our new claim, still trusted
 		*t = leaseEpoch{fence: s.Fence, began: now}
 		m.extendTrust(s.Sent)
 		m.actions = append(m.actions, Action{Kind: Begin, Fence: s.Fence})
 	}
 }
 
-// holderTTL is for how long a record must not have changed before its holder is taken for dead.
+// holderTTL returns how long the record s must stay unchanged before its holder counts as dead. If the record has no
+// TTL, it returns this candidate's.
 func (m *Machine) holderTTL(s Seen) time.Duration {
 	if s.TTL == 0 {
 		return m.cfg.TTL
@@ -141,7 +150,8 @@ func (m *Machine) holderTTL(s Seen) time.Duration {
 	return s.TTL
 }
 
-// extendTrust moves trust to what a write that was carried out gives, counted from when it was sent.
+// extendTrust extends the trust deadline after a write was stored, and schedules the next renewal. Both count from
+// sent, the time at which the write was sent, so a late response cannot lengthen the lease.
 func (m *Machine) extendTrust(sent time.Duration) {
 	at := m.startedAt.Add(sent)
 	if until := at.Add(m.cfg.trustPeriod()); until.After(m.current.until) {
@@ -150,23 +160,25 @@ func (m *Machine) extendTrust(sent time.Duration) {
 	m.current.renewAt = at.Add(m.cfg.renewInterval() - time.Duration(m.jitter(int64(m.cfg.renewInterval()/10))))
 }
 
-// Status is what a candidate may do, and what it knows.
+// Status is a snapshot of a candidate's state: whether it holds the lease, and which holder it last saw.
 type Status struct {
-	// Fence is that of this candidate's own tenure, which lasts until Until, on this process's monotonic clock; 0 without one.
+	// Fence is this candidate's fencing token, or 0 if it does not hold the lease. The lease is valid before Until, on
+	// this process's monotonic clock.
 	Fence uint64
 	Until time.Time
-	// Yielding says that the lease is being handed over as soon as nothing is in flight.
+	// Yielding is true if the lease will be handed over as soon as no job is in flight.
 	Yielding bool
 	Wanted   bool
-	// Holder is who holds the lease as far as is known; "" is nobody. HolderFence is its tenure's, and Since when that was first seen here.
+	// Holder is the last known holder of the lease, or "" if there is none. HolderFence is that holder's fencing token,
+	// and Since is when this candidate first saw the token.
 	Holder      string
 	HolderFence uint64
 	Since       time.Time
-	// Gone says that there is no bucket, and so no lease.
+	// Gone is true if the bucket does not exist, so that no candidate can hold the lease.
 	Gone bool
 }
 
-// Status returns what the machine knows. What may be done holds until the next event.
+// Status returns a snapshot of the machine's state. It stays valid until the next event.
 func (m *Machine) Status() Status {
 	v := &m.view
 	s := Status{Fence: m.current.fence, Until: m.current.until, Yielding: m.current.yielding, Wanted: m.wanted, Gone: m.bucketGone}

@@ -1,18 +1,20 @@
 package priority
 
-// Levels decides which level is next, for callers that choose among the keys of a level themselves. [Queue] follows the same rules. Its
-// methods take a function that reports whether a level has work. One goroutine owns it. Make one with [NewLevels].
+// Levels picks the next priority level by the same rules as [Queue], for callers that pick the tenant themselves. Its
+// methods take a callback that reports whether a level has waiting jobs. It is not safe for concurrent use. Create one
+// with [NewLevels].
 type Levels struct {
-	guard  int   // 0: strict
-	served []int // by level: deliveries since a lower one ran, while a lower one had work
+	guard  int   // the starvation guard; 0 means strict priority
+	served []int // per level, the deliveries in a row while a lower level was waiting
 }
 
-// NewLevels makes that many levels, with a guard as for [New].
+// NewLevels returns a Levels with the given number of priority levels. guard is the starvation guard, as described for
+// [New].
 func NewLevels(levels, guard int) *Levels {
 	return &Levels{guard: guard, served: make([]int, levels)}
 }
 
-// Next returns the level whose turn it is. It returns false when none has work.
+// Next returns the level that should be served next. It returns false if no level has waiting jobs.
 func (l *Levels) Next(hasWork func(level int) bool) (level int, ok bool) {
 	level = l.nextBelow(-1, hasWork)
 	if level < 0 {
@@ -28,7 +30,8 @@ func (l *Levels) Next(hasWork func(level int) bool) (level int, ok bool) {
 	return level, true
 }
 
-// Serve counts a delivery of a level. If the turn was a lower level's, that keeps it.
+// Serve records a delivery from level for the starvation guard, and resets the counts of all higher levels. If a lower
+// level was due instead, that level stays due.
 func (l *Levels) Serve(level int, hasWork func(level int) bool) {
 	clear(l.served[:level])
 	if l.guard > 0 && l.nextBelow(level, hasWork) >= 0 {
@@ -36,7 +39,7 @@ func (l *Levels) Serve(level int, hasWork func(level int) bool) {
 	}
 }
 
-// nextBelow returns the next lower level that has work, or -1.
+// nextBelow returns the next lower-priority level that has waiting jobs, or -1 if there is none.
 func (l *Levels) nextBelow(level int, hasWork func(level int) bool) int {
 	for lower := level + 1; lower < len(l.served); lower++ {
 		if hasWork(lower) {

@@ -1,5 +1,5 @@
-// Package client forwards to [github.com/fairlead/fairlead/client] for programs that import the client by its first path.
-// New programs should import that package, which also has the worker.
+// Package client forwards to [github.com/fairlead/fairlead/client], for programs that use the client's original import
+// path. New programs should import that package, which also has the worker.
 package client
 
 import "github.com/fairlead/fairlead/client"
@@ -25,7 +25,7 @@ const (
 	NDJSON        = client.NDJSON
 )
 
-// These are the same error values, so errors.Is matches them under either path.
+// These variables hold the errors of the top-level package, so errors.Is matches them under either import path.
 var (
 	ErrNoAgent        = client.ErrNoAgent
 	ErrConnectionLost = client.ErrConnectionLost

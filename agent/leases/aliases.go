@@ -47,7 +47,7 @@ const (
 	Released   = leases.Released
 )
 
-// These are the same error values, so errors.Is matches them under either path.
+// These variables hold the errors of the top-level package, so errors.Is matches them under either import path.
 var (
 	ErrGone        = leases.ErrGone
 	ErrNotReleased = leases.ErrNotReleased

@@ -14,19 +14,19 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// What operators see and set. Times and neighbours are made up, and always the same.
+// This file implements the routes for operators. Its timestamps and peer agents are fixed, made-up values.
 
 var fixedTime = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 
-// controls is what operators have set.
+// controls holds the pauses, weights and plans that operators have set for a queue.
 type controls struct {
 	paused     bool
-	pausedKeys map[string]bool // paused
+	pausedKeys map[string]bool
 	weight     map[string]float64
 	plan       map[string]string
 }
 
-// keyIn returns the key that a path names, or nil.
+// keyIn returns the tenant key among a request's path parameters, or nil if the path names only a queue.
 func keyIn(names []string) *string {
 	if len(names) < 2 {
 		return nil
@@ -93,7 +93,8 @@ func (q *queue) purge(_ http.ResponseWriter, r *http.Request, names []string) (a
 	return out, nil
 }
 
-// drain waits until apps have settled all messages, for as long as the request says.
+// drain starts draining, and waits until all running jobs are settled. It responds with 202 if the request's wait
+// passes first.
 func (a *Agent) drain(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	a.Drain()
 	wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
@@ -126,7 +127,7 @@ func (a *Agent) status(w http.ResponseWriter, _ *http.Request, _ []string) (any,
 	}, nil
 }
 
-// overview has no rates: nobody counts them here.
+// overview handles the overview route. The response has no rates, because the fake does not measure them.
 func (a *Agent) overview(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	status, _ := a.status(w, r, names)
 	var queues []api.QueueOverview
@@ -220,7 +221,7 @@ func (q *queue) peek(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	return out, nil
 }
 
-// delay keeps a message that was published with a delay. It never comes.
+// delay records m as a delayed job, and returns its handle. The fake never delivers delayed jobs.
 func (q *queue) delay(m *Message, after time.Duration) string {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Message is one stored message.
+// Message is a job that the fake agent has stored.
 type Message struct {
 	api.Delivery
 	Weight   float64
@@ -28,37 +28,43 @@ type Message struct {
 	history
 }
 
-// lastID counts tokens and sessions. No two agents give out the same one.
+// lastID numbers delivery tokens and sessions. It is global, so that two fake agents never issue the same id.
 var lastID atomic.Int64
 
-// Agent is the agent in memory. Its methods are safe for several goroutines.
+// Agent is an in-memory fake of a Fairlead agent. Its methods are safe for concurrent use.
 type Agent struct {
-	Socket string // the path, as FAIRLEAD_SOCKET has it
-	Queue  string // the name of its first queue and capsule; may be changed before the first call
+	Socket string // the socket's path, suitable for FAIRLEAD_SOCKET
+	Queue  string // the name of the first queue and capsule; may be changed before the first request
 	Levels []string
 
-	// Queues, if set before the first call, are more queues. Each has a capsule of its name, and the same Levels, Plans and limits.
+	// Queues names additional queues. Each has a capsule of the same name, and uses the same Levels, Plans and limits.
+	// Set it before the first request.
 	Queues []string
 
-	// Capsules, if set before the first call, are more capsules. Each serves its queues in strict order.
+	// Capsules defines additional capsules, each as a list of queues that it serves in strict order. Set it before the
+	// first request.
 	Capsules map[string][]string
 
-	// MaxAttempts is the attempt after whose failure a job is dead: 5, unless it is changed before the first pull. 0 retries for ever.
+	// MaxAttempts is the number of failed attempts after which a job becomes a dead letter. The default is 5, and 0
+	// retries for ever. Change it before the first pull.
 	MaxAttempts int
 
-	// Plans, if set before the first call, are the plans that can be assigned. They limit nothing.
+	// Plans names the plans that can be assigned to tenants. The fake does not enforce their limits. Set it before the
+	// first request.
 	Plans []string
 
-	// Timeout, if set before the first pull, is the time limit of attempts whose message has none.
+	// Timeout is the time limit for each attempt of a job that has no limit of its own. Set it before the first pull.
 	Timeout time.Duration
 
-	// Slow, if set before the first pull, is how long the agent needs to find a message. A pull that waits for less gets nothing.
+	// Slow simulates a slow agent: a pull with a positive wait below Slow gets no jobs. Set it before the first pull.
 	Slow time.Duration
 
-	// SettleLate, if set before the first pull, has a pull's settlements carried out after its take: they run beside it.
+	// SettleLate makes a pull apply the results that it carries after it has picked its jobs. A real agent does both
+	// concurrently. Set it before the first pull.
 	SettleLate bool
 
-	// Order, if set before the first pull, decides whether a goes before b: for tests that need a wrong one.
+	// Order replaces the delivery order, for tests that need an incorrect one. It reports whether a goes before b. Set
+	// it before the first pull.
 	Order func(a, b *Message) bool
 
 	server *http.Server
@@ -68,7 +74,7 @@ type Agent struct {
 	mu                 sync.Mutex
 	changed            chan struct{} // closed and replaced at every change
 	queues             []*queue      // read it through allQueues
-	turns              int           // how many jobs were handed out
+	turns              int           // the number of deliveries so far
 	byToken            map[string]*Message
 	sessions           map[string]chan api.Event
 	subscribers        map[*subscriber]struct{}
@@ -78,13 +84,14 @@ type Agent struct {
 	requests           int
 	draining           bool
 	broken             *api.Error
-	unavailableSettles int // settlements
+	unavailableSettles int // how many more settlements fail; see Deafen
 }
 
-// New starts an agent with the queue and capsule "default" and the levels high, medium and low. It ends with the test.
+// New starts a fake agent that stops when the test ends. The agent has a queue and a capsule named "default", and the
+// levels high, medium and low.
 func New(tb testing.TB) *Agent {
 	tb.Helper()
-	dir, err := os.MkdirTemp("", "fl") // t.TempDir() can be longer than a socket's path may be
+	dir, err := os.MkdirTemp("", "fl") // t.TempDir() can exceed the length limit of a socket path
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -97,7 +104,7 @@ func New(tb testing.TB) *Agent {
 	return a
 }
 
-// Start starts an agent on the socket at path, for those who need it to stop and come back. The caller calls Stop.
+// Start starts a fake agent on the socket at path, for tests that stop and restart an agent. The caller must call Stop.
 func Start(path string) (*Agent, error) {
 	listener, err := net.Listen("unix", path)
 	if err != nil {
@@ -118,13 +125,13 @@ func Start(path string) (*Agent, error) {
 	return a, nil
 }
 
-// Stop ends the agent as kill would: connections break, the socket file goes.
+// Stop ends the agent abruptly. It breaks all connections, as a kill would, and removes the socket file.
 func (a *Agent) Stop() {
 	a.cancel()
 	_ = a.server.Close()
 }
 
-// Drain makes the agent say that it is draining, and hand out nothing more.
+// Drain puts the agent into the draining state. It notifies all sessions and stops delivering jobs.
 func (a *Agent) Drain() {
 	a.update(func() {
 		a.draining = true
@@ -134,13 +141,14 @@ func (a *Agent) Drain() {
 	})
 }
 
-// Break makes every call of an app answer with err; nil repairs it.
+// Break makes every request except status fail with err. Pass nil to restore normal behaviour.
 func (a *Agent) Break(err *api.Error) { a.update(func() { a.broken = err }) }
 
-// Deafen has the next n settlements answered with unavailable.
+// Deafen makes the next n settlements fail with the status unavailable.
 func (a *Agent) Deafen(n int) { a.update(func() { a.unavailableSettles = n }) }
 
-// Revoke tells every session that token is revoked.
+// Revoke sends all sessions a revoked event for the delivery with this token. Later settlements of the token get the
+// status unknown.
 func (a *Agent) Revoke(token, reason string) {
 	a.update(func() {
 		for _, events := range a.sessions {
@@ -157,14 +165,14 @@ func (a *Agent) Settled() []api.Settlement {
 	return append([]api.Settlement(nil), a.settled...)
 }
 
-// Requests returns how many requests there were.
+// Requests returns the number of HTTP requests that the agent has received.
 func (a *Agent) Requests() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.requests
 }
 
-// Waiting returns how many messages wait, and how many are in apps' hands, in all queues.
+// Waiting returns the numbers of waiting and of running jobs, summed over all queues.
 func (a *Agent) Waiting() (waiting, inFlight int) {
 	for _, q := range a.allQueues() {
 		w, running := q.counts()
@@ -174,7 +182,8 @@ func (a *Agent) Waiting() (waiting, inFlight int) {
 	return waiting, inFlight
 }
 
-// Await blocks until ok is true. ok is asked again after every change, without a lock.
+// Await blocks until ok returns true. It calls ok again after every change of the agent's state, without holding a
+// lock. After 20 seconds, it fails the test with a message that includes what.
 func (a *Agent) Await(tb testing.TB, what string, ok func() bool) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -184,7 +193,8 @@ func (a *Agent) Await(tb testing.TB, what string, ok func() bool) {
 	}
 }
 
-// waitUntil reports whether ok became true before ctx ended. It asks at least once.
+// waitUntil calls ok at once and after every change of the agent's state, until ok returns true. It returns false if
+// ctx ends first.
 func (a *Agent) waitUntil(ctx context.Context, ok func() bool) bool {
 	for {
 		a.mu.Lock()
@@ -201,7 +211,7 @@ func (a *Agent) waitUntil(ctx context.Context, ok func() bool) bool {
 	}
 }
 
-// update runs change under the lock and wakes everybody who waits.
+// update calls change with the mutex held, and then wakes all goroutines in waitUntil.
 func (a *Agent) update(change func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -214,12 +224,13 @@ func (a *Agent) notifyLocked() {
 	a.changed = make(chan struct{})
 }
 
-// Put stores a message in the first queue, as Publish does.
+// Put publishes a job with the payload data to the first queue, for the given priority level and tenant key.
 func (a *Agent) Put(level int, key, data string) {
 	a.allQueues()[0].store(&Message{Delivery: api.Delivery{Priority: level, Key: key, Cost: api.DefaultCost, Content: api.Content{DataBase64: []byte(data), Headers: map[string]string{}}}})
 }
 
-// store returns the sequence, and whether it was a duplicate.
+// store appends m to the queue and returns its sequence. If m is a duplicate, store adds nothing and returns 0 and
+// true.
 func (q *queue) store(m *Message) (seq uint64, duplicate bool) {
 	q.agent.update(func() {
 		if duplicate = q.duplicateLocked(m); duplicate {
@@ -238,6 +249,7 @@ func (q *queue) store(m *Message) (seq uint64, duplicate bool) {
 	return seq, duplicate
 }
 
+// duplicateLocked reports whether m repeats the tenant and ID of an earlier job, under m's dedup mode.
 func (q *queue) duplicateLocked(m *Message) bool {
 	switch {
 	case m.ID == "" || m.dedup == api.DedupNone:
@@ -250,7 +262,8 @@ func (q *queue) duplicateLocked(m *Message) bool {
 	}
 }
 
-// take hands out up to limit messages, and reports whether the agent drains.
+// take marks up to limit jobs from a capsule as running, and returns their deliveries. It also reports whether the
+// agent is draining.
 func (a *Agent) take(from capsule, limit int, lease time.Duration, session string) (out []api.Delivery, draining bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -277,8 +290,10 @@ func (a *Agent) take(from capsule, limit int, lease time.Duration, session strin
 	return out, a.draining
 }
 
+// shareKey returns the key under which the fair share of the job's level and tenant is counted.
 func (m *Message) shareKey() string { return strconv.Itoa(m.Priority) + "/" + m.Key }
 
+// nextLocked returns the waiting job that the queue should deliver next, or nil. It skips paused jobs.
 func (q *queue) nextLocked() *Message {
 	var best *Message
 	for _, m := range q.messages {
@@ -292,6 +307,8 @@ func (q *queue) nextLocked() *Message {
 	return best
 }
 
+// beforeLocked reports whether m should be delivered before n. It compares the priority level first, and then the
+// tenants' usage. One tenant's jobs go in sequence order. Agent.Order overrides all of this.
 func (q *queue) beforeLocked(m, n *Message) bool {
 	if q.agent.Order != nil {
 		return q.agent.Order(m, n)
@@ -309,7 +326,7 @@ func (q *queue) beforeLocked(m, n *Message) bool {
 	return m.Key < n.Key
 }
 
-// settle applies settlements.
+// settle records and applies settlements, and returns the status of each.
 func (a *Agent) settle(settlements []api.Settlement) []api.SettleResult {
 	out := make([]api.SettleResult, 0, len(settlements))
 	a.update(func() {

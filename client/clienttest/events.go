@@ -18,18 +18,19 @@ type Event struct {
 	Key     string
 	ID      string
 	Data    []byte
-	Options map[string]string // the headers of the call, by their names in lower case
+	Options map[string]string // the request's Fairlead-* and Content-Type headers, by lower-case name
 }
 
 var topicForm = regexp.MustCompile(`^[\w-]+(\.[\w-]+){0,7}$`)
 
-// notForEvents are the headers of a publish that an agent refuses for an event.
+// notForEvents lists the publish headers that an agent refuses on an event.
 var notForEvents = []string{
 	api.HeaderPriority, api.HeaderPlan, api.HeaderDedup, api.HeaderKind, api.HeaderReplace,
 	api.HeaderDelay, api.HeaderAt, api.HeaderTTL, api.HeaderTimeout, api.HeaderCompress,
 }
 
-// Events returns the events that were emitted, the oldest first. The agent only records them: none becomes a job, and none is a duplicate.
+// Events returns the emitted events, oldest first. The fake agent only records events. It does not turn them into jobs
+// or deduplicate them.
 func (a *Agent) Events() []Event {
 	a.mu.Lock()
 	defer a.mu.Unlock()

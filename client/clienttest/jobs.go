@@ -19,20 +19,21 @@ import (
 
 const defaultPage = 100
 
-// history is what has happened to a message.
+// history holds a job's time limit, attempts, progress and outcome.
 type history struct {
 	timeout  time.Duration
-	outcome  api.JobState // once it is finished
-	revoked  string       // why its running attempt is over; it keeps its slot until it is settled
+	outcome  api.JobState // set when the job has finished
+	revoked  string       // why the running attempt was revoked; it keeps its slot until it is settled
 	attempts []api.JobAttempt
 	progress api.JSON
 	output   api.JSON
-	dropped  bool // its app could not send the output
+	dropped  bool // the worker could not send the output
 
 	deadReason string
 }
 
-// setCostAndTimeout reads the cost and the time limit of a publish; "" is not given.
+// setCostAndTimeout parses and validates the cost and timeout options of a publish, and sets them on m. An empty string
+// selects the default.
 func (m *Message) setCostAndTimeout(cost, timeout string) *api.Error {
 	var err error
 	m.Cost, err = parse.Int(cmp.Or(cost, "1"))
@@ -46,7 +47,8 @@ func (m *Message) setCostAndTimeout(cost, timeout string) *api.Error {
 	return nil
 }
 
-// setKindAndDedup reads the kind and the dedup of a publish; "" is not given.
+// setKindAndDedup validates the kind and dedup options of a publish, and sets them on m. An empty string means that the
+// option is not set.
 func (m *Message) setKindAndDedup(kind, dedup string) *api.Error {
 	m.Kind, m.dedup = strings.TrimSpace(kind), api.Dedup(strings.ToLower(dedup))
 	switch {
@@ -60,7 +62,8 @@ func (m *Message) setKindAndDedup(kind, dedup string) *api.Error {
 	return nil
 }
 
-// startAttemptLocked records the start of an attempt, and arms its time limit.
+// startAttemptLocked records the start of an attempt of m. If the job has a time limit, it starts a timer that revokes
+// the attempt.
 func (a *Agent) startAttemptLocked(m *Message) {
 	m.revoked = ""
 	m.progress = ""
@@ -80,15 +83,17 @@ func (a *Agent) startAttemptLocked(m *Message) {
 	})
 }
 
+// revokeLocked marks the running attempt of m as revoked, and notifies its session without blocking.
 func (a *Agent) revokeLocked(m *Message, reason string) {
 	m.revoked = reason
 	select {
 	case a.sessions[m.session] <- api.Event{Event: "revoked", Token: m.Token, Reason: reason}:
-	default: // its next extension tells it
+	default: // the worker finds out at its next lease extension
 	}
 }
 
-// apply carries out a settlement of the running attempt.
+// apply updates the job with a settlement of its running attempt, and returns the settlement's status. After a timeout,
+// any result counts as a failed attempt.
 func (m *Message) apply(s api.Settlement) api.Status {
 	status := api.StatusOK
 	if m.revoked == api.RevokedTimeout {
@@ -132,13 +137,14 @@ func (m *Message) end(outcome api.JobState) {
 	m.outcome = outcome
 }
 
-// withdrawLocked ends a message that was cancelled or purged, which frees its id.
+// withdrawLocked ends a cancelled or purged job, and frees its id for reuse.
 func (q *queue) withdrawLocked(m *Message, outcome api.JobState) {
 	m.end(outcome)
 	delete(q.ids, m.Key+"\x00"+m.ID)
 }
 
-// snapshot returns all jobs: those of the queue by sequence, then the delayed ones.
+// snapshot returns all jobs of the queue in sequence order, followed by the delayed jobs. If payloads is true,
+// unfinished jobs and dead letters include their content.
 func (q *queue) snapshot(payloads bool) []api.Job {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()
@@ -180,13 +186,14 @@ func (q *queue) snapshot(payloads bool) []api.Job {
 	return all
 }
 
-// encodeContent returns stored content as JSON carries it.
+// encodeContent returns a copy of c for a JSON response, with the payload as text or as base64.
 func encodeContent(c api.Content) *api.Content {
 	c.Data, c.DataBase64 = api.Text(c.DataBase64)
 	return &c
 }
 
-// find returns the jobs that match, once they have ended or the request's wait is over.
+// find returns the jobs for which match is true. If the request has a wait parameter, find first waits up to that long
+// for all of them to end.
 func (q *queue) find(r *http.Request, match func(api.Job) bool) (found []api.Job) {
 	wait, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
@@ -231,11 +238,12 @@ func (q *queue) jobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *
 	return out, nil
 }
 
+// matchesFilter reports whether the query parameter name is absent or equal to value.
 func matchesFilter(query url.Values, name, value string) bool {
 	return !query.Has(name) || query.Get(name) == value
 }
 
-// changeJobs answers jobs/purge and jobs/cancel.
+// changeJobs handles the jobs/purge and jobs/cancel routes.
 func (q *queue) changeJobs(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error) {
 	if names[1] == "purge" {
 		return q.purge(w, r, names[:1])
@@ -243,7 +251,7 @@ func (q *queue) changeJobs(w http.ResponseWriter, r *http.Request, names []strin
 	return q.cancelJobs(w, r, names)
 }
 
-// cancelJobs answers the cancellations of apps and of operators.
+// cancelJobs handles a cancel request from an app or an operator.
 func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	var in api.CancelRequest
 	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
@@ -257,6 +265,8 @@ func (q *queue) cancelJobs(_ http.ResponseWriter, r *http.Request, _ []string) (
 	return out, nil
 }
 
+// cancelLocked removes the waiting and delayed jobs that match the request, and revokes the running ones. It returns
+// their numbers.
 func (q *queue) cancelLocked(in api.CancelRequest) (out api.Cancelled) {
 	matches := func(seq uint64, id, key string) bool {
 		return (in.Seq == 0 || in.Seq == seq) && (in.ID == "" || in.ID == id) && (in.Key == nil || *in.Key == key)

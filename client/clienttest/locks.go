@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// readLock records the lock that the headers of a publish name.
+// readLock parses the lock headers of a publish request, and sets the lock on m.
 func (m *Message) readLock(h http.Header) *api.Error {
 	name, err := url.PathUnescape(h.Get(api.HeaderLock))
 	if err != nil {
@@ -27,7 +27,8 @@ func (m *Message) readLock(h http.Header) *api.Error {
 	return m.setLock(name, limit)
 }
 
-// setLock records a job's lock; a limit of 0 is not given. The fake does not enforce locks.
+// setLock validates a lock's name and limit, and sets them on m. A limit of 0 means that none was given. The fake does
+// not enforce locks.
 func (m *Message) setLock(name string, limit int) *api.Error {
 	switch {
 	case len(name) > api.MaxLock:

@@ -15,15 +15,15 @@ const defaultMaxAttempts = 5
 // queue holds the jobs and settings of one queue. The agent's mutex guards them.
 type queue struct {
 	agent    *Agent
-	declared string // its name in Agent.Queues; "" for the first queue, whose name a test may change
+	declared string // the name from Agent.Queues; "" for the first queue, which Agent.Queue names
 
 	messages       []*Message
 	served         map[string]float64
 	ids            map[string]bool
 	delayed        []api.Delayed
-	delayedContent map[string]api.Content // of the delayed ones, by handle
+	delayedContent map[string]api.Content // the payloads of delayed jobs, by handle
 	controls       controls
-	lastTurn       int // the value of Agent.turns when it last handed out a job
+	lastTurn       int // the value of Agent.turns at this queue's last delivery
 }
 
 func newQueue(a *Agent, declared string) *queue {
@@ -38,7 +38,7 @@ func newQueue(a *Agent, declared string) *queue {
 
 func (q *queue) name() string { return cmp.Or(q.declared, q.agent.Queue) }
 
-// allQueues returns the first queue, and then those of Agent.Queues.
+// allQueues returns the first queue, followed by the queues that Agent.Queues names. It creates those on first use.
 func (a *Agent) allQueues() []*queue {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -59,12 +59,14 @@ func (a *Agent) findQueue(name string) (*queue, *api.Error) {
 	return nil, &api.Error{Code: api.CodeUnknownQueue, Message: "there is no queue " + strconv.Quote(name)}
 }
 
-// capsule is the queues that a pull takes from, in strict order or in turns.
+// capsule is the list of queues that a pull takes jobs from, either in strict order or in turns.
 type capsule struct {
 	queues  []*queue
 	inTurns bool
 }
 
+// findCapsule resolves the capsule name of a pull. The name can be a key of Agent.Capsules, a queue's name, or a list
+// such as "queues:a,b".
 func (a *Agent) findCapsule(name string) (capsule, *api.Error) {
 	names, declared := a.Capsules[name]
 	list, listed := strings.CutPrefix(name, api.QueuesPrefix)
@@ -88,7 +90,7 @@ func (a *Agent) findCapsule(name string) (capsule, *api.Error) {
 	return c, nil
 }
 
-// nextLocked returns the job that goes next and its queue, or nil.
+// nextLocked returns the capsule's next job and that job's queue, or nil if no job is available.
 func (c capsule) nextLocked() (next *Message, from *queue) {
 	for _, q := range c.queues {
 		if m := q.nextLocked(); m != nil && (next == nil || c.inTurns && q.lastTurn < from.lastTurn) {
@@ -98,7 +100,7 @@ func (c capsule) nextLocked() (next *Message, from *queue) {
 	return next, from
 }
 
-// counts returns how many of its jobs wait, and how many are running.
+// counts returns the numbers of waiting and of running jobs in the queue.
 func (q *queue) counts() (waiting, inFlight int) {
 	q.agent.mu.Lock()
 	defer q.agent.mu.Unlock()

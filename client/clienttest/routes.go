@@ -19,11 +19,11 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// A call answers requests of one kind with JSON, unless it writes something else and returns nothing. names are the names in the path:
-// of a queue or a capsule, and then of a key or a delayed message.
+// A handler serves one API route. It returns the value to send as JSON, or nil if it has written the response itself.
+// names holds the path parameters in order, such as a queue's name and then a tenant's key.
 type handler func(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error)
 
-// routes returns the calls by method and path. q is the queue that the path names, if it names one.
+// routes returns the handlers by HTTP method and path pattern. q is the queue that the request's path names, or nil.
 func (a *Agent) routes(q *queue) map[string]handler {
 	return map[string]handler{
 		"POST queues/*/messages":        q.publish,
@@ -71,7 +71,8 @@ func (a *Agent) routes(q *queue) map[string]handler {
 	}
 }
 
-// serve finds the call. A ServeMux would clean away a key without bytes.
+// serve routes a request to its handler and writes the response. It does not use http.ServeMux, which would remove an
+// empty tenant key from the path.
 func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	words := strings.Split(strings.TrimPrefix(r.URL.EscapedPath(), "/v1/"), "/")
 	var names []string
@@ -98,10 +99,10 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", api.TypeJSON)
 	answer := a.routes(q)[r.Method+" "+strings.Join(words, "/")]
 	var out any
-	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // the client then gives each wait a connection
+	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // not supported, so the client uses one connection per wait
 		answer = nil
 		w.Header().Set("Connection", "close")
-		_ = http.NewResponseController(w).EnableFullDuplex() // or the server would first read a body that may never end
+		_ = http.NewResponseController(w).EnableFullDuplex() // otherwise the server would first read an endless body
 	}
 	switch {
 	case fault != nil:
@@ -125,7 +126,7 @@ func badRequest(err error) *api.Error {
 	return &api.Error{Code: api.CodeBadRequest, Message: err.Error()}
 }
 
-// parseLevel resolves a number or a name.
+// parseLevel returns the priority level with the number or name s. An empty s gives the middle level.
 func (a *Agent) parseLevel(s string) (int, *api.Error) {
 	if s == "" {
 		return (len(a.Levels) - 1) / 2, nil
@@ -194,6 +195,7 @@ func (q *queue) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, 
 	}
 }
 
+// batchLine stores the job in one NDJSON line of a batch, and returns the result for that line.
 func (q *queue) batchLine(line []byte) api.BatchResult {
 	var in api.BatchMessage
 	if err := json.Unmarshal(line, &in); err != nil {
@@ -315,6 +317,7 @@ func (a *Agent) settleAll(_ http.ResponseWriter, r *http.Request, _ []string) (a
 	return api.SettleResponse{Results: a.settle(settlements)}, nil
 }
 
+// session streams events to a worker until it disconnects, and then returns the worker's running jobs to their queues.
 func (a *Agent) session(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	events := make(chan api.Event, 64)
 	id := "s" + strconv.FormatInt(lastID.Add(1), 10)

@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Schedules returns the schedules that are set, with their payloads, ordered by queue, tenant and name. The agent only records them:
-// none publishes a job, and none has a NextAt.
+// Schedules returns all schedules with their payloads, ordered by queue, tenant and name. The fake agent only records
+// schedules. It does not publish their jobs or set NextAt.
 func (a *Agent) Schedules() []api.Schedule {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -64,7 +64,7 @@ func (q *queue) setSchedule(_ http.ResponseWriter, r *http.Request, names []stri
 	return s, nil
 }
 
-// schedule shows or deletes one schedule.
+// schedule handles GET and DELETE requests for one schedule.
 func (q *queue) schedule(w http.ResponseWriter, r *http.Request, names []string) (out any, fault *api.Error) {
 	wanted := api.Schedule{Queue: q.name(), Key: r.URL.Query().Get("key"), Name: names[1]}
 	q.agent.update(func() {
@@ -81,7 +81,7 @@ func (q *queue) schedule(w http.ResponseWriter, r *http.Request, names []string)
 	return out, fault
 }
 
-// listSchedules returns a page, whose cursor is the number of schedules before it.
+// listSchedules returns one page of the queue's schedules. The cursor is the offset of the page's first schedule.
 func (q *queue) listSchedules(_ http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	query, all := r.URL.Query(), []api.Schedule{}
 	for _, s := range q.agent.Schedules() {

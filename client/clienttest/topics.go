@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// subscriber is one open subscription. Unlike a real agent's, its buffer has no bound.
+// subscriber is an open subscription to a topic. Unlike in a real agent, its buffer is unbounded.
 type subscriber struct {
 	topic string
 	lines []api.TopicLine

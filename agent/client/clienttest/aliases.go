@@ -1,4 +1,5 @@
-// Package clienttest forwards to [github.com/fairlead/fairlead/client/clienttest] for tests that import it by its first path.
+// Package clienttest forwards to [github.com/fairlead/fairlead/client/clienttest], for tests that use its original
+// import path.
 package clienttest
 
 import (
