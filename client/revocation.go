@@ -11,27 +11,30 @@ import (
 
 const (
 	defaultAbandonAfter = 5 * time.Second
-	// limitSlack is how long past a time limit the worker waits for the agent's revocation before it revokes the job itself.
-	limitSlack = 250 * time.Millisecond
-	// minAbsence is the least time without an agent after which running jobs are presumed lost. It is the default ack_wait, after which
-	// a leader hands out the jobs of a silent agent again.
-	minAbsence = 30 * time.Second
+	// timeoutGrace is how long after a job's time limit the worker waits for the agent's revocation, before it revokes
+	// the job itself.
+	timeoutGrace = 250 * time.Millisecond
+	// minOutage is the minimum time without an agent after which the worker treats its running jobs as lost. It equals
+	// the default ack_wait, after which the leader redelivers the jobs of a silent agent.
+	minOutage = 30 * time.Second
 )
 
-// revoke cancels the handler of a message that this worker has lost.
+// revoke cancels the context of the running job with this token, because the job was taken away from the worker. If the
+// token is unknown and a pull is in flight, it saves the revocation for when the job arrives.
 func (w *worker) revoke(token, reason string) {
 	j := w.held[token]
-	if j == nil && w.waits > 0 {
-		if len(w.early) > w.concurrency {
-			clear(w.early) // mostly jobs that were settled already; an extension reveals the others
+	if j == nil && w.pullsInFlight > 0 {
+		if len(w.earlyRevocations) > w.concurrency {
+			clear(w.earlyRevocations) // mostly settled jobs; a lease extension detects the others
 		}
-		w.early[token] = reason
+		w.earlyRevocations[token] = reason
 	}
 	if j == nil || !j.running || j.revoked != "" {
 		return
 	}
-	// The answer to an extension says expired for a timeout too, and can overtake the session's event.
-	if reason == api.RevokedExpired && !j.TimeoutAt.IsZero() && time.Until(j.TimeoutAt) < limitSlack {
+	// The response to a lease extension reports a timeout as expired, and can arrive before the session's timeout
+	// event.
+	if reason == api.RevokedExpired && !j.TimeoutAt.IsZero() && time.Until(j.TimeoutAt) < timeoutGrace {
 		reason = api.RevokedTimeout
 	}
 	j.revoked = reason
@@ -40,35 +43,38 @@ func (w *worker) revoke(token, reason string) {
 		j.cancel(fmt.Errorf("%w: %s", ErrRevoked, reason))
 		return
 	}
-	j.void = true
+	j.ignoreAck = true
 	j.cancel(ErrTimeout)
 	w.abandonLater(j)
 }
 
-// after has the worker's goroutine call f after d.
+// after runs f on the worker's loop once d has passed. Stopping the returned timer before it fires cancels the call.
 func (w *worker) after(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, func() { w.post(f) })
 }
 
-// watchLimit enforces a job's time limit even if the agent is away by then, or has revoked the job for another reason.
-func (w *worker) watchLimit(j *job) {
+// watchTimeout starts a timer for the job's time limit, if it has one. The timer enforces the limit even if the agent
+// is unreachable, or has already revoked the job for another reason.
+func (w *worker) watchTimeout(j *job) {
 	if j.TimeoutAt.IsZero() {
 		return
 	}
-	j.limit = w.after(time.Until(j.TimeoutAt)+limitSlack, func() {
+	j.timeoutTimer = w.after(time.Until(j.TimeoutAt)+timeoutGrace, func() {
 		w.revoke(j.Token, api.RevokedTimeout)
 		w.abandonLater(j)
 	})
 }
 
+// abandonLater gives a timed-out job's handler abandonAfter to return, and then abandons it.
 func (w *worker) abandonLater(j *job) {
-	if j.limit != nil {
-		j.limit.Stop()
+	if j.timeoutTimer != nil {
+		j.timeoutTimer.Stop()
 	}
-	j.limit = w.after(w.abandonAfter, func() { w.abandon(j) })
+	j.timeoutTimer = w.after(w.abandonAfter, func() { w.abandon(j) })
 }
 
-// abandon stops waiting for a handler, and ends the worker when such handlers fill half of its slots.
+// abandon stops waiting for a handler that ignores its time limit. Once abandoned handlers occupy half of the slots, it
+// stops the worker with ErrAbandoned.
 func (w *worker) abandon(j *job) {
 	if !j.running || w.abandoned[j] {
 		return
@@ -86,19 +92,21 @@ func (w *worker) abandon(j *job) {
 	w.err = fmt.Errorf("%w: %s", ErrAbandoned, strings.Join(names, ", "))
 }
 
-// sessionEnded revokes the running jobs unless an agent is back within their lease: nobody else can tell their handlers.
-func (w *worker) sessionEnded() {
+// handleSessionEnd starts a timer when the session is lost. If no new session is open after one lease period, and at
+// least minOutage, the timer revokes all running jobs. The worker must do this itself, because no agent is there to
+// send the revocations.
+func (w *worker) handleSessionEnd() {
 	w.session = nil
 	if w.running == 0 {
 		return
 	}
 	last := w.sessions
-	w.after(max(extensionsPerLease*w.period, minAbsence), func() {
+	w.after(max(extensionsPerLease*w.extendPeriod, minOutage), func() {
 		if w.sessions != last {
 			return
 		}
 		for token, j := range w.held {
-			j.void = true
+			j.ignoreAck = true
 			w.revoke(token, api.RevokedExpired)
 		}
 	})

@@ -18,43 +18,46 @@ import (
 const (
 	pullWait           = 30 * time.Second
 	extensionsPerLease = 3
-	// A pull asks for a share of the handlers, so that several are under way and the round trip to a distant leader is hidden. Below
-	// minPull a pull would cost more than its messages. maxPull messages of 1 MiB still fit into MaxAnswer.
+	// Each pull asks for 1/pullShares of the worker's concurrency, so that several pulls overlap and hide the round
+	// trip to a distant leader. The size stays between minPull and maxPull. A smaller pull would cost more than its
+	// jobs, and maxPull jobs of 1 MiB still fit into MaxAnswer.
 	minPull    = 64
 	maxPull    = 224
 	pullShares = 4
 	maxPulls   = 16
-	// linger is how long a request waits for handlers that are about to finish, so that many quick messages cost one request.
+	// linger is how long the worker delays a request for handlers that are about to finish, so that many quick jobs
+	// share one request.
 	linger = time.Millisecond
 
-	pauseFirst = 50 * time.Millisecond // after a failed request; doubles up to pauseMost
-	pauseMost  = 500 * time.Millisecond
+	minBackoff = 50 * time.Millisecond // the delay after a failed request; doubles up to maxBackoff
+	maxBackoff = 500 * time.Millisecond
 
-	idleWait    = 200 * time.Millisecond // for a message, where Work ends when nothing waits
-	hangUpLimit = 2 * time.Second        // for the answer to the last pull
-	flushLimit  = 10 * time.Second       // for telling the last results, while the agent confirms none
+	idleWait      = 200 * time.Millisecond // how long a pull waits for a job with UntilEmpty
+	hangUpTimeout = 2 * time.Second        // how long a stopping worker waits for its last pulls
+	flushTimeout  = 10 * time.Second       // how long a stopping worker waits while no result is confirmed
 )
 
-// job is a message in this worker's hands: from its delivery until the agent has confirmed what became of it.
+// job is the worker's state for one delivery. The worker keeps it until the agent has confirmed the job's result.
 type job struct {
 	*api.Delivery
-	ctx      context.Context // of its handler
-	cancel   context.CancelCauseFunc
-	running  bool        // its handler has not returned
-	revoked  string      // why; "" while the job is this worker's
-	void     bool        // an ack must not count: the handler was told to stop, and the agent may not know that
-	extended time.Time   // when its lease began last
-	limit    *time.Timer // watches its time limit; nil without one
-	report   report
-	result   api.Settlement // written by the handler's goroutine before it sends the job to returned
-	pause    time.Duration  // before the result is told again
-	alone    bool           // the agent refused a list with this result, so it travels by itself
+	ctx          context.Context // the handler's context
+	cancel       context.CancelCauseFunc
+	running      bool        // the handler has not returned yet
+	revoked      string      // why the job was revoked; "" if it was not
+	ignoreAck    bool        // the result becomes a nack: the handler was stopped, maybe without the agent's knowledge
+	extendedAt   time.Time   // when the lease was granted or last extended
+	timeoutTimer *time.Timer // enforces the time limit; nil if there is none
+	report       report
+	result       api.Settlement // written by the handler's goroutine before it sends the job to returned
+	backoff      time.Duration  // the delay before the result is sent again
+	sendAlone    bool           // the agent refused a batch with this result, so it is sent alone
 
-	progressed bool // its progress has changed since it was last sent
-	noProgress bool // the agent refuses progress
+	progressed bool // the progress has changed since it was last sent
+	noProgress bool // the agent refused this job's progress, so none is sent
 }
 
-// worker is one call of Work. One goroutine, that of run, owns its fields; others send it functions to call.
+// worker holds the state of one call of Work. Only the event loop in run changes its fields. Other goroutines pass
+// callbacks to that loop with post.
 //
 //	session ──► pull ──► handler, handler, … ──► result: with the next pull, or at once while a pull waits
 //	                        └── every third of the lease: extend
@@ -64,115 +67,118 @@ type worker struct {
 	concurrency  int
 	handler      Handler
 	middleware   []Middleware
-	lease        time.Duration // as asked for; 0 is the capsule's
-	left         int           // messages that it may still take
+	lease        time.Duration // the requested lease; 0 means the capsule's
+	remaining    int           // how many more jobs the worker may pull
 	untilEmpty   bool
 	abandonAfter time.Duration
 	log          *slog.Logger
-	working      context.Context // of handlers
-	taking       context.Context // ends when no more is to be taken
+	handlerCtx   context.Context // the parent of the handlers' contexts
+	pullCtx      context.Context // ends when the worker stops pulling
 
-	inbox    chan func()   // written by requests and the session; read by run
-	returned chan *job     // whose handlers have returned
-	over     chan struct{} // closed when nobody reads inbox any more
+	inbox    chan func()   // callbacks from requests, timers and the session; read by run
+	returned chan *job     // jobs whose handlers have returned; read by run
+	done     chan struct{} // closed when run stops reading inbox
 	calls    sync.WaitGroup
 
-	session   *Session // nil while there is none
-	most      int      // of one pull
-	held      map[string]*job
-	running   int       // handlers
-	began     time.Time // when the last handlers began
-	open      []*job    // whose results are to be told
-	openSince time.Time
-	telling   int       // bytes of text in the settle requests under way
-	waits     int       // pulls under way
-	asked     int       // messages, by them
-	pullAt    time.Time // not before
-	pause     time.Duration
-	extendAt  time.Time
-	period    time.Duration     // between extensions
-	away      bool              // the agent does not answer
-	sessions  int               // opened so far
-	limited   bool              // the capsule's concurrency was logged
-	degraded  bool              // a refusal of newer settlement fields was logged
-	abandoned map[*job]bool     // still counted in running
-	early     map[string]string // revocations that may have overtaken the answer to a pull
-	stopping  bool
-	err       error
+	session          *Session // nil while no session is open
+	maxPerPull       int      // the most jobs that one pull requests
+	held             map[string]*job
+	running          int       // the number of running handlers
+	lastStart        time.Time // when the latest handlers started
+	pending          []*job    // jobs whose results are waiting to be sent
+	pendingSince     time.Time
+	settleBytes      int // bytes of outputs and error messages in the settle requests in flight
+	pullsInFlight    int
+	requested        int       // the number of jobs that the pulls in flight have requested
+	pullAt           time.Time // the earliest time for the next pull
+	pullBackoff      time.Duration
+	extendAt         time.Time
+	extendPeriod     time.Duration     // the time between lease extensions
+	agentDown        bool              // the last request to the agent failed
+	sessions         int               // the number of sessions opened so far
+	warnedOfLimit    bool              // the capsule's concurrency limit was logged
+	warnedOfRefusal  bool              // a refusal of newer settlement fields was logged
+	abandoned        map[*job]bool     // abandoned handlers, which still count in running
+	earlyRevocations map[string]string // reasons by token, for jobs whose pull response may still arrive
+	stopping         bool
+	err              error
 }
 
 func newWorker(ctx context.Context, c *Client, capsule string, concurrency int, handler Handler) *worker {
 	return &worker{
-		client: c, capsule: capsule, concurrency: concurrency, handler: handler, left: math.MaxInt, log: slog.Default(),
-		working: context.WithoutCancel(ctx), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, early: map[string]string{},
-		most:  min(max((concurrency-1)/pullShares+1, minPull), maxPull),
-		inbox: make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), over: make(chan struct{}), held: map[string]*job{},
+		client: c, capsule: capsule, concurrency: concurrency, handler: handler, remaining: math.MaxInt, log: slog.Default(),
+		handlerCtx: context.WithoutCancel(ctx), abandonAfter: defaultAbandonAfter, abandoned: map[*job]bool{}, earlyRevocations: map[string]string{},
+		maxPerPull: min(max((concurrency-1)/pullShares+1, minPull), maxPull),
+		inbox:      make(chan func()), returned: make(chan *job, min(concurrency, maxPull)), done: make(chan struct{}), held: map[string]*job{},
 	}
 }
 
-// post has run call f. It does nothing when run has ended.
+// post passes f to the worker's event loop, which calls it. If the loop has ended, f is dropped.
 func (w *worker) post(f func()) {
 	select {
 	case w.inbox <- f:
-	case <-w.over:
+	case <-w.done:
 	}
 }
 
-// request runs call on a goroutine of its own, and then the function that it returns in the loop.
+// request runs call in a new goroutine. It then runs the callback that call returns on the worker's event loop.
 func (w *worker) request(call func() func()) {
 	w.calls.Go(func() { w.post(call()) })
 }
 
+// run is the worker's event loop. It pulls and runs jobs until ctx ends, the job limit is reached or a permanent error
+// occurs. It then waits for the handlers and sends their results before it returns.
 func (w *worker) run(ctx context.Context) error {
-	taking, stop := context.WithCancel(ctx)
-	w.taking = taking
-	requests, abandon := context.WithCancel(w.working)
+	pullCtx, stop := context.WithCancel(ctx)
+	w.pullCtx = pullCtx
+	requests, abandon := context.WithCancel(w.handlerCtx)
 	pulls, abandonPull := context.WithCancel(requests)
 	defer w.calls.Wait()
 	defer abandon()
 	defer abandonPull()
-	defer close(w.over)
+	defer close(w.done)
 	defer stop()
 	w.calls.Go(func() { w.keepSession(requests) })
 
 	var giveUp <-chan time.Time
-	var untold int // when giveUp was set
-	stopped := taking.Done()
+	var unsettled int // the number of unsettled jobs when giveUp was set
+	stopped := pullCtx.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		timer.Reset(w.step(pulls, requests, time.Now()))
-		if w.err != nil || w.left == 0 {
+		if w.err != nil || w.remaining == 0 {
 			stop()
 		}
 		if w.stopping && w.running == len(w.abandoned) {
-			if len(w.held) == len(w.abandoned) && w.waits == 0 {
+			if len(w.held) == len(w.abandoned) && w.pullsInFlight == 0 {
 				return w.err
 			}
-			if giveUp == nil || len(w.held) < untold {
-				giveUp, untold = time.After(flushLimit), len(w.held)
+			if giveUp == nil || len(w.held) < unsettled {
+				giveUp, unsettled = time.After(flushTimeout), len(w.held)
 			}
 		}
 		select {
 		case f := <-w.inbox:
 			f()
 		case j := <-w.returned:
-			w.finished(j)
+			w.finishJob(j)
 			for range len(w.returned) {
-				w.finished(<-w.returned)
+				w.finishJob(<-w.returned)
 			}
 		case <-timer.C:
 		case <-stopped:
 			stopped, w.stopping = nil, true
 			w.announceStop(requests)
-			defer time.AfterFunc(hangUpLimit, abandonPull).Stop()
+			defer time.AfterFunc(hangUpTimeout, abandonPull).Stop()
 		case <-giveUp:
 			return errors.Join(w.err, fmt.Errorf("%w: %d", ErrUntold, len(w.held)-len(w.abandoned)))
 		}
 	}
 }
 
-// step starts the requests that are due, and returns the time until the next one.
+// step starts the pulls, settle requests and lease extensions that are due. It returns how long the loop may sleep
+// before the next one is due. Pulls use the context pulls, and the other requests use ctx.
 func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 	next := time.Hour
 	due := func(at time.Time) bool {
@@ -182,145 +188,149 @@ func (w *worker) step(pulls, ctx context.Context, now time.Time) time.Duration {
 		}
 		return wait <= 0
 	}
-	quick := w.began.Add(linger) // what still runs then is not about to finish
+	lingerUntil := w.lastStart.Add(linger) // handlers that still run by then are not about to finish
 	if w.running == 0 {
-		quick = now
+		lingerUntil = now
 	}
 	for !w.stopping && w.session != nil && due(w.pullAt) {
-		free := min(w.concurrency-w.running, w.left) - w.asked
-		another := free >= max(w.most, minPull) && w.waits < maxPulls && !w.untilEmpty
-		if free == 0 || !another && (w.waits > 0 || !due(quick)) {
+		free := min(w.concurrency-w.running, w.remaining) - w.requested
+		another := free >= max(w.maxPerPull, minPull) && w.pullsInFlight < maxPulls && !w.untilEmpty
+		if free == 0 || !another && (w.pullsInFlight > 0 || !due(lingerUntil)) {
 			break
 		}
-		w.pull(pulls, min(free, w.most))
+		w.pull(pulls, min(free, w.maxPerPull))
 	}
-	for len(w.open) > 0 && w.telling < maxTelling && (w.stopping && w.running == 0 || due(w.openSince.Add(linger))) {
-		w.tell(ctx)
+	for len(w.pending) > 0 && w.settleBytes < maxSettleBytesInFlight && (w.stopping && w.running == 0 || due(w.pendingSince.Add(linger))) {
+		w.sendResults(ctx)
 	}
 	if len(w.held) > 0 && due(w.extendAt) {
-		w.extend(ctx, now, w.period/2)
-		next = min(next, w.period)
+		w.extendLeases(ctx, now, w.extendPeriod/2)
+		next = min(next, w.extendPeriod)
 	}
 	return next
 }
 
-// pull asks for n messages, and sends the open results with it.
+// pull starts a request for n jobs, which also carries the pending results. When the response arrives, the event loop
+// starts the handlers.
 func (w *worker) pull(ctx context.Context, n int) {
-	told, session := w.takeOpen(), w.session
-	w.waits++
-	w.asked += n
-	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(w.concurrency, api.MaxSlots), Settle: results(told)}
-	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // what is in hand may come back, and there is no other pull
+	jobs, session := w.takePending(), w.session
+	w.pullsInFlight++
+	w.requested += n
+	r := PullRequest{Capsule: w.capsule, Max: n, Lease: w.lease, Session: session.ID, Slots: min(w.concurrency, api.MaxSlots), Settle: settlementsOf(jobs)}
+	idle := w.untilEmpty && len(w.held) == len(w.abandoned) // no held job can return to the queue, and no other pull is in flight
 	switch {
-	case idle: // without a wait, the agent answers only when it knows what waits
+	case idle: // without a wait, the agent responds only once it knows whether jobs are waiting
 	case w.untilEmpty:
 		r.Wait = idleWait
 	default:
 		r.Wait = pullWait
 	}
 	w.request(func() func() {
-		got, err := w.client.pullUntil(ctx, w.taking, r)
+		got, err := w.client.pullUntil(ctx, w.pullCtx, r)
 		return func() {
-			w.waits--
-			w.asked -= n
+			w.pullsInFlight--
+			w.requested -= n
 			if err == nil {
-				w.answered(nil)
-				w.told(told, got.SettleFailed)
-				w.noteLimit(got)
-				w.start(got.Deliveries)
+				w.recordAgentResult(nil)
+				w.handleSettleResults(jobs, got.SettleFailed)
+				w.warnOfCapsuleLimit(got)
+				w.startHandlers(got.Deliveries)
 				switch {
 				case !idle || len(got.Deliveries) > 0:
 				case got.Draining:
 					w.pullAt = time.Now().Add(idleWait)
 				default:
-					w.left = 0
+					w.remaining = 0
 				}
 				return
 			}
-			if w.taking.Err() != nil { // the agent refuses a pull that was hung up on, whatever it carried
-				w.tellAgain(told)
+			if w.pullCtx.Err() != nil { // the agent refuses a pull after a hang-up, whatever results it carries
+				w.retryResults(jobs)
 				return
 			}
-			if w.resend(told, err) {
+			if w.resend(jobs, err) {
 				return
 			}
 			if e := (*api.Error)(nil); errors.As(err, &e) && e.Code == api.CodeUnknownSession {
-				session.Close() // another one will be opened
+				session.Close() // keepSession opens a new session
 				return
 			}
 			if errors.Is(err, ErrAnswerTooLarge) && n > 1 {
-				w.most = n / 2
+				w.maxPerPull = n / 2
 				return
 			}
-			w.answered(err)
-			w.pause = longer(w.pause)
-			w.pullAt = time.Now().Add(jitter(w.pause))
+			w.recordAgentResult(err)
+			w.pullBackoff = nextBackoff(w.pullBackoff)
+			w.pullAt = time.Now().Add(jitter(w.pullBackoff))
 		}
 	})
 }
 
-// noteLimit warns, once, that the capsule keeps handlers of this worker idle.
-func (w *worker) noteLimit(got *PullResult) {
-	if w.limited || got.Concurrency == 0 || !got.Limited && got.Concurrency >= w.concurrency {
+// warnOfCapsuleLimit logs a warning, once, if the capsule's concurrency limit keeps some of this worker's handlers
+// idle.
+func (w *worker) warnOfCapsuleLimit(got *PullResult) {
+	if w.warnedOfLimit || got.Concurrency == 0 || !got.Limited && got.Concurrency >= w.concurrency {
 		return
 	}
-	w.limited = true
+	w.warnedOfLimit = true
 	w.log.Warn("client: the capsule limits how many jobs all its workers run at once; raise capsules[].concurrency in the agent's configuration",
 		"capsule", w.capsule, "capsule_concurrency", got.Concurrency, "worker_concurrency", w.concurrency)
 }
 
-// start has the handlers of deliveries run.
-func (w *worker) start(ds []api.Delivery) {
-	w.pause = 0
-	w.left -= len(ds)
+// startHandlers registers the deliveries of one pull response as running jobs, and starts their handlers.
+func (w *worker) startHandlers(ds []api.Delivery) {
+	w.pullBackoff = 0
+	w.remaining -= len(ds)
 	if len(ds) == 0 {
 		return
 	}
 	now := time.Now()
-	w.began = now
-	w.period = max(ds[0].Deadline.Sub(now)/extensionsPerLease, time.Millisecond)
-	if at := now.Add(w.period); len(w.held) == 0 || at.Before(w.extendAt) {
+	w.lastStart = now
+	w.extendPeriod = max(ds[0].Deadline.Sub(now)/extensionsPerLease, time.Millisecond)
+	if at := now.Add(w.extendPeriod); len(w.held) == 0 || at.Before(w.extendAt) {
 		w.extendAt = at
 	}
 	b := &batch{waiting: make(chan *job, len(ds))}
 	for i := range ds {
-		ctx, cancel := context.WithCancelCause(w.working)
-		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, extended: now}
+		ctx, cancel := context.WithCancelCause(w.handlerCtx)
+		j := &job{Delivery: &ds[i], ctx: ctx, cancel: cancel, running: true, extendedAt: now}
 		j.report.worker = w
-		w.watchLimit(j)
+		w.watchTimeout(j)
 		w.held[j.Token] = j
 		w.running++
-		if reason, ok := w.early[j.Token]; ok {
+		if reason, ok := w.earlyRevocations[j.Token]; ok {
 			w.revoke(j.Token, reason)
 		}
 		b.waiting <- j
 	}
 	close(b.waiting)
-	go w.work(b)
+	go w.runBatch(b)
 }
 
-// batch is the messages of one answer.
+// batch distributes the jobs of one pull response among handler goroutines.
 type batch struct {
-	waiting chan *job   // for a goroutine
-	standby atomic.Bool // one is about to take the next
+	waiting chan *job   // jobs that no goroutine has taken yet
+	standby atomic.Bool // a new goroutine is about to take the next job
 }
 
-// work runs handlers of b until none waits. While it runs one, another goroutine stands by for the next. So all can run at the same
-// time, but quick ones do not need a goroutine each.
-func (w *worker) work(b *batch) {
+// runBatch runs the handlers of b's jobs until none is left. Before it runs a handler, it makes sure that a spare
+// goroutine is starting for the next job. All jobs can therefore run concurrently, but quick jobs do not need one
+// goroutine each.
+func (w *worker) runBatch(b *batch) {
 	b.standby.Store(false)
 	for j := range b.waiting {
 		if len(b.waiting) > 0 && !b.standby.Swap(true) {
-			go w.work(b)
+			go w.runBatch(b)
 		}
 		w.handle(j)
 	}
 }
 
-// errExited is the error of a handler that called runtime.Goexit, as the FailNow of a test does.
+// errExited is the error of a handler that called runtime.Goexit, as testing.T.FailNow does.
 var errExited = errors.New("the handler ended its goroutine")
 
-// handle runs the handler of j.
+// handle calls the handler for j, and passes the job with its result back to the event loop. It converts a panic or
+// runtime.Goexit to a failed attempt.
 func (w *worker) handle(j *job) {
 	err := errExited
 	defer func() {
@@ -332,32 +342,35 @@ func (w *worker) handle(j *job) {
 		j.report.addTo(&j.result)
 		select {
 		case w.returned <- j:
-		case <-w.over: // it was abandoned
+		case <-w.done: // the worker has abandoned this handler and returned
 		}
 	}()
-	m := delivered(j.Delivery)
-	j.DataBase64 = nil // it would keep the whole answer in memory
+	m := newMessage(j.Delivery)
+	j.DataBase64 = nil // this slice would keep the whole pull response in memory
 	m.report = &j.report
 	err = w.handler(j.ctx, m)
 }
 
-// answered notes whether the agent answers, and logs each change once. An error that no waiting mends ends the worker.
-func (w *worker) answered(err error) {
+// recordAgentResult tracks whether the agent is reachable, given the error of the latest request, and logs each change
+// once. An error that is not retryable stops the worker.
+func (w *worker) recordAgentResult(err error) {
 	switch {
-	case w.taking.Err() != nil:
-		return // the worker itself has ended its pulls
-	case err == nil && w.away:
+	case w.pullCtx.Err() != nil:
+		return // errors are expected once the worker has ended its pulls
+	case err == nil && w.agentDown:
 		w.log.Info("client: the agent answers again")
 	case err == nil:
 	case !IsRetryable(err):
 		w.err = err
-	case !w.away:
+	case !w.agentDown:
 		w.log.Warn("client: the agent does not answer, trying again", "error", err)
 	}
-	w.away = err != nil
+	w.agentDown = err != nil
 }
 
-func longer(pause time.Duration) time.Duration { return min(max(2*pause, pauseFirst), pauseMost) }
+// nextBackoff doubles pause, and keeps it between minBackoff and maxBackoff.
+func nextBackoff(pause time.Duration) time.Duration { return min(max(2*pause, minBackoff), maxBackoff) }
 
-// jitter keeps the workers of one agent from all coming back in the same moment.
+// jitter returns a random duration between pause/2 and pause, so that an agent's workers do not all retry at the same
+// moment.
 func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause/2+1) }

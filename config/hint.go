@@ -9,24 +9,28 @@ import (
 )
 
 var (
-	// missingSpace matches the path of the key that YAML makes of {acme:3}.
+	// missingSpace matches the path of a key such as "acme:3". YAML parses {acme:3} as one key, because the space after
+	// the colon is missing.
 	missingSpace = regexp.MustCompile(`:[^ "]+"$`)
-	// specialStart captures the first character of a value, if YAML gives it a meaning.
+	// specialStart captures the first character of a value if that character has a special meaning in YAML.
 	specialStart = regexp.MustCompile("(?:^\\s*|[-:,] +|[\\[{])([*@%`>])(?:[^A-Za-z]|$)|: +([@%`])")
 	twoColons    = regexp.MustCompile(`: .*:(\s|$)`)
 	quotedValue  = regexp.MustCompile(`: +(".*".*"|'.*'.*')`)
-	// Inside {…} and […], an address such as :9464 is no value. An IPv6 address looks like a list anywhere.
+	// These patterns match unquoted addresses that YAML misreads. An address such as :9464 is invalid inside {…} and
+	// […], and an IPv6 address always looks like a list.
 	leadingColon = regexp.MustCompile(`(?:[:,] +|\[):\w`)
 	bareIPv6     = regexp.MustCompile(`[ \[]\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*\]:\d`)
 )
 
-// namesTheBlock reports whether the parser gives this error the line where the enclosing block begins.
-func namesTheBlock(problem string) bool {
+// isReportedAtBlockStart reports whether the YAML parser attributes this error to the first line of the enclosing
+// block, and not to the faulty line.
+func isReportedAtBlockStart(problem string) bool {
 	return problem == "did not find expected key" || problem == "did not find expected '-' indicator"
 }
 
-// firstLineWith finds the line of a mistake by bisection: the shortest beginning of the file that has the same error ends there.
-func firstLineWith(failure error, lines []string) int {
+// findErrorLine returns the number of the line that causes the YAML error failure. It bisects for the shortest prefix
+// of lines that produces the same error.
+func findErrorLine(failure error, lines []string) int {
 	return sort.Search(len(lines), func(n int) bool {
 		dec := yaml.NewDecoder(strings.NewReader(strings.Join(lines[:n], "\n")))
 		for {
@@ -37,7 +41,8 @@ func firstLineWith(failure error, lines []string) int {
 	})
 }
 
-// syntaxHint names the usual cause of an error of the parser in a line; "" if there is none.
+// syntaxHint returns advice to append to a YAML syntax error, based on the parser's message and the faulty line. It
+// returns "" if it recognizes no common mistake.
 func syntaxHint(problem, line string) string {
 	misplacedColon := strings.HasPrefix(problem, "mapping values are not allowed")
 	special := specialStart.FindStringSubmatch(line)
@@ -52,7 +57,7 @@ func syntaxHint(problem, line string) string {
 		return ": put an IPv6 address in quotes"
 	case leadingColon.MatchString(line) && problem == "did not find expected node content":
 		return ": inside {…} and […], put a value that begins with : in quotes"
-	case special != nil && !namesTheBlock(problem):
+	case special != nil && !isReportedAtBlockStart(problem):
 		return ": put a value that begins with " + special[1] + special[2] + " in quotes"
 	case strings.Contains(problem, "escape") || strings.Contains(problem, "hexdecimal"):
 		return ": put a value with backslashes in single quotes"
@@ -62,15 +67,16 @@ func syntaxHint(problem, line string) string {
 		return ": check the indentation of this line, and check that the previous line has a colon and a space after its key"
 	case strings.HasPrefix(problem, "could not find expected ':'"):
 		return ": write a colon and a space after each key"
-	case namesTheBlock(problem) && quotedValue.MatchString(line):
+	case isReportedAtBlockStart(problem) && quotedValue.MatchString(line):
 		return ": check the indentation, and if a value contains double quotes, put it in single quotes, or the reverse"
-	case namesTheBlock(problem):
+	case isReportedAtBlockStart(problem):
 		return ": check the indentation of this line"
 	}
 	return ""
 }
 
-// typingHint explains an unknown key that comes from how its line was typed or pasted.
+// typingHint returns advice for an unknown key that looks like a typing or pasting mistake, such as a missing space
+// after a colon. Otherwise it returns "".
 func typingHint(key string) string {
 	switch {
 	case strings.ContainsRune(key, '\u00a0'):

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// validate fills in what one setting takes from another, and checks what spans several.
+// validate fills in the defaults that depend on other settings, and checks the rules that involve several settings.
 func (d *decoder) validate(c *Config) {
 	if d.isSet("nats") && !d.dev {
 		d.checkNATS(&c.NATS)
@@ -22,7 +22,7 @@ func (d *decoder) validate(c *Config) {
 	d.checkListen(&c.Listen)
 	d.checkNames("queues", len(c.Queues), func(i int) string { return c.Queues[i].Name })
 	d.checkNames("capsules", len(c.Capsules), func(i int) string { return c.Capsules[i].Name })
-	d.checkCapsules(c) // before the queues: it can make them those of a single active consumer
+	d.checkCapsules(c) // runs before checkQueue, because it can set a queue's single_active_consumer
 	c.Coordination.Replicas = 1
 	for i := range c.Queues {
 		q, at := &c.Queues[i], index("queues", i)
@@ -34,41 +34,43 @@ func (d *decoder) validate(c *Config) {
 	d.checkCoordination(c)
 }
 
-// checkNATS makes sure that there is one server and at most one way to sign in to it.
+// checkNATS checks that the nats section has either a url or an embedded server, and at most one authentication method.
 func (d *decoder) checkNATS(n *NATS) {
-	remote, inside := d.isSet("nats.url"), d.isSet("nats.embedded")
-	d.check(remote && inside, "nats.embedded", "url and embedded are both set: remove the one that the agent should not use")
-	d.check(!remote && !inside && d.sound("nats.url", "nats.embedded"), "nats",
+	remote, embedded := d.isSet("nats.url"), d.isSet("nats.embedded")
+	d.check(remote && embedded, "nats.embedded", "url and embedded are both set: remove the one that the agent should not use")
+	d.check(!remote && !embedded && d.isValid("nats.url", "nats.embedded"), "nats",
 		"this section has no server: write `url: nats://HOST:4222`, or `embedded: {store_dir: ./data}` for a server inside the agent")
 	web := strings.Count(" "+strings.Join(n.URLs, " "), " ws")
 	d.check(web > 0 && web < len(n.URLs), "nats.url", "the list mixes ws:// or wss:// with other schemes: use one kind")
-	d.check((n.User == "") != (n.PasswordFile == ""), d.first("nats.user", "nats.password_file"), "only one of user and password_file is set: set both or neither")
+	d.check((n.User == "") != (n.PasswordFile == ""), d.firstSet("nats.user", "nats.password_file"), "only one of user and password_file is set: set both or neither")
 	d.check(n.TLS != nil && (n.TLS.Cert == "") != (n.TLS.Key == ""), "nats.tls", "only one of cert and key is set: set both or neither")
-	d.check(inside && !remote && n.Domain != "", "nats.domain", "this setting does not apply to an embedded server: remove it")
+	d.check(embedded && !remote && n.Domain != "", "nats.domain", "this setting does not apply to an embedded server: remove it")
 	ways := slices.DeleteFunc([]string{"creds", "nkey", "user", "token_file", "tls"}, func(way string) bool { return !d.isSet("nats." + way) })
 	for i, way := range ways {
-		d.check(inside && !remote, "nats."+way, "this setting is not needed for an embedded server: remove it")
+		d.check(embedded && !remote, "nats."+way, "this setting is not needed for an embedded server: remove it")
 		d.check(i > 0 && way != "tls", "nats."+way, "%s and %s are both set: use only one way to authenticate", ways[0], way)
 	}
 }
 
-// checkListen knows the default of admin_socket, which is also there when the section is not.
+// checkListen fills in the default of admin_socket, even if the listen section is absent. It then checks that the two
+// sockets differ, and that the two HTTP addresses differ.
 func (d *decoder) checkListen(l *Listen) {
 	const socket, admin = "listen.socket", "listen.admin_socket"
 	if !d.isSet(admin) {
 		l.AdminSocket = filepath.Join(filepath.Dir(l.Socket), "admin.sock")
-		if err := checkSocket(l.AdminSocket); err != nil && d.sound(socket) {
+		if err := checkSocket(l.AdminSocket); err != nil && d.isValid(socket) {
 			d.problem(admin, "the default path, admin.sock in the folder of listen.socket, cannot be used: %v", err)
 		}
 	}
 	same := filepath.Clean(l.Socket) == filepath.Clean(l.AdminSocket)
 	d.check(same && d.isSet(admin), admin, "socket and admin_socket are the same path: use different ones")
 	d.check(same && !d.isSet(admin), socket, "this is the default path of admin_socket: set admin_socket too, or choose another path")
-	d.check(l.ProbesHTTP != "" && l.ProbesHTTP != AnyLoopbackPort && l.ProbesHTTP == l.DashboardHTTP, d.first("listen.dashboard_http", "listen.probes_http"),
+	d.check(l.ProbesHTTP != "" && l.ProbesHTTP != AnyLoopbackPort && l.ProbesHTTP == l.DashboardHTTP, d.firstSet("listen.dashboard_http", "listen.probes_http"),
 		"probes_http and dashboard_http are the same address: use different ones")
 }
 
-// checkQueue checks what spans several settings of one queue.
+// checkQueue fills in a queue's derived defaults, and checks that its settings are consistent with each other. at is
+// the queue's path.
 func (d *decoder) checkQueue(at string, q *Queue) {
 	if !d.isSet(at + ".default_priority") {
 		q.DefaultPriority = (q.Levels - 1) / 2
@@ -83,17 +85,18 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	if from := at + ".fair_share.key_from"; q.FairShare.KeyFrom != nil {
 		header, json := d.isSet(from+".header"), d.isSet(from+".json")
 		d.check(header && json, from+".json", "header and json are both set: keep one")
-		d.check(!header && !json && d.sound(from+".header", from+".json"), from, "this setting is empty: write {header: X-Tenant} or {json: tenant.id}")
+		d.check(!header && !json && d.isValid(from+".header", from+".json"), from, "this setting is empty: write {header: X-Tenant} or {json: tenant.id}")
 	}
 	l, limits := q.Limits, at+".limits"
-	d.check(l.Overflow == OverflowRing && l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey == 0 && d.sound(limits+".max_messages", limits+".max_bytes", limits+".max_messages_per_key"),
+	d.check(l.Overflow == OverflowRing && l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey == 0 && d.isValid(limits+".max_messages", limits+".max_bytes", limits+".max_messages_per_key"),
 		limits+".overflow", "the value is \"ring\", but the queue has no size limit: set max_messages, max_bytes or max_messages_per_key")
 	if l.Overflow == OverflowNone {
 		d.check(l.MaxMessages+l.MaxBytes+l.MaxMessagesPerKey > 0, limits+".overflow", "the value is \"none\", but the queue has limits: write \"reject\" or \"ring\", or remove the limits")
-		q.Limits.Overflow = OverflowReject // the same without limits, and every version can read it
+		q.Limits.Overflow = OverflowReject // equivalent without limits, and older versions can read it
 	}
 	d.check(l.MaxBytes > 0 && l.MaxPayload > l.MaxBytes, limits+".max_payload", "the value is %s, but a job that large would not fit into max_bytes (%s)", formatSize(l.MaxPayload), formatSize(l.MaxBytes))
-	// What a ring drops is taken as a worker would take it, which is not possible where workers take one at a time.
+	// A ring evicts a job by taking it as a worker would. That is not possible if the queue limits how its jobs are
+	// taken.
 	for i, set := range []bool{q.SingleActiveConsumer, q.OrderedKeys, q.ConcurrencyPerKey > 0} {
 		name := []string{"single_active_consumer", "ordered_keys", "concurrency_per_key"}[i]
 		d.check(set && l.Overflow == OverflowRing, limits+".overflow", "the value is \"ring\", which cannot be combined with %s: write \"reject\", or remove %s", name, name)
@@ -108,15 +111,16 @@ func (d *decoder) checkQueue(at string, q *Queue) {
 	d.checkSchedules(at, q)
 }
 
-// checkIsolation checks that the share mode, headroom and burst have what they depend on.
+// checkIsolation checks that a queue's fair_share.by, limits.burst and limits.headroom have the other settings that
+// they require.
 func (d *decoder) checkIsolation(at string, q *Queue) {
 	if q.FairShare.By == "turns" {
 		q.FairShare.By = ShareByTurns
 	}
 	d.warn(q.FairShare.By != ShareByTurns && !q.FairShare.Enabled, at+".fair_share.by", "this setting has no effect while fair_share is off")
 	l, limits := q.Limits, at+".limits"
-	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.sound(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
-	if l.Headroom == 0 || !d.sound(limits+".in_flight", at+".priority_levels") {
+	d.check(l.Burst > 0 && l.Rate.Starts == 0 && d.isValid(limits+".rate"), limits+".burst", "this setting needs a rate: set rate to a value such as 100/m")
+	if l.Headroom == 0 || !d.isValid(limits+".in_flight", at+".priority_levels") {
 		return
 	}
 	headroom := limits + ".headroom"
@@ -125,24 +129,25 @@ func (d *decoder) checkIsolation(at string, q *Queue) {
 	d.check(l.Headroom >= l.InFlight, headroom, "the value is %d, but must be below in_flight (%d), or the lower levels would never run", l.Headroom, l.InFlight)
 }
 
-// checkPlans compares a queue's plans with what refers to them.
+// checkPlans checks that tenants are assigned only to plans that exist, and that each plan's settings can take effect.
 func (d *decoder) checkPlans(at string, q *Queue) {
 	d.warn(len(q.Plans) > 0 && !q.KeysApart(), at+".plans", "plans have no effect on a queue with single_active_consumer unless fair_share is on")
 	for _, key := range slices.Sorted(maps.Keys(q.Tenants)) {
 		_, known := q.Plans[q.Tenants[key]]
-		d.check(!known && d.sound(at+".plans"), join(at+".tenants", key), "there is no plan %s: use one of the names under plans", q.Tenants[key])
+		d.check(!known && d.isValid(at+".plans"), join(at+".tenants", key), "there is no plan %s: use one of the names under plans", q.Tenants[key])
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Plans)) {
 		p, here := q.Plans[name], join(at+".plans", name)
 		d.warn(p.Weight > 0 && !q.FairShare.Enabled, here+".weight", "this setting has no effect while fair_share is off")
-		d.check(p.Burst > 0 && p.Rate.Starts == 0 && d.sound(here+".rate"), here+".burst", "this setting needs a rate: set rate to a value such as 100/m")
+		d.check(p.Burst > 0 && p.Rate.Starts == 0 && d.isValid(here+".rate"), here+".burst", "this setting needs a rate: set rate to a value such as 100/m")
 	}
 }
 
-// templateForm is something between braces, which no key has by accident.
+// templateForm matches double braces in a source's key, which indicate that the user meant to write a template.
 var templateForm = regexp.MustCompile(`\{\{.*\}\}|\{\{|\}\}`)
 
-// checkSources checks the keys of a queue's sources, and compares the sources with each other.
+// checkSources validates the tenant key or key template of each source of a queue, and reports sources whose subjects
+// overlap.
 func (d *decoder) checkSources(at string, q *Queue) {
 	for i, s := range q.Sources {
 		here := index(at+".sources", i)
@@ -155,7 +160,7 @@ func (d *decoder) checkSources(at string, q *Queue) {
 		stars := strings.Count(s.Subject, "*")
 		whole, part, key := wildcardForm.MatchString(s.Key), templateForm.FindString(s.Key), here+".key"
 		switch {
-		case !d.sound(here + ".subject"):
+		case !d.isValid(here + ".subject"):
 		case whole:
 			d.check(s.Wildcard() < 1 || s.Wildcard() > stars, key, "%s refers to a wildcard that does not exist: the number of * wildcards in the subject %q is %d", s.Key, shorten(s.Subject), stars)
 		case part != "":
@@ -169,8 +174,7 @@ func (d *decoder) checkSources(at string, q *Queue) {
 	d.warn(len(q.Sources) > 0 && q.Limits.MaxMessagesPerKey > 0, at+".limits.max_messages_per_key", "one tenant that reaches this limit blocks a source stream for all tenants: use max_messages instead")
 }
 
-// SubjectsMeet reports whether some subject matches both of these, which may
-// have wildcards.
+// SubjectsMeet reports whether the NATS subject patterns a and b overlap, so that at least one subject matches both.
 func SubjectsMeet(a, b string) bool {
 	one, restOfA, moreOfA := strings.Cut(a, ".")
 	other, restOfB, moreOfB := strings.Cut(b, ".")
@@ -181,7 +185,8 @@ func SubjectsMeet(a, b string) bool {
 	return alike && (!moreOfA || SubjectsMeet(restOfA, restOfB))
 }
 
-// checkSchedules checks that schedules have times and that no time can come twice.
+// checkSchedules validates the names, times and job options of a queue's schedules. It also checks that dedup_window is
+// long enough to prevent a scheduled job from being published twice.
 func (d *decoder) checkSchedules(at string, q *Queue) {
 	d.checkNames(at+".schedules", len(q.Schedules), func(i int) string { return q.Schedules[i].Name })
 	for i, s := range q.Schedules {
@@ -190,9 +195,9 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 		_, err := s.Times()
 		d.check(d.isSet(crontab) && d.isSet(every), every, `"cron" and "every" are both set: remove one of the two`)
 		d.check(d.isSet(zone) && d.isSet(every), zone, `a time zone applies only to "cron", not to "every": remove the time zone`)
-		d.check(!d.isSet(crontab) && !d.isSet(every) && d.sound(crontab, every), here, "the schedule does not say when to run: write `cron: \"0 3 * * *\"` or `every: 10m`")
+		d.check(!d.isSet(crontab) && !d.isSet(every) && d.isValid(crontab, every), here, "the schedule does not say when to run: write `cron: \"0 3 * * *\"` or `every: 10m`")
 		d.check(strings.HasPrefix(s.Cron, "@every"), crontab, "the value is an interval: write `every: 10m` instead of cron")
-		d.check(d.isSet(crontab) && d.sound(every, zone) && err != nil, crontab, "the value is not a cron expression such as 0 3 * * *: %v", err)
+		d.check(d.isSet(crontab) && d.isValid(every, zone) && err != nil, crontab, "the value is not a cron expression such as 0 3 * * *: %v", err)
 		ofCron, ofZone := s.Warnings()
 		d.warn(ofCron != "", crontab, "%s", ofCron)
 		d.warn(ofZone != "", zone, "%s", ofZone)
@@ -200,7 +205,8 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 		d.checkScheduleLock(here, q, s)
 		d.checkScheduleHeaders(here+".headers", s.Headers)
 	}
-	// So long the queue has to know what one leader has published when the next one goes on.
+	// The dedup window must outlast a change of leader, so that the new leader's repeated publish counts as a
+	// duplicate.
 	const least = time.Minute
 	d.check(len(q.Schedules) > 0 && q.DedupWindow < least, at+".dedup_window",
 		"the value is %s, but schedules need %s or more. Otherwise, a scheduled job can be published twice when the leader changes", formatTime(q.DedupWindow), formatTime(least))
@@ -208,50 +214,52 @@ func (d *decoder) checkSchedules(at string, q *Queue) {
 		"the value is %s: with less than %s, a scheduled job can be published twice when the leader crashes", formatTime(q.DedupWindow), formatTime(least))
 }
 
-// checkNames finds names that are used twice in a list.
+// checkNames reports duplicate names among the n items of the list whose path is list. name returns the name of each
+// item.
 func (d *decoder) checkNames(list string, n int, name func(int) string) {
 	first := map[string]int{}
 	for i := range n {
 		at := index(list, i) + ".name"
 		if earlier, twice := first[name(i)]; twice {
 			d.check(true, at, "%s appears twice, first on line %d: names must differ", name(i), earlier)
-		} else if d.isSet(at) && d.sound(at) {
-			first[name(i)] = d.marks[at].Line
+		} else if d.isSet(at) && d.isValid(at) {
+			first[name(i)] = d.nodes[at].Line
 		}
 	}
 }
 
-// checkCapsules ties capsules to queues, both ways. Afterwards each queue has a capsule.
+// checkCapsules checks that capsules list only existing queues, and copies a capsule's single_active_consumer to its
+// queues. It then adds a default capsule for each queue that no capsule lists.
 func (d *decoder) checkCapsules(c *Config) {
 	names := make([]string, len(c.Queues))
 	for i, q := range c.Queues {
 		names[i] = q.Name
 	}
-	read, mistaken := map[string]bool{"": true}, false // a queue without a name needs no capsule
+	served, hasUnknownQueue := map[string]bool{"": true}, false // a queue without a name needs no capsule
 	for i, capsule := range c.Capsules {
 		c.Capsules[i].FollowsSlots = !d.isSet(index("capsules", i) + ".concurrency")
 		for j, name := range capsule.Queues {
 			at, n := index(index("capsules", i)+".queues", j), slices.Index(names, name)
 			if n < 0 || name == "" {
-				mistaken = true
-				known := strings.Fields(strings.Join(names, " ")) // without those that have none
+				hasUnknownQueue = true
+				known := strings.Fields(strings.Join(names, " ")) // omits the queues without a name
 				d.check(len(known) > 0, at, "there is no queue %s%s", name, cmp.Or(suggest(name, known), ": write "+oneOf(known)))
 				continue
 			}
 			d.check(slices.Contains(capsule.Queues[:j], name), at, "%s appears twice: only its first position counts", name)
-			read[name] = true
+			served[name] = true
 			c.Queues[n].SingleActiveConsumer = c.Queues[n].SingleActiveConsumer || capsule.SingleActiveConsumer
 		}
 	}
-	if mistaken {
-		return // which queues are read is not known
+	if hasUnknownQueue {
+		return // it is unclear which queues need a default capsule
 	}
 	written := c.Capsules
 	for _, name := range names {
-		if read[name] {
+		if served[name] {
 			continue
 		}
-		read[name] = true
+		served[name] = true
 		if same := slices.IndexFunc(written, func(other Capsule) bool { return other.Name == name }); same >= 0 {
 			d.check(true, index("capsules", same)+".queues", "queue %s is in no capsule. Fairlead would create a capsule with the queue's name, but this capsule already has that name. Add %s to this capsule or to another capsule", name, name)
 			continue
@@ -260,11 +268,13 @@ func (d *decoder) checkCapsules(c *Config) {
 	}
 }
 
-// checkCoordination compares times: a peer must be able to miss a heartbeat without
-// being taken for dead, and a holder of a queue that dies is noticed by its lease.
-// If its work came back sooner than that, it would wait for a holder that is not there yet.
+// checkCoordination fills in the defaults of the bucket and lease_ttl, and validates the coordination timeouts.
+//
+// stale_after and lease_ttl must let an agent miss one heartbeat without counting as dead. lease_ttl should not exceed
+// any queue's ack_wait. Otherwise, the jobs of a dead single active consumer would return to the queue before another
+// consumer can take over.
 func (d *decoder) checkCoordination(c *Config) {
-	const beat, stale, lease = "coordination.heartbeat_interval", "coordination.stale_after", "coordination.lease_ttl"
+	const heartbeat, stale, lease = "coordination.heartbeat_interval", "coordination.stale_after", "coordination.lease_ttl"
 	if !d.isSet("coordination.bucket") {
 		c.Coordination.Bucket = "fairlead"
 		if c.NATS.Prefix != "fl" {
@@ -276,8 +286,8 @@ func (d *decoder) checkCoordination(c *Config) {
 	}
 	interval, ttl := c.Coordination.HeartbeatInterval, c.Coordination.LeaseTTL
 	const rule = "%s is %s, but must be at least twice heartbeat_interval (%s): write %s or more"
-	d.check(c.Coordination.StaleAfter < 2*interval, d.first(stale, beat), rule, "stale_after", formatTime(c.Coordination.StaleAfter), formatTime(interval), formatTime(2*interval))
-	d.check(ttl < 2*interval, d.first(lease, beat), rule, "lease_ttl", formatTime(ttl), formatTime(interval), formatTime(2*interval))
+	d.check(c.Coordination.StaleAfter < 2*interval, d.firstSet(stale, heartbeat), rule, "stale_after", formatTime(c.Coordination.StaleAfter), formatTime(interval), formatTime(2*interval))
+	d.check(ttl < 2*interval, d.firstSet(lease, heartbeat), rule, "lease_ttl", formatTime(ttl), formatTime(interval), formatTime(2*interval))
 
 	shortest := Queue{AckWait: math.MaxInt64}
 	for i, q := range c.Queues {
@@ -291,8 +301,8 @@ func (d *decoder) checkCoordination(c *Config) {
 	d.check(d.isSet(lease) && ttl > shortest.AckWait, lease, "the value is %s, which is above the ack_wait of queue %s (%s): lower this value, or raise ack_wait", formatTime(ttl), shortest.Name, formatTime(shortest.AckWait))
 }
 
-// first picks, of the settings that a problem lies between, the first one that
-// the file gives.
-func (d *decoder) first(paths ...string) string {
+// firstSet returns the first of paths that the file sets, or paths[0] if it sets none. It picks the setting at which to
+// report a conflict between several settings.
+func (d *decoder) firstSet(paths ...string) string {
 	return paths[max(slices.IndexFunc(paths, d.isSet), 0)]
 }

@@ -2,17 +2,19 @@ package leases
 
 import "time"
 
-// Peer is another candidate: it is alive and wants the lease.
+// Peer is another live candidate that wants the same lease.
 type Peer struct {
 	ID       string
-	Priority int       // the highest holds
-	since    time.Time // it has had its priority
+	Priority int       // the candidate with the highest value should hold the lease
+	since    time.Time // when the peer was first seen with this priority
 }
 
-// maxDeclined bounds how much longer a holder waits each time that nobody took what it handed over: 64 times.
+// maxDeclined caps the handover backoff. The wait doubles after each handover that the successor does not claim, up to
+// 64 times its initial length.
 const maxDeclined = 6
 
-// Peers says which other candidates there are now, and this candidate's own priority. The slice is the machine's from now on.
+// Peers sets this candidate's priority and replaces the list of the other candidates. The machine takes ownership of
+// the slice others.
 func (m *Machine) Peers(now time.Time, priority int, others []Peer) {
 	m.expire(now)
 	for i := range others {
@@ -25,12 +27,12 @@ func (m *Machine) Peers(now time.Time, priority int, others []Peer) {
 		}
 	}
 	m.priority, m.peers = priority, others
-	m.act(now)
+	m.advance(now)
 }
 
-// outranked says that a higher candidate than this one lives. One that has just held the lease, and released it or died,
-// does not count.
-func (m *Machine) outranked() bool {
+// isOutranked reports whether a live peer has a higher priority than this candidate. It ignores the previous holder,
+// which has just released the lease or died.
+func (m *Machine) isOutranked() bool {
 	for _, p := range m.peers {
 		if p.Priority > m.priority && p.ID != m.view.Holder {
 			return true
@@ -39,33 +41,36 @@ func (m *Machine) outranked() bool {
 	return false
 }
 
-// yield hands over to a higher candidate that has come to stay.
-func (m *Machine) yield(now time.Time) {
-	t, higher := &m.tenure, m.higher(now)
+// advanceHandover starts, cancels or completes the handover of the lease to a higher-priority peer. The handover
+// completes only after the owner has called Idle.
+func (m *Machine) advanceHandover(now time.Time) {
+	t, higher := &m.current, m.pickSuccessor(now)
 	switch {
 	case higher == "" && t.yielding:
 		t.yielding, t.idle = false, false
-		m.out = append(m.out, Action{Kind: Keep})
+		m.actions = append(m.actions, Action{Kind: Keep})
 	case higher != "" && !t.yielding:
 		t.yielding = true
-		m.out = append(m.out, Action{Kind: HandOver})
+		m.actions = append(m.actions, Action{Kind: HandOver})
 	case higher != "" && t.idle:
 		m.successor, m.declined = higher, min(m.declined+1, maxDeclined)
-		m.end(HandedOver)
+		m.endEpoch(HandedOver)
 	}
 }
 
-// higher names the candidate that should hold the lease instead of this one: the highest of those that have stayed for half a TTL in
-// this tenure, the first by name among equals; "" is nobody. It sets the deadline for the next one to have stayed.
-func (m *Machine) higher(now time.Time) string {
+// pickSuccessor returns the ID of the peer that should take over the lease, or "" if there is none. A peer qualifies if
+// it has had a higher priority than this candidate for half a TTL of the current epoch, or for longer after unclaimed
+// handovers. The highest priority wins, and then the lowest ID. It schedules a Tick for when the next peer will
+// qualify.
+func (m *Machine) pickSuccessor(now time.Time) string {
 	var best Peer
 	for _, p := range m.peers {
 		if p.Priority <= m.priority {
 			continue
 		}
 		since := p.since
-		if m.tenure.began.After(since) {
-			since = m.tenure.began
+		if m.current.began.After(since) {
+			since = m.current.began
 		}
 		if !m.due(now, since.Add(m.cfg.TTL/2<<m.declined)) {
 			continue
@@ -77,10 +82,10 @@ func (m *Machine) higher(now time.Time) string {
 	return best.ID
 }
 
-// Idle says that nothing is in flight, in answer to [HandOver], and that nothing will be handed out before [Keep] or the
-// next [Begin].
+// Idle reports to the machine that no job is in flight, in response to a [HandOver] action. The owner must not deliver
+// jobs again before a [Keep] or the next [Begin].
 func (m *Machine) Idle(now time.Time) {
 	m.expire(now)
-	m.tenure.idle = m.tenure.yielding
-	m.act(now)
+	m.current.idle = m.current.yielding
+	m.advance(now)
 }

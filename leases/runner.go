@@ -13,66 +13,70 @@ import (
 	"github.com/fairlead/fairlead/agent/loop"
 )
 
-// ErrNotReleased says that a runner stopped before the release was confirmed. The tenure is over here; others may have to wait for the TTL.
+// ErrNotReleased is returned by [Runner.Stop] if the release of the lease was not confirmed in time. The runner no
+// longer holds the lease, but other candidates may have to wait for the TTL.
 var ErrNotReleased = errors.New("leases: stopped without a confirmed release")
 
-// Bucket is what leases need of the coordination bucket. [bucket.Bucket] is one.
+// Bucket is the part of the coordination bucket that a [Runner] uses. [bucket.Bucket] implements it.
 type Bucket interface {
 	Read(ctx context.Context, key string) (bucket.Entry, error)
 	Swap(ctx context.Context, key string, value []byte, revision uint64) (uint64, error)
 }
 
-// Runner runs one candidate for one lease: a loop that owns a [Machine], a timer, and requests to a [Bucket]. All its methods can be
-// called from several goroutines.
+// Runner competes for one lease on behalf of one candidate. It drives a [Machine] from an event loop with a timer, and
+// sends the machine's reads and writes to a [Bucket]. Its methods are safe for concurrent use.
 type Runner struct {
 	bucket Bucket
 	key    string
 	cfg    Config
-	tell   func(Action)
+	notify func(Action)
 
 	status   atomic.Pointer[Status]
-	ctx      context.Context // of all requests
+	ctx      context.Context // the parent context of all requests
 	cancel   context.CancelFunc
 	requests sync.WaitGroup
 	stop     sync.Once
-	err      error // of Stop
+	err      error // the result of Stop
 
-	loop  *loop.Loop // owns what follows
-	m     *Machine
-	timer *time.Timer
-	quiet chan struct{} // closed when the release is confirmed; nil before Stop
+	loop     *loop.Loop // owns the fields below
+	m        *Machine
+	timer    *time.Timer
+	released chan struct{} // closed when the release is confirmed; nil before Stop
 }
 
-// Event is something that a machine is told.
+// Event is a call of one of a [Machine]'s event methods, such as (*Machine).Want. Pass it to [Runner.Tell].
 type Event func(m *Machine, now time.Time)
 
-// Run starts a candidate for the lease that is kept in a record of the bucket. tell is told of Begin, End, HandOver and Keep, in order, from
-// one goroutine; it must not block. The status has changed already then.
-func Run(b Bucket, key string, cfg Config, tell func(Action)) *Runner {
-	r := &Runner{bucket: b, key: key, cfg: cfg, tell: tell, loop: loop.New(), m: New(cfg, rand.Int64N, time.Now())}
+// Run starts a Runner for the lease that is stored under key in b.
+//
+// The Runner calls notify for each Begin, End, HandOver and Keep action, in order and from one goroutine. notify must
+// not block. When it is called, [Runner.Status] already reflects the action.
+func Run(b Bucket, key string, cfg Config, notify func(Action)) *Runner {
+	r := &Runner{bucket: b, key: key, cfg: cfg, notify: notify, loop: loop.New(), m: New(cfg, rand.Int64N, time.Now())}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.status.Store(&Status{})
 	r.timer = time.AfterFunc(time.Hour, func() { r.Tell((*Machine).Tick) })
 	return r
 }
 
-// Tell tells the machine something that has happened, such as (*Machine).Want.
+// Tell queues an event, such as (*Machine).Want, for the runner's state machine.
 func (r *Runner) Tell(e Event) {
 	r.loop.Post(func() {
 		e(r.m, time.Now())
-		r.after()
+		r.runActions()
 	})
 }
 
-// Stop ends a tenure, releases the lease and waits until everything is over, or ctx is: then it returns [ErrNotReleased], if there was
-// something to release. Nothing may be in flight. It can be called again, with the same answer.
+// Stop releases the lease, and waits until the release is confirmed and the runner has shut down. If ctx ends while a
+// release is still unconfirmed, Stop returns [ErrNotReleased]. No job may be in flight when Stop is called. Further
+// calls return the same result.
 func (r *Runner) Stop(ctx context.Context) error {
 	r.stop.Do(func() {
-		quiet := make(chan struct{})
-		r.loop.Post(func() { r.quiet = quiet })
+		released := make(chan struct{})
+		r.loop.Post(func() { r.released = released })
 		r.Tell((*Machine).Unwant)
 		select {
-		case <-quiet:
+		case <-released:
 		case <-ctx.Done():
 		}
 		r.cancel()
@@ -86,23 +90,25 @@ func (r *Runner) Stop(ctx context.Context) error {
 	return r.err
 }
 
-// Held returns the fence of the present tenure, and until when it lasts unless a renewal is confirmed before: until then messages may be
-// handed out and settled. It takes no lock, and is to be asked as late as possible. The fence is 0 without a tenure.
+// Held returns the fencing token of the lease, or 0 if this candidate does not hold it. Jobs may be delivered and
+// settled before the time until, which each confirmed renewal extends. Held takes no lock, so call it immediately
+// before each use of the lease.
 func (r *Runner) Held() (fence uint64, until time.Time) {
 	s := r.status.Load()
 	return s.Fence, s.Until
 }
 
-// Status returns what is known, to be shown.
+// Status returns the latest known state of the lease, for display.
 func (r *Runner) Status() Status { return *r.status.Load() }
 
-// Watched says that the bucket's watch has shown the lease's record.
+// Watched passes the runner an update of the lease record from the bucket's watch.
 func (r *Runner) Watched(e bucket.Entry) {
-	r.Tell(func(m *Machine, now time.Time) { m.Stored(now, 0, seen(e)) })
+	r.Tell(func(m *Machine, now time.Time) { m.Stored(now, 0, decodeEntry(e)) })
 }
 
-// after makes what the machine says come true, in the order that [Machine] asks for.
-func (r *Runner) after() {
+// runActions publishes the machine's status, performs its pending actions and resets the timer. The status comes first,
+// so that deliveries stop before a release is sent.
+func (r *Runner) runActions() {
 	if s := r.m.Status(); s != *r.status.Load() {
 		r.status.Store(&s)
 	}
@@ -113,25 +119,27 @@ func (r *Runner) after() {
 		case Write:
 			r.requests.Go(func() { r.write(a) })
 		default:
-			r.tell(a)
+			r.notify(a)
 		}
 	}
 	if at := r.m.Deadline(); !at.IsZero() {
 		r.timer.Reset(time.Until(at))
 	}
-	if r.quiet != nil && r.m.Quiet() {
-		close(r.quiet)
-		r.quiet = nil
+	if r.released != nil && r.m.Quiet() {
+		close(r.released)
+		r.released = nil
 	}
 }
 
-// limited returns the context of a request. An answer is worth having after the machine has asked again, too.
-func (r *Runner) limited() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(r.ctx, 2*r.cfg.patience())
+// requestContext returns the context for one bucket request. It lasts twice as long as the machine's request timeout,
+// because the machine can still use a late response.
+func (r *Runner) requestContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.ctx, 2*r.cfg.requestTimeout())
 }
 
+// write performs the compare-and-set of a Write action, and reports the outcome to the machine.
 func (r *Runner) write(a Action) {
-	ctx, cancel := r.limited()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	revision, err := r.bucket.Swap(ctx, r.key, a.Record.encode(), a.Expected)
 	r.Tell(func(m *Machine, now time.Time) {
@@ -143,14 +151,15 @@ func (r *Runner) write(a Action) {
 	})
 }
 
+// read fetches the lease record, and reports it to the machine under the request's number.
 func (r *Runner) read(number uint64) {
-	ctx, cancel := r.limited()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	e, err := r.bucket.Read(ctx, r.key)
 	if errors.Is(err, wire.ErrStreamMissing) {
 		err = ErrGone
 	}
-	r.Tell(func(m *Machine, now time.Time) { m.ReadDone(now, number, seen(e), err) })
+	r.Tell(func(m *Machine, now time.Time) { m.ReadDone(now, number, decodeEntry(e), err) })
 }
 
-func seen(e bucket.Entry) Seen { return Seen{e.Revision, decode(e.Value)} }
+func decodeEntry(e bucket.Entry) Seen { return Seen{e.Revision, decode(e.Value)} }

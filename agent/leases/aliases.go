@@ -47,7 +47,7 @@ const (
 	Released   = leases.Released
 )
 
-// These are the same error values, so errors.Is matches them under either path.
+// These variables hold the errors of the top-level package, so errors.Is matches them under either import path.
 var (
 	ErrGone        = leases.ErrGone
 	ErrNotReleased = leases.ErrNotReleased
@@ -59,6 +59,6 @@ func New(cfg Config, jitter Jitter, now time.Time) *Machine {
 }
 
 // Run calls [leases.Run].
-func Run(b Bucket, key string, cfg Config, tell func(Action)) *Runner {
-	return leases.Run(b, key, cfg, tell)
+func Run(b Bucket, key string, cfg Config, notify func(Action)) *Runner {
+	return leases.Run(b, key, cfg, notify)
 }

@@ -19,13 +19,13 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// A call answers requests of one kind with JSON, unless it writes something else and returns nothing. names are the names in the path:
-// of a queue or a capsule, and then of a key or a delayed message.
-type call func(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error)
+// A handler serves one API route. It returns the value to send as JSON, or nil if it has written the response itself.
+// names holds the path parameters in order, such as a queue's name and then a tenant's key.
+type handler func(w http.ResponseWriter, r *http.Request, names []string) (any, *api.Error)
 
-// calls returns the calls by method and path. q is the queue that the path names, if it names one.
-func (a *Agent) calls(q *queue) map[string]call {
-	return map[string]call{
+// routes returns the handlers by HTTP method and path pattern. q is the queue that the request's path names, or nil.
+func (a *Agent) routes(q *queue) map[string]handler {
+	return map[string]handler{
 		"POST queues/*/messages":        q.publish,
 		"POST queues/*/batch":           q.batch,
 		"POST capsules/*/pull":          a.pull,
@@ -71,7 +71,8 @@ func (a *Agent) calls(q *queue) map[string]call {
 	}
 }
 
-// serve finds the call. A ServeMux would clean away a key without bytes.
+// serve routes a request to its handler and writes the response. It does not use http.ServeMux, which would remove an
+// empty tenant key from the path.
 func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	words := strings.Split(strings.TrimPrefix(r.URL.EscapedPath(), "/v1/"), "/")
 	var names []string
@@ -96,12 +97,12 @@ func (a *Agent) serve(w http.ResponseWriter, r *http.Request) {
 	})
 	w.Header().Set(api.HeaderState, state)
 	w.Header().Set("Content-Type", api.TypeJSON)
-	answer := a.calls(q)[r.Method+" "+strings.Join(words, "/")]
+	answer := a.routes(q)[r.Method+" "+strings.Join(words, "/")]
 	var out any
-	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // the client then gives each wait a connection
+	if strings.HasSuffix(r.URL.Path, "/jobs/wait") { // not supported, so the client uses one connection per wait
 		answer = nil
 		w.Header().Set("Connection", "close")
-		_ = http.NewResponseController(w).EnableFullDuplex() // or the server would first read a body that may never end
+		_ = http.NewResponseController(w).EnableFullDuplex() // otherwise the server would first read an endless body
 	}
 	switch {
 	case fault != nil:
@@ -125,8 +126,8 @@ func badRequest(err error) *api.Error {
 	return &api.Error{Code: api.CodeBadRequest, Message: err.Error()}
 }
 
-// level resolves a number or a name.
-func (a *Agent) level(s string) (int, *api.Error) {
+// parseLevel returns the priority level with the number or name s. An empty s gives the middle level.
+func (a *Agent) parseLevel(s string) (int, *api.Error) {
 	if s == "" {
 		return (len(a.Levels) - 1) / 2, nil
 	}
@@ -141,7 +142,7 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 	if err != nil {
 		return nil, badRequest(err)
 	}
-	level, bad := q.agent.level(r.Header.Get(api.HeaderPriority))
+	level, bad := q.agent.parseLevel(r.Header.Get(api.HeaderPriority))
 	if bad != nil {
 		return nil, bad
 	}
@@ -151,10 +152,10 @@ func (q *queue) publish(w http.ResponseWriter, r *http.Request, _ []string) (any
 		Priority: level, Key: key, ID: r.Header.Get(api.HeaderID),
 		Content: api.Content{ContentType: r.Header.Get("Content-Type"), DataBase64: data, Headers: map[string]string{}},
 	}}
-	if bad := m.declare(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
+	if bad := m.setCostAndTimeout(r.Header.Get(api.HeaderCost), r.Header.Get(api.HeaderTimeout)); bad != nil {
 		return nil, bad
 	}
-	if bad := m.identify(r.Header.Get(api.HeaderKind), r.Header.Get(api.HeaderDedup)); bad != nil {
+	if bad := m.setKindAndDedup(r.Header.Get(api.HeaderKind), r.Header.Get(api.HeaderDedup)); bad != nil {
 		return nil, bad
 	}
 	if bad := m.readLock(r.Header); bad != nil {
@@ -194,12 +195,13 @@ func (q *queue) batch(w http.ResponseWriter, r *http.Request, _ []string) (any, 
 	}
 }
 
+// batchLine stores the job in one NDJSON line of a batch, and returns the result for that line.
 func (q *queue) batchLine(line []byte) api.BatchResult {
 	var in api.BatchMessage
 	if err := json.Unmarshal(line, &in); err != nil {
 		return api.BatchResult{Error: badRequest(err)}
 	}
-	level, bad := q.agent.level(strings.Trim(string(in.Priority), `"`))
+	level, bad := q.agent.parseLevel(strings.Trim(string(in.Priority), `"`))
 	if bad != nil {
 		return api.BatchResult{Error: bad}
 	}
@@ -211,7 +213,7 @@ func (q *queue) batchLine(line []byte) api.BatchResult {
 	m := &Message{Weight: weight, Delivery: api.Delivery{
 		Priority: level, Key: in.Key, ID: in.ID, Content: api.Content{DataBase64: []byte(text), Headers: map[string]string{}},
 	}}
-	if bad := cmp.Or(m.declare(strings.Trim(string(in.Cost), `"`), in.Timeout), m.identify(in.Kind, string(in.Dedup)), m.setLock(in.Lock, in.LockLimit)); bad != nil {
+	if bad := cmp.Or(m.setCostAndTimeout(strings.Trim(string(in.Cost), `"`), in.Timeout), m.setKindAndDedup(in.Kind, string(in.Dedup)), m.setLock(in.Lock, in.LockLimit)); bad != nil {
 		return api.BatchResult{Error: bad}
 	}
 	seq, duplicate := q.store(m)
@@ -257,7 +259,7 @@ func (a *Agent) pull(w http.ResponseWriter, r *http.Request, names []string) (an
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	var messages []api.Delivery
-	a.until(ctx, func() bool {
+	a.waitUntil(ctx, func() bool {
 		if 0 < wait && wait < a.Slow {
 			return false
 		}
@@ -315,9 +317,10 @@ func (a *Agent) settleAll(_ http.ResponseWriter, r *http.Request, _ []string) (a
 	return api.SettleResponse{Results: a.settle(settlements)}, nil
 }
 
+// session streams events to a worker until it disconnects, and then returns the worker's running jobs to their queues.
 func (a *Agent) session(w http.ResponseWriter, r *http.Request, _ []string) (any, *api.Error) {
 	events := make(chan api.Event, 64)
-	id := "s" + strconv.FormatInt(names.Add(1), 10)
+	id := "s" + strconv.FormatInt(lastID.Add(1), 10)
 	a.update(func() { a.sessions[id] = events })
 	defer a.update(func() {
 		delete(a.sessions, id)
