@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// sortedKeys is the largest table that a snapshot writes in order. Order only helps human readers, and sorting is one long step.
-	sortedKeys = 8192
-	// pieceEffort bounds how many entries are visited for one piece without being written.
-	pieceEffort = 1 << 15
+	// maxSortedKeys is the largest table that a snapshot writes in order. Order only helps human readers, and sorting is one long step.
+	maxSortedKeys = 8192
+	// maxPieceEffort bounds how many entries are visited for one piece without being written.
+	maxPieceEffort = 1 << 15
 )
 
 // Encoder writes a state as it was at one moment, piece by piece, while the state goes on changing.
@@ -22,18 +22,18 @@ const (
 // It does not copy the tables that grow with the work in hand or with the tenants: [State.Apply] gives it each entry before changing it.
 type Encoder struct {
 	state    *State
-	out      *frozen[uint64, Running]
-	back     *frozen[uint64, Returned]
-	revoked  *frozen[uint64, Revoked]
-	plans    *frozen[string, Named]
-	newest   *frozen[string, Newest]
-	accounts *frozen[string, Account]
-	delayed  *frozen[string, Delayed]
-	locks    *frozen[uint64, string]
+	out      *frozenMap[uint64, Running]
+	back     *frozenMap[uint64, Returned]
+	revoked  *frozenMap[uint64, Revoked]
+	plans    *frozenMap[string, Named]
+	newest   *frozenMap[string, Newest]
+	accounts *frozenMap[string, Account]
+	delayed  *frozenMap[string, Delayed]
+	locks    *frozenMap[uint64, string]
 
 	steps  []step
 	text   []byte // encoded, and not yet returned
-	effort int    // see pieceEffort
+	effort int    // see maxPieceEffort
 }
 
 // step does a small amount of work, and reports whether it has more.
@@ -57,7 +57,7 @@ func (s *State) Encode() []byte {
 // Next returns the next piece, of at most size bytes, cut between characters. It may be empty. The last one closes the encoder.
 func (e *Encoder) Next(size int) (piece []byte, last bool) {
 	e.effort = 0
-	for len(e.text) <= size && len(e.steps) > 0 && e.effort < pieceEffort {
+	for len(e.text) <= size && len(e.steps) > 0 && e.effort < maxPieceEffort {
 		e.step()
 	}
 	n := min(size, len(e.text))
@@ -114,85 +114,85 @@ func newEncoder(s *State) *Encoder {
 		plans: freeze(s.Plans), newest: freeze(s.Newest), accounts: freeze(s.Ledger.Tenants), delayed: freeze(s.Delayed),
 		locks: freeze(s.Locks),
 	}
-	e.open(s.smallFields())
+	e.writeOpenObject(s.smallFields())
 	finished, ids := s.Finished.clone(), s.IDs.Clone()
 	obsolete := func(n Newest) bool { // nothing is left to replace
 		return n.Seq > 0 && finished.Has(n.Seq) && !ids.Withdrawn.Has(n.Seq) && n.Sweep == nil
 	}
 	e.steps = []step{
-		e.finished(finished.runs()),
-		table(e, `,"out":[`, ']', e.out, nil, func(seq uint64, r Running) { e.value(outBodyOf(seq, r)) }),
-		table(e, `,"back":[`, ']', e.back, nil, func(seq uint64, b Returned) { e.value(backBodyOf(seq, b)) }),
-		e.remains(&s.Remains),
-		object(e, `,"plans":{`, e.plans, nil),
-		object(e, `,"newest":{`, e.newest, obsolete),
-		object(e, `,"delayed":{`, e.delayed, nil),
-		table(e, `,"locks":{`, '}', e.locks, nil, func(seq uint64, lock string) { e.member(strconv.FormatUint(seq, 10), lock) }),
+		e.finishedStep(finished.runs()),
+		tableStep(e, `,"out":[`, ']', e.out, nil, func(seq uint64, r Running) { e.writeValue(outBodyOf(seq, r)) }),
+		tableStep(e, `,"back":[`, ']', e.back, nil, func(seq uint64, b Returned) { e.writeValue(backBodyOf(seq, b)) }),
+		e.undeletedStep(&s.Remains),
+		objectStep(e, `,"plans":{`, e.plans, nil),
+		objectStep(e, `,"newest":{`, e.newest, obsolete),
+		objectStep(e, `,"delayed":{`, e.delayed, nil),
+		tableStep(e, `,"locks":{`, '}', e.locks, nil, func(seq uint64, lock string) { e.writeMember(strconv.FormatUint(seq, 10), lock) }),
 	}
 	if !s.Ledger.IsZero() {
-		e.ledger(s.Ledger)
+		e.addAccountSteps(s.Ledger)
 	}
 	if !ids.IsZero() {
-		e.ids(ids)
+		e.addIDSteps(ids)
 	}
-	e.steps = append(e.steps, e.literal("}"))
+	e.steps = append(e.steps, e.literalStep("}"))
 	return e
 }
 
-// finished writes the runs of one chunk in each step.
-func (e *Encoder) finished(r *runs) step {
+// finishedStep writes the runs of one chunk in each step.
+func (e *Encoder) finishedStep(r *runs) step {
 	g := container{e: e, open: `,"finished":[`, end: ']'}
 	return func() bool {
-		e.effort += words
-		return r.next(g.number) || g.close()
+		e.effort += wordsPerChunk
+		return r.next(g.writeNumber) || g.close()
 	}
 }
 
-func (e *Encoder) ids(ids IDs) {
+func (e *Encoder) addIDSteps(addIDSteps IDs) {
 	words := func(open string, bits Bits) step {
-		return table(e, open, '}', freeze(bits), nil, func(word, set uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, set) })
+		return tableStep(e, open, '}', freeze(bits), nil, func(word, set uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, set) })
 	}
-	e.steps = append(e.steps, e.literal(`,"ids":{"v":1`), words(`,"withdrawn":{`, ids.Withdrawn), words(`,"superseded":{`, ids.Superseded),
-		object(e, `,"reserved":{`, freeze(ids.Reserved), nil), e.literal("}"))
+	e.steps = append(e.steps, e.literalStep(`,"ids":{"v":1`), words(`,"withdrawn":{`, addIDSteps.Withdrawn), words(`,"superseded":{`, addIDSteps.Superseded),
+		objectStep(e, `,"reserved":{`, freeze(addIDSteps.Reserved), nil), e.literalStep("}"))
 }
 
-func (e *Encoder) ledger(l Ledger) {
+func (e *Encoder) addAccountSteps(l Ledger) {
 	head, _ := json.Marshal(struct { // cannot fail: numbers
 		Queue  Account  `json:"queue"` // even if it is zero, so that the tables can begin with a comma
 		Starts []Starts `json:"starts,omitempty"`
 	}{l.Queue, l.Starts})
-	e.steps = append(e.steps, e.literal(`,"ledger":`+string(head[:len(head)-1])),
-		table(e, `,"revoked":{`, '}', e.revoked, nil, func(seq uint64, r Revoked) { e.member(strconv.FormatUint(seq, 10), r) }),
-		object(e, `,"tenants":{`, e.accounts, nil), e.literal("}"))
+	e.steps = append(e.steps, e.literalStep(`,"ledger":`+string(head[:len(head)-1])),
+		tableStep(e, `,"revoked":{`, '}', e.revoked, nil, func(seq uint64, r Revoked) { e.writeMember(strconv.FormatUint(seq, 10), r) }),
+		objectStep(e, `,"tenants":{`, e.accounts, nil), e.literalStep("}"))
 }
 
-// remains writes the finished messages that are still stored. They are kept by sequence and written by line, so it regroups a copy first.
-func (e *Encoder) remains(r *Remains) step {
-	numbers, lines := slices.Sorted(maps.Keys(r.chunks)), slices.Clone(r.lines)
-	chunks := make([][]remain, len(numbers))
+// undeletedStep writes the finished messages that are still stored. They are kept by sequence and written by line, so it regroups a copy first.
+func (e *Encoder) undeletedStep(r *Remains) step {
+	numbers, subjects := slices.Sorted(maps.Keys(r.chunks)), slices.Clone(r.subjects)
+	chunks := make([][]undeletedEntry, len(numbers))
 	for i, k := range numbers {
 		chunks[i] = slices.Clone(r.chunks[k])
 	}
-	distances, last, done := make([][]uint64, len(lines)), make([]uint64, len(lines)), 0
+	deltas, last, done := make([][]uint64, len(subjects)), make([]uint64, len(subjects)), 0
 	var used []int
-	for place, l := range lines {
+	for index, l := range subjects {
 		if l.count > 0 {
-			used = append(used, place)
+			used = append(used, index)
 		}
 	}
-	if len(used) <= sortedKeys {
-		slices.SortFunc(used, func(a, b int) int { return cmp.Compare(lines[a].name, lines[b].name) })
+	if len(used) <= maxSortedKeys {
+		slices.SortFunc(used, func(a, b int) int { return cmp.Compare(subjects[a].name, subjects[b].name) })
 	}
-	write := e.distances(lines, used, distances)
+	write := e.deltasStep(subjects, used, deltas)
 	return func() bool {
 		if done == len(chunks) {
 			return write()
 		}
-		slices.SortFunc(chunks[done], func(a, b remain) int { return cmp.Compare(a.off, b.off) })
+		slices.SortFunc(chunks[done], func(a, b undeletedEntry) int { return cmp.Compare(a.offset, b.offset) })
 		for _, m := range chunks[done] {
-			seq := numbers[done]*remainBits + uint64(m.off)
-			distances[m.line] = append(distances[m.line], seq-last[m.line])
-			last[m.line] = seq
+			seq := numbers[done]*undeletedChunkSize + uint64(m.offset)
+			deltas[m.subject] = append(deltas[m.subject], seq-last[m.subject])
+			last[m.subject] = seq
 		}
 		e.effort += len(chunks[done])
 		done++
@@ -200,22 +200,22 @@ func (e *Encoder) remains(r *Remains) step {
 	}
 }
 
-// distances writes the remains of the lines at some places, one message in each step: a single line can have a million.
-func (e *Encoder) distances(lines []remainLine, places []int, byPlace [][]uint64) step {
+// deltasStep writes the remains of the lines at some places, one message in each step: a single line can have a million.
+func (e *Encoder) deltasStep(subjects []subjectCount, indexes []int, byIndex [][]uint64) step {
 	all, one := container{e: e, open: `,"remains":{`, end: '}'}, container{e: e, open: ":[", end: ']'}
 	return func() bool {
-		if len(places) == 0 {
+		if len(indexes) == 0 {
 			return all.close()
 		}
-		place := places[0]
+		index := indexes[0]
 		if !one.begun {
-			all.element()
-			e.text = appendString(e.text, lines[place].name)
+			all.beginElement()
+			e.text = appendString(e.text, subjects[index].name)
 		}
-		one.number(byPlace[place][0])
-		if byPlace[place] = byPlace[place][1:]; len(byPlace[place]) == 0 {
+		one.writeNumber(byIndex[index][0])
+		if byIndex[index] = byIndex[index][1:]; len(byIndex[index]) == 0 {
 			one.close()
-			places = places[1:]
+			indexes = indexes[1:]
 		}
 		return true
 	}
@@ -229,8 +229,8 @@ type container struct {
 	begun bool
 }
 
-// element writes what goes before the next element.
-func (g *container) element() {
+// beginElement writes what goes before the next element.
+func (g *container) beginElement() {
 	if g.begun {
 		g.e.text = append(g.e.text, ',')
 	} else {
@@ -239,8 +239,8 @@ func (g *container) element() {
 	g.begun = true
 }
 
-func (g *container) number(n uint64) {
-	g.element()
+func (g *container) writeNumber(n uint64) {
+	g.beginElement()
 	g.e.text = strconv.AppendUint(g.e.text, n, 10)
 }
 
@@ -253,15 +253,15 @@ func (g *container) close() (more bool) {
 	return false
 }
 
-// table writes one entry in each step. omit may be nil.
-func table[K cmp.Ordered, V any](e *Encoder, open string, end byte, f *frozen[K, V], omit func(V) bool, write func(K, V)) step {
+// tableStep writes one entry in each step. omit may be nil.
+func tableStep[K cmp.Ordered, V any](e *Encoder, open string, end byte, f *frozenMap[K, V], omit func(V) bool, write func(K, V)) step {
 	g := container{e: e, open: open, end: end}
 	return func() bool {
 		if f.done() {
 			return g.close()
 		}
 		if key, value, ok := f.next(); ok && (omit == nil || !omit(value)) {
-			g.element()
+			g.beginElement()
 			write(key, value)
 		} else {
 			e.effort++
@@ -270,29 +270,29 @@ func table[K cmp.Ordered, V any](e *Encoder, open string, end byte, f *frozen[K,
 	}
 }
 
-func object[V any](e *Encoder, open string, f *frozen[string, V], omit func(V) bool) step {
-	return table(e, open, '}', f, omit, func(key string, value V) { e.member(key, value) })
+func objectStep[V any](e *Encoder, open string, f *frozenMap[string, V], omit func(V) bool) step {
+	return tableStep(e, open, '}', f, omit, func(key string, value V) { e.writeMember(key, value) })
 }
 
-func (e *Encoder) literal(text string) step {
+func (e *Encoder) literalStep(text string) step {
 	return func() bool {
 		e.text = append(e.text, text...)
 		return false
 	}
 }
 
-func (e *Encoder) member(key string, v any) {
+func (e *Encoder) writeMember(key string, v any) {
 	e.text = append(appendString(e.text, key), ':')
-	e.value(v)
+	e.writeValue(v)
 }
 
-func (e *Encoder) value(v any) {
+func (e *Encoder) writeValue(v any) {
 	text, _ := json.Marshal(v) // cannot fail: numbers, strings and times of this era
 	e.text = append(e.text, text...)
 }
 
-// open writes an object without its closing brace.
-func (e *Encoder) open(v any) {
-	e.value(v)
+// writeOpenObject writes an object without its closing brace.
+func (e *Encoder) writeOpenObject(v any) {
+	e.writeValue(v)
 	e.text = e.text[:len(e.text)-1]
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestASnapshotOfLargeTablesShowsOneMoment(t *testing.T) {
-	const n = 2*sortedKeys + 2
+	const n = 2*maxSortedKeys + 2
 	s, random := NewState(), rand.New(rand.NewPCG(1, 2))
 	apply := func(seq, version uint64, kinds ...Kind) {
 		for _, kind := range kinds {

@@ -65,8 +65,8 @@ func (i *IDs) cut(seq uint64) {
 
 const (
 	bitsPerWord = 64
-	// mostWords bounds a [Bits] to four million sequences in a row, or 65,536 scattered ones.
-	mostWords = 1 << 16
+	// maxWords bounds a [Bits] to four million sequences in a row, or 65,536 scattered ones.
+	maxWords = 1 << 16
 )
 
 // Bits is a sparse set of sequences. When it is full, it forgets its lower half. The zero value is empty.
@@ -85,8 +85,8 @@ func (b *Bits) add(seq uint64) {
 		*b = Bits{}
 	}
 	(*b)[seq/bitsPerWord] |= 1 << (seq % bitsPerWord)
-	if len(*b) > mostWords {
-		b.DropBelow(slices.Sorted(maps.Keys(*b))[mostWords/2] * bitsPerWord)
+	if len(*b) > maxWords {
+		b.DropBelow(slices.Sorted(maps.Keys(*b))[maxWords/2] * bitsPerWord)
 	}
 }
 

@@ -158,10 +158,10 @@ func TestSet(t *testing.T) {
 // Somebody who makes up tenants does not fill the memory: the latest plans stay.
 func TestManyPlans(t *testing.T) {
 	s := NewState()
-	for seq := range uint64(2 * remembered) {
+	for seq := range uint64(2 * maxRemembered) {
 		s.Apply(&Op{Kind: Plan, Seq: seq + 1, Line: strconv.FormatUint(seq+1, 10), Why: "free"})
 	}
-	if n := len(s.Plans); n > remembered || s.Plans[strconv.Itoa(2*remembered-remembered/4)].Plan != "free" {
+	if n := len(s.Plans); n > maxRemembered || s.Plans[strconv.Itoa(2*maxRemembered-maxRemembered/4)].Plan != "free" {
 		t.Errorf("%d plans", n)
 	}
 }
@@ -172,7 +172,7 @@ func TestSetOfMany(t *testing.T) {
 	var s Set
 	s.Raise(base)
 	s.addRange(base+1, base+1_000_000_000)
-	if n := len(s.chunks); n > 250_000 || s.chunks[base/chunkBits+2] != full {
+	if n := len(s.chunks); n > 250_000 || s.chunks[base/chunkBits+2] != fullChunk {
 		t.Errorf("%d chunks", n)
 	}
 	s.Add(base)

@@ -42,7 +42,7 @@ func appendLocks(b []byte, ops []Op) []byte {
 // lockAt returns the lock that one job of a group takes, or "".
 func (g *group) lockAt(i int) string {
 	if i < len(g.Locks) {
-		return shared(g.Locks[i])
+		return intern(g.Locks[i])
 	}
 	return ""
 }

@@ -9,8 +9,8 @@ import (
 const (
 	// lossesShownFor is how long after the latest loss the count of lost jobs is kept.
 	lossesShownFor = 24 * time.Hour
-	// mostSamples bounds Losses.Samples, which every record carries.
-	mostSamples = 8
+	// maxSamples bounds Losses.Samples, which every record carries.
+	maxSamples = 8
 )
 
 // Losses counts the jobs that have left the stream without ending. JetStream gives sequences without gaps, so each one belongs to a job
@@ -47,12 +47,12 @@ func (l *Losses) add(n uint64, now time.Time) {
 	}
 }
 
-// sample keeps the lowest of the missing sequences.
-func (l *Losses) sample(seqs ...uint64) {
+// addSamples keeps the lowest of the missing sequences.
+func (l *Losses) addSamples(seqs ...uint64) {
 	all := slices.Concat(l.Samples, seqs)
 	slices.Sort(all)
 	all = slices.Compact(all)
-	l.Samples = all[:min(len(all), mostSamples)]
+	l.Samples = all[:min(len(all), maxSamples)]
 }
 
 // Losses returns what is known of lost jobs.
@@ -84,7 +84,7 @@ func (s *State) CountLostBelow(first uint64, now time.Time) {
 	known := min(missing, l.Gaps)
 	if missing > known {
 		l.add(missing-known, now)
-		l.sample(s.Finished.nextMissing(l.From, first))
+		l.addSamples(s.Finished.nextMissing(l.From, first))
 	}
 	l.From, l.Gaps, l.Estimate = first, l.Gaps-known, l.Estimate-min(missing, l.Estimate)
 	s.setLosses(l)
@@ -108,7 +108,7 @@ func (s *State) CountGaps(first uint64, gaps []Span, estimate uint64, now time.T
 		l.From = max(first, 1)
 	case found > l.Gaps:
 		l.add(found-l.Gaps, now)
-		l.sample(samples...)
+		l.addSamples(samples...)
 	case len(l.Samples) > 0: // a replica that has them leads the stream now
 		l.Lost -= min(l.Gaps-found, l.Lost)
 	}

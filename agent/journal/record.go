@@ -45,13 +45,13 @@ type Part struct {
 	Data       []byte // a piece of what State.Encode gives
 }
 
-// reserve is how much room a new journal keeps for its first leader. JetStream accepts what begins below its limit, so a full store is
+// reserveBytes is how much room a new journal keeps for its first leader. JetStream accepts what begins below its limit, so a full store is
 // above it by a part of a message.
-const reserve = 128 << 10
+const reserveBytes = 128 << 10
 
 // Reserve is the first record of a journal. It has no content, only size: a candidate removes it to make room when the store is full.
 func Reserve() []byte {
-	return append((&Record{}).Encode(nil), bytes.Repeat([]byte{' '}, reserve)...)
+	return append((&Record{}).Encode(nil), bytes.Repeat([]byte{' '}, reserveBytes)...)
 }
 
 // Beginning is the record behind the reserve, with its own sequence: recovery does not need what is before it.
@@ -102,7 +102,7 @@ func appendOps(b []byte, ops []Op) []byte {
 			b = append(b, ',')
 		}
 		n := i + 1
-		for n < len(ops) && ops[i].joins(&ops[n]) {
+		for n < len(ops) && ops[i].canGroupWith(&ops[n]) {
 			n++
 		}
 		b = appendGroup(b, ops[i:n])
@@ -111,8 +111,8 @@ func appendOps(b []byte, ops []Op) []byte {
 	return b
 }
 
-// joins reports whether o can stand in one group with the one before it.
-func (op *Op) joins(o *Op) bool {
+// canGroupWith reports whether o can stand in one group with the one before it.
+func (op *Op) canGroupWith(o *Op) bool {
 	switch {
 	case op.Kind != o.Kind:
 		return false
@@ -129,7 +129,7 @@ func appendGroup(b []byte, ops []Op) []byte {
 	switch op.Kind {
 	case Out:
 		b = appendSeqs(append(b, `{"out":[`...), ops)
-		b = appendLocks(appendExpiries(appendLines(b, ops), ops), ops)
+		b = appendLocks(appendExpiries(appendSubjects(b, ops), ops), ops)
 		b = appendString(append(b, `,"to":`...), op.Boot)
 		b = appendNumber(b, "take", op.Take)
 		if op.Fence > 0 {
@@ -213,8 +213,8 @@ func appendSeqs(b []byte, ops []Op) []byte {
 	return append(b, ']')
 }
 
-// appendLines writes the lines of messages that were handed out, and their attempts unless each is the first.
-func appendLines(b []byte, ops []Op) []byte {
+// appendSubjects writes the lines of messages that were handed out, and their attempts unless each is the first.
+func appendSubjects(b []byte, ops []Op) []byte {
 	b = append(b, `,"lines":[`...)
 	first := true
 	for i := range ops {
@@ -371,7 +371,7 @@ func Decode(data []byte) (*Record, error) {
 		r.Lead, r.Agent = true, *j.Lead
 	}
 	for i := range j.Ops {
-		r.Ops = j.Ops[i].ops(r.Ops)
+		r.Ops = j.Ops[i].appendTo(r.Ops)
 	}
 	if s := j.State; s != nil {
 		r.Part = &Part{s.Part, s.Of, s.First, []byte(s.Data)}
@@ -379,8 +379,8 @@ func Decode(data []byte) (*Record, error) {
 	return r, nil
 }
 
-// ops appends the operations of a group.
-func (g *group) ops(list []Op) []Op {
+// appendTo appends the operations of a group.
+func (g *group) appendTo(list []Op) []Op {
 	switch {
 	case g.Out != nil:
 		for i, seq := range g.Out {

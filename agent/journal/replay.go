@@ -23,9 +23,9 @@ type Replayer struct {
 	state    *State
 	snapshot bool // the state rests on one
 
-	first  uint64    // the record that began the snapshot being read; 0: none
-	parts  [][]byte  // of that snapshot
-	behind []*Record // the records since its first
+	first      uint64    // the record that began the snapshot being read; 0: none
+	parts      [][]byte  // of that snapshot
+	sinceFirst []*Record // the records since its first
 }
 
 // NewReplayer begins with the state of an empty journal.
@@ -39,15 +39,15 @@ func (r *Replayer) HasSnapshot() bool { return r.snapshot }
 
 // Add takes the next record.
 func (r *Replayer) Add(e Entry) error {
-	r.state.follow(e.Record)
+	r.state.applyRecord(e.Record)
 	p := e.Part
 	switch {
 	case p != nil && p.Number == 1:
-		r.first, r.parts, r.behind = e.Seq, nil, nil
+		r.first, r.parts, r.sinceFirst = e.Seq, nil, nil
 	case r.first == 0:
 		return nil
 	default:
-		r.behind = append(r.behind, e.Record)
+		r.sinceFirst = append(r.sinceFirst, e.Record)
 		if p == nil || p.First != r.first || p.Number != len(r.parts)+1 {
 			return nil
 		}
@@ -61,15 +61,15 @@ func (r *Replayer) Add(e Entry) error {
 		return err
 	}
 	state.Stream = r.state.Stream
-	for _, record := range r.behind {
-		state.follow(record)
+	for _, record := range r.sinceFirst {
+		state.applyRecord(record)
 	}
 	*r = Replayer{state: state, snapshot: true}
 	return nil
 }
 
-// follow applies a record, without its part of a snapshot.
-func (s *State) follow(r *Record) {
+// applyRecord applies a record, without its part of a snapshot.
+func (s *State) applyRecord(r *Record) {
 	for i := range r.Ops {
 		s.Apply(&r.Ops[i])
 	}

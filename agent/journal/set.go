@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	chunkBits = 4096
-	words     = chunkBits / 64
+	chunkBits     = 4096
+	wordsPerChunk = chunkBits / 64
 )
 
 // chunk is a bit for each of 4,096 consecutive sequences. All full ones are the same one, so that a message that stays for days
 // while a billion others pass costs little.
-type chunk [words]uint64
+type chunk [wordsPerChunk]uint64
 
-var full = func() *chunk {
+var fullChunk = func() *chunk {
 	c := new(chunk)
 	for i := range c {
 		c[i] = ^uint64(0)
@@ -74,8 +74,8 @@ func (s *Set) Add(seq uint64) {
 		s.chunks[seq/chunkBits] = c
 	}
 	c[seq%chunkBits/64] |= 1 << (seq % 64)
-	if *c == *full {
-		s.chunks[seq/chunkBits] = full
+	if *c == *fullChunk {
+		s.chunks[seq/chunkBits] = fullChunk
 	}
 }
 
@@ -142,7 +142,7 @@ func (s *Set) addRange(from, to uint64) {
 			if s.chunks == nil {
 				s.chunks = map[uint64]*chunk{}
 			}
-			s.chunks[from/chunkBits] = full
+			s.chunks[from/chunkBits] = fullChunk
 			from += chunkBits
 			continue
 		}
@@ -155,7 +155,7 @@ func (s *Set) addRange(from, to uint64) {
 func (s *Set) clone() *Set {
 	c := &Set{floor: s.floor, chunks: maps.Clone(s.chunks)}
 	for k, original := range c.chunks { // each by itself
-		if original != full {
+		if original != fullChunk {
 			copied := *original
 			c.chunks[k] = &copied
 		}
@@ -176,12 +176,12 @@ func (s *Set) runs() *runs {
 }
 
 // next gives the runs that end in the next chunk. It returns false if there is no such chunk.
-func (r *runs) next(give func(length uint64)) bool {
+func (r *runs) next(emit func(length uint64)) bool {
 	if len(r.chunks) == 0 {
 		return false
 	}
 	turn := func(at uint64) {
-		give(at - r.from)
+		emit(at - r.from)
 		r.from, r.in = at, !r.in
 	}
 	k := r.chunks[0]

@@ -70,15 +70,15 @@ type byBody struct {
 	Cancelled bool   `json:"cancelled,omitempty"`
 }
 
-// latestFinishers is for how many finished messages a snapshot says which delivery finished them: enough for answers that were lost with
+// snapshotFinishers is for how many finished messages a snapshot says which delivery finished them: enough for answers that were lost with
 // a leader.
-const latestFinishers = 512
+const snapshotFinishers = 512
 
-// mostFinished is how many messages can be finished behind the oldest unfinished one. It bounds the memory that a damaged state can take.
-const mostFinished = 1 << 34
+// maxFinished is how many messages can be finished behind the oldest unfinished one. It bounds the memory that a damaged state can take.
+const maxFinished = 1 << 34
 
-// plausible reports whether the runs of a set can be real. The distances between them take no memory, and may have any size.
-func plausible(floor uint64, runs []uint64) bool {
+// isPlausible reports whether the runs of a set can be real. The distances between them take no memory, and may have any size.
+func isPlausible(floor uint64, runs []uint64) bool {
 	at, finished := floor, uint64(0)
 	for i, n := range runs {
 		if n > math.MaxUint64-at {
@@ -89,7 +89,7 @@ func plausible(floor uint64, runs []uint64) bool {
 			finished += n
 		}
 	}
-	return finished <= mostFinished
+	return finished <= maxFinished
 }
 
 // Split cuts an encoded state into parts of about this many bytes, between characters.
@@ -111,7 +111,7 @@ func (s *State) smallFields() *snapshot {
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs, c.Overwrite}
 	}
-	for _, f := range s.by.latest(latestFinishers) {
+	for _, f := range s.finishers.latest(snapshotFinishers) {
 		j.By = append(j.By, byBody{f.seq, f.Boot, f.Take, f.cancelled})
 	}
 	return j
@@ -133,13 +133,13 @@ func (j *snapshot) read(parts [][]byte, back map[uint64]Returned) error {
 		readers[i] = bytes.NewReader(part)
 	}
 	d := json.NewDecoder(io.MultiReader(readers...))
-	return each(d, '{', func() error {
+	return forEachElement(d, '{', func() error {
 		name, err := d.Token()
 		if err != nil {
 			return err
 		}
 		if name == "back" {
-			return each(d, '[', func() error { return readBack(d, back) })
+			return forEachElement(d, '[', func() error { return readBack(d, back) })
 		}
 		var value json.RawMessage
 		if err := d.Decode(&value); err != nil {
@@ -154,13 +154,13 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 	if err := d.Decode(&b); err != nil {
 		return err
 	}
-	b.Line, b.From, b.Why = shared(b.Line), shared(b.From), shared(b.Why)
+	b.Line, b.From, b.Why = intern(b.Line), intern(b.From), intern(b.Why)
 	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past, Expires: b.Expires}
 	return nil
 }
 
-// each calls read for every element of the object or array that comes next.
-func each(d *json.Decoder, open json.Delim, read func() error) error {
+// forEachElement calls read for every element of the object or array that comes next.
+func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
 	if token, err := d.Token(); token != open {
 		return cmp.Or(err, fmt.Errorf("%v is missing", open))
 	}
@@ -185,18 +185,18 @@ func decodeState(parts [][]byte) (*State, error) {
 	if j.Version > Version {
 		return nil, fmt.Errorf("%w. This agent cannot read the new snapshot format (version %d): upgrade this agent", ErrVersion, j.Version)
 	}
-	if !plausible(j.Floor, j.Finished) {
+	if !isPlausible(j.Floor, j.Finished) {
 		return nil, errors.New("a snapshot in the queue's journal is damaged: the snapshot lists more finished jobs than a stream can hold")
 	}
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {
 		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past, Expires: o.Expires}
 	}
-	for line, seqs := range j.Remains { // each by itself
+	for subject, seqs := range j.Remains { // each by itself
 		at := uint64(0)
 		for _, d := range seqs {
 			at += d
-			s.Remains.add(at, line, false)
+			s.Remains.add(at, subject, false)
 		}
 	}
 	if c := j.Clean; c != nil {
@@ -208,7 +208,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
 	for seq, lock := range j.Locks { // each by itself
-		s.Locks[seq] = shared(lock)
+		s.Locks[seq] = intern(lock)
 	}
 	if j.Plans != nil {
 		s.Plans = j.Plans
@@ -218,7 +218,7 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Stale[seq] = true
 	}
 	for _, b := range j.By {
-		s.by.add(finisher{Delivery{b.By, b.Take}, b.Seq, b.Cancelled})
+		s.finishers.add(finisher{Delivery{b.By, b.Take}, b.Seq, b.Cancelled})
 	}
 	return s, nil
 }

@@ -89,8 +89,8 @@ type Newest struct {
 // Name tells messages of an id apart, from their publishing to their end.
 func (n *Newest) Name() string { return cmp.Or(n.Handle, strconv.FormatUint(n.Seq, 10)) }
 
-// remembered bounds of how many tenants the plan is remembered, and of how many ids the newest message: somebody may make them up.
-const remembered = 1 << 17
+// maxRemembered bounds of how many tenants the plan is remembered, and of how many ids the newest message: somebody may make them up.
+const maxRemembered = 1 << 17
 
 // State is the state of a queue's messages after all records of a journal. The zero value is that of an empty journal. It
 // is not safe for several goroutines.
@@ -115,8 +115,8 @@ type State struct {
 	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
 	Stream *Stream
 
-	by      finishers
-	encoder *Encoder // of the snapshot being written
+	finishers finishers
+	encoder   *Encoder // of the snapshot being written
 }
 
 // NewState returns the state of an empty journal.
@@ -149,15 +149,15 @@ func (s *State) Apply(op *Op) {
 		if s.Finished.Has(op.Seq) {
 			return
 		}
-		line := op.Line
+		subject := op.Line
 		r, out := s.Out[op.Seq]
 		if out {
-			line = r.Line
+			subject = r.Line
 			delete(s.Out, op.Seq)
 		} else {
 			r.Delivery, r.Expires = s.Back[op.Seq].From, s.Back[op.Seq].Expires // it is put off again without another delivery
 		}
-		s.Back[op.Seq] = Returned{shared(line), r.Token(), op.Attempt, op.Until, shared(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)}
+		s.Back[op.Seq] = Returned{intern(subject), r.Token(), op.Attempt, op.Until, intern(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)}
 		s.takeLock(op)
 	case Use, Revoke, Release:
 		s.applyIsolation(op)
@@ -175,10 +175,10 @@ func (s *State) Apply(op *Op) {
 		s.cut(op.Seq)
 	case Plan:
 		s.Plans[op.Line] = Named{op.Why, op.Seq, op.At}
-		forget(s.Plans, func(p Named) uint64 { return p.Seq })
+		evictOlderHalf(s.Plans, func(p Named) uint64 { return p.Seq })
 	case Replace:
 		s.Newest[op.Line] = *op.Newest
-		forget(s.Newest, func(n Newest) uint64 { return uint64(n.Since.UnixMicro()) })
+		evictOlderHalf(s.Newest, func(n Newest) uint64 { return uint64(n.Since.UnixMicro()) })
 	case Stale:
 		if !s.Finished.Has(op.Seq) {
 			s.Stale[op.Seq] = true
@@ -191,12 +191,12 @@ func (s *State) Apply(op *Op) {
 	}
 }
 
-// shared returns one copy of a text for the many returned messages that have it. The original may be a slice of all their headers.
-func shared(text string) string { return unique.Make(text).Value() }
+// intern returns one copy of a text for the many returned messages that have it. The original may be a slice of all their headers.
+func intern(text string) string { return unique.Make(text).Value() }
 
-// forget drops the older half of a map that has more entries than are remembered.
-func forget[T any](all map[string]T, age func(T) uint64) {
-	if len(all) <= remembered {
+// evictOlderHalf drops the older half of a map that has more entries than are remembered.
+func evictOlderHalf[T any](all map[string]T, age func(T) uint64) {
+	if len(all) <= maxRemembered {
 		return
 	}
 	ages := make([]uint64, 0, len(all))
@@ -211,15 +211,15 @@ func (s *State) finish(op *Op) {
 	if s.Finished.Has(op.Seq) {
 		return
 	}
-	line, plain := op.Line, op.Plain
+	subject, plain := op.Line, op.Plain
 	if r, out := s.Out[op.Seq]; out {
-		line, plain = r.Line, r.Plain
+		subject, plain = r.Line, r.Plain
 		delete(s.Out, op.Seq)
 		if op.Why == Acked || op.Why == Cancelled {
-			s.by.add(finisher{r.Token(), op.Seq, op.Why == Cancelled})
+			s.finishers.add(finisher{r.Token(), op.Seq, op.Why == Cancelled})
 		}
 	} else if b, back := s.Back[op.Seq]; back {
-		line, plain = b.Line, plain || b.Plain
+		subject, plain = b.Line, plain || b.Plain
 		delete(s.Back, op.Seq)
 	}
 	if !plain {
@@ -227,13 +227,13 @@ func (s *State) finish(op *Op) {
 	}
 	delete(s.Stale, op.Seq)
 	s.Finished.Add(op.Seq)
-	s.Remains.add(op.Seq, line, plain)
+	s.Remains.add(op.Seq, subject, plain)
 	s.freeLock(op.Seq)
 }
 
 // FinishedBy returns the delivery with which a message ended not long ago, and how: Acked or Cancelled; "" when it is not known.
 func (s *State) FinishedBy(seq uint64) (d Delivery, why string) {
-	f, ok := s.by.find(seq)
+	f, ok := s.finishers.find(seq)
 	switch {
 	case !ok:
 		return d, ""
@@ -254,11 +254,11 @@ func (s *State) clean(op *Op) {
 }
 
 // Covers reports whether a filter of lines, such as "p0.>", covers a line. "" covers all.
-func Covers(filter, line string) bool {
+func Covers(filter, subject string) bool {
 	if prefix, wild := strings.CutSuffix(filter, ">"); wild {
-		return strings.HasPrefix(line, prefix)
+		return strings.HasPrefix(subject, prefix)
 	}
-	return filter == "" || filter == line
+	return filter == "" || filter == subject
 }
 
 // cut forgets everything from seq on: the stream lost it, and has other messages there now.
@@ -284,7 +284,7 @@ func (s *State) cut(seq uint64) {
 			delete(s.Back, q)
 		}
 	}
-	s.by.cut(seq)
+	s.finishers.cut(seq)
 	for key, p := range s.Plans {
 		s.Plans[key] = Named{p.Plan, min(p.Seq, seq-1), p.At}
 	}

@@ -116,7 +116,7 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	}
 	s.Stream = &bound
 	if why == "" {
-		s.redate(e.AtSeen)
+		s.updateSeenTime(e.AtSeen)
 		return nil, ""
 	}
 	bound.cutVanished(from)
@@ -131,31 +131,31 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	}
 	cut := &Op{Kind: Cut, Seq: from}
 	s.Apply(cut)
-	s.redate(e.AtKept)
+	s.updateSeenTime(e.AtKept)
 	return cut, why
 }
 
-// redate gives Seen the stored time of its own message, if that is the one found. A cut changes only its sequence.
-func (s *State) redate(found Mark) {
+// updateSeenTime gives Seen the stored time of its own message, if that is the one found. A cut changes only its sequence.
+func (s *State) updateSeenTime(found Mark) {
 	if found.Seq == s.Seen.Seq && found.Seq > 0 {
 		s.Seen = found
 	}
 }
 
-// intact reports whether the newest message that the journal knows is still stored. That vouches for all older ones, whatever the
+// seenIsIntact reports whether the newest message that the journal knows is still stored. That vouches for all older ones, whatever the
 // server's clock has done.
-func (s *State) intact(e *Evidence) bool { return e.AtSeen.Seq > 0 && e.AtSeen.Is(s.Seen) }
+func (s *State) seenIsIntact(e *Evidence) bool { return e.AtSeen.Seq > 0 && e.AtSeen.Is(s.Seen) }
 
-// reused reports whether another message has the sequence of the newest one that the journal knows. Right after a cut, an older agent
+// seenIsReused reports whether another message has the sequence of the newest one that the journal knows. Right after a cut, an older agent
 // has left the time of a lost message in Seen.
-func (s *State) reused(e *Evidence) bool {
+func (s *State) seenIsReused(e *Evidence) bool {
 	justCut := s.Stream != nil && s.Stream.Fork.Seq == s.Seen.Seq+1
-	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.intact(e) && !justCut
+	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.seenIsIntact(e) && !justCut
 }
 
 // clockWentBack reports whether the server's own times show that new messages may bear earlier ones than those that the journal knows.
 func (s *State) clockWentBack(e *Evidence) bool {
-	return !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.reused(e) && e.AtSeen.At.Before(s.Seen.At)
+	return !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.seenIsReused(e) && e.AtSeen.At.Before(s.Seen.At)
 }
 
 // clockFellBehind reports whether the server's clock is further behind this leader's than it was behind the last one's. The leaders'
@@ -181,14 +181,14 @@ func (s *State) lostByTime(e *Evidence) uint64 {
 // lostFrom returns from which sequence on the stream may have other messages than the journal knows; 0 if it has lost none. Equal
 // marks say whether it has. Times only narrow down where, and stand in when the newest message has been removed.
 func (s *State) lostFrom(e *Evidence) uint64 {
-	if s.intact(e) && e.Last+1 >= s.Finished.Floor() {
+	if s.seenIsIntact(e) && e.Last+1 >= s.Finished.Floor() {
 		return 0
 	}
 	from := s.lostByTime(e)
 	switch {
-	case from > s.Seen.Seq && from >= s.Finished.Floor() && !s.reused(e) && (s.removedNewest() || !s.clockWentBack(e)):
+	case from > s.Seen.Seq && from >= s.Finished.Floor() && !s.seenIsReused(e) && (s.removedNewest() || !s.clockWentBack(e)):
 		return 0
-	case s.clockWentBack(e) || s.clockFellBehind(e) || from > s.Seen.Seq && s.reused(e):
+	case s.clockWentBack(e) || s.clockFellBehind(e) || from > s.Seen.Seq && s.seenIsReused(e):
 		return min(from, max(e.First, 1))
 	}
 	return from
@@ -216,7 +216,7 @@ func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 	if back := s.Suspect(e); back > 0 && back < from {
 		from, why = back, Revived
 	}
-	vouched := s.intact(e) && s.Seen.Seq >= known.Fork.Seq
+	vouched := s.seenIsIntact(e) && s.Seen.Seq >= known.Fork.Seq
 	if e.AtFork.Seq > 0 && !e.AtFork.At.After(known.Fork.At) && !vouched {
 		from, why = min(from, known.Fork.Seq), Revived
 	}

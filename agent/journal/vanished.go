@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// sparedRuns bounds Stream.Spared, which every record carries. The oldest runs are the least likely to come back.
-const sparedRuns = 16
+// maxFinishedRuns bounds Stream.Spared, which every record carries. The oldest runs are the least likely to come back.
+const maxFinishedRuns = 16
 
 // NoteFirst notes that the stream now begins at a sequence. Call it before anything below that is taken for finished.
 func (s *State) NoteFirst(first uint64) {
@@ -22,19 +22,19 @@ func (s *State) NoteFirst(first uint64) {
 	changed.Spared = slices.Clone(changed.Spared)
 	for chunks := slices.Sorted(maps.Keys(s.Finished.chunks)); from < first; {
 		to := s.Finished.nextPresent(chunks, from, first)
-		changed.vanish(Span{from, to})
+		changed.addVanished(Span{from, to})
 		from = s.Finished.nextMissing(to, first)
 	}
 	s.Stream = &changed
 }
 
-// vanish adds a run of messages behind those that have vanished.
-func (s *Stream) vanish(run Span) {
+// addVanished adds a run of messages behind those that have vanished.
+func (s *Stream) addVanished(run Span) {
 	switch v := &s.Vanished; {
 	case v.To == 0:
 		v.From = run.From
 	case v.To < run.From:
-		s.Spared = append(s.Spared[max(len(s.Spared)+1-sparedRuns, 0):], [2]uint64{v.To - v.From, run.From - v.To})
+		s.Spared = append(s.Spared[max(len(s.Spared)+1-maxFinishedRuns, 0):], [2]uint64{v.To - v.From, run.From - v.To})
 	}
 	s.Vanished.To = run.To
 }
@@ -99,7 +99,7 @@ func (s *Set) nextPresent(chunks []uint64, seq, limit uint64) uint64 {
 // next returns the first sequence from seq on whose bit differs from that in skip. If the chunk has none, it returns the next chunk's first.
 func (c *chunk) next(seq, skip uint64) (next uint64, found bool) {
 	end := (seq/chunkBits + 1) * chunkBits
-	if c == full && skip != 0 {
+	if c == fullChunk && skip != 0 {
 		return end, false
 	}
 	for ; seq < end; seq += 64 - seq%64 {

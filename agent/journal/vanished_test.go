@@ -34,11 +34,11 @@ func TestSuspectsAreTheVanishedMessages(t *testing.T) {
 		s.Stream.cutVanished(end)
 		for seq := origin; seq < first; seq++ {
 			want, got := vanished[seq] && seq < end, s.Suspect(&Evidence{Origin: origin, First: seq}) == seq
-			if want && !got || got && !want && runs <= sparedRuns+1 {
+			if want && !got || got && !want && runs <= maxFinishedRuns+1 {
 				t.Fatalf("seed %d: message %d is suspected: %t; %+v", seed, seq, got, s.Stream)
 			}
 		}
-		if len(s.Stream.Spared) > sparedRuns {
+		if len(s.Stream.Spared) > maxFinishedRuns {
 			t.Fatalf("seed %d: %d runs", seed, len(s.Stream.Spared))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // snoozeHeld returns nil unless a key is snoozed.
 func (s *accounts) snoozeHeld(key string, waiting int) *Held {
-	until := s.of(key).Snoozed
+	until := s.get(key).Snoozed
 	if until <= s.clock.at {
 		return nil
 	}
@@ -21,38 +21,38 @@ func (s *accounts) snoozeHeld(key string, waiting int) *Held {
 
 func (s *accounts) heldBySnooze(h Held, who string, until journal.Instant) *Held {
 	h.Because, h.Until = api.HeldBySnooze, until.Time()
-	return say(h, who+" snoozed for another "+max(until.Sub(s.clock.at).Round(time.Second), time.Second).String())
+	return explain(h, who+" snoozed for another "+max(until.Sub(s.clock.at).Round(time.Second), time.Second).String())
 }
 
-// rateOf adds a plan's rate to a profile, and returns the hold that follows from it; nil if there is none.
-func (s *accounts) rateOf(p *Profile, plan *config.Plan, a journal.Account) *Held {
-	bucket := paceOf(plan.Rate, plan.Burst)
-	if bucket.every == 0 {
+// describeRate adds a plan's rate to a profile, and returns the hold that follows from it; nil if there is none.
+func (s *accounts) describeRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
+	bucket := newTokenBucket(plan.Rate, plan.Burst)
+	if bucket.tokenInterval == 0 {
 		return nil
 	}
-	bucket.follow(&a, s.clock.at)
+	bucket.adapt(&a, s.clock.at)
 	p.Budgets = append(p.Budgets, api.Budget{
 		Name: api.HeldByRate, Limit: int64(plan.Rate.Starts), Per: plan.Rate.Unit(),
-		Most: int64(bucket.burst / bucket.every), Left: bucket.left(&a, s.clock.at), FullAt: s.clock.ifAhead(a.Full),
+		Most: int64(bucket.fillTime / bucket.tokenInterval), Left: bucket.tokensLeft(&a, s.clock.at), FullAt: s.clock.timeIfFuture(a.Full),
 	})
-	if bucket.opens(&a) <= s.clock.at {
+	if bucket.nextStartAt(&a) <= s.clock.at {
 		return nil
 	}
-	return heldByRate(Held{Key: &p.Key, Waiting: p.Waiting}, plan.Rate, bucket.opens(&a))
+	return heldByRate(Held{Key: &p.Key, Waiting: p.Waiting}, plan.Rate, bucket.nextStartAt(&a))
 }
 
-// costRateOf is rateOf for the cost rate.
-func (s *accounts) costRateOf(p *Profile, plan *config.Plan, a journal.Account) *Held {
+// describeCostRate is describeRate for the cost rate.
+func (s *accounts) describeCostRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
 	b := budget(plan.CostRate)
 	if b.Cost == 0 {
 		return nil
 	}
-	b.follow(&a, s.clock.at)
+	b.adapt(&a, s.clock.at)
 	p.Budgets = append(p.Budgets, api.Budget{
-		Name: api.HeldByCostRate, Limit: b.Cost, Per: unitOf(b.Per), Most: b.Cost, Left: b.left(a, s.clock.at), FullAt: s.clock.ifAhead(b.refills(&a, a.Spent)),
+		Name: api.HeldByCostRate, Limit: b.Cost, Per: unitOf(b.Per), Most: b.Cost, Left: b.remaining(a, s.clock.at), FullAt: s.clock.timeIfFuture(b.refilledAt(&a, a.Spent)),
 	})
-	if b.opens(&a) <= s.clock.at {
+	if b.nextStartAt(&a) <= s.clock.at {
 		return nil
 	}
-	return heldByCost(Held{Key: &p.Key, Waiting: p.Waiting}, plan.CostRate, b.opens(&a))
+	return heldByCost(Held{Key: &p.Key, Waiting: p.Waiting}, plan.CostRate, b.nextStartAt(&a))
 }

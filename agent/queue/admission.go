@@ -13,14 +13,14 @@ import (
 func (q *Queue) Admit(now time.Time, m *Message) {
 	q.advance(now)
 	q.Saw(m.Mark())
-	q.locks.see(m)
+	q.locks.noteMessage(m)
 	if !q.admit(m) {
 		return
 	}
 	q.watchExpiry(m)
 	if m.Weight > 0 {
 		if t := q.tenants[AddressOf(&q.def, m.Line).Key]; t != nil {
-			t.heard = m.Weight
+			t.lastWeight = m.Weight
 		}
 	}
 }
@@ -31,7 +31,7 @@ func (q *Queue) admit(m *Message) bool {
 	if m.Delayed == "" && m.ID == "" && m.Expires.IsZero() && m.Source.Seq == 0 {
 		return true
 	}
-	if q.verdictOn(m) == sources.Repeat {
+	if q.sourceVerdict(m) == sources.Repeat {
 		q.Remove(m, journal.Superfluous)
 		return false
 	}
@@ -44,7 +44,7 @@ func (q *Queue) admit(m *Message) bool {
 	if m.StandIn != "" && q.Waits(m.Seq) {
 		q.ids.Expect(delayed.Key(m.Line, m.StandIn))
 	}
-	if q.expired(m.Expires) {
+	if q.hasExpired(m.Expires) {
 		q.Remove(m, journal.Expired)
 	}
 	return !q.state.Finished.Has(m.Seq)
@@ -66,15 +66,15 @@ func (q *Queue) WouldEnd(now time.Time, m *Message) string {
 	return ""
 }
 
-// verdictOn says whether a source has copied a message before. A job that has started once stays a job.
-func (q *Queue) verdictOn(m *Message) sources.Verdict {
+// sourceVerdict says whether a source has copied a message before. A job that has started once stays a job.
+func (q *Queue) sourceVerdict(m *Message) sources.Verdict {
 	if m.Source.Seq == 0 || !q.Waits(m.Seq) {
 		return sources.New
 	}
 	return q.sources.Judge(m.Seq, &m.Source)
 }
 
-func (q *Queue) expired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }
+func (q *Queue) hasExpired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }
 
 // watchExpiry has a fresh message end at its time, although its turn may be far off. The job table does that for all others.
 func (q *Queue) watchExpiry(m *Message) {

@@ -70,7 +70,7 @@ func TestARingEvictsReturnedMessages(t *testing.T) {
 		}
 		s.q.Remove(victims[0], journal.Evicted)
 		s.q.DeadLetter(victims[1], journal.Evicted)
-		if got := taken(&s.effects().GivenUp); !slices.Equal(got, []uint64{2}) || s.q.state.Back[2].Attempt != 1 {
+		if got := takeAndReset(&s.effects().GivenUp); !slices.Equal(got, []uint64{2}) || s.q.state.Back[2].Attempt != 1 {
 			t.Errorf("delay %v: given up are %v, %+v", delay, got, s.q.state.Back[2])
 		}
 		s.q.DeadLettered(2)

@@ -9,41 +9,41 @@ import (
 
 // This file charges jobs to the accounts, and corrects the charge when a delivery ends.
 
-// pay charges the start of a job to the rates and budgets.
-func (s *accounts) pay(t *tenant, seq uint64, cost int64) {
+// chargeStart charges the start of a job to the rates and budgets.
+func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 	ledger := &s.state.Ledger
-	if s.ceiling.most > 0 {
-		stretch := s.ceiling.start(ledger.Starts, s.clock.at)
-		ledger.Use("", &journal.Usage{Account: ledger.Queue, Queue: true, Starts: []journal.Starts{stretch}})
-		if s.stretch == 0 {
-			s.stretch = stretch.First
+	if s.ceiling.limit > 0 {
+		interval := s.ceiling.countStart(ledger.Starts, s.clock.at)
+		ledger.Use("", &journal.Usage{Account: ledger.Queue, Queue: true, Starts: []journal.Starts{interval}})
+		if s.firstChangedInterval == 0 {
+			s.firstChangedInterval = interval.First
 		}
 	}
-	s.pace.start(&ledger.Queue, s.clock.at)
-	forgiven := s.spendShared(cost)
+	s.bucket.takeToken(&ledger.Queue, s.clock.at)
+	forgiven := s.chargeQueue(cost)
 	if most := s.def.Limits.CostRate.Cost; most > 0 && cost > most {
 		s.charged[seq] = cost - forgiven
 	}
-	s.spend(t, t.pace, cost)
+	s.chargeTenant(t, t.bucket, cost)
 }
 
-// spendShared charges a cost to the queue's budget. One tenant's job must not stop all others for long, so a debt of more than one period
-// is forgiven. spendShared returns that amount.
-func (s *accounts) spendShared(cost int64) (forgiven int64) {
-	if b := budget(s.def.Limits.CostRate); b.Cost > 0 || s.pace.every > 0 {
+// chargeQueue charges a cost to the queue's budget. One tenant's job must not stop all others for long, so a debt of more than one period
+// is forgiven. chargeQueue returns that amount.
+func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
+	if b := budget(s.def.Limits.CostRate); b.Cost > 0 || s.bucket.tokenInterval > 0 {
 		b.spend(&s.state.Ledger.Queue, s.clock.at, cost)
-		forgiven = b.forgive(&s.state.Ledger.Queue)
+		forgiven = b.capDebt(&s.state.Ledger.Queue)
 		s.queueChanged = true
 		s.updateQueueStart()
 	}
 	return forgiven
 }
 
-// spend charges a cost to a tenant's budget, and takes a token of a pace from its bucket.
-func (s *accounts) spend(t *tenant, p pace, cost int64) {
-	if b := budget(t.plan.CostRate); b.Cost > 0 || p.every > 0 {
-		a := s.of(t.key)
-		p.start(&a, s.clock.at)
+// chargeTenant charges a cost to a tenant's budget, and takes a token of a pace from its bucket.
+func (s *accounts) chargeTenant(t *tenant, p tokenBucket, cost int64) {
+	if b := budget(t.plan.CostRate); b.Cost > 0 || p.tokenInterval > 0 {
+		a := s.get(t.key)
+		p.takeToken(&a, s.clock.at)
 		b.spend(&a, s.clock.at, cost)
 		s.save(t, t.key, a)
 	}
@@ -52,33 +52,33 @@ func (s *accounts) spend(t *tenant, p pace, cost int64) {
 // refundStart returns to a tenant the start of a job that no app has seen. At ten jobs an hour, that start would otherwise cost six
 // minutes. It reports whether the account has changed.
 func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
-	a := s.of(t.key)
-	if !t.pace.refund(&a, max(s.clock.at.Sub(started), 0)) {
+	a := s.get(t.key)
+	if !t.bucket.refund(&a, max(s.clock.at.Sub(started), 0)) {
 		return false
 	}
 	s.save(t, t.key, a)
 	return true
 }
 
-// refundSharedStart is refundStart for the queue's rate.
-func (s *accounts) refundSharedStart(started journal.Instant) {
-	if s.pace.every == 0 {
+// refundQueueStart is refundStart for the queue's rate.
+func (s *accounts) refundQueueStart(started journal.Instant) {
+	if s.bucket.tokenInterval == 0 {
 		return
 	}
 	ledger := &s.state.Ledger
-	s.pace.refund(&ledger.Queue, max(s.clock.at.Sub(started), 0))
-	for i, stretch := range ledger.Starts {
-		if stretch.First <= started && started <= stretch.Last && stretch.Count > 0 {
+	s.bucket.refund(&ledger.Queue, max(s.clock.at.Sub(started), 0))
+	for i, interval := range ledger.Starts {
+		if interval.First <= started && started <= interval.Last && interval.Count > 0 {
 			ledger.Starts[i].Count--
-			s.stretch = min(cmp.Or(s.stretch, stretch.First), stretch.First)
+			s.firstChangedInterval = min(cmp.Or(s.firstChangedInterval, interval.First), interval.First)
 		}
 	}
 	s.queueChanged = true
 	s.updateQueueStart()
 }
 
-// correctShared replaces the declared cost of a job with the actual one, in the queue's budget. Call it once for each delivery that ends.
-func (s *accounts) correctShared(seq uint64, declared, actual int64) {
+// correctQueueCharge replaces the declared cost of a job with the actual one, in the queue's budget. Call it once for each delivery that ends.
+func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64) {
 	charged, known := s.charged[seq]
 	delete(s.charged, seq)
 	if actual == declared {
@@ -87,7 +87,7 @@ func (s *accounts) correctShared(seq uint64, declared, actual int64) {
 	if !known { // after a change of leader, this is the least that it was charged
 		charged = min(declared, s.def.Limits.CostRate.Cost)
 	}
-	s.spendShared(max(actual-declared, 0) + min(actual-charged, 0)) // what was forgiven is not refunded
+	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // what was forgiven is not refunded
 }
 
 // correctCharge settles the accounts for a delivery that ends and still has its slot, and returns its actual cost. The key of an erased
@@ -100,14 +100,14 @@ func (q *Queue) correctCharge(j *jobs.Job, declared int64, how *Settlement, eras
 		if !erased && q.accounts.refundStart(t, j.Since) {
 			q.refreshTenant(t)
 		}
-		q.accounts.refundSharedStart(j.Since)
+		q.accounts.refundQueueStart(j.Since)
 	} else if how.Cost != nil {
 		actual = max(*how.Cost, 0)
 	}
-	q.accounts.correctShared(j.Seq, declared, actual)
+	q.accounts.correctQueueCharge(j.Seq, declared, actual)
 	if actual != declared && !erased {
 		q.sched.correct(j, declared, actual)
-		q.accounts.spend(t, pace{}, actual-declared)
+		q.accounts.chargeTenant(t, tokenBucket{}, actual-declared)
 		q.refreshTenant(t)
 	}
 	return actual

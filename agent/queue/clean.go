@@ -25,13 +25,13 @@ func (l Litter) threshold(others int) int { return max(l.Some, min(others/2, 5*l
 // finished messages of a level or a subject that come before its unfinished ones, or up to batch single ones. A message
 // with an id stays for the queue's dedup_window, and any message until the scan for sources has passed it, unless all are to go. The
 // result is no [journal.Clean] when there is nothing to do; more tells that there is more to do right after it.
-func (q *Queue) Clean(now time.Time, all bool, litter Litter, batch int) (op journal.Op, more bool) {
+func (q *Queue) Clean(now time.Time, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	q.cleaner.ages.observe(now, q.Known())
 	if !q.HasListing() {
 		return op, false
 	}
 	q.sources.Flush()
-	op, more = q.cleaner.choose(now, all, litter, batch)
+	op, more = q.cleaner.choose(now, all, garbage, batch)
 	if op.Kind == journal.Clean {
 		q.decide(op)
 	}
@@ -48,12 +48,12 @@ func (q *Queue) NeedsAges(now time.Time) bool {
 func (q *Queue) NoteAge(stored journal.Mark) { q.cleaner.ages.inherited = stored }
 
 // NoteBegins notes for the next leader where the waiting messages of each class begin, when that has moved by as much as some.
-func (q *Queue) NoteBegins(some int) {
-	if !q.HasListing() || q.state.Remains.Len()+len(q.state.Back) <= some {
+func (q *Queue) NoteBegins(minAdvance int) {
+	if !q.HasListing() || q.state.Remains.Len()+len(q.state.Back) <= minAdvance {
 		return
 	}
 	for _, c := range q.backlog.Classes() {
-		if begin := q.cleaner.begin(c); begin > q.state.Begins[c.Filter]+uint64(some) {
+		if begin := q.cleaner.waitingBound(c); begin > q.state.Begins[c.Filter]+uint64(minAdvance) {
 			q.decide(journal.Op{Kind: journal.Begin, Seq: begin, Line: c.Filter})
 		}
 	}
@@ -67,12 +67,12 @@ func (q *Queue) BlocksASubject() bool {
 		return false
 	}
 	subjects := q.state.Remains.Subjects()
-	for range surveyedSubjects { // each call starts at another subject
+	for range maxSurveyedSubjects { // each call starts at another subject
 		subject, ok := subjects.Next()
 		if !ok {
 			break
 		}
-		if stored := q.state.Remains.On(subject) + q.jobs.StoredOn(subject) + q.waitingOn(subject); int64(stored) >= limit-limit/10 {
+		if stored := q.state.Remains.On(subject) + q.jobs.StoredOn(subject) + q.freshOn(subject); int64(stored) >= limit-limit/10 {
 			return true
 		}
 	}

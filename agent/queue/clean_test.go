@@ -12,11 +12,11 @@ import (
 var some = Litter{Some: 10, Most: 1000}
 
 // clean carries out what Clean decides, as the leader does, and returns the operations.
-func (s *stream) clean(all bool, litter Litter) (ops []journal.Op) {
+func (s *stream) clean(all bool, garbage Litter) (ops []journal.Op) {
 	s.t.Helper()
 	for more := true; more; {
 		var op journal.Op
-		if op, more = s.q.Clean(s.now, all, litter, 4); op.Kind != journal.Clean {
+		if op, more = s.q.Clean(s.now, all, garbage, 4); op.Kind != journal.Clean {
 			break
 		}
 		ops = append(ops, op)
@@ -43,7 +43,7 @@ func interleaved(t tb, n int) *stream {
 // finish has apps finish n messages that are known to have no id.
 func (s *stream) finish(n int) {
 	s.t.Helper()
-	s.now = s.now.Add(s.q.def.DedupWindow + 2*marksEvery) // their ids are of no use any more
+	s.now = s.now.Add(s.q.def.DedupWindow + 2*markInterval) // their ids are of no use any more
 	s.clean(false, Litter{Some: 1 << 30, Most: 1 << 30})
 	s.order(n, 8)
 }
@@ -160,7 +160,7 @@ func TestNothingIsCleanedBeforeTheListing(t *testing.T) {
 // A level whose finished messages lie far behind the end of the stream is not cleaned as a whole: the server would search all of it, and
 // publishers would wait.
 func TestALevelIsNotCleanedFarBack(t *testing.T) {
-	for _, far := range []uint64{0, spread} {
+	for _, far := range []uint64{0, maxPurgeDistance} {
 		s := newStream(t, fair(2))
 		s.publish("p1.a")
 		s.publish(repeat(100, "p0.a")...)
@@ -189,7 +189,7 @@ func TestEvictionCountsBytes(t *testing.T) {
 
 // Without fair share, one key's long jobs keep only that key's finished messages from being purged.
 func TestOtherKeysArePurgedBehindLongJobs(t *testing.T) {
-	for _, long := range []int{1, turnSteps + 1} { // the second is too many to look at, which must not lose any
+	for _, long := range []int{1, maxPerStep + 1} { // the second is too many to look at, which must not lose any
 		s := newStream(t, config.Queue{})
 		s.publish(repeat(long, "p0.slow")...)
 		s.next(long)

@@ -10,9 +10,9 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// spread is how far back from its end a stream is worth being searched for the finished messages of a level. That takes the server 100
+// maxPurgeDistance is how far back from its end a stream is worth being searched for the finished messages of a level. That takes the server 100
 // to 300 ms, and nobody can read or publish meanwhile.
-const spread = 300_000
+const maxPurgeDistance = 300_000
 
 // cleaner chooses the finished messages that may be removed from the stream. It only reads the state, the job table and the backlog; the
 // queue writes each choice into the journal.
@@ -28,7 +28,7 @@ type cleaner struct {
 	backlog  *backlog.Backlog // the queue replaces it, together with keyed
 	keyed    bool             // tenants are told apart
 
-	ages       ages
+	ages       ageTracker
 	nextSurvey int          // how many finished messages justify the next survey
 	peak       int          // the most messages that were unfinished at a time since the last purge of a level
 	purges     []journal.Op // chosen, and not yet returned
@@ -44,7 +44,7 @@ func (c *cleaner) stored() int {
 }
 
 // choose returns the next removal; see [Queue.Clean]. The backlog must have a listing.
-func (c *cleaner) choose(now time.Time, all bool, litter Litter, batch int) (op journal.Op, more bool) {
+func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	finished := c.state.Remains.Len()
 	if finished == 0 {
 		c.peak, c.purges = c.stored(), nil
@@ -55,12 +55,12 @@ func (c *cleaner) choose(now time.Time, all bool, litter Litter, batch int) (op 
 	needed := func(seq uint64, m journal.Remain) bool {
 		return !all && (!m.Plain && seq > horizon || !c.sources.Scanned(seq))
 	}
-	c.siftErased(now, needed)
-	erased := c.cleanErased(all, !litter.NoPurges, batch)
+	c.classifyErased(now, needed)
+	erased := c.chooseErased(all, !garbage.NoPurges, batch)
 	if erased.Kind != journal.Clean || c.erasures.overwrote { // overwriting is slow, so it takes turns with the rest
 		awaited := c.awaitsOverwriting(journal.InstantOf(now))
 		kept := func(seq uint64, m journal.Remain) bool { return needed(seq, m) || !all && awaited(seq, m.Line) }
-		op, more = c.cleanUsual(kept, all, litter, batch)
+		op, more = c.chooseRegular(kept, all, garbage, batch)
 	}
 	if op.Kind != journal.Clean {
 		op = erased
@@ -69,9 +69,9 @@ func (c *cleaner) choose(now time.Time, all bool, litter Litter, batch int) (op 
 	return op, more || erased.Kind == journal.Clean
 }
 
-// cleanUsual chooses everything below the oldest message that has to stay, or else litter.
-func (c *cleaner) cleanUsual(kept keepRule, all bool, litter Litter, batch int) (op journal.Op, more bool) {
-	if litter.NoPurges {
+// chooseRegular chooses everything below the oldest message that has to stay, or else litter.
+func (c *cleaner) chooseRegular(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
+	if garbage.NoPurges {
 		if singles := c.survey(kept, batch).singles; len(singles) > 0 {
 			return journal.Op{Kind: journal.Clean, Seqs: singles}, len(singles) == batch
 		}
@@ -82,32 +82,32 @@ func (c *cleaner) cleanUsual(kept keepRule, all bool, litter Litter, batch int) 
 		if seq >= floor {
 			break
 		}
-		if kept(seq, m) || below == surveyed {
+		if kept(seq, m) || below == maxSurveyed {
 			floor = seq
 			break
 		}
 		below++
 	}
-	if below < min(c.state.Remains.Len(), surveyed) {
-		op, more = c.cleanLitter(kept, all, litter, batch)
+	if below < min(c.state.Remains.Len(), maxSurveyed) {
+		op, more = c.chooseGarbage(kept, all, garbage, batch)
 	}
 	if below > 0 {
-		op, more = journal.Op{Kind: journal.Clean, Seq: floor}, op.Kind == journal.Clean || below == surveyed
+		op, more = journal.Op{Kind: journal.Clean, Seq: floor}, op.Kind == journal.Clean || below == maxSurveyed
 		c.purges = nil
 	}
 	return op, more
 }
 
-// begin returns a lower bound for the messages of a class that were never handed out. It is never past the newest message that the
+// waitingBound returns a lower bound for the messages of a class that were never handed out. It is never past the newest message that the
 // journal names: if the server lost later ones and reused their sequences, nobody would notice.
-func (c *cleaner) begin(class *backlog.Class) uint64 {
+func (c *cleaner) waitingBound(class *backlog.Class) uint64 {
 	return min(c.backlog.Begin(class), c.state.Seen.Seq+1)
 }
 
-// oldest is begin, or the oldest job of the class's level if that is older.
-func (c *cleaner) oldest(class *backlog.Class) uint64 {
+// unfinishedBound is begin, or the oldest job of the class's level if that is older.
+func (c *cleaner) unfinishedBound(class *backlog.Class) uint64 {
 	if seq := c.jobs.Oldest(class.Level); seq != 0 {
-		return min(seq, c.begin(class))
+		return min(seq, c.waitingBound(class))
 	}
-	return c.begin(class)
+	return c.waitingBound(class)
 }

@@ -47,8 +47,8 @@ func (c *clock) fromWall(i journal.Instant) journal.Instant {
 
 func (c *clock) elapsed() time.Duration { return c.at.Sub(c.origin) }
 
-// ifAhead returns the time of an instant that is yet to come, and otherwise the zero time.
-func (c *clock) ifAhead(i journal.Instant) time.Time {
+// timeIfFuture returns the time of an instant that is yet to come, and otherwise the zero time.
+func (c *clock) timeIfFuture(i journal.Instant) time.Time {
 	if i <= c.at {
 		return time.Time{}
 	}

@@ -19,18 +19,18 @@ func (q *Queue) Control(set api.QueueControls) {
 	}
 	for _, one := range set.PausedKeys {
 		q.pauses[one.Key] = true
-		q.again(one.Key)
+		q.refreshKey(one.Key)
 	}
 	for _, key := range slices.Sorted(maps.Keys(before)) {
-		q.again(key)
+		q.refreshKey(key)
 	}
 }
 
-// pausedKey reports whether an operator has paused a tenant. That counts only while the definition tells tenants apart.
-func (q *Queue) pausedKey(key string) bool { return q.pauses[key] && q.def.KeysApart() }
+// isKeyPaused reports whether an operator has paused a tenant. That counts only while the definition tells tenants apart.
+func (q *Queue) isKeyPaused(key string) bool { return q.pauses[key] && q.def.KeysApart() }
 
-// again looks again at a tenant that may run now, or may not any more.
-func (q *Queue) again(key string) {
+// refreshKey looks again at a tenant that may run now, or may not any more.
+func (q *Queue) refreshKey(key string) {
 	if t := q.tenants[key]; t != nil && q.keyed {
 		q.refreshTenant(t)
 	}

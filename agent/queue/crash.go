@@ -13,12 +13,12 @@ const (
 	suspectLosses = 2
 	aloneLosses   = 4
 	// A job is held against its tenant after so many losses, if one was its own crash.
-	guiltyLosses = 3
+	culpritLosses = 3
 	// After so many crashes of its own, its other losses count too. One may be bad luck.
 	provenCrashes = 2
 	// protectedAttempts is the least max_attempts under which a worker's crash or stop is excused.
 	protectedAttempts = 3
-	mostExcuses       = 20
+	maxExcuses        = 20
 )
 
 // Stop says who cut a lost delivery off on purpose.
@@ -47,47 +47,47 @@ func AttemptLimit(maxAttempts, excused int) int {
 	return maxAttempts + excused
 }
 
-// judge notes in r what the end of its delivery says about a job, and reports whether the attempt is excused.
-func (q *Queue) judge(s *share, r *journal.Running, how *Settlement) bool {
+// recordOutcome notes in r what the end of its delivery says about a job, and reports whether the attempt is excused.
+func (q *Queue) recordOutcome(s *share, r *journal.Running, how *Settlement) bool {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
-	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.retry.protects(), how.Result != Unused && how.Result != Lost
+	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.retry.excusesLosses(), how.Result != Unused && how.Result != Lost
 	if how.Crashed || settled {
-		s.tenant.odds.note(how.Crashed, tenantMemory)
-		q.isolation.odds.note(how.Crashed, queueMemory)
+		s.tenant.crashStats.record(how.Crashed, tenantStatsWindow)
+		q.isolation.crashStats.record(how.Crashed, queueStatsWindow)
 	}
 	switch {
 	case how.Crashed && (how.Witness == SawNobody || isolated && how.Witness != SawOthers):
-		q.crashedAlone(s, r)
+		q.recordSoloCrash(s, r)
 	case how.Crashed:
-		count(&past.Losses)
-		excused = q.retry.protects()
-		if key := q.keyOf(s, r.Line); q.accounts.recent(q.accounts.of(key).Crashed) && q.standsOut(s, past) {
-			q.blame(s, key, true)
+		saturatingIncrement(&past.Losses)
+		excused = q.retry.excusesLosses()
+		if key := q.keyOf(s, r.Line); q.accounts.isRecentCrash(q.accounts.get(key).Crashed) && q.isCrashOutlier(s, past) {
+			q.raiseCrashScore(s, key, true)
 		}
 	case isolated && settled:
-		q.survived(s, q.keyOf(s, r.Line))
+		q.lowerCrashScore(s, q.keyOf(s, r.Line))
 	}
-	if !excused || past.Excused >= mostExcuses {
+	if !excused || past.Excused >= maxExcuses {
 		return false
 	}
 	past.Excused++
 	return true
 }
 
-// crashedAlone counts a loss that no other job can have caused.
-func (q *Queue) crashedAlone(s *share, r *journal.Running) {
+// recordSoloCrash counts a loss that no other job can have caused.
+func (q *Queue) recordSoloCrash(s *share, r *journal.Running) {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
-	known := guilty(past)
-	count(&past.Losses)
-	if count(&past.Crashes); past.Crashes == provenCrashes {
+	wasCulprit := isCulprit(past)
+	saturatingIncrement(&past.Losses)
+	if saturatingIncrement(&past.Crashes); past.Crashes == provenCrashes {
 		past.Excused -= min(past.Excused, past.Losses-past.Crashes)
 	}
 	if isolated {
-		q.isolation.down = q.at
+		q.isolation.crashedAt = q.at
 	}
-	q.blame(s, q.keyOf(s, r.Line), !known && (guilty(past) || isolated && q.retry.final(r.Attempt, *past) != ""))
+	q.raiseCrashScore(s, q.keyOf(s, r.Line), !wasCulprit && (isCulprit(past) || isolated && q.retry.finalReason(r.Attempt, *past) != ""))
 }
 
-func guilty(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= guiltyLosses }
+func isCulprit(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= culpritLosses }
 
-func count(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }
+func saturatingIncrement(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }

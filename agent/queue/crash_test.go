@@ -49,7 +49,7 @@ func TestWhatAnAttemptCosts(t *testing.T) {
 		for _, end := range c.ends {
 			m := f.next(1)[0]
 			story = append(story, fmt.Sprint(m.Attempt, "/", m.MaxAttempts, []string{"", "s", "a"}[m.Isolation], waited))
-			f.say(m, ends[end])
+			f.settleWith(m, ends[end])
 			f.failover()
 			if waited = ""; !f.q.jobs.IsReady(1) {
 				f.now, waited = f.now.Add(time.Second), "+"
@@ -97,7 +97,7 @@ func TestALastAttemptNeedsNoEmptyWorker(t *testing.T) {
 	killed := s.next(1)[0]
 	s.settle(s.next(1)[0], Nack, 0)
 	s.settle(s.next(1)[0], Nack, 0)
-	s.say(killed, Settlement{Result: Lost, Crashed: true})
+	s.settleWith(killed, Settlement{Result: Lost, Crashed: true})
 	for _, m := range s.expect(2, "") {
 		if m.Isolation != journal.Shared {
 			t.Errorf("got %+v", m)

@@ -45,7 +45,7 @@ func (q *Queue) JudgeDelayed(now time.Time, job *DelayedJob) {
 // Enter reports whether a job that is due is to be copied into the queue. It repeats what its publisher may not have told the leader.
 func (q *Queue) Enter(now time.Time, job *DelayedJob) bool {
 	q.JudgeDelayed(now, job)
-	if q.expired(job.Expires) {
+	if q.hasExpired(job.Expires) {
 		q.ids.EndDelayed(&job.Job, journal.Expired)
 	}
 	if !q.delayed.Enter(&job.Job) {

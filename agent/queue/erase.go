@@ -24,7 +24,7 @@ func (q *Queue) GivenUpOf(key string) (seqs []uint64) {
 // now on, its jobs that have ended so far are [Queue.Erased], their ids are free, and [Queue.Clean] removes their messages as soon as it may.
 func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.advance(now)
-	q.saveAccount(key, journal.Account{Erased: q.wall(), ErasedTo: upTo, Overwrite: q.accounts.of(key).Overwrite})
+	q.saveAccount(key, journal.Account{Erased: q.wall(), ErasedTo: upTo, Overwrite: q.accounts.get(key).Overwrite})
 	if had, named := q.state.Plans[key]; named && had.Seq <= upTo {
 		q.setPlan(key, journal.Named{Plan: noPlan, Seq: upTo, At: q.wall()})
 	}
@@ -34,7 +34,7 @@ func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 
 // Erased reports whether a tenant was erased after a job of it had ended.
 func (q *Queue) Erased(key string, ended time.Time) bool {
-	at := q.accounts.of(key).Erased
+	at := q.accounts.get(key).Erased
 	return at != 0 && journal.InstantOf(ended) <= at
 }
 
@@ -48,11 +48,11 @@ func (q *Queue) TakeScrub() bool {
 // BeginErasure says that a tenant's jobs are about to be cancelled for [Queue.Erase]. It decides whether they will be overwritten.
 func (q *Queue) BeginErasure(now time.Time, key string) {
 	p := q.Profile(now, key)
-	stored := p.Waiting + p.InFlight + p.Later + q.cleaner.finishedOf(func(tenant string) bool { return tenant == key })
-	a := q.accounts.of(key)
-	a.Erasing, a.Overwrite = 0, stored <= mostOverwritten
+	stored := p.Waiting + p.InFlight + p.Later + q.cleaner.countFinished(func(tenant string) bool { return tenant == key })
+	a := q.accounts.get(key)
+	a.Erasing, a.Overwrite = 0, stored <= maxOverwritten
 	if a.Overwrite {
-		a.Erasing = q.wall().Add(erasingFor)
+		a.Erasing = q.wall().Add(erasureTimeout)
 		q.cleaner.beginErasure(a.Erasing)
 	}
 	q.saveAccount(key, a)
@@ -60,5 +60,5 @@ func (q *Queue) BeginErasure(now time.Time, key string) {
 
 // Overwrites reports whether an erased tenant's messages will be overwritten, and about how many of all tenants are yet to be.
 func (q *Queue) Overwrites(key string) (overwrites bool, pending int) {
-	return q.accounts.of(key).Overwrite, q.cleaner.finishedOf(func(tenant string) bool { return q.accounts.of(tenant).Overwrite })
+	return q.accounts.get(key).Overwrite, q.cleaner.countFinished(func(tenant string) bool { return q.accounts.get(tenant).Overwrite })
 }

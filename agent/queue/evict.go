@@ -60,9 +60,9 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 // eviction is a search for victims.
 type eviction struct {
 	Newcomer
-	level   int // the newcomer's
-	victims []*Message
-	freed   int // bytes
+	level      int // the newcomer's
+	victims    []*Message
+	freedBytes int // bytes
 }
 
 // evictAt adds the victims of one level, merging fresh, blocked and returned messages by age. AllInHand means that the level has no more.
@@ -75,14 +75,14 @@ func (q *Queue) evictAt(level int, e *eviction) Verdict {
 		if only == nil || level != e.level {
 			return AllInHand
 		}
-		returned, nextAside = slices.Values(q.returnedOf(only, e.Messages)), only.NextAside
+		returned, nextAside = slices.Values(q.oldestReturned(only, e.Messages)), only.NextAside
 	}
 	fresh := q.backlog.Walk(level, only)
 	nextReturned, stop := iter.Pull(returned)
 	defer stop()
 	back, isBack := nextReturned()
 	aside := nextAside(0)
-	for len(e.victims) < e.Messages || e.freed < e.Bytes {
+	for len(e.victims) < e.Messages || e.freedBytes < e.Bytes {
 		var m *Message
 		switch item, seq, isFresh := fresh.Peek(); {
 		case !isFresh && !isBack && aside == 0:
@@ -104,13 +104,13 @@ func (q *Queue) evictAt(level int, e *eviction) Verdict {
 			return Unread
 		}
 		e.victims = append(e.victims, m)
-		e.freed += m.Size
+		e.freedBytes += m.Size
 	}
 	return Victims
 }
 
-// returnedOf lists at least the n oldest returned messages of a line, if it has so many.
-func (q *Queue) returnedOf(l *backlog.Line, n int) (seqs []uint64) {
+// oldestReturned lists at least the n oldest returned messages of a line, if it has so many.
+func (q *Queue) oldestReturned(l *backlog.Line, n int) (seqs []uint64) {
 	for _, state := range []jobs.State{jobs.Ready, jobs.BackingOff} {
 		end := len(seqs) + n
 		for seq := range shareOfLine(l).jobs.Ascend(state, 0) {
@@ -151,8 +151,8 @@ func (q *Queue) DeadLetter(m *Message, why string) {
 		return
 	}
 	l := q.lineOf(m.Line)
-	q.left(l, m)
-	q.swept = max(q.swept, m.Seq)
+	q.uncountWaiting(l, m)
+	q.removedUpTo = max(q.removedUpTo, m.Seq)
 	q.decideOn(m, journal.Op{Kind: journal.Back, Seq: m.Seq, Line: m.Line, Final: why, Plain: m.ID == ""})
 	q.refresh(shareOfLine(l))
 }

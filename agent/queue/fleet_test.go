@@ -67,7 +67,7 @@ func poisonCrashes(m Taken) Settlement {
 
 // failover has another leader begin from the encoded records and a snapshot of them.
 func (f *fleet) failover() {
-	record, err := journal.Decode((&journal.Record{Ops: taken(&f.effects().Ops)}).Encode(nil))
+	record, err := journal.Decode((&journal.Record{Ops: takeAndReset(&f.effects().Ops)}).Encode(nil))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func (f *fleet) run(d time.Duration) {
 		if f.now.Nanosecond() == 0 {
 			f.q.GiveUp(f.now)
 		}
-		for _, seq := range taken(&f.effects().GivenUp) {
+		for _, seq := range takeAndReset(&f.effects().GivenUp) {
 			f.dead[AddressOf(&f.q.def, f.q.jobs.SubjectOf(seq)).Key]++
 			f.q.DeadLettered(seq)
 		}
@@ -214,9 +214,9 @@ func randomDefinition(random *rand.Rand) config.Queue {
 	return def
 }
 
-// mayhem runs 20 jobs that crash their worker among 200 others, which may snooze, fail or be cancelled, under random settings and
+// runRandomFaults runs 20 jobs that crash their worker among 200 others, which may snooze, fail or be cancelled, under random settings and
 // changes of leader. It checks every limit at every start, as handlers see it.
-func mayhem(t *testing.T, seed uint64, prepare func(*fleet)) *fleet {
+func runRandomFaults(t *testing.T, seed uint64, prepare func(*fleet)) *fleet {
 	random := rand.New(rand.NewPCG(seed, 2))
 	def := randomDefinition(random)
 	f := newFleet(t, def, 1+random.IntN(5), 1+random.IntN(10))
@@ -275,14 +275,14 @@ func mayhem(t *testing.T, seed uint64, prepare func(*fleet)) *fleet {
 
 func TestOnlyCrashingJobsDie(t *testing.T) {
 	for seed := range longtest.Size[uint64](1, 60) {
-		f := mayhem(t, seed, func(*fleet) {})
+		f := runRandomFaults(t, seed, func(*fleet) {})
 		if len(f.dead) != 1 || f.dead["poison"] != 20 {
 			t.Errorf("seed %d: dead letters: %v", seed, f.dead)
 		}
 		f.next(1)
 		f.q.GiveUp(f.now.Add(time.Hour))
-		c := &f.q.census
-		if left := []int{len(f.q.state.Ledger.Tenants), len(f.q.rereads.fetched), f.q.full, c.bySize.Len(), c.runnable[0], c.runnable[1], f.q.usage.queue.running}; slices.Max(left) != 0 || slices.Min(left) != 0 {
+		c := &f.q.totals
+		if left := []int{len(f.q.state.Ledger.Tenants), len(f.q.rereads.fetched), f.q.cappedTenants, c.bySize.Len(), c.runnable[0], c.runnable[1], f.q.usage.queue.running}; slices.Max(left) != 0 || slices.Min(left) != 0 {
 			t.Errorf("seed %d: left over: %v", seed, left)
 		}
 	}
@@ -290,7 +290,7 @@ func TestOnlyCrashingJobsDie(t *testing.T) {
 
 func TestBystandersDieWithoutIsolation(t *testing.T) {
 	for seed := range uint64(10) {
-		if f := mayhem(t, seed, func(f *fleet) { f.naive = true }); len(f.dead) > 1 {
+		if f := runRandomFaults(t, seed, func(f *fleet) { f.naive = true }); len(f.dead) > 1 {
 			return
 		}
 	}

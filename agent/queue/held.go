@@ -38,12 +38,12 @@ type Pulse struct {
 func (q *Queue) Pulse(now time.Time) *Pulse {
 	held, u := q.HeldBack(now, 1), q.usage.queue
 	return &Pulse{
-		Waiting: q.waitingFrom(0), Later: later(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
+		Waiting: q.waitingFrom(0), Later: countLater(&q.jobs.Counts), InFlight: q.jobs.InFlight(),
 		Started: u.Started, Acked: u.Acked, Failed: u.Failed, Held: held, Suggestion: q.suggestion(),
 	}
 }
 
-func later(c *jobs.Counts) int { return c.Count(jobs.BackingOff) + c.Count(jobs.GivenUp) }
+func countLater(c *jobs.Counts) int { return c.Count(jobs.BackingOff) + c.Count(jobs.GivenUp) }
 
 // waitingFrom counts the waiting jobs of a level and all lower ones.
 func (q *Queue) waitingFrom(level int) (n int) {
@@ -61,7 +61,7 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	if h := q.queueHeld(q.def.Levels - 1); h != nil && h.Waiting > 0 {
 		list = append(list, *h)
 	}
-	for _, t := range q.census.byHeld.top(tenants) {
+	for _, t := range q.totals.byHeld.top(tenants) {
 		list = append(list, *q.tenantHeld(t, q.tenantLimit(t)))
 	}
 	if q.keyed {
@@ -83,11 +83,11 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	t, j := q.tenantOf(a.Key), q.jobs.Get(seq)
 	switch {
 	case q.paused:
-		return say(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused")
+		return explain(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused")
 	case t == nil:
 		return nil
-	case q.pausedKey(a.Key):
-		return say(Held{Key: &a.Key, Waiting: t.waiting(), Because: HeldByPause}, "the tenant is paused")
+	case q.isKeyPaused(a.Key):
+		return explain(Held{Key: &a.Key, Waiting: t.waiting(), Because: HeldByPause}, "the tenant is paused")
 	}
 	if h := q.accounts.snoozeHeld(a.Key, max(t.waiting(), 1)); h != nil {
 		return h
@@ -97,7 +97,7 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 		return q.tenantHeld(t, limit)
 	}
 	if s := q.shares[shareKey{a.Level, t.key}]; q.serial && j == nil && s != nil && s.jobs.Len() > s.jobs.Count(jobs.GivenUp) {
-		return say(Held{Key: &a.Key, Waiting: s.waiting(), Because: HeldByOrder}, "an earlier job has to finish first")
+		return explain(Held{Key: &a.Key, Waiting: s.waiting(), Because: HeldByOrder}, "an earlier job has to finish first")
 	}
 	return q.queueHeld(a.Level)
 }
@@ -108,17 +108,17 @@ func (q *Queue) queueHeld(level int) *Held {
 	h := Held{Waiting: q.waitingFrom(0)}
 	switch snoozed := q.state.Ledger.Queue.Snoozed; {
 	case snoozed > q.at:
-		h.Waiting += later(&q.jobs.Counts)
+		h.Waiting += countLater(&q.jobs.Counts)
 		return q.accounts.heldBySnooze(h, "the queue is", snoozed)
 	case limits.InFlight > 0 && out >= limits.InFlight:
 		return heldByCap(h, out, limits.InFlight)
-	case q.accounts.rateOpens() > q.at:
-		return heldByRate(h, limits.Rate, q.accounts.rateOpens())
-	case q.accounts.holdsQueue():
+	case q.accounts.nextStartByRate() > q.at:
+		return heldByRate(h, limits.Rate, q.accounts.nextStartByRate())
+	case q.accounts.isQueueThrottled():
 		return heldByCost(h, limits.CostRate, q.accounts.nextStart)
-	case q.reserved(level):
+	case q.onlyHeadroomLeft(level):
 		h = Held{Waiting: q.waitingFrom(1), Because: api.HeldByHeadroom, Limit: limits.Headroom}
-		return say(h, fmt.Sprintf("%d of %d in flight, and the remaining slots are reserved for the highest priority level (headroom)", out, limits.InFlight))
+		return explain(h, fmt.Sprintf("%d of %d in flight, and the remaining slots are reserved for the highest priority level (headroom)", out, limits.InFlight))
 	}
 	return nil
 }
@@ -126,19 +126,19 @@ func (q *Queue) queueHeld(level int) *Held {
 // tenantLimit names the limit that holds a tenant's jobs; "" if there is none.
 func (q *Queue) tenantLimit(t *tenant) string {
 	var a journal.Account
-	if q.accounts.holds(t) {
-		a = q.accounts.of(t.key)
+	if q.accounts.isThrottled(t) {
+		a = q.accounts.get(t.key)
 	}
 	switch {
 	case a.Snoozed > q.at:
 		return api.HeldBySnooze
 	case t.capped:
 		return api.HeldByInFlight
-	case t.pace.opens(&a) > q.at:
+	case t.bucket.nextStartAt(&a) > q.at:
 		return api.HeldByRate
-	case q.accounts.holds(t):
+	case q.accounts.isThrottled(t):
 		return api.HeldByCostRate
-	case t.quarantined || t.sum(isolatedReady) > 0:
+	case t.quarantined || t.sum(countIsolatedReady) > 0:
 		return api.HeldByIsolation
 	case t.blocked() > 0:
 		return api.HeldByLock
@@ -153,47 +153,47 @@ func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
 	}
 	switch {
 	case limit == api.HeldBySnooze:
-		return q.accounts.snoozeHeld(t.key, h.Waiting+t.sum(later))
+		return q.accounts.snoozeHeld(t.key, h.Waiting+t.sum(countLater))
 	case limit == api.HeldByInFlight:
-		return heldByCap(h, t.inFlight(), t.most)
+		return heldByCap(h, t.inFlight(), t.maxInFlight)
 	case limit == api.HeldByRate:
 		return heldByRate(h, t.plan.Rate, t.nextStart)
 	case limit == api.HeldByCostRate:
 		return heldByCost(h, t.plan.CostRate, t.nextStart)
 	case limit == api.HeldByLock:
 		h.Waiting = t.blocked()
-		return say(h, "other jobs hold the locks that these jobs need")
+		return explain(h, "other jobs hold the locks that these jobs need")
 	case t.quarantined:
-		return say(h, "the tenant's jobs keep crashing workers, so they run one at a time on an empty worker")
+		return explain(h, "the tenant's jobs keep crashing workers, so they run one at a time on an empty worker")
 	}
-	h.Waiting = t.sum(isolatedReady)
-	return say(h, "these jobs were running when a worker crashed, so they need a worker that can run them in isolation")
+	h.Waiting = t.sum(countIsolatedReady)
+	return explain(h, "these jobs were running when a worker crashed, so they need a worker that can run them in isolation")
 }
 
-func heldByCap(h Held, out, most int) *Held {
-	h.Because, h.Limit = api.HeldByInFlight, most
-	return say(h, fmt.Sprintf("%d of %d in flight", out, most))
+func heldByCap(h Held, out, limit int) *Held {
+	h.Because, h.Limit = api.HeldByInFlight, limit
+	return explain(h, fmt.Sprintf("%d of %d in flight", out, limit))
 }
 
 func heldByRate(h Held, r config.Rate, until journal.Instant) *Held {
 	h.Because, h.Limit, h.Per, h.Until = api.HeldByRate, r.Starts, r.Unit(), until.Time()
-	return say(h, fmt.Sprintf("no more than %s may start per %s", grouped(h.Limit), h.Per))
+	return explain(h, fmt.Sprintf("no more than %s may start per %s", formatCount(h.Limit), h.Per))
 }
 
 func heldByCost(h Held, r config.CostRate, until journal.Instant) *Held {
 	h.Because, h.Limit, h.Per, h.Until = api.HeldByCostRate, int(r.Cost), unitOf(r.Per), until.Time()
-	return say(h, fmt.Sprintf("the cost budget of %s per %s is spent", grouped(h.Limit), h.Per))
+	return explain(h, fmt.Sprintf("the cost budget of %s per %s is spent", formatCount(h.Limit), h.Per))
 }
 
 func unitOf(period time.Duration) string { return config.Rate{Starts: 1, Per: period}.Unit() }
 
-// say completes a reason with its sentence.
-func say(h Held, why string) *Held {
+// explain completes a reason with its sentence.
+func explain(h Held, why string) *Held {
 	noun, verb := "jobs", "are"
 	if h.Waiting == 1 {
 		noun, verb = "job", "is"
 	}
-	switch count := grouped(h.Waiting); {
+	switch count := formatCount(h.Waiting); {
 	case h.Key == nil:
 		h.Says = fmt.Sprintf("%s %s %s waiting: %s", count, noun, verb, why)
 	default:
@@ -202,10 +202,10 @@ func say(h Held, why string) *Held {
 	return &h
 }
 
-// grouped writes a number with a comma before each three digits.
-func grouped(n int) string {
+// formatCount writes a number with a comma before each three digits.
+func formatCount(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)
 	}
-	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
+	return fmt.Sprintf("%s,%03d", formatCount(n/1000), n%1000)
 }

@@ -33,7 +33,7 @@ type Beat struct {
 // Beat compares the messages that an agent has with the queue's records. Messages that were lost on their way to the agent
 // go back, which is no attempt. It returns those that the agent holds and must give up.
 func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
-	q.heard[b.Boot] = now
+	q.lastHeard[b.Boot] = now
 	q.advance(now)
 	agreed := 0
 	for _, h := range b.Held {
@@ -60,8 +60,8 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 	return revoked
 }
 
-// reclaimedAtOnce is more than a few lost answers carry.
-const reclaimedAtOnce = 4 * turnSteps
+// maxReclaimedPerBeat is more than a few lost answers carry.
+const maxReclaimedPerBeat = 4 * maxPerStep
 
 // reclaim takes back the deliveries that a beat should have named. Of very many, it leaves the rest to the next beats.
 func (q *Queue) reclaim(b *Beat) {
@@ -69,7 +69,7 @@ func (q *Queue) reclaim(b *Beat) {
 	for _, h := range b.Held {
 		takes[h.Seq] = h.Take
 	}
-	left := q.jobs.Holds(b.Boot) - reclaimedAtOnce
+	left := q.jobs.Holds(b.Boot) - maxReclaimedPerBeat
 	for seq := range q.jobs.HeldBy(b.Boot) {
 		if q.jobs.Holds(b.Boot) == left {
 			return
@@ -78,30 +78,30 @@ func (q *Queue) reclaim(b *Beat) {
 		case r.Take >= b.Open || takes[seq] == r.Take:
 		case q.jobs.Get(seq).Told, // an older agent lets go of it as soon as it is told
 			r.Token() != r.Delivery: // an app has it, and the repetition of its adoption came too late
-			q.end(&r, Settlement{Seq: seq, Result: TimedOut})
+			q.endDelivery(&r, Settlement{Seq: seq, Result: TimedOut})
 		default:
-			q.end(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})
+			q.endDelivery(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})
 		}
 	}
 }
 
-// lose takes back a delivery whose agent is gone. If that agent had no other job, this one counts as having crashed alone.
-func (q *Queue) lose(seq uint64, alone bool, why string) {
+// markLost takes back a delivery whose agent is gone. If that agent had no other job, this one counts as having crashed alone.
+func (q *Queue) markLost(seq uint64, alone bool, why string) {
 	r, _ := q.jobs.Delivery(seq)
 	how := Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why}
 	if alone {
 		how.Witness = SawNobody
 	}
-	q.end(&r, how)
+	q.endDelivery(&r, how)
 }
 
 // Heard notes that a run of an agent is alive.
-func (q *Queue) Heard(now time.Time, boot string) { q.heard[boot] = now }
+func (q *Queue) Heard(now time.Time, boot string) { q.lastHeard[boot] = now }
 
 // Listen restarts the ack_wait of all agents, after the leader was cut off and could hear none.
 func (q *Queue) Listen(now time.Time) {
-	for boot := range q.heard { // each by itself
-		q.heard[boot] = now
+	for boot := range q.lastHeard { // each by itself
+		q.lastHeard[boot] = now
 	}
 }
 
@@ -112,11 +112,11 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	if q.jobs.Loading() { // it is not known who has what
 		return nil
 	}
-	for boot, heard := range q.heard { // sorted below
+	for boot, heard := range q.lastHeard { // sorted below
 		if now.Sub(heard) <= q.def.AckWait {
 			continue
 		}
-		delete(q.heard, boot)
+		delete(q.lastHeard, boot)
 		if q.jobs.Holds(boot) > 0 {
 			silent = append(silent, boot)
 		}
@@ -126,7 +126,7 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 		q.silent = append(q.silent, silentAgent{boot, q.jobs.Holds(boot) == 1})
 	}
 	q.Chores(now)
-	q.isolation.review(q.heard)
+	q.isolation.tick(q.lastHeard)
 	q.locks.tick()
 	q.recount()
 	return silent
@@ -138,11 +138,11 @@ type silentAgent struct {
 	alone bool // it had only one
 }
 
-// loseSilent takes back some of the messages of silent agents, and reports whether those were all. An agent that is heard again before
+// reclaimFromSilent takes back some of the messages of silent agents, and reports whether those were all. An agent that is heard again before
 // its turn keeps what it has.
-func (q *Queue) loseSilent() bool {
-	for left := turnSteps; len(q.silent) > 0; q.silent = q.silent[1:] {
-		if _, heard := q.heard[q.silent[0].boot]; heard {
+func (q *Queue) reclaimFromSilent() bool {
+	for left := maxPerStep; len(q.silent) > 0; q.silent = q.silent[1:] {
+		if _, heard := q.lastHeard[q.silent[0].boot]; heard {
 			continue
 		}
 		for seq := range q.jobs.HeldBy(q.silent[0].boot) {
@@ -150,7 +150,7 @@ func (q *Queue) loseSilent() bool {
 				return false
 			}
 			left--
-			q.lose(seq, q.silent[0].alone, "its agent has died, or was disconnected for "+q.def.AckWait.String())
+			q.markLost(seq, q.silent[0].alone, "its agent has died, or was disconnected for "+q.def.AckWait.String())
 		}
 	}
 	return true
@@ -164,7 +164,7 @@ func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) boo
 	if !out || r.Token() != token || q.jobs.IsRevoking(seq) {
 		return false
 	}
-	q.heard[by.Boot] = now
+	q.lastHeard[by.Boot] = now
 	if r.Boot == by.Boot && r.Take >= by.Take {
 		return true // asked again, or before the last time
 	}
@@ -186,7 +186,7 @@ func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	}
 	for j := range q.inFlight() { // a clean hand-over leaves nothing out, so this is an attempt
 		if r, _ := q.jobs.Delivery(j.Seq); r.Boot != boot || r.Token() == r.Delivery {
-			q.lose(j.Seq, true, "the queue's single active consumer has died, or has lost its lease")
+			q.markLost(j.Seq, true, "the queue's single active consumer has died, or has lost its lease")
 		}
 	}
 	return true

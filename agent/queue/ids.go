@@ -31,20 +31,20 @@ func (m *Message) job() *ids.Job {
 	return &ids.Job{Job: job, Seq: m.Seq, Retried: m.Retried, Version: m.Replaces}
 }
 
-// registrar is the queue as its registry and its table of delayed jobs see it.
-type registrar struct{ *Queue }
+// idHost is the queue as its registry and its table of delayed jobs see it.
+type idHost struct{ *Queue }
 
-func (h registrar) Now() journal.Instant       { return h.wall() }
-func (h registrar) Decide(op journal.Op)       { h.decide(op) }
-func (h registrar) DedupWindow() time.Duration { return h.def.DedupWindow }
+func (h idHost) Now() journal.Instant       { return h.wall() }
+func (h idHost) Decide(op journal.Op)       { h.decide(op) }
+func (h idHost) DedupWindow() time.Duration { return h.def.DedupWindow }
 
-func (h registrar) Pending(seq uint64) bool {
+func (h idHost) Pending(seq uint64) bool {
 	b, back := h.state.Back[seq]
 	return h.Waits(seq) || back && b.Final == ""
 }
 
-func (h registrar) Replace(seq uint64, line, id string) {
-	h.Remove(&Message{Seq: seq, Line: line, ID: id}, journal.Replaced)
+func (h idHost) Replace(seq uint64, subject, id string) {
+	h.Remove(&Message{Seq: seq, Line: subject, ID: id}, journal.Replaced)
 }
 
 // freeID tells the registry of a message that has ended without an ack.

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// say settles a job that has a slot.
-func (s *stream) say(m Taken, how Settlement) Status {
+// settleWith settles a job that has a slot.
+func (s *stream) settleWith(m Taken, how Settlement) Status {
 	r, _ := s.q.jobs.Delivery(m.Seq)
 	how.Seq, how.Delivery = m.Seq, r.Token()
 	status := s.q.Settle(s.now, &how)
@@ -97,14 +97,14 @@ func TestABudgetIsOverdrawnCorrectedAndKept(t *testing.T) {
 		got := f.expect(2, api.HeldByCostRate)
 		f.failover()
 		actual := int64(700)
-		f.say(got[0], Settlement{Result: Ack, Cost: &actual})
+		f.settleWith(got[0], Settlement{Result: Ack, Cost: &actual})
 		f.failover()
 		if wait := f.q.Due(f.now).Sub(f.now); wait != 50100*time.Millisecond {
 			t.Errorf("a debt of 500 takes %v", wait)
 		}
 		f.now = f.now.Add(50 * time.Second)
 		f.expect(0, api.HeldByCostRate)
-		f.say(got[1], Settlement{Result: Unused})
+		f.settleWith(got[1], Settlement{Result: Unused})
 		f.expect(1, api.HeldByCostRate)
 		f.now = f.now.Add(time.Hour)
 		f.expect(2, api.HeldByCostRate)
@@ -173,7 +173,7 @@ func TestASnoozedTenantLosesNoAttemptAndDelaysNobody(t *testing.T) {
 		def.Retry.MaxAttempts = 1
 		f := newFleet(t, def, 0, 0)
 		f.publish("p0.a")
-		f.say(f.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
+		f.settleWith(f.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
 		f.expect(0, api.HeldBySnooze)
 		f.failover()
 		f.publish("p0.a", "p1.a", "p1.b")
@@ -193,8 +193,8 @@ func TestASnoozeSetsNoJobAside(t *testing.T) {
 	s := newStream(t, config.Queue{})
 	s.q.Control(api.QueueControls{PausedKeys: []api.PausedKey{{Key: "b"}}}) // left from an earlier definition
 	s.publish(append(repeat(1000, "p0.a"), "p0.b", "p0.c", "p0.b")...)
-	s.say(s.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
-	s.runs("the others, in the order of their arrival", 1001, 1002, 1003)
+	s.settleWith(s.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
+	s.wantRuns("the others, in the order of their arrival", 1001, 1002, 1003)
 	if n := len(s.q.state.Back); n != 1 {
 		t.Errorf("the journal has %d jobs that came back", n)
 	}
@@ -206,7 +206,7 @@ func TestASnoozeSetsNoJobAside(t *testing.T) {
 
 func TestARevokedJobKeepsItsSlot(t *testing.T) {
 	ends := map[string]func(*fleet, Taken){
-		"settled":      func(f *fleet, m Taken) { f.say(m, Settlement{Result: Ack}) },
+		"settled":      func(f *fleet, m Taken) { f.settleWith(m, Settlement{Result: Ack}) },
 		"let go":       func(f *fleet, _ Taken) { f.q.Beat(f.now, &Beat{Boot: "b", Open: f.take + 1}) },
 		"agent silent": func(f *fleet, _ Taken) { f.q.GiveUp(f.now.Add(time.Minute)) },
 	}
@@ -222,7 +222,7 @@ func TestARevokedJobKeepsItsSlot(t *testing.T) {
 			f.now = f.now.Add(2*time.Second + jobs.Grace)
 			f.expect(0, api.HeldByInFlight)
 			want := Holding{Seq: 1, Take: 1, Cancelled: cancel, TimedOut: !cancel, Keep: true}
-			if told := taken(&f.effects().Revocations); len(told) != 1 || told[0] != (Revocation{"b", want}) {
+			if told := takeAndReset(&f.effects().Revocations); len(told) != 1 || told[0] != (Revocation{"b", want}) {
 				t.Errorf("pushed: %+v", told)
 			}
 			f.failover()
@@ -272,7 +272,7 @@ func TestALongJobIdlesItsWorkerOnlyOnce(t *testing.T) {
 	f.publish("p0.long")
 	f.run(time.Second)
 	f.publish("p0.bystander")
-	f.say(f.next(1)[0], Settlement{Result: Lost, Crashed: true})
+	f.settleWith(f.next(1)[0], Settlement{Result: Lost, Crashed: true})
 	f.publish(repeat(1000, "p0.good")...)
 	if f.run(290 * time.Second); f.acked["good"] < 270 || f.acked["bystander"] > 0 {
 		t.Errorf("beside the long job: %v", f.acked)
@@ -287,10 +287,10 @@ func TestNothingNewIsJournalledForAnOlderFleet(t *testing.T) {
 	s.q.JournalIsolation(false)
 	s.publishCosting(2, "p0.a", 7)
 	got := s.next(2)
-	s.say(got[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
+	s.settleWith(got[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true})
 	s.q.Cancel(got[1].Message)
-	s.say(got[1], Settlement{Result: Ack})
-	ops := taken(&s.effects().Ops)
+	s.settleWith(got[1], Settlement{Result: Ack})
+	ops := takeAndReset(&s.effects().Ops)
 	for _, op := range ops {
 		if len(ops) != 4 || op.Kind > journal.Back || op.Terms != (journal.Terms{}) || op.Past != (journal.Past{}) {
 			t.Errorf("one of %d operations is %+v", len(ops), op)
@@ -331,7 +331,7 @@ func TestManyTenantsThatShareTimeAreReadInBulk(t *testing.T) {
 	s.list()
 	for taken := 0; taken < all; {
 		got := s.next(32)
-		s.now = s.now.Add(time.Duration((0.5 + share01(s.take, 0)) * float64(time.Millisecond)))
+		s.now = s.now.Add(time.Duration((0.5 + jitterFraction(s.take, 0)) * float64(time.Millisecond)))
 		s.ack(got)
 		taken += len(got)
 	}
@@ -373,7 +373,7 @@ func TestALateDelayIsRefused(t *testing.T) {
 			first, want = Settlement{Result: Lost, Reason: "its lease has expired", By: "b"}, Expired
 		}
 		own.Again = i >= 2
-		if s.say(m, first); s.q.Settle(s.now, &own) != want {
+		if s.settleWith(m, first); s.q.Settle(s.now, &own) != want {
 			t.Errorf("a snooze after %s is not answered %s; repeated by its agent: %t", first.Result, want, own.Again)
 		}
 	}
@@ -384,7 +384,7 @@ func TestARepeatedNackIsConfirmedAfterTheNextAttemptBegan(t *testing.T) {
 	s.publish("p0.a")
 	m := s.next(1)[0]
 	nack := Settlement{Seq: m.Seq, Delivery: s.q.state.Out[m.Seq].Delivery, Result: Nack, Timed: true}
-	s.say(m, nack)
+	s.settleWith(m, nack)
 	s.next(1)
 	for again, want := range map[bool]Status{true: OK, false: Expired} {
 		if nack.Again = again; s.q.Settle(s.now, &nack) != want || s.q.jobs.InFlight() != 1 {
@@ -408,7 +408,7 @@ func TestARepeatedDelayIsConfirmedAfterItHasEnded(t *testing.T) {
 			if takenBack {
 				first, repeat = Settlement{Result: Lost, Reason: "its lease has expired", By: "b"}, Expired
 			}
-			s.say(m, first)
+			s.settleWith(m, first)
 			s.now = s.now.Add(2 * time.Second)
 			next := s.next(1)[0]
 			for again, want := range map[bool]Status{true: repeat, false: Expired} {
@@ -418,7 +418,7 @@ func TestARepeatedDelayIsConfirmedAfterItHasEnded(t *testing.T) {
 					t.Errorf("%s, taken back: %t, repeated by its agent: %t; got %s, want %s", name, takenBack, again, got, want)
 				}
 			}
-			if s.say(next, Settlement{Result: Ack}); len(s.q.setbacks) > 0 {
+			if s.settleWith(next, Settlement{Result: Ack}); len(s.q.previousAttempts) > 0 {
 				t.Errorf("%s is remembered after its job has ended", name)
 			}
 		}

@@ -30,11 +30,11 @@ func (t *tally) add(state jobs.State, n int) {
 type countedKey struct {
 	key string
 	tally
-	standing standing
+	rank rank
 }
 
-func (k *countedKey) name() string             { return k.key }
-func (k *countedKey) standingIn(int) *standing { return &k.standing }
+func (k *countedKey) name() string     { return k.key }
+func (k *countedKey) rankIn(int) *rank { return &k.rank }
 
 func (c *keyCount) add(key string, change tally) {
 	k := c.byKey[key]

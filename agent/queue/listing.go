@@ -25,8 +25,8 @@ func NewListing(first, last uint64, counts map[string]int) *Listing {
 // Subjects returns the subjects in order. Do not change the slice.
 func (l *Listing) Subjects() []string { return l.subjects }
 
-// intake is how far a listing has been taken in. Each stage does a bounded amount of work, and reports whether it is complete.
-type intake struct {
+// listingProgress is how far a listing has been taken in. Each stage does a bounded amount of work, and reports whether it is complete.
+type listingProgress struct {
 	*Listing
 	stages []func() (complete bool)
 }
@@ -36,15 +36,15 @@ type intake struct {
 //
 // Between two steps, jobs may be settled and removed, and the definition may change. Takes, cleaning and [Queue.Stored] have to wait.
 func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
-	in := &q.intake
+	in := &q.listing
 	if in.Listing != list {
-		*in = intake{list, q.stagesOf(list)}
+		*in = listingProgress{list, q.stagesOf(list)}
 	}
 	for len(in.stages) > 0 && in.stages[0]() {
 		in.stages = in.stages[1:]
 	}
 	if done = len(in.stages) == 0; done {
-		*in = intake{}
+		*in = listingProgress{}
 		q.backlog.Commit()
 	}
 	q.Due(now)
@@ -74,7 +74,7 @@ func (q *Queue) stagesOf(list *Listing) []func() bool {
 
 // finishBelow finishes some of the jobs that the stream no longer has, and reports whether those were all.
 func (q *Queue) finishBelow(first uint64) bool {
-	left := turnSteps
+	left := maxPerStep
 	for _, state := range []jobs.State{jobs.Running, jobs.Revoking, jobs.Ready, jobs.BackingOff, jobs.GivenUp} {
 		for j := range q.jobs.Ascend(state, 0) {
 			if j.Seq >= first || left == 0 {
@@ -92,7 +92,7 @@ func (q *Queue) finishBelow(first uint64) bool {
 // openListing forgets the messages below the stream's first one.
 func (q *Queue) openListing(list *Listing) bool {
 	q.state.Finished.Raise(list.first)
-	q.swept = max(q.swept, list.first)
+	q.removedUpTo = max(q.removedUpTo, list.first)
 	q.backlog.Open(q.state.Finished.Floor(), list.last, q.state.Begins)
 	return q.state.Remains.Drop(list.first)
 }
@@ -100,7 +100,7 @@ func (q *Queue) openListing(list *Listing) bool {
 func (q *Queue) recountListed(list *Listing) func() bool {
 	subjects := list.subjects
 	return func() bool {
-		n := min(len(subjects), turnSteps)
+		n := min(len(subjects), maxPerStep)
 		for _, subject := range subjects[:n] {
 			q.recountSubject(subject, list.counts[subject])
 		}
@@ -117,7 +117,7 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 			cursor = known()
 		}
 		var unlisted []string
-		for i := 0; i < turnSteps && !complete; i++ {
+		for i := 0; i < maxPerStep && !complete; i++ {
 			subject, ok := cursor.Next()
 			if complete = !ok; ok && list.counts[subject] == 0 {
 				unlisted = append(unlisted, subject)
@@ -136,13 +136,13 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 // newer than the listing and is removed before its notice leaves the count one short, until the leader notices and lists again.
 func (q *Queue) recountSubject(subject string, stored int) {
 	l := q.lineOf(subject)
-	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - q.waitingOn(subject)
-	q.count(subject, change)
+	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - q.freshOn(subject)
+	q.addWaiting(subject, change)
 	q.backlog.Recount(l, change, stored > 0)
 }
 
-// waitingOn counts the messages of a subject that were never handed out.
-func (q *Queue) waitingOn(subject string) int {
+// freshOn counts the messages of a subject that were never handed out.
+func (q *Queue) freshOn(subject string) int {
 	if !q.keyed {
 		return q.waiting.bySubject[subject]
 	}

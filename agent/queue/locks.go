@@ -20,8 +20,8 @@ const (
 	// one more job.
 	scanWindow = backlog.Window
 	scanUnit   = 2 << 10
-	// scansAtOnce bounds the shares whose scans are read at a time.
-	scansAtOnce = 32
+	// maxConcurrentScans bounds the shares whose scans are read at a time.
+	maxConcurrentScans = 32
 )
 
 // LockGate keeps jobs from starting while their locks are taken. Package locks has the rules. The gate connects them to the journal, which
@@ -47,9 +47,9 @@ type LockGate struct {
 // Locks returns the queue's locks.
 func (q *Queue) Locks() *LockGate { return &q.locks }
 
-// followLocks refreshes the shares whose offers have changed. That is put off until here, because a lock can become free in the middle of
+// refreshLockOffers refreshes the shares whose offers have changed. That is put off until here, because a lock can become free in the middle of
 // another share's change.
-func (q *Queue) followLocks() {
+func (q *Queue) refreshLockOffers() {
 	for g := q.locks.table.TakeChanged(); g != nil; g = q.locks.table.TakeChanged() {
 		if s := g.Owner.(*share); q.shares[shareKey{s.level, s.key}] == s {
 			q.refresh(s)
@@ -62,7 +62,7 @@ func (q *Queue) lockState(s *share, open bool) locks.State {
 	switch {
 	case open:
 		return locks.Open
-	case s.locks != nil && q.pausedKey(s.key):
+	case s.locks != nil && q.isKeyPaused(s.key):
 		return locks.Paused
 	}
 	return locks.Limited
@@ -79,15 +79,15 @@ func (q *Queue) resumeScan() bool {
 
 // reset forgets the blocked jobs, for a new backlog.
 func (g *LockGate) reset(b *backlog.Backlog) {
-	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard, g.heldBack), ordered.Seqs{}, 0
+	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard, g.isHeldByHeadroom), ordered.Seqs{}, 0
 	g.scanning.Init()
 	for _, seq := range slices.Sorted(maps.Keys(g.state.Locks)) {
 		g.table.Hold(seq, g.state.Locks[seq])
 	}
 }
 
-// heldBack reports whether the lower levels already use all slots that are not headroom.
-func (g *LockGate) heldBack(level int) bool {
+// isHeldByHeadroom reports whether the lower levels already use all slots that are not headroom.
+func (g *LockGate) isHeldByHeadroom(level int) bool {
 	limits := &g.def.Limits
 	return level > 0 && limits.Headroom > 0 && g.jobs.InFlight()-g.jobs.Level(0).InFlight() >= limits.InFlight-limits.Headroom
 }
@@ -95,8 +95,8 @@ func (g *LockGate) heldBack(level int) bool {
 // Expect says that the messages up to a sequence may have locks.
 func (g *LockGate) Expect(seq uint64) { g.newest = max(g.newest, seq) }
 
-// see notes a message that was read or heard of.
-func (g *LockGate) see(m *Message) {
+// noteMessage notes a message that was read or heard of.
+func (g *LockGate) noteMessage(m *Message) {
 	if m.Lock != "" {
 		g.Expect(m.Seq)
 	}
@@ -104,15 +104,15 @@ func (g *LockGate) see(m *Message) {
 
 // InUse reports whether any unfinished job may have a lock.
 func (g *LockGate) InUse() bool {
-	if len(g.state.Locks)+g.table.Blocked() > 0 || g.mayBePutOff() {
+	if len(g.state.Locks)+g.table.Blocked() > 0 || g.mayBePostponed() {
 		return true
 	}
 	mayWait := func(c *backlog.Class) bool { return g.backlog.Begin(c) <= g.newest }
 	return g.newest > 0 && (!g.backlog.Listed() || g.backlog.Known() < g.newest || slices.ContainsFunc(g.backlog.Classes(), mayWait))
 }
 
-// mayBePutOff reports whether a job with a lock may wait in the job table, because it was delayed or isolated before its first start.
-func (g *LockGate) mayBePutOff() bool {
+// mayBePostponed reports whether a job with a lock may wait in the job table, because it was delayed or isolated before its first start.
+func (g *LockGate) mayBePostponed() bool {
 	return g.newest > 0 && (g.jobs.Loading() || g.unstarted.Len() > 0 && g.unstarted.Next(0) <= g.newest)
 }
 
@@ -133,8 +133,8 @@ func (g *LockGate) trackUnstarted(seq uint64, is jobs.State) {
 	}
 }
 
-// needs returns the lock that a job has yet to take, or "".
-func (g *LockGate) needs(m *Message) string {
+// neededLock returns the lock that a job has yet to take, or "".
+func (g *LockGate) neededLock(m *Message) string {
 	if m.Lock == "" || g.state.Locks[m.Seq] != "" {
 		return ""
 	}
@@ -142,7 +142,7 @@ func (g *LockGate) needs(m *Message) string {
 }
 
 // nameToHold is [LockGate.needs] for a job that starts. The journal's state and the table keep the result until the job ends.
-func (g *LockGate) nameToHold(m *Message) string { return g.table.Intern(g.needs(m)) }
+func (g *LockGate) nameToHold(m *Message) string { return g.table.Intern(g.neededLock(m)) }
 
 func (g *LockGate) jobOf(s *share, m *Message) locks.Job {
 	if s.locks == nil {
@@ -161,7 +161,7 @@ func (g *LockGate) mayTake(s *share, m *Message) bool {
 	}
 	// A job that was put off comes before the backlog. Under a new leader, that can still have older jobs of its lock.
 	// An isolated job also comes before the jobs whose delay has just ended.
-	returned := s.returned()
+	returned := s.firstReturned()
 	return !s.mayHaveOlder(m.Seq) && (returned == 0 || returned >= m.Seq)
 }
 
@@ -174,7 +174,7 @@ func (g *LockGate) keepPlace(s *share, m *Message) {
 
 // block sets the next job of a share aside if it cannot have its lock, and reports whether it did. The caller refreshes the share.
 func (g *LockGate) block(s *share, m *Message) bool {
-	if g.needs(m) == "" || g.mayTake(s, m) {
+	if g.neededLock(m) == "" || g.mayTake(s, m) {
 		return false
 	}
 	switch {
@@ -191,8 +191,8 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	return true
 }
 
-// follow brings the table in line with the journal after an operation on a job. was is the job before, and held the lock that it had.
-func (g *LockGate) follow(seq uint64, was *jobs.Job, held string, is jobs.State) {
+// syncJob brings the table in line with the journal after an operation on a job. was is the job before, and held the lock that it had.
+func (g *LockGate) syncJob(seq uint64, was *jobs.Job, held string, is jobs.State) {
 	g.trackUnstarted(seq, is)
 	switch holds := g.state.Locks[seq]; {
 	case holds == held && is == jobs.Ready: // a change of its isolation does not cost a job its place
@@ -218,7 +218,7 @@ func (g *LockGate) dropLost(seq uint64) {
 
 // dropLostBelow forgets some of the jobs that are set aside below the stream's first sequence, and reports whether those were all.
 func (g *LockGate) dropLostBelow(first uint64) bool {
-	left := turnSteps
+	left := maxPerStep
 	for level := range g.def.Levels {
 		for seq := g.backlog.NextAside(level, 0); seq != 0 && seq < first && left > 0; seq = g.backlog.NextAside(level, seq) {
 			g.dropLost(seq)
@@ -242,15 +242,15 @@ func (g *LockGate) dropPayloads() {
 		return
 	}
 	for seq, m := range r.fetched { // each by itself
-		if m != unread && g.table.IsBlocked(seq) && !g.table.HasOffer(seq) {
+		if m != readPending && g.table.IsBlocked(seq) && !g.table.HasOffer(seq) {
 			r.drop(seq)
 		}
 	}
 }
 
-// started notes that a share has started a job. waiting is how many shares of its level have work. Twice that many starts are a round,
+// noteStart notes that a share has started a job. waiting is how many shares of its level have work. Twice that many starts are a round,
 // which leaves room for a share that has just had its turn.
-func (g *LockGate) started(s *share, waiting int) {
+func (g *LockGate) noteStart(s *share, waiting int) {
 	g.table.Started(s.locks, s.level, 2*waiting)
 	s.blockedLast = false
 	if g.scanning.Len() == 0 {
@@ -258,8 +258,8 @@ func (g *LockGate) started(s *share, waiting int) {
 	}
 }
 
-// yields reports whether a share gives up its turn, or has done so. ready says that it has a job for its turn.
-func (g *LockGate) yields(s *share, ready bool) bool {
+// updateYielding reports whether a share gives up its turn, or has done so. ready says that it has a job for its turn.
+func (g *LockGate) updateYielding(s *share, ready bool) bool {
 	yields := ready && s.blockedLast && g.scanned >= scanWindow && s.toReread() == 0 && (s.scanning != nil || s.firstLine().Buffered() == 0)
 	switch {
 	case yields && s.scanning == nil:
@@ -273,7 +273,7 @@ func (g *LockGate) yields(s *share, ready bool) bool {
 
 // scans yields the first of the shares that have given up their turn, with their next lines. A line is nil if its share has no more jobs.
 func (g *LockGate) scans(yield func(*share, *backlog.Line) bool) {
-	for e, n := g.scanning.Front(), 0; e != nil && n < scansAtOnce; e, n = e.Next(), n+1 {
+	for e, n := g.scanning.Front(), 0; e != nil && n < maxConcurrentScans; e, n = e.Next(), n+1 {
 		if s := e.Value.(*share); !yield(s, s.firstLine()) {
 			return
 		}
@@ -311,7 +311,7 @@ func (g *LockGate) readScans() {
 
 // HeldBack says why a waiting job cannot have its lock; nil if it has it, or could take it. It changes nothing.
 func (g *LockGate) HeldBack(m *Message) *Held {
-	if g.needs(m) == "" || g.table.HasOffer(m.Seq) {
+	if g.neededLock(m) == "" || g.table.HasOffer(m.Seq) {
 		return nil
 	}
 	use, limit := g.table.UseOf(m.Lock), max(m.LockLimit, 1)
@@ -322,7 +322,7 @@ func (g *LockGate) HeldBack(m *Message) *Held {
 	case use.Holders < limit:
 		why = fmt.Sprintf("another job gets the lock %q first", m.Lock)
 	case use.Holders > 1:
-		why = fmt.Sprintf("job %d and %s more hold the lock %q", use.Oldest, grouped(use.Holders-1), m.Lock)
+		why = fmt.Sprintf("job %d and %s more hold the lock %q", use.Oldest, formatCount(use.Holders-1), m.Lock)
 	}
-	return say(Held{Waiting: max(use.Blocked, 1), Because: api.HeldByLock, Limit: limit, Lock: m.Lock, Holder: use.Oldest}, why)
+	return explain(Held{Waiting: max(use.Blocked, 1), Because: api.HeldByLock, Limit: limit, Lock: m.Lock, Holder: use.Oldest}, why)
 }

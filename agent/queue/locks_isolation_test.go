@@ -13,8 +13,8 @@ import (
 // quarantine makes all jobs of tenant a run alone.
 func (s *stream) quarantine() {
 	s.q.advance(s.now)
-	a := s.q.accounts.of("a")
-	a.Blame, a.Crashed = warned+probation, s.q.at
+	a := s.q.accounts.get("a")
+	a.Blame, a.Crashed = warningScore+quarantineJobs, s.q.at
 	s.q.saveAccount("a", a)
 }
 
@@ -61,7 +61,7 @@ func TestAJobThatWaitsToRunAloneKeepsItsOrderWithinALock(t *testing.T) {
 		for _, limit := range []int{1, 3} {
 			t.Run(fmt.Sprintf("fair share %t, limit %d", fairShare, limit), func(t *testing.T) {
 				s := withAnIsolatedJob(t, fairShare)
-				s.now = s.now.Add(2 * crashMemory) // the quarantine ends
+				s.now = s.now.Add(2 * crashRetention) // the quarantine ends
 				s.locked(1, "p1.a", "x", limit)
 				s.locked(1, "p1.a", "y", limit)
 				s.wantStarts(s.nextAtABusyWorker(9), 3)
@@ -79,7 +79,7 @@ func TestANewLeaderKeepsAnIsolatedJobsOrderWithinALock(t *testing.T) {
 		s.locked(5, "p1.a", "x", 3)
 		s.wantStarts(s.nextAtABusyWorker(9))
 
-		s.now = s.now.Add(2 * crashMemory) // the quarantine ends
+		s.now = s.now.Add(2 * crashRetention) // the quarantine ends
 		s.restart()
 		s.wantStarts(s.nextAtABusyWorker(9), 1, 2, 3)
 	}

@@ -106,7 +106,7 @@ func (o *lockModel) waitsForIsolation(m *Message, anotherStarted bool) bool {
 	alone := o.count(func(other *Message) bool {
 		return o.out[other.Seq].Isolation == journal.Alone && o.address(other) == o.address(m)
 	})
-	return alone > 0 || anotherStarted && isolatedReady(o.q.jobs.Level(o.address(m).Level)) > 0
+	return alone > 0 || anotherStarted && countIsolatedReady(o.q.jobs.Level(o.address(m).Level)) > 0
 }
 
 func (o *lockModel) noteStarts(t *rapid.T, got []Taken) {

@@ -192,7 +192,7 @@ func TestAFloodOfBlockedJobsIsSmallAndHoldsNobodyUp(t *testing.T) {
 			t.Fatalf("%s: the whale's free job has not started: %+v", leader, got)
 		}
 		s.ack(got)
-		if grown := liveHeap() - before; grown > 12<<20 || len(taken(&s.effects().Ops)) > 10 {
+		if grown := liveHeap() - before; grown > 12<<20 || len(takeAndReset(&s.effects().Ops)) > 10 {
 			t.Errorf("%s has grown by %d KiB, or has journalled blocked jobs", leader, grown>>10)
 		}
 		s.publish("p0.whale")

@@ -38,8 +38,8 @@ func (s *stream) pass(d time.Duration) {
 	}
 }
 
-// withALockInDispute returns a queue in which tenants a and b wait for a lock, and the job that holds it.
-func withALockInDispute(t *testing.T, def config.Queue) (*stream, []Taken) {
+// withAContendedLock returns a queue in which tenants a and b wait for a lock, and the job that holds it.
+func withAContendedLock(t *testing.T, def config.Queue) (*stream, []Taken) {
 	s := newStream(t, def)
 	s.locked(1, "p0.c", "x", 0)
 	holder := s.next(1)
@@ -56,7 +56,7 @@ func byCost() config.Queue {
 }
 
 func TestALockPassesOverATenantInDebt(t *testing.T) {
-	s, holder := withALockInDispute(t, byCost())
+	s, holder := withAContendedLock(t, byCost())
 	s.publishCosting(1, "p0.a", 500)
 	s.publish(repeat(1000, "p0.c")...)
 	s.ack(append(s.next(2), holder...))
@@ -70,7 +70,7 @@ func TestALockPassesOverATenantInDebt(t *testing.T) {
 
 // Such a tenant is in debt whenever the lock becomes free.
 func TestATenantWithCostlyOtherJobsGetsTurnsAtALock(t *testing.T) {
-	s, holder := withALockInDispute(t, byCost())
+	s, holder := withAContendedLock(t, byCost())
 	s.publishCosting(50, "p0.a", 37)
 	s.publish(repeat(1000, "p0.c")...)
 	s.ack(append(s.next(2), holder...))
@@ -79,11 +79,11 @@ func TestATenantWithCostlyOtherJobsGetsTurnsAtALock(t *testing.T) {
 	}
 }
 
-// withFullSlots is withALockInDispute, with other jobs of tenant a that keep its two slots full.
+// withFullSlots is withAContendedLock, with other jobs of tenant a that keep its two slots full.
 func withFullSlots(t *testing.T) (s *stream, holder, running []Taken) {
 	def := fair(1)
 	def.ConcurrencyPerKey = 2
-	s, holder = withALockInDispute(t, def)
+	s, holder = withAContendedLock(t, def)
 	s.publish(repeat(1000, "p0.a")...)
 	return s, holder, s.next(9)
 }

@@ -76,8 +76,8 @@ type Address struct {
 // AddressOf reads the subject of a message behind the queue's prefix. Whatever a publisher wrote there, the message has a level and
 // a tenant: a level's name is its number, a level that the queue does not have is the lowest one, and a key that no agent would write
 // like this is taken as it stands, up to a dot.
-func AddressOf(def *config.Queue, line string) Address {
-	token, rest, _ := strings.Cut(line, ".")
+func AddressOf(def *config.Queue, subject string) Address {
+	token, rest, _ := strings.Cut(subject, ".")
 	level, ok := names.ClassLevel(token)
 	if !ok {
 		if level, ok = def.LevelByName(token); !ok {
@@ -100,14 +100,14 @@ func AddressOf(def *config.Queue, line string) Address {
 }
 
 // classOf returns the filter that covers a line and all others that name their level the same way.
-func classOf(def *config.Queue, line string) string {
-	token, _, more := strings.Cut(line, ".")
+func classOf(def *config.Queue, subject string) string {
+	token, _, more := strings.Cut(subject, ".")
 	if !more {
-		return line
+		return subject
 	}
 	if _, ok := names.ClassLevel(token); !ok {
 		if _, ok := def.LevelByName(token); !ok {
-			return line
+			return subject
 		}
 	}
 	return token + ".>"

@@ -60,14 +60,14 @@ const busiestKeys = 32
 func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
 	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
-	room, runnable := q.startable(), 0
+	capacity, runnable := q.startable(), 0
 	for level := range q.def.Levels {
 		if limits := &q.def.Limits; level == 1 && limits.Headroom > 0 {
-			room = min(room, limits.InFlight-limits.Headroom-q.jobs.InFlight())
+			capacity = min(capacity, limits.InFlight-limits.Headroom-q.jobs.InFlight())
 		}
 		counts := q.jobs.Level(level)
-		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: later(counts), Usage: q.usage.levels[level].read(q.at)}
-		l.Runnable = max(min(q.census.runnable[level], room-runnable), 0)
+		l := LevelNumbers{Waiting: q.waitingIn(level), InFlight: counts.InFlight(), Later: countLater(counts), Usage: q.usage.levels[level].read(q.at)}
+		l.Runnable = max(min(q.totals.runnable[level], capacity-runnable), 0)
 		runnable += l.Runnable
 		n.Levels = append(n.Levels, l)
 	}
@@ -84,9 +84,9 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 
 // startable returns how many jobs the limits of the whole queue let start now, at most.
 func (q *Queue) startable() int {
-	n := q.accounts.pace.atOnce(math.MaxInt)
+	n := q.accounts.bucket.capToBurst(math.MaxInt)
 	switch {
-	case q.paused || !q.room():
+	case q.paused || !q.hasCapacity():
 		return 0
 	case q.def.SingleActiveConsumer:
 		return 1
@@ -99,16 +99,16 @@ func (q *Queue) startable() int {
 // OldestRunnable is like [Queue.Oldest] for the jobs of all levels that no limit of their tenant holds.
 func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 	q.recount()
-	if q.census.byAge.Len() == 0 {
+	if q.totals.byAge.Len() == 0 {
 		return at, r, true
 	}
-	t := q.census.byAge.tenants[0]
-	seq := uint64(math.MaxInt64 - t.standings[ageRanking].score)
+	t := q.totals.byAge.tenants[0]
+	seq := uint64(math.MaxInt64 - t.ranks[ageRanking].score)
 	for _, s := range t.shares {
 		if !s.awake || s.order != seq {
 			continue
 		}
-		if m, l := q.first(s); m != nil {
+		if m, l := q.firstMessage(s); m != nil {
 			return m.Stored, r, true
 		} else if l != nil {
 			return at, Read{Filter: l.Name, From: seq, Max: 1}, false
@@ -143,14 +143,14 @@ func (q *Queue) Unfinished(level int, key *string) (reads []Read) {
 	if key != nil && q.keyed {
 		if s := q.shares[shareKey{level, *key}]; s != nil {
 			for _, l := range s.lines {
-				reads = append(reads, Read{Filter: l.Name, From: q.cleaner.oldest(l.Class)})
+				reads = append(reads, Read{Filter: l.Name, From: q.cleaner.unfinishedBound(l.Class)})
 			}
 		}
 		return reads
 	}
 	for _, c := range q.backlog.Classes() {
 		if c.Level == level {
-			reads = append(reads, Read{Filter: c.Filter, From: q.cleaner.oldest(c)})
+			reads = append(reads, Read{Filter: c.Filter, From: q.cleaner.unfinishedBound(c)})
 		}
 	}
 	return reads

@@ -21,7 +21,7 @@ func TestRunnableLeavesOutWhatIsHeld(t *testing.T) {
 	for _, key := range []string{"snoozed", "capped", "paused"} {
 		s.publish(repeat(5, "p0."+key)...)
 	}
-	s.say(s.next(4)[0], Settlement{Result: Snooze, Delay: time.Hour, WholeKey: true})
+	s.settleWith(s.next(4)[0], Settlement{Result: Snooze, Delay: time.Hour, WholeKey: true})
 	s.now = s.now.Add(time.Minute)
 	s.publish(repeat(6, "p0.free")...)
 	s.fill()
@@ -67,11 +67,11 @@ func TestMetersAreBoundedAndKeepTheBusiest(t *testing.T) {
 	u.start(1, &Taken{Message: new(Message), Key: "busy"}, 0, 0)
 	now := journal.Instant(time.Second)
 	u.end(now, 0, "busy", time.Second)
-	for i := range 2 * meteredTenants {
+	for i := range 2 * maxIdleMeters {
 		u.start(now, &Taken{Message: new(Message), Key: fmt.Sprint(i)}, 0, 0)
 		u.end(now, 0, fmt.Sprint(i), 0)
 	}
-	if top := u.busiest(now, 1); len(u.tenants) > meteredTenants || top[0].key != "busy" {
+	if top := u.busiest(now, 1); len(u.tenants) > maxIdleMeters || top[0].key != "busy" {
 		t.Errorf("of %d meters the busiest is %q", len(u.tenants), top[0].key)
 	}
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// namesPlan reports whether a name is that of a plan. One that the definition does not have says nothing.
-func (q *Queue) namesPlan(name string) bool {
+// isKnownPlan reports whether a name is that of a plan. One that the definition does not have says nothing.
+func (q *Queue) isKnownPlan(name string) bool {
 	_, ok := q.def.Plans[name]
 	return ok
 }
 
-// learn notes the plan that a message of the queue names: its tenant has that from then on.
-func (q *Queue) learn(line string, at journal.Mark, plan string) {
-	if !q.namesPlan(plan) {
+// learnPlan notes the plan that a message of the queue names: its tenant has that from then on.
+func (q *Queue) learnPlan(subject string, at journal.Mark, plan string) {
+	if !q.isKnownPlan(plan) {
 		q.reload.unknownPlan = q.reload.unknownPlan || plan != ""
 		return
 	}
-	if key := AddressOf(&q.def, line).Key; q.state.Plans[key].Seq < at.Seq {
+	if key := AddressOf(&q.def, subject).Key; q.state.Plans[key].Seq < at.Seq {
 		q.setPlan(key, journal.Named{Plan: plan, Seq: at.Seq, At: journal.InstantOf(at.At)})
 	}
 }
@@ -32,7 +32,7 @@ func (q *Queue) learn(line string, at journal.Mark, plan string) {
 // message that the leader has heard of. A name that the definition does not have is ignored.
 func (q *Queue) NamePlan(now time.Time, key, plan string, published time.Time, after uint64) {
 	q.advance(now)
-	if q.namesPlan(plan) {
+	if q.isKnownPlan(plan) {
 		q.setPlan(key, journal.Named{Plan: plan, Seq: max(after, q.Known()), At: journal.InstantOf(published)})
 	}
 }
@@ -72,7 +72,7 @@ func (q *Queue) Replan(now time.Time, key string) {
 	q.advance(now)
 	if t := q.tenants[key]; t != nil {
 		q.applyPlan(t)
-		q.again(key)
+		q.refreshKey(key)
 	}
 }
 
@@ -88,7 +88,7 @@ func (q *Queue) planFrom(key string) (plan, from string) {
 		return "", ""
 	}
 	if q.assigned != nil {
-		if plan = q.assigned(key); q.namesPlan(plan) {
+		if plan = q.assigned(key); q.isKnownPlan(plan) {
 			return plan, api.PlanOverride
 		}
 	}
@@ -116,13 +116,13 @@ func (q *Queue) applyPlan(t *tenant) {
 		return
 	}
 	t.plan = q.def.Plans[q.PlanOf(t.key)]
-	t.most = q.mostUnder(&t.plan)
-	q.recap(t)
-	q.accounts.followPlan(t)
+	t.maxInFlight = q.inFlightLimit(&t.plan)
+	q.updateCapped(t)
+	q.accounts.applyPlan(t)
 }
 
-// mostUnder returns how many jobs a tenant may have in flight under a plan; 0 is any number.
-func (q *Queue) mostUnder(plan *config.Plan) int {
+// inFlightLimit returns how many jobs a tenant may have in flight under a plan; 0 is any number.
+func (q *Queue) inFlightLimit(plan *config.Plan) int {
 	switch {
 	case q.def.SingleActiveConsumer:
 		return 0 // there is one message in flight

@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// name publishes a message that names its tenant's plan.
-func (s *stream) name(line, plan string) {
+// publishWithPlan publishes a message that names its tenant's plan.
+func (s *stream) publishWithPlan(line, plan string) {
 	m := s.store(line)
 	m.Plan = plan
 	s.q.Stored(line, journal.Mark{Seq: m.Seq, At: s.now}, plan)
@@ -72,13 +72,13 @@ func TestPlansOfTenants(t *testing.T) {
 		s.publish(repeat(3, "p1."+key)...)
 	}
 	waiting("map[filed:4 named:2 plain:2]")
-	s.name("p1.named", "premium")
-	s.name("p1.filed", "default")
-	s.name("p1.plain", "unheard-of")
+	s.publishWithPlan("p1.named", "premium")
+	s.publishWithPlan("p1.filed", "default")
+	s.publishWithPlan("p1.plain", "unheard-of")
 	waiting("map[filed:4 named:4 plain:2]")
 	s.restart()
 	waiting("map[filed:4 named:4 plain:2]")
-	s.name("p0.named", "default")
+	s.publishWithPlan("p0.named", "default")
 	waiting("map[filed:4 named:2 plain:2]")
 	s.restart() // older messages that name another plan are read again
 	waiting("map[filed:4 named:2 plain:2]")
@@ -123,7 +123,7 @@ func TestRanksOfWeights(t *testing.T) {
 	def.Plans = map[string]config.Plan{"default": {}, "premium": {Weight: 3000}}
 	s.q.Define(def)
 	s.list()
-	s.name("p0.a", "premium")
+	s.publishWithPlan("p0.a", "premium")
 	of100("the plan's", 90)
 	def.FairShare.Weights = map[string]config.Weight{"a": 4000}
 	s.q.Define(def)

@@ -25,31 +25,31 @@ func (q *Queue) Profile(now time.Time, key string) *Profile {
 	var plan config.Plan
 	if q.keyed {
 		plan = q.def.Plans[p.Plan]
-		p.Most = q.mostUnder(&plan)
+		p.Most = q.inFlightLimit(&plan)
 	}
-	a, h := q.accounts.of(key), Held{Key: &key, Waiting: p.Waiting}
+	a, h := q.accounts.get(key), Held{Key: &key, Waiting: p.Waiting}
 	hold := func(held *Held) {
 		if held != nil {
 			p.Held = append(p.Held, *held)
 		}
 	}
-	if q.pausedKey(key) {
-		hold(say(Held{Key: &key, Waiting: p.Waiting, Because: HeldByPause}, "the tenant is paused"))
+	if q.isKeyPaused(key) {
+		hold(explain(Held{Key: &key, Waiting: p.Waiting, Because: HeldByPause}, "the tenant is paused"))
 	}
 	hold(q.accounts.snoozeHeld(key, p.Waiting+p.Later))
 	if p.Most > 0 && p.InFlight >= p.Most {
 		hold(heldByCap(h, p.InFlight, p.Most))
 	}
-	hold(q.accounts.rateOf(p, &plan, a))
-	hold(q.accounts.costRateOf(p, &plan, a))
-	if t := q.tenants[key]; t != nil && q.keyed && (t.quarantined || t.sum(isolatedReady) > 0) {
+	hold(q.accounts.describeRate(p, &plan, a))
+	hold(q.accounts.describeCostRate(p, &plan, a))
+	if t := q.tenants[key]; t != nil && q.keyed && (t.quarantined || t.sum(countIsolatedReady) > 0) {
 		hold(q.tenantHeld(t, api.HeldByIsolation))
 	}
 	if t := q.tenants[key]; t != nil && q.keyed && t.blocked() > 0 {
 		hold(q.tenantHeld(t, api.HeldByLock))
 	}
 	if q.paused {
-		hold(say(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused"))
+		hold(explain(Held{Waiting: q.waitingFrom(0), Because: HeldByPause}, "the queue is paused"))
 	}
 	hold(q.queueHeld(0))
 	return p

@@ -197,7 +197,7 @@ func TestRetrySurvives(t *testing.T) {
 	s.now = s.now.Add(1)
 	s.settle(s.next(1)[0], Nack, 0)
 	s.restart()
-	if d := taken(&s.effects().GivenUp); len(d) != 1 {
+	if d := takeAndReset(&s.effects().GivenUp); len(d) != 1 {
 		t.Errorf("givenUp: %v", d)
 	}
 }
@@ -216,7 +216,7 @@ func TestManyComeBackAtOnce(t *testing.T) {
 		}
 		s.now, s.reads = s.now.Add(time.Minute), 0
 		for _, m := range s.messages {
-			m.Size = returnedBytes / 100
+			m.Size = maxRereadBytes / 100
 		}
 		for seq := uint64(1); seq <= all; seq++ {
 			got := s.next(1)

@@ -32,33 +32,33 @@ type Queue struct {
 	locks     LockGate
 	deadlines jobs.Deadlines[*Message] // of fresh messages, without their contents
 
-	observer   func(Transition)
-	compatible bool // see JournalIsolation
+	observer      func(Transition)
+	omitIsolation bool // see JournalIsolation
 
 	keyed     bool // tenants are told apart
 	serial    bool // a message that is out, or waits to be tried again, holds up its share
 	sched     *scheduler
 	isolation isolation
-	census    census
+	totals    tenantTotals
 	usage     meters
 
-	backlog *backlog.Backlog
-	rereads rereads
-	waiting subjectCounts
-	intake  intake
-	swept   uint64 // messages in memory up to it may have been removed
-	shares  map[shareKey]*share
-	tenants map[string]*tenant
-	full    int // tenants that have as many messages in flight as they may
-	reload  reload
+	backlog       *backlog.Backlog
+	rereads       rereads
+	waiting       subjectCounts
+	listing       listingProgress
+	removedUpTo   uint64 // messages in memory up to it may have been removed
+	shares        map[shareKey]*share
+	tenants       map[string]*tenant
+	cappedTenants int // tenants that have as many messages in flight as they may
+	reload        reload
 
-	setbacks map[uint64]journal.Returned // of jobs that this leader has started again: how the attempt before ended
+	previousAttempts map[uint64]journal.Returned // of jobs that this leader has started again: how the attempt before ended
 
-	heard   map[string]time.Time        // when each agent's run was heard last
-	silent  []silentAgent               // runs whose jobs are being taken back
-	paused  bool                        // the whole queue
-	pauses  map[string]bool             // tenants
-	weights map[string]fairshare.Weight // set by operators
+	lastHeard map[string]time.Time        // when each agent's run was heard last
+	silent    []silentAgent               // runs whose jobs are being taken back
+	paused    bool                        // the whole queue
+	pauses    map[string]bool             // tenants
+	weights   map[string]fairshare.Weight // set by operators
 
 	assigned func(key string) string // see NewAssigned
 }
@@ -77,11 +77,11 @@ func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 // NewAssigned is [New] with a function that returns the plan that an operator has assigned to a tenant, or "". The queue needs that from
 // the start: under another plan, a tenant's debt would be cut. Call [Queue.Replan] when the function's answer changes.
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
-	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), heard: map[string]time.Time{}}
-	q.retry, q.setbacks = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
+	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
+	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
 	q.jobs = jobs.New(state, host{q})
-	q.delayed = delayed.New(state, registrar{q})
-	q.ids = ids.New(state, q.delayed, registrar{q})
+	q.delayed = delayed.New(state, idHost{q})
+	q.ids = ids.New(state, q.delayed, idHost{q})
 	q.sources = sources.NewTable(state, func(op journal.Op) { q.effects.Ops = append(q.effects.Ops, op) })
 	q.accounts = newAccounts(state, &q.def, &q.clock)
 	q.isolation = isolation{clock: &q.clock, jobs: q.jobs}
@@ -94,7 +94,7 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 	}
 	for j := range q.inFlight() {
 		r, _ := q.jobs.Delivery(j.Seq)
-		q.heard[r.Boot] = now
+		q.lastHeard[r.Boot] = now
 	}
 	for _, seq := range slices.Sorted(maps.Keys(state.Ledger.Revoked)) {
 		if !q.jobs.Cancelled(seq) { // the cancellation itself was in a record that was never written
@@ -109,7 +109,7 @@ func (q *Queue) Define(def config.Queue) {
 	q.def = def
 	q.keyed = q.needsKeys()
 	q.serial = def.SingleActiveConsumer || def.OrderedKeys
-	q.accounts.followLimits()
+	q.accounts.applyLimits()
 	q.sources.Define(&def)
 	q.Forget()
 }
@@ -117,7 +117,7 @@ func (q *Queue) Define(def config.Queue) {
 // needsKeys reports whether tenants have to be told apart. That costs memory and time for each of them, so a queue that has no rule
 // about tenants begins with it only when one is snoozed. With a single active consumer, nothing may overtake a snoozed job.
 func (q *Queue) needsKeys() bool {
-	return q.def.KeysApart() || !q.def.SingleActiveConsumer && q.accounts.snoozed > q.at
+	return q.def.KeysApart() || !q.def.SingleActiveConsumer && q.accounts.snoozedUntil > q.at
 }
 
 // Forget forgets all waiting messages, as if nothing had been read or listed. The state of the others stays.
@@ -127,8 +127,8 @@ func (q *Queue) Forget() {
 		known = q.Known()
 	}
 	q.backlog = backlog.New(host{q}, q.keyed, known)
-	q.waiting, q.intake = subjectCounts{bySubject: map[string]int{}}, intake{}
-	q.shares, q.tenants, q.full = map[shareKey]*share{}, map[string]*tenant{}, 0
+	q.waiting, q.listing = subjectCounts{bySubject: map[string]int{}}, listingProgress{}
+	q.shares, q.tenants, q.cappedTenants = map[shareKey]*share{}, map[string]*tenant{}, 0
 	q.cleaner.backlog, q.cleaner.keyed = q.backlog, q.keyed
 	q.reload = reload{}
 	q.rereads.reset()
@@ -148,7 +148,7 @@ func (q *Queue) State() *journal.State { return q.state }
 
 // JournalIsolation says whether the fleet understands [journal.FeatureIsolation]; a new queue assumes that it does. While it does not,
 // all rules still apply, but their operations are not written, so the next leader may not know of them.
-func (q *Queue) JournalIsolation(understood bool) { q.compatible = !understood }
+func (q *Queue) JournalIsolation(understood bool) { q.omitIsolation = !understood }
 
 // NeedsIsolation reports whether a leader that does not know [journal.FeatureIsolation] would break a limit that a user has asked for.
 func (q *Queue) NeedsIsolation(now time.Time) bool {
@@ -157,7 +157,7 @@ func (q *Queue) NeedsIsolation(now time.Time) bool {
 	for _, plan := range q.def.Plans { // any of them
 		needs = needs || plan.CostRate.Cost > 0
 	}
-	return needs || max(q.accounts.snoozed, q.state.Ledger.Queue.Snoozed) > q.instant(now)
+	return needs || max(q.accounts.snoozedUntil, q.state.Ledger.Queue.Snoozed) > q.instant(now)
 }
 
 // Waits reports whether a message that is stored is neither finished, nor out, nor given up, nor waiting to be tried again.

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// standing is a tenant's place in a ranking.
-type standing struct {
+// rank is a tenant's place in a ranking.
+type rank struct {
 	score int64 // 0: it is not ranked
 	index int
 }
@@ -14,7 +14,7 @@ type standing struct {
 // ranked is a tenant, or what is counted of one.
 type ranked interface {
 	name() string
-	standingIn(which int) *standing
+	rankIn(which int) *rank
 }
 
 // ranking is a heap of tenants: the highest score first, then by key.
@@ -24,7 +24,7 @@ type ranking[T ranked] struct {
 }
 
 func (r *ranking[T]) set(t T, score int64) {
-	s := t.standingIn(r.which)
+	s := t.rankIn(r.which)
 	was := s.score
 	s.score = score
 	switch {
@@ -53,7 +53,7 @@ func (r *ranking[T]) Len() int { return len(r.tenants) }
 
 func (r *ranking[T]) Less(i, j int) bool {
 	a, b := r.tenants[i], r.tenants[j]
-	if x, y := a.standingIn(r.which).score, b.standingIn(r.which).score; x != y {
+	if x, y := a.rankIn(r.which).score, b.rankIn(r.which).score; x != y {
 		return x > y
 	}
 	return a.name() < b.name()
@@ -61,13 +61,13 @@ func (r *ranking[T]) Less(i, j int) bool {
 
 func (r *ranking[T]) Swap(i, j int) {
 	r.tenants[i], r.tenants[j] = r.tenants[j], r.tenants[i]
-	r.tenants[i].standingIn(r.which).index = i
-	r.tenants[j].standingIn(r.which).index = j
+	r.tenants[i].rankIn(r.which).index = i
+	r.tenants[j].rankIn(r.which).index = j
 }
 
 func (r *ranking[T]) Push(x any) {
 	t := x.(T)
-	t.standingIn(r.which).index = len(r.tenants)
+	t.rankIn(r.which).index = len(r.tenants)
 	r.tenants = append(r.tenants, t)
 }
 

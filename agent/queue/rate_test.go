@@ -24,10 +24,10 @@ func TestRatesAgainstABucket(t *testing.T) {
 		} else {
 			def.Plans = map[string]config.Plan{"default": {Rate: rate, Burst: burst}}
 		}
-		s, pace := newStream(t, def), paceOf(rate, burst)
-		every := pace.every
-		burst = int(pace.burst / every)
-		tokens, waiting := pace.burst, 0 // tokens count as the time that they take to come
+		s, pace := newStream(t, def), newTokenBucket(rate, burst)
+		every := pace.tokenInterval
+		burst = int(pace.fillTime / every)
+		tokens, waiting := pace.fillTime, 0 // tokens count as the time that they take to come
 		pass := func(d time.Duration) {
 			s.now = s.now.Add(d)
 			tokens = min(tokens+d, every*time.Duration(burst))
@@ -134,7 +134,7 @@ func TestRatesChangeLive(t *testing.T) {
 	s.q.Define(def)
 	s.list()
 	started("the tenant's rate is left", 0)
-	s.name("p0.a", "fast")
+	s.publishWithPlan("p0.a", "fast")
 	started("ten a second, and none at once", 0)
 	s.now = s.now.Add(300 * time.Millisecond)
 	started("a moment later", 3)

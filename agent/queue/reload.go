@@ -27,7 +27,7 @@ func (q *Queue) Reload(now time.Time, def config.Queue) {
 		q.Define(def)
 		return
 	}
-	q.accounts.followLimits()
+	q.accounts.applyLimits()
 	if !maps.Equal(before.Plans, def.Plans) || !maps.Equal(before.Tenants, def.Tenants) || before.ConcurrencyPerKey != def.ConcurrencyPerKey {
 		q.reload.version++
 		q.reload.pending = slices.Sorted(maps.Keys(q.tenants))
@@ -53,8 +53,8 @@ func addsPlans(before, after *config.Queue) bool {
 	return false
 }
 
-// followReload applies the present plans to a tenant, and reports whether it had outdated ones.
-func (q *Queue) followReload(t *tenant) bool {
+// applyReload applies the present plans to a tenant, and reports whether it had outdated ones.
+func (q *Queue) applyReload(t *tenant) bool {
 	if t == nil || t.planVersion == q.reload.version {
 		return false
 	}
@@ -65,10 +65,10 @@ func (q *Queue) followReload(t *tenant) bool {
 
 // continueReload applies the present plans to some tenants, and reports whether those were all.
 func (q *Queue) continueReload() bool {
-	step := q.reload.pending[:min(len(q.reload.pending), turnSteps)]
+	step := q.reload.pending[:min(len(q.reload.pending), maxPerStep)]
 	q.reload.pending = q.reload.pending[len(step):]
 	for _, key := range step {
-		q.followReload(q.tenants[key])
+		q.applyReload(q.tenants[key])
 	}
 	if len(q.reload.pending) > 0 {
 		return false

@@ -44,7 +44,7 @@ func TestAReloadOfLimitsKeepsTheListing(t *testing.T) {
 }
 
 func TestNoJobStartsUnderAnOutdatedPlan(t *testing.T) {
-	const tenants = 3 * turnSteps
+	const tenants = 3 * maxPerStep
 	s := manyTenants(t, fair(1), tenants)
 	def := s.q.def
 	def.Plans = map[string]config.Plan{"default": {InFlight: 1}}

@@ -31,8 +31,8 @@ func (s *stream) version(line string, within time.Duration) *Replacement {
 	return r
 }
 
-// later describes a job of that id that is due in a second.
-func (s *stream) later(version *Replacement) *DelayedJob {
+// delayVersion describes a job of that id that is due in a second.
+func (s *stream) delayVersion(version *Replacement) *DelayedJob {
 	job := &DelayedJob{Job: delayed.Job{Handle: names.NewHandle(s.now.Add(time.Second)), Line: "p0.a", ID: "1", Published: s.now}, Replaces: version}
 	if version != nil {
 		version.Handle = job.Handle
@@ -48,8 +48,8 @@ func (s *stream) copyIn(job *DelayedJob) uint64 {
 	return m.Seq
 }
 
-// runs takes and acks all that can start, and compares the sequences.
-func (s *stream) runs(why string, want ...uint64) {
+// wantRuns takes and acks all that can start, and compares the sequences.
+func (s *stream) wantRuns(why string, want ...uint64) {
 	s.t.Helper()
 	var got []uint64
 	for _, m := range s.next(9) {
@@ -69,39 +69,39 @@ func TestReplace(t *testing.T) {
 	s.messages[0].ID = "1"
 	s.version("p0.a", 0)
 	s.q.IDs(s.now).Published(s.version("p0.a", 0)) // told again
-	s.runs("one without the wish and one with it are replaced", 4, 2)
+	s.wantRuns("one without the wish and one with it are replaced", 4, 2)
 
 	s.version("p1.a", 0)
 	s.restart()
 	second := s.version("p1.a", 0)
 	s.restart()
 	s.q.IDs(s.now).Published(second) // whoever published it was not answered
-	s.runs("another leader knows it", 6)
+	s.wantRuns("another leader knows it", 6)
 
 	s.version("p1.a", 0)
 	running := s.next(1)[0]
 	s.version("p1.a", 0)
-	s.runs("what an app has stays its", 8)
+	s.wantRuns("what an app has stays its", 8)
 	s.restart()
 	s.settle(running, Nack, 0)
-	s.runs("when it fails there is a newer one")
+	s.wantRuns("when it fails there is a newer one")
 	s.version("p1.a", 0)
-	s.runs("the next", 9)
+	s.wantRuns("the next", 9)
 
 	s.version("p1.a", time.Minute)
 	s.now = s.now.Add(50 * time.Second)
 	s.version("p1.a", time.Minute)
 	s.now = s.now.Add(20 * time.Second)
 	s.q.IDs(s.now).Published(s.version("p1.a", time.Minute))
-	s.runs("the first one's time is over", 11, 12)
+	s.wantRuns("the first one's time is over", 11, 12)
 }
 
 // A delayed message replaces, and is replaced, like any other.
 func TestReplaceDelayed(t *testing.T) {
 	s := newStream(t, fair(1))
-	first := s.later(s.nextVersion("p0.a", 0))
+	first := s.delayVersion(s.nextVersion("p0.a", 0))
 	s.q.IDs(s.now).Published(first.Replaces)
-	second, third := s.later(s.nextVersion("p0.a", 0)), s.later(s.nextVersion("p0.a", 0)) // at once
+	second, third := s.delayVersion(s.nextVersion("p0.a", 0)), s.delayVersion(s.nextVersion("p0.a", 0)) // at once
 	s.q.IDs(s.now).Published(second.Replaces)
 	s.q.IDs(s.now).Published(third.Replaces)
 	var replaced []string
@@ -118,7 +118,7 @@ func TestReplaceDelayed(t *testing.T) {
 		}
 		s.copyIn(job)
 	}
-	s.runs("only the newest one", 2)
+	s.wantRuns("only the newest one", 2)
 }
 
 // A handle rounds its time up to a microsecond. A version that comes in that gap must not begin the wait again.
@@ -128,7 +128,7 @@ func TestADelayedVersionIsSparedFromTheInstantAtWhichItsLongestWaitEnds(t *testi
 			s := newStream(t, fair(1))
 			for _, pause := range []time.Duration{offset, waited} {
 				s.now = s.now.Add(pause)
-				s.q.IDs(s.now).Published(s.later(s.nextVersion("p0.a", time.Second)).Replaces)
+				s.q.IDs(s.now).Published(s.delayVersion(s.nextVersion("p0.a", time.Second)).Replaces)
 			}
 			if got := len(s.effects().Removals); got != replaced {
 				t.Errorf("%v after a microsecond, and %v later: %d are replaced, want %d", offset, waited, got, replaced)
@@ -141,7 +141,7 @@ func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
 	for _, oldDelayed := range []bool{false, true} {
 		for _, newDelayed := range []bool{false, true} {
 			s := newStream(t, fair(1))
-			old := s.later(nil)
+			old := s.delayVersion(nil)
 			if !oldDelayed {
 				s.publish("p0.a")
 				s.messages[0].ID = "1"
@@ -149,7 +149,7 @@ func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
 			s.now = s.now.Add(time.Millisecond)
 			var want uint64
 			if newDelayed {
-				job := s.later(s.nextVersion("p0.a", 0))
+				job := s.delayVersion(s.nextVersion("p0.a", 0))
 				s.q.IDs(s.now).Published(job.Replaces)
 				s.restart()
 				s.q.Enter(s.now, job)
@@ -161,7 +161,7 @@ func TestAVersionReplacesJobsOfAnyKind(t *testing.T) {
 			if oldDelayed && s.q.Enter(s.now, old) {
 				t.Errorf("the old job enters; the version is delayed: %t", newDelayed)
 			}
-			s.runs("only the version", want)
+			s.wantRuns("only the version", want)
 		}
 	}
 }
@@ -173,26 +173,26 @@ func TestAHeaderReplacesOnlyJobsOfItsOwnTenantAndID(t *testing.T) {
 	forged.ID, forged.Replaces = "1", s.nextVersion("p0.a", 0)
 	forged.Replaces.First = victim.Newest
 	s.announce(forged)
-	s.runs("both", 1, 2)
+	s.wantRuns("both", 1, 2)
 }
 
 func TestOneCopyOfADelayedJobCounts(t *testing.T) {
 	s := newStream(t, fair(1))
-	job := s.later(nil)
+	job := s.delayVersion(nil)
 	s.q.Enter(s.now, job)
 	first := s.copyIn(job)
-	s.runs("the first copy", first)
+	s.wantRuns("the first copy", first)
 	s.restart()
 	if s.q.Enter(s.now, job) || len(s.effects().Removals) != 1 {
 		t.Errorf("the next leader lets it enter again, or removes %v", s.effects().Removals)
 	}
 	s.copyIn(job)
-	s.runs("a second copy")
+	s.wantRuns("a second copy")
 }
 
 func TestADelayedJobEndsUntilItsCopyIsAdmitted(t *testing.T) {
 	s := newStream(t, fair(1))
-	early, late := s.later(nil), s.later(nil)
+	early, late := s.delayVersion(nil), s.delayVersion(nil)
 	late.ID = "2"
 	s.q.Enter(s.now, early)
 	s.q.Enter(s.now, late)
@@ -205,30 +205,30 @@ func TestADelayedJobEndsUntilItsCopyIsAdmitted(t *testing.T) {
 		t.Error("a job that has entered was cancelled among the delayed ones")
 	}
 	s.restart()
-	s.runs("the one that was not cancelled", seq)
+	s.wantRuns("the one that was not cancelled", seq)
 }
 
 func TestTheIDOfADelayedJobFollowsIt(t *testing.T) {
 	def := fair(1)
 	def.DedupWindow = time.Minute
 	s := newStream(t, def)
-	first := s.later(nil)
+	first := s.delayVersion(nil)
 	if s.q.Publish(s.now, first, 0).Taken {
 		t.Fatal("a new id is taken")
 	}
 	s.q.Enter(s.now, first)
 	m := s.messages[s.copyIn(first)-1]
 	s.restart()
-	second := s.later(nil) // JetStream has forgotten the id
+	second := s.delayVersion(nil) // JetStream has forgotten the id
 	if claim := s.q.Publish(s.now, second, 0); !claim.Taken || !claim.Entered || s.q.Enter(s.now, second) {
 		t.Errorf("while the first job waits: %+v", claim)
 	}
 	s.q.Cancel(m)
-	if claim := s.q.Publish(s.now, s.later(nil), 0); claim.Taken {
+	if claim := s.q.Publish(s.now, s.delayVersion(nil), 0); claim.Taken {
 		t.Errorf("after it was cancelled: %+v", claim)
 	}
 	s.now = s.now.Add(def.DedupWindow)
-	if claim := s.q.Publish(s.now, s.later(nil), 0); claim.Taken {
+	if claim := s.q.Publish(s.now, s.delayVersion(nil), 0); claim.Taken {
 		t.Errorf("after the window: %+v", claim)
 	}
 }
@@ -238,13 +238,13 @@ func TestAMarkFreesAnID(t *testing.T) {
 	def := fair(1)
 	def.DedupWindow = time.Minute
 	s := newStream(t, def)
-	first, second := s.later(nil), s.later(nil)
+	first, second := s.delayVersion(nil), s.delayVersion(nil)
 	s.q.Publish(s.now, first, 0)
 	second.Follows = first.Handle
 	if claim := s.q.Publish(s.now, second, 0); claim.Taken {
 		t.Errorf("behind the mark: %+v", claim)
 	}
-	third := s.later(nil)
+	third := s.delayVersion(nil)
 	third.Follows = first.Handle
 	if claim := s.q.Publish(s.now, third, 0); claim.Holder != second.Handle {
 		t.Errorf("behind the same mark again: %+v", claim)
@@ -261,13 +261,13 @@ func TestAJobThatHasEnteredIsNotEndedByItsLateClaim(t *testing.T) {
 			def := fair(1)
 			def.DedupWindow = 2 * time.Minute
 			s := newStream(t, def)
-			s.q.Publish(s.now, s.later(nil), 0)
-			second := s.later(nil) // JetStream has forgotten the id
+			s.q.Publish(s.now, s.delayVersion(nil), 0)
+			second := s.delayVersion(nil) // JetStream has forgotten the id
 			second.Due = true
 			if !s.q.Enter(s.now, second) {
 				t.Fatal("it does not enter")
 			}
-			s.runs("its copy", s.copyIn(second))
+			s.wantRuns("its copy", s.copyIn(second))
 			s.q.Delayed(s.now).Moved(second.Handle)
 			meanwhile(s)
 			if claim, d := s.q.Publish(s.now, second, 0), s.q.Delayed(s.now).Get(second.Handle); claim.Taken || d.Why != "" {
@@ -281,6 +281,6 @@ func TestAJobThatHasEnteredIsNotEndedByItsLateClaim(t *testing.T) {
 func (s *stream) forgetRecentDelays() {
 	for range 2 {
 		s.now = s.now.Add(delayed.Memory)
-		s.q.Delayed(s.now).Upkeep(turnSteps)
+		s.q.Delayed(s.now).Upkeep(maxPerStep)
 	}
 }

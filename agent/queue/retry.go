@@ -10,24 +10,24 @@ import (
 // retryPolicy applies a queue's retry settings to the past of one job.
 type retryPolicy config.Retry
 
-// final returns why a job is given up after so many attempts; "" if it is not.
-func (r *retryPolicy) final(attempt int, past journal.Past) string {
+// finalReason returns why a job is given up after so many attempts; "" if it is not.
+func (r *retryPolicy) finalReason(attempt int, past journal.Past) string {
 	if most := AttemptLimit(r.MaxAttempts, int(past.Excused)); most > 0 && attempt >= most {
 		return MaxAttempts
 	}
 	return ""
 }
 
-// protects reports whether a job has enough attempts for losses by other causes to be excused.
-func (r *retryPolicy) protects() bool {
+// excusesLosses reports whether a job has enough attempts for losses by other causes to be excused.
+func (r *retryPolicy) excusesLosses() bool {
 	return r.MaxAttempts == 0 || r.MaxAttempts >= protectedAttempts
 }
 
 // isolationAfter returns the isolation that a job's own past calls for, after so many attempts.
 func (r *retryPolicy) isolationAfter(attempts int, past journal.Past) journal.Isolation {
-	exposed := past.Excused >= mostExcuses || !r.protects() && past.Losses > 0 // a neighbour's crash would count
+	exposed := past.Excused >= maxExcuses || !r.excusesLosses() && past.Losses > 0 // a neighbour's crash would count
 	switch {
-	case past.Losses >= aloneLosses, past.Losses >= suspectLosses && past.Crashes > 0, exposed && r.final(attempts+1, past) != "":
+	case past.Losses >= aloneLosses, past.Losses >= suspectLosses && past.Crashes > 0, exposed && r.finalReason(attempts+1, past) != "":
 		return journal.Alone
 	case past.Losses >= suspectLosses:
 		return journal.Suspect
@@ -41,11 +41,11 @@ func (r *retryPolicy) delay(s *Settlement, attempt int) time.Duration {
 		return max(s.Delay, 0)
 	}
 	wait := r.Backoff[min(max(attempt, 1), len(r.Backoff))-1]
-	return wait + time.Duration(float64(wait)*r.Jitter*share01(s.Seq, attempt))
+	return wait + time.Duration(float64(wait)*r.Jitter*jitterFraction(s.Seq, attempt))
 }
 
-// share01 is a number in [0, 1) that looks like chance.
-func share01(seq uint64, attempt int) float64 {
+// jitterFraction is a number in [0, 1) that looks like chance.
+func jitterFraction(seq uint64, attempt int) float64 {
 	x := seq*0x9e3779b97f4a7c15 + uint64(attempt)
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -9,39 +9,39 @@ import (
 
 // Jobs that came back are read again shortly before they start. Those that back off keep no payload in memory.
 const (
-	returnedMessages = 4096    // in memory or being read
-	returnedBytes    = 8 << 20 // their size
-	returnedAhead    = 64      // of one share
-	returnedGuess    = 1 << 20 // the size of one, until one has been read
+	maxRereadMessages  = 4096    // in memory or being read
+	maxRereadBytes     = 8 << 20 // their size
+	maxRereadsPerShare = 64      // of one share
+	defaultRereadSize  = 1 << 20 // the size of one, until one has been read
 )
 
-// unread stands for a message that came back and is being read: perhaps a large one.
-var unread = &Message{Size: returnedBytes / returnedAhead}
+// readPending stands for a message that came back and is being read: perhaps a large one.
+var readPending = &Message{Size: maxRereadBytes / maxRereadsPerShare}
 
 // rereads holds the messages of the jobs that came back, and says which ones to read next.
 type rereads struct {
-	fetched  map[uint64]*Message       // messages that were read again, or are unread
-	size     int                       // of those, in bytes
-	usual    int                       // the size of the last one that was read
-	missing  []*share                  // shares whose next messages are to be read when there is room
-	needed   [journal.Alone + 1]uint64 // by isolation: a message whose turn it is
-	victims  []uint64                  // messages that an eviction needs
-	evicting bool                      // an eviction has needed some within the last second
+	fetched       map[uint64]*Message       // messages that were read again, or are unread
+	size          int                       // of those, in bytes
+	lastSize      int                       // the size of the last one that was read
+	pendingShares []*share                  // shares whose next messages are to be read when there is room
+	needed        [journal.Alone + 1]uint64 // by isolation: a message whose turn it is
+	victims       []uint64                  // messages that an eviction needs
+	evicting      bool                      // an eviction has needed some within the last second
 }
 
 // reset forgets all messages.
-func (r *rereads) reset() { r.fetched, r.missing, r.size = map[uint64]*Message{}, nil, 0 }
+func (r *rereads) reset() { r.fetched, r.pendingShares, r.size = map[uint64]*Message{}, nil, 0 }
 
 // get returns a message that came back; nil until it has been read again.
 func (r *rereads) get(seq uint64) *Message {
-	if m := r.fetched[seq]; m != unread {
+	if m := r.fetched[seq]; m != readPending {
 		return m
 	}
 	return nil
 }
 
-// keep keeps a message that came back.
-func (r *rereads) keep(seq uint64, m *Message) {
+// put keeps a message that came back.
+func (r *rereads) put(seq uint64, m *Message) {
 	r.drop(seq)
 	r.fetched[seq] = m
 	r.size += m.Size
@@ -62,14 +62,14 @@ func (r *rereads) victim(seq uint64) *Message {
 		return m
 	}
 	r.victims = append(r.victims, seq)
-	return unread
+	return readPending
 }
 
-// readAgain reads the next messages of each share that came back, as long as there is room: very many can come back at once.
-func (q *Queue) readAgain() (reads []Read) {
+// nextRereads reads the next messages of each share that came back, as long as there is room: very many can come back at once.
+func (q *Queue) nextRereads() (reads []Read) {
 	read := func(seq uint64) {
 		if q.rereads.fetched[seq] == nil && (q.jobs.IsReady(seq) || q.locks.table.IsBlocked(seq)) {
-			q.rereads.keep(seq, unread)
+			q.rereads.put(seq, readPending)
 			reads = append(reads, Read{From: seq, Max: 1})
 		}
 	}
@@ -81,21 +81,21 @@ func (q *Queue) readAgain() (reads []Read) {
 	}
 	for _, seq := range q.rereads.victims {
 		if q.rereads.fetched[seq] == nil {
-			q.rereads.keep(seq, unread)
+			q.rereads.put(seq, readPending)
 			reads = append(reads, Read{From: seq, Max: 1})
 		}
 	}
 	q.rereads.victims = nil
-	if q.overdue() { // it is not known yet which ones come first
+	if q.hasOverdueTimers() { // it is not known yet which ones come first
 		return reads
 	}
-	limit := min(returnedBytes, q.backlog.Limit())
-	most := min(returnedMessages, limit/cmp.Or(q.rereads.usual, returnedGuess))
-	for len(q.rereads.missing) > 0 && len(q.rereads.fetched) < most && q.rereads.size < limit {
-		s := q.rereads.missing[0]
-		q.rereads.missing, s.missing = q.rereads.missing[1:], false
-		left := min(max(most/max(len(q.shares), 1), 1), returnedAhead)
-		for seq := s.returned(); seq != 0 && left > 0; seq = s.jobs.NextReady(journal.Shared, seq) {
+	limit := min(maxRereadBytes, q.backlog.Limit())
+	most := min(maxRereadMessages, limit/cmp.Or(q.rereads.lastSize, defaultRereadSize))
+	for len(q.rereads.pendingShares) > 0 && len(q.rereads.fetched) < most && q.rereads.size < limit {
+		s := q.rereads.pendingShares[0]
+		q.rereads.pendingShares, s.rereadQueued = q.rereads.pendingShares[1:], false
+		left := min(max(most/max(len(q.shares), 1), 1), maxRereadsPerShare)
+		for seq := s.firstReturned(); seq != 0 && left > 0; seq = s.jobs.NextReady(journal.Shared, seq) {
 			read(seq)
 			left--
 		}
@@ -109,8 +109,8 @@ func (q *Queue) readAgain() (reads []Read) {
 	return reads
 }
 
-// gotOne takes a message that came back, or that was set aside for its lock.
-func (q *Queue) gotOne(seq uint64, messages []*Message, complete bool) {
+// handleReread takes a message that came back, or that was set aside for its lock.
+func (q *Queue) handleReread(seq uint64, messages []*Message, complete bool) {
 	q.rereads.drop(seq)
 	var s *share
 	j, group := q.jobs.Get(seq), q.locks.table.GroupOf(seq)
@@ -124,8 +124,8 @@ func (q *Queue) gotOne(seq uint64, messages []*Message, complete bool) {
 	}
 	switch {
 	case len(messages) > 0:
-		q.rereads.keep(seq, messages[0])
-		q.rereads.usual = messages[0].Size
+		q.rereads.put(seq, messages[0])
+		q.rereads.lastSize = messages[0].Size
 	case complete && j == nil: // somebody removed it
 		q.locks.dropLost(seq)
 	case complete:

@@ -10,8 +10,8 @@ type Revocation struct {
 	Holding
 }
 
-// announce queues the revocation of a job that is in the state Revoking.
-func (q *Queue) announce(seq uint64) {
+// announceRevocation queues the revocation of a job that is in the state Revoking.
+func (q *Queue) announceRevocation(seq uint64) {
 	r, _ := q.jobs.Delivery(seq)
 	q.effects.Revocations = append(q.effects.Revocations, Revocation{r.Boot, q.revocation(seq, r.Take)})
 }
@@ -25,5 +25,5 @@ func (q *Queue) revocation(seq, take uint64) Holding {
 func (q *Queue) cancelRunning(m *Message) {
 	q.decide(journal.Op{Kind: journal.Revoke, Seq: m.Seq})
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: q.jobs.SubjectOf(m.Seq), Why: journal.Cancelled})
-	q.announce(m.Seq)
+	q.announceRevocation(m.Seq)
 }

@@ -41,12 +41,12 @@ func (c *scheduler) wake(now time.Duration, s *share) {
 	c.turns[s.level].Wake(s.key, s.order)
 }
 
-// crowd is how many tenants have to wait in a level before reading for each of them alone becomes costly.
-const crowd = 256
+// yieldThreshold is how many tenants have to wait in a level before reading for each of them alone becomes costly.
+const yieldThreshold = 256
 
 // yield lets others go first while the next message of a share that was just served is unread; see [fairshare.TimePicker.Yield].
 func (c *scheduler) yield(s *share) {
-	if c.times != nil && s.awake && s.unread && c.times[s.level].Waiting() > crowd {
+	if c.times != nil && s.awake && s.unread && c.times[s.level].Waiting() > yieldThreshold {
 		s.yields = true
 		c.times[s.level].Yield(s.key)
 	}
@@ -132,14 +132,14 @@ func (c *scheduler) correct(j *jobs.Job, declared, actual int64) {
 // nextLevel returns the level whose turn it is, as far as the headroom allows.
 func (q *Queue) nextLevel() (level int, ok bool) {
 	level, ok = q.sched.levels.Next(q.sched.hasWork)
-	if ok && q.reserved(level) {
+	if ok && q.onlyHeadroomLeft(level) {
 		return 0, q.sched.hasWork(0)
 	}
 	return level, ok
 }
 
-// reserved reports whether the free slots are all headroom, which a level may not use.
-func (q *Queue) reserved(level int) bool {
+// onlyHeadroomLeft reports whether the free slots are all headroom, which a level may not use.
+func (q *Queue) onlyHeadroomLeft(level int) bool {
 	limits := &q.def.Limits
 	if level == 0 || limits.Headroom == 0 {
 		return false

@@ -78,25 +78,25 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	q.advance(now)
 	r, out := q.jobs.Delivery(s.Seq)
 	if !out || r.Token() != s.Delivery {
-		return q.late(s)
+		return q.settleLate(s)
 	}
 	if s.By != "" && s.By != r.Boot {
 		return Expired
 	}
-	status := q.end(&r, *s)
+	status := q.endDelivery(&r, *s)
 	if !q.keyed && q.needsKeys() {
 		q.Define(q.def)
 	}
 	return status
 }
 
-// end frees the slot of a delivery, whether its app has settled it or it is taken back.
-func (q *Queue) end(r *journal.Running, how Settlement) Status {
+// endDelivery frees the slot of a delivery, whether its app has settled it or it is taken back.
+func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	j := q.jobs.Get(how.Seq)
 	s, status := shareOfJob(j), OK
 	key := q.keyOf(s, r.Line)
 	// The key of an erased tenant may be a new tenant's by now, so the job affects only the queue as a whole.
-	erased := q.jobs.Cancelled(j.Seq) && j.Seq <= q.accounts.of(key).ErasedTo
+	erased := q.jobs.Cancelled(j.Seq) && j.Seq <= q.accounts.get(key).ErasedTo
 	cost := q.correctCharge(j, r.Terms.Cost(), &how, erased)
 	switch scope := scopeOf(&how); {
 	case scope == journal.OfQueue:
@@ -110,10 +110,10 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 			q.usage.settle(q.at, j, key, &Settlement{}, cost)
 		}
 		q.decide(journal.Op{Kind: journal.Release, Seq: j.Seq, Line: r.Line})
-		q.freed(s)
+		q.refreshAfterRelease(s)
 		return Cancelled
 	}
-	excused := q.judge(s, r, &how)
+	excused := q.recordOutcome(s, r, &how)
 	// Only without the holder's word does the leader's clock decide, and not about a request that has waited for a leader.
 	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
@@ -121,25 +121,25 @@ func (q *Queue) end(r *journal.Running, how Settlement) Status {
 	q.usage.settle(q.at, j, key, &how, cost)
 	if how.Result == Ack {
 		q.decide(journal.Op{Kind: journal.Done, Seq: j.Seq, Line: r.Line, Why: journal.Acked})
-		q.freed(s)
+		q.refreshAfterRelease(s)
 	} else {
-		op := q.setback(r, how, excused)
-		if how.Crashed && q.primeSuspect(s, op.Past) {
+		op := q.buildBackOp(r, how, excused)
+		if how.Crashed && q.pickForEarlyIsolation(s, op.Past) {
 			op.Past.Isolation = journal.Alone
 		}
-		q.giveBack(s, op)
+		q.applyBackOp(s, op)
 	}
 	return status
 }
 
-// setback decides what becomes of a job whose delivery has ended without an ack.
-func (q *Queue) setback(r *journal.Running, how Settlement, excused bool) journal.Op {
+// buildBackOp decides what becomes of a job whose delivery has ended without an ack.
+func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
 	op.Past.Scope = scopeOf(&how)
 	var delay time.Duration
 	switch how.Result {
 	case Nack:
-		delay, op.Final = q.retry.delay(&how, r.Attempt-int(r.Past.Excused)), q.retry.final(r.Attempt, r.Past)
+		delay, op.Final = q.retry.delay(&how, r.Attempt-int(r.Past.Excused)), q.retry.finalReason(r.Attempt, r.Past)
 	case Reject:
 		op.Final = Rejected
 	case Snooze:
@@ -149,7 +149,7 @@ func (q *Queue) setback(r *journal.Running, how Settlement, excused bool) journa
 	case Unused:
 		op.Attempt--
 	default: // Lost, TimedOut, or a result of a newer version
-		op.Final, how.Delay = q.retry.final(r.Attempt, r.Past), Backoff
+		op.Final, how.Delay = q.retry.finalReason(r.Attempt, r.Past), Backoff
 		if how.Result == TimedOut {
 			op.Why = cmp.Or(op.Why, "timeout: the attempt took longer than "+r.Terms.Timeout.String())
 		}
@@ -166,9 +166,9 @@ func (q *Queue) setback(r *journal.Running, how Settlement, excused bool) journa
 	return op
 }
 
-// late answers a settlement of a delivery that is over. A repeated request gets the answer of the first one; an app that settles
+// settleLate answers a settlement of a delivery that is over. A repeated request gets the answer of the first one; an app that settles
 // twice is told so, whichever agent it asks.
-func (q *Queue) late(s *Settlement) Status {
+func (q *Queue) settleLate(s *Settlement) Status {
 	if q.state.Finished.Has(s.Seq) {
 		switch by, why := q.state.FinishedBy(s.Seq); {
 		case by != s.Delivery:
@@ -181,7 +181,7 @@ func (q *Queue) late(s *Settlement) Status {
 	}
 	b, back := q.state.Back[s.Seq]
 	if !back && s.Again { // the delay can end before the repeat arrives
-		b, back = q.setbacks[s.Seq]
+		b, back = q.previousAttempts[s.Seq]
 	}
 	// An agent that gives a job back states its own reason. An app's delay or backoff has then had no effect.
 	overtaken := s.By == "" && (s.Result == Snooze || s.Result == Nack) && shorten(b.Why) != shorten(s.Reason)
@@ -200,15 +200,15 @@ const (
 	Rejected    = "rejected"
 )
 
-// shortReason is how much of an error the journal keeps of a job that is tried again: very many can come back at once.
-const shortReason = 60
+// maxReasonBytes is how much of an error the journal keeps of a job that is tried again: very many can come back at once.
+const maxReasonBytes = 60
 
 func shorten(reason string) string {
-	return strings.ToValidUTF8(reason[:min(len(reason), shortReason)], "")
+	return strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
 }
 
-// giveBack carries out a setback. It drops a job that has a newer version instead.
-func (q *Queue) giveBack(s *share, op journal.Op) {
+// applyBackOp carries out a setback. It drops a job that has a newer version instead.
+func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	if op.Final == "" {
 		if q.state.Stale[op.Seq] {
 			q.finish(op.Seq, journal.Replaced)
@@ -217,24 +217,24 @@ func (q *Queue) giveBack(s *share, op journal.Op) {
 		op.Why = strings.Clone(shorten(op.Why))
 	}
 	q.decide(op)
-	q.changed(s)
+	q.refreshAfterChange(s)
 }
 
-// changed looks again at a share, and at all of its tenant's if that is no longer at its limit.
-func (q *Queue) changed(s *share) {
-	if q.recap(s.tenant) {
+// refreshAfterChange looks again at a share, and at all of its tenant's if that is no longer at its limit.
+func (q *Queue) refreshAfterChange(s *share) {
+	if q.updateCapped(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {
 		q.refresh(s)
 	}
 }
 
-// freed is changed for a share that has one job less in flight and the same jobs waiting. If it is awake, no limit held it.
-func (q *Queue) freed(s *share) {
+// refreshAfterRelease is changed for a share that has one job less in flight and the same jobs waiting. If it is awake, no limit held it.
+func (q *Queue) refreshAfterRelease(s *share) {
 	if s.awake {
-		q.census.mark(s.tenant)
+		q.totals.markDirty(s.tenant)
 	} else {
-		q.changed(s)
+		q.refreshAfterChange(s)
 	}
 }
 
@@ -245,5 +245,5 @@ func (q *Queue) finish(seq uint64, why string) { q.finishWith(q.rereads.get(seq)
 func (q *Queue) finishWith(m *Message, seq uint64, why string) {
 	s := shareOfJob(q.jobs.Get(seq))
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: seq, Line: q.jobs.SubjectOf(seq), Why: why})
-	q.changed(s)
+	q.refreshAfterChange(s)
 }

@@ -12,30 +12,30 @@ import (
 
 // share is a tenant in a level: shares take turns. In a queue without tenants, the whole level is one share.
 type share struct {
-	level       int
-	key         string
-	tenant      *tenant
-	lines       []*backlog.Line
-	jobs        jobs.Group              // those that have left the backlog
-	locks       *locks.Group            // those that wait for a lock; nil until a job needs one
-	scanning    *list.Element           // its place among the shares that have given up their turn; see LockGate
-	blockedLast bool                    // its latest job from the backlog was blocked
-	inLane      [journal.Alone + 1]bool // see isolation
-	recalledTo  uint64                  // see recallInherited
-	runnable    int                     // see census
-	awake       bool                    // takes part
-	unread      bool                    // its next message is in the backlog, and not in memory
-	yields      bool                    // see scheduler.yield
-	missing     bool                    // is in the queue's list
-	order       uint64                  // the sequence of its next message; as long as that is not known, the lowest that it can be
+	level        int
+	key          string
+	tenant       *tenant
+	lines        []*backlog.Line
+	jobs         jobs.Group              // those that have left the backlog
+	locks        *locks.Group            // those that wait for a lock; nil until a job needs one
+	scanning     *list.Element           // its place among the shares that have given up their turn; see LockGate
+	blockedLast  bool                    // its latest job from the backlog was blocked
+	inLane       [journal.Alone + 1]bool // see isolation
+	recalledTo   uint64                  // see recallInherited
+	runnable     int                     // see census
+	awake        bool                    // takes part
+	unread       bool                    // its next message is in the backlog, and not in memory
+	yields       bool                    // see scheduler.yield
+	rereadQueued bool                    // is in the queue's list
+	order        uint64                  // the sequence of its next message; as long as that is not known, the lowest that it can be
 }
 
-// returned is the oldest job that came back and can run beside any other; 0 if there is none.
-func (s *share) returned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
+// firstReturned is the oldest job that came back and can run beside any other; 0 if there is none.
+func (s *share) firstReturned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
 
 // toReread returns the job that goes before those in the backlog: one that came back, or one to which a lock is offered. 0 is none.
 func (s *share) toReread() uint64 {
-	if seq := s.returned(); seq != 0 {
+	if seq := s.firstReturned(); seq != 0 {
 		return seq
 	}
 	if seq := s.firstOffer(); seq != 0 && !s.mayHaveOlder(seq) {
@@ -82,7 +82,7 @@ func (s *share) waiting() (n int) {
 
 // waitingIn is the same for a level.
 func (q *Queue) waitingIn(level int) int {
-	return max(q.waitingAt(level), 0) + q.jobs.Level(level).Count(jobs.Ready)
+	return max(q.freshIn(level), 0) + q.jobs.Level(level).Count(jobs.Ready)
 }
 
 func (q *Queue) shareOf(level int, key string) *share {
@@ -101,12 +101,12 @@ func (q *Queue) shareOf(level int, key string) *share {
 	t.shares = append(t.shares, s)
 	slices.SortFunc(t.shares, func(a, b *share) int { return a.level - b.level })
 	q.shares[k] = s
-	q.accounts.remind(t)
+	q.accounts.setTimer(t)
 	return s
 }
 
-// idle forgets a share that has nothing: a tenant costs nothing while it is idle.
-func (q *Queue) idle(s *share) {
+// dropIfIdle forgets a share that has nothing: a tenant costs nothing while it is idle.
+func (q *Queue) dropIfIdle(s *share) {
 	if !q.keyed || s.awake || s.jobs.Len() > 0 {
 		return
 	}
@@ -116,11 +116,11 @@ func (q *Queue) idle(s *share) {
 		}
 	}
 	for _, l := range s.lines {
-		q.count(l.Name, -l.Waiting()) // below zero if somebody else has removed messages
+		q.addWaiting(l.Name, -l.Waiting()) // below zero if somebody else has removed messages
 		q.backlog.Drop(l)
 	}
 	delete(q.shares, shareKey{s.level, s.key})
-	q.census.runnable[s.level] -= s.runnable
+	q.totals.runnable[s.level] -= s.runnable
 	s.runnable = 0
 	t := s.tenant
 	t.shares = slices.DeleteFunc(t.shares, func(o *share) bool { return o == s })
@@ -131,13 +131,13 @@ func (q *Queue) idle(s *share) {
 
 // refresh tells the scheduler whether a share has work that may run now.
 func (q *Queue) refresh(s *share) {
-	q.sweep(s)
-	q.census.mark(s.tenant)
-	open := q.open(s)
+	q.dropRemoved(s)
+	q.totals.markDirty(s.tenant)
+	open := q.limitsAllowStart(s)
 	q.isolation.refreshLanes(s, open)
 	q.locks.table.SetState(s.locks, q.lockState(s, open))
-	ready := open && q.ready(s)
-	if q.locks.yields(s, ready) {
+	ready := open && q.hasReadyJob(s)
+	if q.locks.updateYielding(s, ready) {
 		ready = false
 	}
 	switch {
@@ -147,7 +147,7 @@ func (q *Queue) refresh(s *share) {
 		q.sleep(s)
 	}
 	if !ready {
-		q.idle(s)
+		q.dropIfIdle(s)
 	}
 }
 
@@ -158,18 +158,18 @@ func (q *Queue) refreshTenant(t *tenant) {
 	}
 }
 
-// open reports whether the limits of a share and its tenant allow a start.
-func (q *Queue) open(s *share) bool {
+// limitsAllowStart reports whether the limits of a share and its tenant allow a start.
+func (q *Queue) limitsAllowStart(s *share) bool {
 	t := s.tenant
-	if q.keyed && (q.pausedKey(s.key) || t.capped || q.accounts.holds(t) || t.quarantined && runningAlone(&s.jobs.Counts) > 0) {
+	if q.keyed && (q.isKeyPaused(s.key) || t.capped || q.accounts.isThrottled(t) || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) {
 		return false
 	}
 	return !q.serial || s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) == 0
 }
 
-// ready reports whether an open share has a job for an ordinary turn.
-func (q *Queue) ready(s *share) bool {
-	if (q.serial || s.tenant.quarantined) && isolatedReady(&s.jobs.Counts) > 0 {
+// hasReadyJob reports whether an open share has a job for an ordinary turn.
+func (q *Queue) hasReadyJob(s *share) bool {
+	if (q.serial || s.tenant.quarantined) && countIsolatedReady(&s.jobs.Counts) > 0 {
 		return false
 	}
 	if s.toReread() != 0 {
@@ -188,7 +188,7 @@ func (q *Queue) ready(s *share) bool {
 
 func (q *Queue) wake(s *share) {
 	var order uint64
-	m, l := q.first(s)
+	m, l := q.firstMessage(s)
 	s.unread = m == nil && l != nil
 	if m != nil {
 		order = m.Seq
@@ -197,9 +197,9 @@ func (q *Queue) wake(s *share) {
 	} else {
 		order = s.toReread()
 	}
-	if s.toReread() != 0 && !s.missing {
-		s.missing = true
-		q.rereads.missing = append(q.rereads.missing, s)
+	if s.toReread() != 0 && !s.rereadQueued {
+		s.rereadQueued = true
+		q.rereads.pendingShares = append(q.rereads.pendingShares, s)
 	}
 	s.order, s.awake = order, true
 	q.sched.wake(q.elapsed(), s)
@@ -210,9 +210,9 @@ func (q *Queue) sleep(s *share) {
 	q.sched.sleep(s)
 }
 
-// first returns the message that a share would give now, or, when that has to be read, its line; neither when the first one has left the
+// firstMessage returns the message that a share would give now, or, when that has to be read, its line; neither when the first one has left the
 // window before and is to be read again.
-func (q *Queue) first(s *share) (*Message, *backlog.Line) {
+func (q *Queue) firstMessage(s *share) (*Message, *backlog.Line) {
 	if seq := s.toReread(); seq != 0 {
 		return q.rereads.get(seq), nil
 	}

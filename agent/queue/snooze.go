@@ -30,7 +30,7 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 		q.wakeSnoozed(func(_ *jobs.Job, scope journal.Scope) bool { return scope == journal.OfQueue })
 		return true
 	}
-	a := q.accounts.of(*key)
+	a := q.accounts.get(*key)
 	if a.Snoozed <= q.at {
 		return false
 	}

@@ -50,7 +50,7 @@ func (s *stream) checkCounts() (waiting int) {
 
 // Apps settle, operators cancel and definitions change between the steps of a listing.
 func TestAListingInStepsCountsExactly(t *testing.T) {
-	const tenants = 2 * turnSteps
+	const tenants = 2 * maxPerStep
 	definitions := []config.Queue{fair(2), {Levels: 2}, fair(1)}
 	for seed := range longtest.Size[uint64](1, 6) {
 		random, s := rand.New(rand.NewPCG(seed, 0)), newStream(t, definitions[seed%2])
@@ -58,7 +58,7 @@ func TestAListingInStepsCountsExactly(t *testing.T) {
 		for range 3 * tenants {
 			s.publish(subject())
 		}
-		held := s.next(3 * turnSteps)
+		held := s.next(3 * maxPerStep)
 		for range 100 {
 			s.store(subject())
 		}
@@ -73,7 +73,7 @@ func TestAListingInStepsCountsExactly(t *testing.T) {
 				s.q.Cancel(s.messages[random.IntN(len(s.messages))])
 			}
 		}
-		if least := len(list.subjects) / turnSteps; steps < least {
+		if least := len(list.subjects) / maxPerStep; steps < least {
 			t.Errorf("seed %d: %d steps for %d subjects", seed, steps, len(list.subjects))
 		}
 		waiting := s.checkCounts()
@@ -95,17 +95,17 @@ func (s *stream) publishToTenants(level, n int) {
 }
 
 func TestANewDefinitionIndexesInStepsAndKeepsOrder(t *testing.T) {
-	const tenants = 3 * turnSteps
+	const tenants = 3 * maxPerStep
 	s := newStream(t, config.Queue{OrderedKeys: true})
 	s.publishToTenants(0, tenants)
 	s.publishToTenants(0, tenants)
 	held := s.next(tenants)
 	s.q.Define(s.q.def)
-	if n := s.q.jobs.InFlight(); n != turnSteps {
+	if n := s.q.jobs.InFlight(); n != maxPerStep {
 		t.Errorf("one step has indexed %d jobs", n)
 	}
 	s.ack(held[tenants-1:])
-	if s.q.GiveUp(s.now.Add(time.Hour)); len(s.q.heard) != 1 {
+	if s.q.GiveUp(s.now.Add(time.Hour)); len(s.q.lastHeard) != 1 {
 		t.Error("an agent is forgotten before all of its jobs are known")
 	}
 	s.list()
@@ -115,7 +115,7 @@ func TestANewDefinitionIndexesInStepsAndKeepsOrder(t *testing.T) {
 }
 
 func TestAnUrgentJobPassesTimersThatFallDueTogether(t *testing.T) {
-	const flood = 5 * turnSteps
+	const flood = 5 * maxPerStep
 	rated := fair(2)
 	rated.Plans = map[string]config.Plan{"default": {Rate: config.Rate{Starts: 1, Per: time.Minute}}}
 	for name, c := range map[string]struct {
@@ -132,8 +132,8 @@ func TestAnUrgentJobPassesTimersThatFallDueTogether(t *testing.T) {
 		s.fill()
 		s.now = s.now.Add(time.Minute)
 		got := lines(s.q.Take(s.now, journal.Delivery{Boot: "b", Take: 1 << 20}, 0, 64))
-		if !slices.Equal(got, []string{urgent}) || !s.q.overdue() {
-			t.Errorf("%s: got %v; timers are left: %t", name, got, s.q.overdue())
+		if !slices.Equal(got, []string{urgent}) || !s.q.hasOverdueTimers() {
+			t.Errorf("%s: got %v; timers are left: %t", name, got, s.q.hasOverdueTimers())
 		}
 		if n := len(s.next(flood)); n < flood-1 {
 			t.Errorf("%s: then %d of %d came", name, n, flood)
@@ -142,7 +142,7 @@ func TestAnUrgentJobPassesTimersThatFallDueTogether(t *testing.T) {
 }
 
 func TestTheJobsOfSilentAgentsComeBackInSteps(t *testing.T) {
-	const agents, each = 5, turnSteps * 3 / 4
+	const agents, each = 5, maxPerStep * 3 / 4
 	s := newStream(t, fair(1))
 	for i := range agents {
 		s.publishToTenants(0, each)
@@ -150,7 +150,7 @@ func TestTheJobsOfSilentAgentsComeBackInSteps(t *testing.T) {
 		s.q.Take(s.now, journal.Delivery{Boot: fmt.Sprint(i), Take: 1}, 0, each)
 	}
 	s.now = s.now.Add(time.Hour)
-	if silent := s.q.GiveUp(s.now); len(silent) != agents || s.q.jobs.Count(jobs.Ready) != turnSteps {
+	if silent := s.q.GiveUp(s.now); len(silent) != agents || s.q.jobs.Count(jobs.Ready) != maxPerStep {
 		t.Errorf("%d are silent, and one step has taken back %d jobs", len(silent), s.q.jobs.Count(jobs.Ready))
 	}
 	s.q.Heard(s.now, "3")
@@ -165,8 +165,8 @@ func TestTheJobsOfSilentAgentsComeBackInSteps(t *testing.T) {
 
 func TestATimeLimitEndsWhileAJobIsNotIndexed(t *testing.T) {
 	s := newStream(t, config.Queue{Timeout: time.Second})
-	s.publishToTenants(0, turnSteps+1)
-	last := s.next(turnSteps + 1)[turnSteps]
+	s.publishToTenants(0, maxPerStep+1)
+	last := s.next(maxPerStep + 1)[maxPerStep]
 	s.q.Define(s.q.def)
 	s.now = s.now.Add(time.Minute)
 	if status := s.settle(last, Ack, 0); status != Expired {
@@ -176,8 +176,8 @@ func TestATimeLimitEndsWhileAJobIsNotIndexed(t *testing.T) {
 
 func TestVeryManyLostDeliveriesTakeSeveralBeats(t *testing.T) {
 	s := newStream(t, config.Queue{})
-	s.publish(repeat(reclaimedAtOnce+1, "p0.a")...)
-	s.next(reclaimedAtOnce + 1)
+	s.publish(repeat(maxReclaimedPerBeat+1, "p0.a")...)
+	s.next(maxReclaimedPerBeat + 1)
 	for _, want := range []int{1, 0} {
 		if s.q.Beat(s.now, &Beat{Boot: "b", Open: s.take + 1}); s.q.jobs.InFlight() != want {
 			t.Errorf("%d are out, want %d", s.q.jobs.InFlight(), want)

@@ -61,8 +61,8 @@ func (s *stream) effects() *Effects {
 	return k
 }
 
-// taken returns a value, and clears it.
-func taken[T any](v *T) T {
+// takeAndReset returns a value, and clears it.
+func takeAndReset[T any](v *T) T {
 	was := *v
 	*v = *new(T)
 	return was
@@ -114,7 +114,7 @@ func (s *stream) listing() *Listing {
 func (s *stream) fill() {
 	for try := 0; ; try++ {
 		reads := s.q.Reads()
-		if len(reads) == 0 && !taken(&s.effects().Resume) {
+		if len(reads) == 0 && !takeAndReset(&s.effects().Resume) {
 			return
 		}
 		if try > 100_000 {
@@ -310,8 +310,8 @@ func TestWhale(t *testing.T) {
 	}
 }
 
-// behindAWhale stores many messages of one tenant, and behind them those of a thousand others in turn.
-func behindAWhale(t *testing.T, whale, others int) *stream {
+// behindALargeTenant stores many messages of one tenant, and behind them those of a thousand others in turn.
+func behindALargeTenant(t *testing.T, whale, others int) *stream {
 	s := newStream(t, fair(1))
 	for range whale {
 		s.store("p0.whale")
@@ -326,7 +326,7 @@ func behindAWhale(t *testing.T, whale, others int) *stream {
 // Thousand tenants behind a whale are read in bulk.
 func TestManyBehindAWhale(t *testing.T) {
 	longtest.Only(t)
-	s := behindAWhale(t, 100_000, 100_000)
+	s := behindALargeTenant(t, 100_000, 100_000)
 	got := strings.Fields(s.order(100_000, 64))
 	counts := map[string]int{}
 	for _, line := range got {
@@ -345,7 +345,7 @@ func TestManyBehindAWhale(t *testing.T) {
 // A thousand tenants behind a whale are read in the order of arrival also while apps take: to find one tenant's messages costs the server as
 // much as hundreds in order.
 func TestManyBehindAWhaleWhileAppsTake(t *testing.T) {
-	s := behindAWhale(t, 20_000, 30_000)
+	s := behindALargeTenant(t, 20_000, 30_000)
 	var asked []Read
 	for taken := 0; taken < 30_000; {
 		s.take++
@@ -432,7 +432,7 @@ func TestRetry(t *testing.T) {
 		}
 	}
 	s.settle(m, Nack, Backoff)
-	if d := taken(&s.effects().GivenUp); len(d) != 1 || d[0] != 1 {
+	if d := takeAndReset(&s.effects().GivenUp); len(d) != 1 || d[0] != 1 {
 		t.Errorf("givenUp: %v", d)
 	}
 	if got := s.next(9); len(got) != 1 || got[0].Seq != 2 {

@@ -45,17 +45,17 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 // [Queue.HasWorkFor]. The take must end after an isolated job.
 func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	q.advance(now)
-	if q.isolation.down != 0 && t.Accepts == AcceptsAlone {
-		q.isolation.endStint()
+	if q.isolation.crashedAt != 0 && t.Accepts == AcceptsAlone {
+		q.isolation.endPeriod()
 	}
-	if q.paused || !q.room() {
+	if q.paused || !q.hasCapacity() {
 		return Taken{}, false
 	}
-	if _, heard := q.heard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // it was given up while its take waited
-		q.heard[t.Boot] = now
+	if _, heard := q.lastHeard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // it was given up while its take waited
+		q.lastHeard[t.Boot] = now
 	}
 	s, m, degree := q.choose(t.Accepts)
-	if m == nil && q.overdue() {
+	if m == nil && q.hasOverdueTimers() {
 		q.fireTimers()
 		s, m, degree = q.choose(t.Accepts)
 	}
@@ -73,7 +73,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 // choose returns the share whose turn it is, its message if that was read, and the message's isolation.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 	for steps := 0; ; steps++ {
-		q.followLocks()
+		q.refreshLockOffers()
 		s, m, degree := q.peekIsolated(accepts)
 		if s == nil {
 			s, m = q.peek()
@@ -86,18 +86,18 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 			steps--
 		case s == nil:
 			return q.locks.firstScanning(), nil, journal.Shared // it may find a job that can start
-		case steps == turnSteps:
+		case steps == maxPerStep:
 			q.effects.Resume = true
 			return s, nil, degree
-		case q.followReload(s.tenant): // its new limits may hold it back
+		case q.applyReload(s.tenant): // its new limits may hold it back
 		case m != nil && degree == journal.Alone && q.recallIfBlocked(s, m):
 		case m == nil || degree != journal.Shared:
 			return s, m, degree
-		case q.locks.needs(m) != "" && q.recallInherited(s):
+		case q.locks.neededLock(m) != "" && q.recallInherited(s):
 		case m.dueAt(&q.clock) <= q.at && q.locks.block(s, m):
 			q.refresh(s)
 			steps-- // this is cheap, and the window bounds it
-		case !q.putOff(s, m):
+		case !q.postpone(s, m):
 			return s, m, degree
 		}
 	}
@@ -123,20 +123,20 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 		weight = q.weightOf(m, s.tenant)
 	}
 	ticket := q.sched.start(q.elapsed(), s, weight, cost)
-	q.remove(s, m)
+	q.popMessage(s, m)
 	q.decideOn(m, journal.Op{
 		Kind: journal.Out, Seq: m.Seq, Line: m.Line, Delivery: to.Delivery, Attempt: got.Attempt, Fence: to.Fence, Plain: m.ID == "",
 		Terms: journal.Terms{Started: q.at, Timeout: got.TimeLimit, Surcharge: cost - 1}, At: m.expiry(), Lock: q.locks.nameToHold(m),
 	})
-	q.locks.started(s, q.sched.waitingIn(s.level))
+	q.locks.noteStart(s, q.sched.waitingIn(s.level))
 	if ticket != (fairshare.Ticket{}) {
 		q.jobs.Get(m.Seq).Ticket = ticket
 	}
 	if b.From.Boot != "" {
-		q.setbacks[m.Seq] = b
+		q.previousAttempts[m.Seq] = b
 	}
-	q.accounts.pay(s.tenant, m.Seq, cost)
-	if q.recap(s.tenant) || q.accounts.holds(s.tenant) {
+	q.accounts.chargeStart(s.tenant, m.Seq, cost)
+	if q.updateCapped(s.tenant) || q.accounts.isThrottled(s.tenant) {
 		q.refreshTenant(s.tenant)
 	} else {
 		q.refresh(s)
@@ -146,11 +146,11 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	return got
 }
 
-// room reports whether the queue's limits allow one more message in flight.
-func (q *Queue) room() bool { return !q.crowded() && !q.accounts.holdsQueue() }
+// hasCapacity reports whether the queue's limits allow one more message in flight.
+func (q *Queue) hasCapacity() bool { return !q.isAtInFlightLimit() && !q.accounts.isQueueThrottled() }
 
-// crowded reports whether as many messages are in flight as may be.
-func (q *Queue) crowded() bool {
+// isAtInFlightLimit reports whether as many messages are in flight as may be.
+func (q *Queue) isAtInFlightLimit() bool {
 	most := q.def.Limits.InFlight
 	if q.def.SingleActiveConsumer {
 		most = 1
@@ -160,7 +160,7 @@ func (q *Queue) crowded() bool {
 
 // Tight reports whether a limit on messages in flight may hold something back, so that a settlement makes room for it.
 func (q *Queue) Tight() bool {
-	return q.full > 0 || q.crowded() || q.reserved(q.def.Levels-1) || isolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Blocked() > 0
+	return q.cappedTenants > 0 || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Blocked() > 0
 }
 
 // HasWork reports whether a take would find something now, or soon, when it was read.
@@ -169,10 +169,10 @@ func (q *Queue) HasWork(now time.Time) bool { return q.HasWorkFor(now, AcceptsAl
 // HasWorkFor is HasWork for a take that may not accept all isolated jobs.
 func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	q.advance(now)
-	if q.paused || !q.room() {
+	if q.paused || !q.hasCapacity() {
 		return false
 	}
-	if q.overdue() {
+	if q.hasOverdueTimers() {
 		return true
 	}
 	s, _, _ := q.choose(accepts)
@@ -182,19 +182,19 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 // peek returns the share whose turn it is, and its message if that was read. Messages that must not start are finished on the way.
 func (q *Queue) peek() (*share, *Message) {
 	for steps := 0; ; steps++ {
-		q.followLocks()
+		q.refreshLockOffers()
 		level, ok := q.nextLevel()
-		if !ok || q.overdueAt(level) {
+		if !ok || q.hasOverdueTimersAt(level) {
 			return nil, nil
 		}
 		s := q.shares[shareKey{level, q.sched.next(q.elapsed(), level)}]
-		m, l := q.first(s)
+		m, l := q.firstMessage(s)
 		switch {
-		case steps == turnSteps:
+		case steps == maxPerStep:
 			q.effects.Resume = true
 			return s, nil
 		case m != nil && !q.admit(m):
-		case m != nil && q.verdictOn(m) == sources.InDoubt:
+		case m != nil && q.sourceVerdict(m) == sources.InDoubt:
 			return s, nil // it keeps its turn, as while it is being read
 		case m != nil && m.Seq != s.order:
 			q.refresh(s) // now it is known where it stands among the others
@@ -214,23 +214,23 @@ func (q *Queue) peek() (*share, *Message) {
 	}
 }
 
-// remove takes the first message of a share out of the window, unless it came back.
-func (q *Queue) remove(s *share, m *Message) {
+// popMessage takes the first message of a share out of the window, unless it came back.
+func (q *Queue) popMessage(s *share, m *Message) {
 	if s.jobs.Count(jobs.Ready) > 0 && q.jobs.IsReady(m.Seq) {
 		return
 	}
 	if s.locks != nil && q.locks.table.IsBlocked(m.Seq) { // it has left the window before
-		q.left(q.lineOf(m.Line), m)
+		q.uncountWaiting(q.lineOf(m.Line), m)
 		return
 	}
 	l := s.firstLine()
 	q.backlog.Pop(l)
-	q.left(l, m)
+	q.uncountWaiting(l, m)
 }
 
 // weightOf returns the weight of a message: its operator's, the definition's, or its own.
 func (q *Queue) weightOf(m *Message, t *tenant) fairshare.Weight {
-	if w, ok := q.given(t); ok {
+	if w, ok := q.configuredWeight(t); ok {
 		return w
 	}
 	if m.Weight > 0 {
@@ -239,8 +239,8 @@ func (q *Queue) weightOf(m *Message, t *tenant) fairshare.Weight {
 	return fairshare.One
 }
 
-// given is the weight that is set for a tenant.
-func (q *Queue) given(t *tenant) (fairshare.Weight, bool) {
+// configuredWeight is the weight that is set for a tenant.
+func (q *Queue) configuredWeight(t *tenant) (fairshare.Weight, bool) {
 	if w, ok := q.weights[t.key]; ok {
 		return w, true
 	}

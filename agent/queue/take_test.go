@@ -24,7 +24,7 @@ func BenchmarkTurns(b *testing.B) {
 }
 
 func TestBackoffsThatEndTogetherTakeShortSteps(t *testing.T) {
-	const all = 2*turnSteps + 1
+	const all = 2*maxPerStep + 1
 	s := newStream(t, fair(1))
 	s.publish(repeat(all, "p0.a")...)
 	for _, m := range s.next(all) {
@@ -33,7 +33,7 @@ func TestBackoffsThatEndTogetherTakeShortSteps(t *testing.T) {
 	ready := 0
 	for next := s.q.Due(s.now); !next.IsZero(); ready = s.q.waitingIn(0) {
 		next = s.q.Due(next)
-		if n := s.q.waitingIn(0) - ready; n == 0 || n > turnSteps {
+		if n := s.q.waitingIn(0) - ready; n == 0 || n > maxPerStep {
 			t.Fatalf("one step ends %d backoffs", n)
 		}
 	}

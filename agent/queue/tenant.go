@@ -12,25 +12,25 @@ type tenant struct {
 	key         string
 	plan        config.Plan
 	planVersion uint32 // see reload
-	most        int    // messages in flight; 0: any number
-	pace        pace
-	heard       fairshare.Weight // on the latest message that had one; for status
+	maxInFlight int    // messages in flight; 0: any number
+	bucket      tokenBucket
+	lastWeight  fairshare.Weight // on the latest message that had one; for status
 	shares      []*share         // by ascending level
 
 	nextStart   journal.Instant // no job starts earlier; see accounts.updateNextStart
-	reminder    journal.Instant // of its earliest timer
-	remindedIn  int             // the highest level that has this timer
+	timerAt     journal.Instant // of its earliest timer
+	timerLevel  int             // the highest level that has this timer
 	quarantined bool            // its jobs run alone, one at a time in each level
 	capped      bool            // it has as many jobs in flight as it may; see recap
 
-	odds odds
+	crashStats crashStats
 
-	marked    bool // see census
-	standings [rankings]standing
+	dirty bool // see census
+	ranks [numRankings]rank
 }
 
-func (t *tenant) name() string                   { return t.key }
-func (t *tenant) standingIn(which int) *standing { return &t.standings[which] }
+func (t *tenant) name() string           { return t.key }
+func (t *tenant) rankIn(which int) *rank { return &t.ranks[which] }
 
 // sum adds up a count over the tenant's levels.
 func (t *tenant) sum(count func(*jobs.Counts) int) (n int) {
@@ -58,17 +58,17 @@ func (t *tenant) blocked() (n int) {
 	return n
 }
 
-// recap compares what a tenant has in flight with its limit, and reports whether the limit has begun or ceased to bind.
-func (q *Queue) recap(t *tenant) bool {
-	capped := t.most > 0 && t.inFlight() >= t.most
+// updateCapped compares what a tenant has in flight with its limit, and reports whether the limit has begun or ceased to bind.
+func (q *Queue) updateCapped(t *tenant) bool {
+	capped := t.maxInFlight > 0 && t.inFlight() >= t.maxInFlight
 	if capped == t.capped {
 		return false
 	}
 	t.capped = capped
 	if capped {
-		q.full++
+		q.cappedTenants++
 	} else {
-		q.full--
+		q.cappedTenants--
 	}
 	return true
 }

@@ -59,7 +59,7 @@ func TestAProfileHasEveryBudgetAndHold(t *testing.T) {
 	f := newFleet(t, twoPlans(), 0, 0)
 	f.publishCosting(5, "p0.a", 40)
 	got := f.expect(3, api.HeldByInFlight)
-	f.say(got[0], Settlement{Result: Snooze, Delay: time.Hour, WholeKey: true})
+	f.settleWith(got[0], Settlement{Result: Snooze, Delay: time.Hour, WholeKey: true})
 	f.q.Control(api.QueueControls{Paused: new(api.Said)})
 	p := f.q.Profile(f.now, "a")
 	holds := ""
@@ -83,7 +83,7 @@ func TestASnoozeCanBeLifted(t *testing.T) {
 		for _, key := range []*string{nil, new("a")} {
 			f := newFleet(t, def, 0, 0)
 			f.publish("p0.a", "p0.a")
-			f.say(f.next(1)[0], Settlement{Result: Snooze, Delay: year, WholeKey: true, WholeQueue: key == nil})
+			f.settleWith(f.next(1)[0], Settlement{Result: Snooze, Delay: year, WholeKey: true, WholeQueue: key == nil})
 			f.failover()
 			if got := f.next(2); len(got) > 0 || f.q.Unsnooze(f.now, new("b")) || key != nil && f.q.Unsnooze(f.now, nil) {
 				t.Fatalf("%v started, or another snooze was lifted", lines(got))
@@ -106,7 +106,7 @@ func TestASnoozeCanBeLifted(t *testing.T) {
 func TestASnoozedQueueStartsNothing(t *testing.T) {
 	f := newFleet(t, fair(2), 0, 0)
 	f.publish("p1.a", "p1.b")
-	f.say(f.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true, WholeQueue: true})
+	f.settleWith(f.next(1)[0], Settlement{Result: Snooze, Delay: time.Minute, WholeKey: true, WholeQueue: true})
 	f.publish("p0.c")
 	f.failover()
 	if f.expect(0, api.HeldBySnooze); f.q.Due(f.now).Sub(f.now) != time.Minute || !f.q.NeedsIsolation(f.now) {
@@ -122,7 +122,7 @@ func TestSnoozesAreNoWork(t *testing.T) {
 	for _, how := range []Settlement{{Result: Snooze}, {Result: Snooze}, {Result: Ack}} {
 		m := s.next(1)[0]
 		s.now = s.now.Add(map[Result]time.Duration{Snooze: 10 * time.Millisecond, Ack: 600 * time.Millisecond}[how.Result])
-		s.say(m, how)
+		s.settleWith(m, how)
 	}
 	if u := s.q.Profile(s.now, "a").Usage; u.RecentRunSeconds/u.RecentEnded != 0.6 || u.RecentSnoozed != 2 || u.SnoozedSeconds != 0.02 {
 		t.Errorf("%+v", u)
@@ -154,7 +154,7 @@ func TestAnErasedTenantsMessagesGoFirst(t *testing.T) {
 			if !f.q.Erased("gone", ended) || f.q.Erased("gone", f.now) || f.q.Erased("stays", ended) {
 				t.Error("other jobs are hidden than those that the tenant had")
 			}
-			if f.q.GiveUp(f.now.Add(erasedFor + 2*time.Hour)); f.q.accounts.of("gone") != (journal.Account{}) {
+			if f.q.GiveUp(f.now.Add(erasureRetention + 2*time.Hour)); f.q.accounts.get("gone") != (journal.Account{}) {
 				t.Error("the erasure is remembered for ever")
 			}
 		}
@@ -191,7 +191,7 @@ func TestWhatWasForgivenIsNotRefunded(t *testing.T) {
 		if test.failover {
 			f.failover()
 		}
-		f.say(job, Settlement{Result: Ack, Cost: &test.actual})
+		f.settleWith(job, Settlement{Result: Ack, Cost: &test.actual})
 		if spent := f.q.state.Ledger.Queue.Spent; spent != test.spent {
 			t.Errorf("%+v: %d are spent", test, spent)
 		}
@@ -202,8 +202,8 @@ func TestAnOlderLeadersSnoozeCanBeLifted(t *testing.T) {
 	f := newFleet(t, fair(1), 0, 0)
 	f.publish("p0.a", "p0.a")
 	got := f.next(2)
-	f.say(got[0], Settlement{Result: Snooze, Delay: 1000 * time.Hour, WholeKey: true})
-	f.say(got[1], Settlement{Result: Snooze, Delay: time.Hour})
+	f.settleWith(got[0], Settlement{Result: Snooze, Delay: 1000 * time.Hour, WholeKey: true})
+	f.settleWith(got[1], Settlement{Result: Snooze, Delay: time.Hour})
 	b := f.q.state.Back[1]
 	b.Past.Scope = 0
 	f.q.state.Back[1] = b
@@ -217,7 +217,7 @@ func TestAnOlderLeadersSnoozeCanBeLifted(t *testing.T) {
 func TestAnErasedMessageWithAnIDStaysForTheWindow(t *testing.T) {
 	for failover, kept := range map[bool]int{false: 100, true: 200} { // a new leader does not know which messages have ids
 		def := fair(1)
-		def.DedupWindow = 2 * erasedFor
+		def.DedupWindow = 2 * erasureRetention
 		f := newFleet(t, def, 0, 0)
 		f.publish("p0.stays")
 		f.next(1)
@@ -287,8 +287,8 @@ func TestOnlyErasedTenantsWithMessagesAreSearchedFor(t *testing.T) {
 	for i := range 100 {
 		f.q.Erase(f.now, fmt.Sprint("gone", i), f.last)
 	}
-	f.q.cleaner.siftErased(f.now, func(_ uint64, m journal.Remain) bool { return m.Line == "p0.gone8" })
-	if e := f.q.cleaner.erasures; !slices.Equal(e.stored, []erasedRun{{"gone7", 2}}) || len(e.held) != 1 || e.held[0].key != "gone8" {
+	f.q.cleaner.classifyErased(f.now, func(_ uint64, m journal.Remain) bool { return m.Line == "p0.gone8" })
+	if e := f.q.cleaner.erasures; !slices.Equal(e.removable, []erasedRun{{"gone7", 2}}) || len(e.deferred) != 1 || e.deferred[0].key != "gone8" {
 		t.Errorf("%+v", e)
 	}
 }
@@ -304,7 +304,7 @@ func TestSnoozesDoNotSuggestSharingByTime(t *testing.T) {
 			if s.now = s.now.Add(10 * time.Millisecond); m.Key == "slow" {
 				s.now, how.Result = s.now.Add(time.Second), Ack
 			}
-			s.say(m, how)
+			s.settleWith(m, how)
 		}
 		if got := s.q.Numbers(s.now, 5).Suggestion; (got != "") != suggests {
 			t.Errorf("after each %s: %q", result, got)

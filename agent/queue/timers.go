@@ -11,14 +11,14 @@ import (
 // zero time is never.
 func (q *Queue) Due(now time.Time) time.Time {
 	q.advance(now)
-	if len(q.census.marked) >= turnSteps { // so that they never add up to a long step
+	if len(q.totals.dirty) >= maxPerStep { // so that they never add up to a long step
 		q.recount()
 	}
 	next := sooner(q.nextTimer(q.def.Levels-1), q.fromWall(q.deadlines.Next()))
 	if next != 0 && next <= q.at {
 		return q.now.Add(overduePause)
 	}
-	if q.accounts.holdsQueue() {
+	if q.accounts.isQueueThrottled() {
 		next = sooner(next, q.accounts.nextStart)
 	}
 	return q.timeOf(next)
@@ -52,19 +52,19 @@ func (q *Queue) nextTimer(lowest int) (next journal.Instant) {
 	return next
 }
 
-// overdueAt reports whether fireTimers has left timers of a level or a higher one for its next call. Nothing of that level starts until
+// hasOverdueTimersAt reports whether fireTimers has left timers of a level or a higher one for its next call. Nothing of that level starts until
 // then, because one of their jobs may come first.
-func (q *Queue) overdueAt(level int) bool {
+func (q *Queue) hasOverdueTimersAt(level int) bool {
 	next := q.nextTimer(level)
 	return next != 0 && next <= q.at
 }
 
-// overdue is overdueAt for any level.
-func (q *Queue) overdue() bool { return q.overdueAt(q.def.Levels - 1) }
+// hasOverdueTimers is hasOverdueTimersAt for any level.
+func (q *Queue) hasOverdueTimers() bool { return q.hasOverdueTimersAt(q.def.Levels - 1) }
 
-// fireTimers handles at most turnSteps jobs and tenants whose time has come, the highest level first.
+// fireTimers handles at most maxPerStep jobs and tenants whose time has come, the highest level first.
 func (q *Queue) fireTimers() {
-	left := turnSteps
+	left := maxPerStep
 	for level := range q.def.Levels {
 		for left > 0 && (q.fireJob(level) || q.fireRefill(level)) {
 			left--
@@ -91,7 +91,7 @@ func (q *Queue) fireJob(level int) bool {
 	from := jobs.BackingOff
 	if j.State == jobs.Revoking {
 		from = jobs.Running
-		q.announce(j.Seq)
+		q.announceRevocation(j.Seq)
 	}
 	q.refresh(shareOfJob(j))
 	if q.observer != nil {
@@ -102,7 +102,7 @@ func (q *Queue) fireJob(level int) bool {
 
 func (q *Queue) fireRefill(level int) bool {
 	t, ok := q.accounts.refills[level].Take(q.now)
-	if ok && t.reminder <= q.at && len(t.shares) > 0 {
+	if ok && t.timerAt <= q.at && len(t.shares) > 0 {
 		q.accounts.updateNextStart(t)
 		q.refreshTenant(t)
 	}

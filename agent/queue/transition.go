@@ -63,7 +63,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		}
 		return // it is not about a job
 	}
-	q.locks.follow(op.Seq, &was, lock, is)
+	q.locks.syncJob(op.Seq, &was, lock, is)
 	if was.State == jobs.Fresh {
 		q.deadlines.Remove(op.Seq)
 	}
@@ -71,12 +71,12 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		q.rereads.drop(op.Seq)
 	}
 	if was.State.HasSlot() && !is.HasSlot() {
-		delete(q.setbacks, op.Seq)
+		delete(q.previousAttempts, op.Seq)
 		held := max(q.at.Sub(was.Since), 0)
 		q.sched.end(q.elapsed(), &was, held)
 		q.usage.end(q.at, was.Group.Level, q.keyOf(shareOfJob(&was), op.Line), held)
 		if was.Isolation == journal.Alone {
-			q.isolation.leftAlone(op.Seq)
+			q.isolation.noteAloneEnded(op.Seq)
 		}
 	}
 	if is == jobs.GivenUp {
@@ -92,7 +92,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 func (q *Queue) resetJobs() {
 	q.sched = newScheduler(&q.def)
 	q.isolation.reset(q.def.Levels, q.sched)
-	q.census = newCensus(q.def.Levels)
+	q.totals = newTenantTotals(q.def.Levels)
 	q.usage.reset(q.at, q.def.Levels)
 	q.accounts.reset(q.keyed)
 	q.jobs.Reset(q.def.Levels)
@@ -120,7 +120,7 @@ func (h host) Moved(subject string, from, to jobs.State) {
 	var change tally
 	change.add(from, -1)
 	change.add(to, 1)
-	h.census.unkeyed.add(AddressOf(&h.def, subject).Key, change)
+	h.totals.unkeyed.add(AddressOf(&h.def, subject).Key, change)
 }
 
 // Loaded counts a job that was started or put off under an earlier leader or definition.
@@ -130,10 +130,10 @@ func (h host) Loaded(j *jobs.Job) {
 		return
 	}
 	s := shareOfJob(j)
-	weight, _ := h.given(s.tenant)
+	weight, _ := h.configuredWeight(s.tenant)
 	h.sched.resume(h.elapsed(), s, weight)
 	h.usage.resume(h.at, s.level, h.keyOf(s, j.Subject))
-	h.recap(s.tenant)
+	h.updateCapped(s.tenant)
 }
 
 // inFlight yields the jobs that have a slot.

@@ -18,8 +18,8 @@ type Usage = api.Usage
 
 const (
 	halfLife = 30 * time.Second
-	// meteredTenants bounds how many tenants without jobs in flight are counted. Beyond it, the half with the least recent time goes.
-	meteredTenants = 1 << 14
+	// maxIdleMeters bounds how many tenants without jobs in flight are counted. Beyond it, the half with the least recent time goes.
+	maxIdleMeters = 1 << 14
 )
 
 // meter keeps a Usage. No decision depends on it.
@@ -92,13 +92,13 @@ func (u *meters) reset(now journal.Instant, levels int) {
 	}
 }
 
-// of returns the meters that count a job, up to date.
-func (u *meters) of(now journal.Instant, level int, key string) [3]*meter {
+// forJob returns the meters that count a job, up to date.
+func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
 	if u.last == nil || u.last.key != key {
 		u.last = u.tenants[key]
 	}
 	if u.last == nil {
-		u.makeRoom(now)
+		u.evictIdle(now)
 		u.last = newMeter(now, key)
 		u.tenants[key] = u.last
 	}
@@ -109,8 +109,8 @@ func (u *meters) of(now journal.Instant, level int, key string) [3]*meter {
 	return all
 }
 
-func (u *meters) makeRoom(now journal.Instant) {
-	if len(u.tenants) < meteredTenants+u.busy {
+func (u *meters) evictIdle(now journal.Instant) {
+	if len(u.tenants) < maxIdleMeters+u.busy {
 		return
 	}
 	idle := make([]*meter, 0, len(u.tenants))
@@ -121,13 +121,13 @@ func (u *meters) makeRoom(now journal.Instant) {
 		}
 	}
 	u.busy = len(u.tenants) - len(idle)
-	slices.SortFunc(idle, busier)
-	for _, m := range idle[min(len(idle), meteredTenants/2):] {
+	slices.SortFunc(idle, compareByRecentTime)
+	for _, m := range idle[min(len(idle), maxIdleMeters/2):] {
 		delete(u.tenants, m.key)
 	}
 }
 
-func busier(a, b *meter) int {
+func compareByRecentTime(a, b *meter) int {
 	if a.RecentSeconds != b.RecentSeconds {
 		return cmp.Compare(b.RecentSeconds, a.RecentSeconds)
 	}
@@ -140,8 +140,8 @@ func (u *meters) busiest(now journal.Instant, n int) (top []*meter) {
 		return nil
 	}
 	for _, m := range u.tenants { // kept in order
-		if m.update(now); len(top) < n || busier(m, top[n-1]) < 0 {
-			i, _ := slices.BinarySearchFunc(top, m, busier)
+		if m.update(now); len(top) < n || compareByRecentTime(m, top[n-1]) < 0 {
+			i, _ := slices.BinarySearchFunc(top, m, compareByRecentTime)
 			top = slices.Insert(top[:min(len(top), n-1)], i, m)
 		}
 	}
@@ -149,13 +149,13 @@ func (u *meters) busiest(now journal.Instant, n int) (top []*meter) {
 }
 
 func (u *meters) resume(now journal.Instant, level int, key string) {
-	for _, m := range u.of(now, level, key) {
+	for _, m := range u.forJob(now, level, key) {
 		m.running++
 	}
 }
 
 func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration) {
-	for _, m := range u.of(now, got.Level, got.Key) {
+	for _, m := range u.forJob(now, got.Level, got.Key) {
 		m.weight = got.Weight
 		m.running++
 		m.Started++
@@ -167,7 +167,7 @@ func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration)
 }
 
 func (u *meters) end(now journal.Instant, level int, key string, held time.Duration) {
-	for _, m := range u.of(now, level, key) {
+	for _, m := range u.forJob(now, level, key) {
 		m.running--
 		m.Ended++
 		m.RunSeconds += held.Seconds()
@@ -177,7 +177,7 @@ func (u *meters) end(now journal.Instant, level int, key string, held time.Durat
 // settle counts the outcome of a delivery.
 func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlement, cost int64) {
 	held := max(now.Sub(j.Since), 0).Seconds()
-	for _, m := range u.of(now, j.Group.Level, key) {
+	for _, m := range u.forJob(now, j.Group.Level, key) {
 		if s.Result != Snooze && s.Result != Unused {
 			m.RecentEnded++
 			m.RecentRunSeconds += held

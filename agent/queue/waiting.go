@@ -11,8 +11,8 @@ type subjectCounts struct {
 	bySubject map[string]int // only where tenants are not told apart
 }
 
-// count adds to the waiting messages of a subject.
-func (q *Queue) count(subject string, n int) {
+// addWaiting adds to the waiting messages of a subject.
+func (q *Queue) addWaiting(subject string, n int) {
 	if n == 0 {
 		return
 	}
@@ -29,7 +29,7 @@ func (q *Queue) count(subject string, n int) {
 	} else {
 		c.bySubject[subject] = before + n
 	}
-	q.census.unkeyed.add(a.Key, tally{waiting: max(before+n, 0) - max(before, 0)})
+	q.totals.unkeyed.add(a.Key, tally{waiting: max(before+n, 0) - max(before, 0)})
 }
 
 // waitingSubjects walks through the subjects that have a count.
@@ -50,16 +50,16 @@ func (q *Queue) Saw(at journal.Mark) {
 // Stored notes a new message, behind all others, and the plan that it names for its tenant; "" is none.
 func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	q.Saw(at)
-	q.learn(subject, at, plan)
+	q.learnPlan(subject, at, plan)
 	if at.Seq <= q.Known() {
 		return
 	}
 	l := q.lineOf(subject)
 	before := l.Waiting()
 	q.backlog.Stored(l, at.Seq)
-	q.count(subject, l.Waiting()-before)
+	q.addWaiting(subject, l.Waiting()-before)
 	s := shareOfLine(l)
-	q.census.mark(s.tenant)
+	q.totals.markDirty(s.tenant)
 	if !s.awake {
 		q.refresh(s)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// turnSteps bounds how many items of one kind a call handles: expired messages, outdated turns, timers, subjects of a listing.
-const turnSteps = 1024
+// maxPerStep bounds how many items of one kind a call handles: expired messages, outdated turns, timers, subjects of a listing.
+const maxPerStep = 1024
 
 // Read says what to read from the stream: messages that a filter covers, in order, from a sequence on; or, without a filter, the
 // one with that sequence.
@@ -58,9 +58,9 @@ func (q *Queue) ReadsAhead() bool { return q.backlog.Waiting() > 0 || q.rereads.
 
 // Reads returns the reads that the queue needs now. Answer each with [Queue.Got].
 func (q *Queue) Reads() []Read {
-	q.followLocks()
+	q.refreshLockOffers()
 	q.locks.readScans()
-	reads := q.readAgain()
+	reads := q.nextRereads()
 	ahead := q.backlog.Reads(q.def.Levels)
 	for i := range ahead {
 		r := &ahead[i]
@@ -76,13 +76,13 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	items := make([]backlog.Item, len(messages))
 	for i := len(messages) - 1; i >= 0; i-- { // the newest first, so that each tenant's plan is decided once
 		m := messages[i]
-		q.learn(m.Line, m.Mark(), m.Plan)
+		q.learnPlan(m.Line, m.Mark(), m.Plan)
 		q.watchExpiry(m)
-		q.locks.see(m)
+		q.locks.noteMessage(m)
 		items[i] = backlog.Item{Seq: m.Seq, Subject: m.Line, Size: m.Size, Value: m}
 	}
 	if r.ahead == nil {
-		q.gotOne(r.From, messages, complete)
+		q.handleReread(r.From, messages, complete)
 		return
 	}
 	q.backlog.Got(r.ahead, items, complete)
@@ -95,8 +95,8 @@ func (q *Queue) Audit() { q.backlog.Audit(q.state.Finished.Floor()) }
 // TakeWriteOff reports whether an audit has given up on a message since the last call: it was counted, but no read finds it.
 func (q *Queue) TakeWriteOff() bool { return q.backlog.TakeWriteOff() }
 
-// waitingAt is how many messages of a level were never handed out.
-func (q *Queue) waitingAt(level int) (n int) {
+// freshIn is how many messages of a level were never handed out.
+func (q *Queue) freshIn(level int) (n int) {
 	for _, c := range q.backlog.Classes() {
 		if c.Level == level {
 			n += c.Waiting()
@@ -105,18 +105,18 @@ func (q *Queue) waitingAt(level int) (n int) {
 	return n
 }
 
-// left takes a message that is about to stop waiting out of the counts.
-func (q *Queue) left(l *backlog.Line, m *Message) {
+// uncountWaiting takes a message that is about to stop waiting out of the counts.
+func (q *Queue) uncountWaiting(l *backlog.Line, m *Message) {
 	q.backlog.Left(l, m.Seq)
 	if m.Seq <= q.Known() {
-		q.count(m.Line, -1)
+		q.addWaiting(m.Line, -1)
 	}
 }
 
-// sweep takes messages off the front of a share's lines that were removed while they were in memory.
-func (q *Queue) sweep(s *share) {
+// dropRemoved takes messages off the front of a share's lines that were removed while they were in memory.
+func (q *Queue) dropRemoved(s *share) {
 	for _, l := range s.lines {
-		for l.Buffered() > 0 && l.Head().Seq <= q.swept && !q.Waits(l.Head().Seq) {
+		for l.Buffered() > 0 && l.Head().Seq <= q.removedUpTo && !q.Waits(l.Head().Seq) {
 			q.backlog.Pop(l)
 		}
 	}

@@ -99,11 +99,11 @@ func TestExpiryTakesShortSteps(t *testing.T) {
 	}
 	s.list()
 	s.fill()
-	if s.q.HasWork(s.now); len(taken(&s.effects().Ops)) > turnSteps || !taken(&s.effects().Resume) {
+	if s.q.HasWork(s.now); len(takeAndReset(&s.effects().Ops)) > maxPerStep || !takeAndReset(&s.effects().Resume) {
 		t.Error("one step expires the whole window")
 	}
 	s.publish("p0.a")
-	if got := s.next(1); len(got) != 1 || len(taken(&s.effects().Ops)) != 1 {
+	if got := s.next(1); len(got) != 1 || len(takeAndReset(&s.effects().Ops)) != 1 {
 		t.Errorf("the high job waits for expiry: %v", lines(got))
 	}
 	if s.next(1); s.q.state.Finished.Floor() != expired+1 {

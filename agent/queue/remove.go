@@ -24,8 +24,8 @@ func (q *Queue) Remove(m *Message, why string) bool {
 		return false
 	}
 	l := q.lineOf(m.Line)
-	q.left(l, m)
-	q.swept = max(q.swept, m.Seq)
+	q.uncountWaiting(l, m)
+	q.removedUpTo = max(q.removedUpTo, m.Seq)
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: m.Line, Why: why, Plain: m.ID == "" && m.StandIn == "", Unseen: m.StandIn != ""})
 	q.freeID(m, why)
 	q.refresh(shareOfLine(l))

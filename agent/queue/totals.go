@@ -7,10 +7,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 )
 
-// census keeps sums and rankings over all tenants. A change only marks its tenant; the next question recounts the marked ones. So a
+// tenantTotals keeps sums and rankings over all tenants. A change only marks its tenant; the next question recounts the marked ones. So a
 // question costs in proportion to what has changed since the last one, however many tenants there are.
-type census struct {
-	marked   []*tenant
+type tenantTotals struct {
+	dirty    []*tenant
 	runnable []int            // by level: jobs that no limit of their tenant holds
 	bySize   ranking[*tenant] // tenants that have jobs
 	byHeld   ranking[*tenant] // tenants that a limit holds, by what waits
@@ -23,11 +23,11 @@ const (
 	sizeRanking = iota
 	heldRanking
 	ageRanking
-	rankings
+	numRankings
 )
 
-func newCensus(levels int) census {
-	return census{
+func newTenantTotals(levels int) tenantTotals {
+	return tenantTotals{
 		runnable: make([]int, levels),
 		bySize:   ranking[*tenant]{which: sizeRanking},
 		byHeld:   ranking[*tenant]{which: heldRanking},
@@ -36,32 +36,32 @@ func newCensus(levels int) census {
 	}
 }
 
-// mark notes that a tenant's jobs or limits may have changed.
-func (c *census) mark(t *tenant) {
-	if !t.marked {
-		t.marked = true
-		c.marked = append(c.marked, t)
+// markDirty notes that a tenant's jobs or limits may have changed.
+func (c *tenantTotals) markDirty(t *tenant) {
+	if !t.dirty {
+		t.dirty = true
+		c.dirty = append(c.dirty, t)
 	}
 }
 
 // recount brings the census up to date.
 func (q *Queue) recount() {
-	q.followLocks()
-	for _, t := range q.census.marked {
-		t.marked = false
+	q.refreshLockOffers()
+	for _, t := range q.totals.dirty {
+		t.dirty = false
 		q.recountTenant(t)
 	}
-	q.census.marked = nil
+	q.totals.dirty = nil
 }
 
 func (q *Queue) recountTenant(t *tenant) {
-	c := &q.census
-	room := t.pace.atOnce(math.MaxInt)
-	if t.most > 0 {
-		room = max(min(room, t.most-t.inFlight()), 0)
+	c := &q.totals
+	capacity := t.bucket.capToBurst(math.MaxInt)
+	if t.maxInFlight > 0 {
+		capacity = max(min(capacity, t.maxInFlight-t.inFlight()), 0)
 	}
 	if t.quarantined {
-		room = min(room, 1)
+		capacity = min(capacity, 1)
 	}
 	var size, held, age int64
 	for _, s := range t.shares {
@@ -69,8 +69,8 @@ func (q *Queue) recountTenant(t *tenant) {
 		size += int64(waiting + s.jobs.Len() - s.jobs.Count(jobs.Ready))
 		held += int64(waiting)
 		if first := s.firstRunnable(); first != 0 && waiting > 0 {
-			runnable = min(max(waiting-s.locks.Blocked(), 0), room)
-			room -= runnable
+			runnable = min(max(waiting-s.locks.Blocked(), 0), capacity)
+			capacity -= runnable
 			age = max(age, math.MaxInt64-int64(first))
 		}
 		c.runnable[s.level] += runnable - s.runnable
@@ -82,7 +82,7 @@ func (q *Queue) recountTenant(t *tenant) {
 	case api.HeldByLock:
 		held = int64(t.blocked())
 	case api.HeldBySnooze: // the job that caused it may be the only one
-		held += int64(t.sum(later))
+		held += int64(t.sum(countLater))
 	}
 	c.bySize.set(t, size)
 	c.byHeld.set(t, held)
@@ -94,7 +94,7 @@ func (s *share) firstRunnable() (seq uint64) {
 	if s.awake {
 		seq = s.order
 	}
-	for _, degree := range isolated {
+	for _, degree := range isolationDegrees {
 		if first := s.jobs.NextReady(degree, 0); s.inLane[degree] && (seq == 0 || first < seq) {
 			seq = first
 		}

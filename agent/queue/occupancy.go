@@ -4,10 +4,10 @@ import "github.com/fairlead/fairlead/agent/journal"
 
 // Company is the jobs that one process runs together. The zero value has none.
 type Company struct {
-	Jobs  int
-	Slots int // how many jobs the process can run, as far as is known
-	alone int // jobs that must have no company
-	doubt int // the sum of the suspects' weights
+	Jobs          int
+	Slots         int // how many jobs the process can run, as far as is known
+	alone         int // jobs that must have no company
+	suspectWeight int // the sum of the suspects' weights
 }
 
 // Risk is what a job asks of its company.
@@ -35,7 +35,7 @@ func (c *Company) Accepts() Accepts {
 	switch {
 	case c.Jobs == 0:
 		return AcceptsAlone
-	case c.doubt < max(c.Slots, 1):
+	case c.suspectWeight < max(c.Slots, 1):
 		return AcceptsSuspect
 	}
 	return AcceptsShared
@@ -56,7 +56,7 @@ func (c *Company) Leave(r Risk) { c.add(r, -1) }
 
 func (c *Company) add(r Risk, n int) {
 	c.Jobs += n
-	c.doubt += n * r.weight()
+	c.suspectWeight += n * r.weight()
 	if r.Isolation == journal.Alone {
 		c.alone += n
 	}

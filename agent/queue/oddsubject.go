@@ -7,8 +7,8 @@ import (
 )
 
 // OddPart says which part makes a subject's [Address] odd: "level" or "key".
-func OddPart(def *config.Queue, line string) string {
-	if class, _, _ := strings.Cut(line, "."); AddressOf(def, class).Odd {
+func OddPart(def *config.Queue, subject string) string {
+	if class, _, _ := strings.Cut(subject, "."); AddressOf(def, class).Odd {
 		return "level"
 	}
 	return "key"

@@ -4,7 +4,7 @@ import "time"
 
 // Chores does one step of the work that [Queue.Define], [Queue.Reload] and [Queue.GiveUp] have left, and reports whether there is more.
 func (q *Queue) Chores(now time.Time) (more bool) {
-	done := q.loadJobs() && q.continueReload() && q.loseSilent() && q.accounts.dropExpired() && q.delayed.Upkeep(turnSteps)
+	done := q.loadJobs() && q.continueReload() && q.reclaimFromSilent() && q.accounts.dropExpired() && q.delayed.Upkeep(maxPerStep)
 	q.Due(now)
 	return !done
 }
@@ -14,6 +14,6 @@ func (q *Queue) Indexing() bool { return q.jobs.Loading() }
 
 // loadJobs indexes some jobs, and reports whether those were all.
 func (q *Queue) loadJobs() bool {
-	q.jobs.Load(turnSteps)
+	q.jobs.Load(maxPerStep)
 	return !q.jobs.Loading()
 }
