@@ -5,39 +5,44 @@ import (
 	"time"
 )
 
-// Superfluous is why a job ends that never was one: a second copy of a delayed job or of a source's message, the copy of a delayed
-// job that has ended, or a delayed publish of an id that was taken. Nobody is told of it.
+// Superfluous is the reason for finishing a message that never counted as a job. Such a message is a second copy of a
+// delayed job or of a source stream's message, a copy of a delayed job that has ended, or a delayed publish whose id
+// was taken. Its end is not reported to users.
 const Superfluous = "superfluous"
 
-// Delayed is what a leader has decided about a delayed job, which its handle names. Most delayed jobs have no entry until they are due.
-// Versions without these entries skip them, and decide by the stream of delayed jobs alone.
+// Delayed records the leader's decisions about one delayed job. [State.Delayed] keeps the entries by the job's handle.
+// Most delayed jobs have no entry until they are due. Older versions of Fairlead skip these entries, and decide from
+// the stream of delayed jobs alone.
 type Delayed struct {
 	Line      string  `json:"line"`
-	ID        string  `json:"id,omitempty"`   // its publisher's
-	Kind      string  `json:"kind,omitempty"` // of one that has ended, as are Lock and LockLimit
+	ID        string  `json:"id,omitempty"`   // the id that its publisher set
+	Kind      string  `json:"kind,omitempty"` // Kind, Lock and LockLimit are set once the job has ended
 	Lock      string  `json:"lock,omitempty"`
 	LockLimit int     `json:"lock_limit,omitempty"`
-	Published Instant `json:"published,omitempty"` // 0: unknown, or not needed
-	Holds     Instant `json:"holds,omitempty"`     // until when it holds its id; 0: it does not
+	Published Instant `json:"published,omitempty"` // 0 if unknown or not needed
+	Holds     Instant `json:"holds,omitempty"`     // it holds its id until this time; 0 if it does not hold it
 
 	Entering bool   `json:"entering,omitempty"` // it may be copied into the queue
-	Seq      uint64 `json:"seq,omitempty"`      // the copy that is the job now
-	Why      string `json:"why,omitempty"`      // it has ended while it was delayed
-	Removed  bool   `json:"removed,omitempty"`  // from the stream of delayed jobs
-	// Overwrite is true if its tenant is erased, so that it must not stay on the server's disk.
+	Seq      uint64 `json:"seq,omitempty"`      // the sequence of the copy in the queue that is now the job
+	Why      string `json:"why,omitempty"`      // the reason, if it ended while it was delayed
+	Removed  bool   `json:"removed,omitempty"`  // it was deleted from the stream of delayed jobs
+	// Overwrite is true if the job's tenant was erased, so that its message must be overwritten on the server's disk.
 	Overwrite bool `json:"overwrite,omitempty"`
 
-	// Doubt is true if a copy may turn up that the leader does not know of, or the publisher's claim to the id may still arrive.
+	// Doubt is true while an outcome is unknown: the queue may hold a copy that the leader has not seen, or the
+	// publisher's claim to the id may still arrive.
 	Doubt bool `json:"doubt,omitempty"`
-	// At and Rank are the time of the latest decision, and the queue's newest sequence then. They are 0 where nothing depends on them.
+	// At is the time of the latest decision, and Rank is the queue's newest sequence at that time. Both are 0 if no
+	// rule depends on them.
 	At   Instant `json:"at,omitempty"`
 	Rank uint64  `json:"rank,omitempty"`
 }
 
-// Sweep says that a version has yet to replace the jobs of its id that were published without that wish.
+// Sweep marks a new version of a job that has yet to replace the older jobs with its id that were published without the
+// replace option.
 type Sweep struct {
-	Below  uint64        `json:"below,omitempty"`  // jobs in the queue below this sequence are older
-	Within time.Duration `json:"within,omitempty"` // a job that has waited for so long is not replaced; 0: always
+	Below  uint64        `json:"below,omitempty"`  // jobs in the queue below this sequence are older than the version
+	Within time.Duration `json:"within,omitempty"` // a job that has waited this long is not replaced; 0 means no limit
 }
 
 func (s *State) applyDelay(op *Op) {
@@ -48,7 +53,8 @@ func (s *State) applyDelay(op *Op) {
 	s.Delayed[op.Line] = *op.Delayed
 }
 
-// cutDelayed forgets the copies from a sequence on. Their originals enter again, if they are still stored.
+// cutDelayed forgets the queue's copies of delayed jobs from seq on, because the stream has lost them. The originals
+// enter the queue again if they are still stored.
 func (s *State) cutDelayed(seq uint64) {
 	for handle, d := range s.Delayed { // order does not matter: the entries are independent
 		if d.Seq >= seq {
@@ -59,7 +65,7 @@ func (s *State) cutDelayed(seq uint64) {
 	}
 }
 
-// appendDelay opens the group of a Delay.
+// appendDelay appends the JSON object for a Delay operation to b, without its closing brace.
 func appendDelay(b []byte, op *Op) []byte {
 	b = appendString(append(b, `{"delayed":`...), op.Line)
 	if op.Delayed == nil {

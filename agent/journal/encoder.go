@@ -11,15 +11,18 @@ import (
 )
 
 const (
-	// maxSortedKeys is the largest table that a snapshot writes in order. Order only helps human readers, and sorting is one long step.
+	// maxSortedKeys is the size of the largest map that a snapshot writes in key order. The order only helps human
+	// readers, and sorting a larger map would be one long step.
 	maxSortedKeys = 8192
-	// maxPieceEffort bounds how many entries are visited for one piece without being written.
+	// maxPieceEffort limits how many entries one call of Encoder.Next may visit without writing them, so that the call
+	// stays short.
 	maxPieceEffort = 1 << 15
 )
 
-// Encoder writes a state as it was at one moment, piece by piece, while the state goes on changing.
+// Encoder writes a snapshot of a State as of one moment, piece by piece, while the state keeps changing.
 //
-// It does not copy the tables that grow with the work in hand or with the tenants: [State.Apply] gives it each entry before changing it.
+// It does not copy the maps that grow with the number of jobs or tenants. Instead, [State.Apply] lets the encoder save
+// each entry before changing it, so the snapshot still sees the old value.
 type Encoder struct {
 	state    *State
 	out      *frozenMap[uint64, Running]
@@ -32,14 +35,15 @@ type Encoder struct {
 	locks    *frozenMap[uint64, string]
 
 	steps  []step
-	text   []byte // encoded, and not yet returned
-	effort int    // see maxPieceEffort
+	text   []byte // output that Next has not returned yet
+	effort int    // entries visited in this call of Next; see maxPieceEffort
 }
 
-// step does a small amount of work, and reports whether it has more.
+// step encodes a small part of a snapshot, and reports whether it must be called again.
 type step func() (more bool)
 
-// Snapshot begins to encode the state. One encoder can be open at a time, and no Cut may be applied while it is.
+// Snapshot returns an encoder for the state as it is now. Only one encoder may be open at a time, and no Cut operation
+// may be applied while it is open.
 func (s *State) Snapshot() *Encoder {
 	s.encoder = newEncoder(s)
 	return s.encoder
@@ -54,7 +58,8 @@ func (s *State) Encode() []byte {
 	return e.text
 }
 
-// Next returns the next piece, of at most size bytes, cut between characters. It may be empty. The last one closes the encoder.
+// Next returns the next piece of the snapshot's JSON, which has at most size bytes and does not split a UTF-8
+// character. The piece may be empty. With the last piece, Next closes the encoder.
 func (e *Encoder) Next(size int) (piece []byte, last bool) {
 	e.effort = 0
 	for len(e.text) <= size && len(e.steps) > 0 && e.effort < maxPieceEffort {
@@ -86,7 +91,8 @@ func (e *Encoder) step() {
 	}
 }
 
-// preserve keeps the entries that an operation is about to change.
+// preserve saves the current values of the entries that op is about to change, so that the snapshot does not see the
+// change.
 func (e *Encoder) preserve(op *Op) {
 	switch op.Kind {
 	case Plan:
@@ -95,7 +101,7 @@ func (e *Encoder) preserve(op *Op) {
 		e.newest.preserve(op.Line)
 	case Delay:
 		e.delayed.preserve(op.Line)
-	case Source, Scanned: // the snapshot has them from its first step on
+	case Source, Scanned: // newEncoder has already encoded these fields
 	case Use:
 		e.accounts.preserve(op.Line)
 	case Revoke, Release:
@@ -108,6 +114,7 @@ func (e *Encoder) preserve(op *Op) {
 	}
 }
 
+// newEncoder captures the state s, encodes its small fields at once, and prepares the steps that encode the rest.
 func newEncoder(s *State) *Encoder {
 	e := &Encoder{
 		state: s, out: freeze(s.Out), back: freeze(s.Back), revoked: freeze(s.Ledger.Revoked),
@@ -116,7 +123,7 @@ func newEncoder(s *State) *Encoder {
 	}
 	e.writeOpenObject(s.smallFields())
 	finished, ids := s.Finished.clone(), s.IDs.Clone()
-	obsolete := func(n Newest) bool { // nothing is left to replace
+	obsolete := func(n Newest) bool { // this version has nothing left to replace
 		return n.Seq > 0 && finished.Has(n.Seq) && !ids.Withdrawn.Has(n.Seq) && n.Sweep == nil
 	}
 	e.steps = []step{
@@ -139,7 +146,7 @@ func newEncoder(s *State) *Encoder {
 	return e
 }
 
-// finishedStep writes the runs of one chunk in each step.
+// finishedStep returns the step that writes the set of finished sequences as run lengths, one chunk per call.
 func (e *Encoder) finishedStep(r *runs) step {
 	g := container{e: e, open: `,"finished":[`, end: ']'}
 	return func() bool {
@@ -158,7 +165,7 @@ func (e *Encoder) addIDSteps(addIDSteps IDs) {
 
 func (e *Encoder) addAccountSteps(l Ledger) {
 	head, _ := json.Marshal(struct { // cannot fail: numbers
-		Queue  Account  `json:"queue"` // even if it is zero, so that the tables can begin with a comma
+		Queue  Account  `json:"queue"` // written even if zero, so that the following fields can begin with a comma
 		Starts []Starts `json:"starts,omitempty"`
 	}{l.Queue, l.Starts})
 	e.steps = append(e.steps, e.literalStep(`,"ledger":`+string(head[:len(head)-1])),
@@ -166,7 +173,8 @@ func (e *Encoder) addAccountSteps(l Ledger) {
 		objectStep(e, `,"tenants":{`, e.accounts, nil), e.literalStep("}"))
 }
 
-// undeletedStep writes the finished messages that are still stored. They are kept by sequence and written by line, so it regroups a copy first.
+// undeletedStep returns the step that writes the finished messages that are still stored. Remains keeps them by
+// sequence, but the snapshot lists them by subject, so the step first regroups a copy.
 func (e *Encoder) undeletedStep(r *Remains) step {
 	numbers, subjects := slices.Sorted(maps.Keys(r.chunks)), slices.Clone(r.subjects)
 	chunks := make([][]undeletedEntry, len(numbers))
@@ -200,7 +208,8 @@ func (e *Encoder) undeletedStep(r *Remains) step {
 	}
 }
 
-// deltasStep writes the remains of the lines at some places, one message in each step: a single line can have a million.
+// deltasStep returns the step that writes, for each subject in indexes, the sequence deltas of its finished messages.
+// It writes one message per call, because a single subject can have a million.
 func (e *Encoder) deltasStep(subjects []subjectCount, indexes []int, byIndex [][]uint64) step {
 	all, one := container{e: e, open: `,"remains":{`, end: '}'}, container{e: e, open: ":[", end: ']'}
 	return func() bool {
@@ -221,7 +230,7 @@ func (e *Encoder) deltasStep(subjects []subjectCount, indexes []int, byIndex [][
 	}
 }
 
-// container is an array or an object that is left out while it has no elements.
+// container writes a JSON array or object lazily, so that the field is omitted if it has no elements.
 type container struct {
 	e     *Encoder
 	open  string
@@ -229,7 +238,7 @@ type container struct {
 	begun bool
 }
 
-// beginElement writes what goes before the next element.
+// beginElement writes the container's opening text before the first element, and a comma before each later one.
 func (g *container) beginElement() {
 	if g.begun {
 		g.e.text = append(g.e.text, ',')
@@ -244,7 +253,8 @@ func (g *container) writeNumber(n uint64) {
 	g.e.text = strconv.AppendUint(g.e.text, n, 10)
 }
 
-// close ends the container, and with it the step that writes it.
+// close writes the closing bracket if the container has any elements. It always returns false, so that a step can end
+// by returning its result.
 func (g *container) close() (more bool) {
 	if g.begun {
 		g.e.text = append(g.e.text, g.end)
@@ -253,7 +263,8 @@ func (g *container) close() (more bool) {
 	return false
 }
 
-// tableStep writes one entry in each step. omit may be nil.
+// tableStep returns a step that writes one entry of f per call, between the delimiters open and end. It skips the
+// entries for which omit returns true. omit may be nil.
 func tableStep[K cmp.Ordered, V any](e *Encoder, open string, end byte, f *frozenMap[K, V], omit func(V) bool, write func(K, V)) step {
 	g := container{e: e, open: open, end: end}
 	return func() bool {
@@ -291,7 +302,7 @@ func (e *Encoder) writeValue(v any) {
 	e.text = append(e.text, text...)
 }
 
-// writeOpenObject writes an object without its closing brace.
+// writeOpenObject writes v as a JSON object without its closing brace, so that more fields can follow.
 func (e *Encoder) writeOpenObject(v any) {
 	e.writeValue(v)
 	e.text = e.text[:len(e.text)-1]

@@ -5,21 +5,22 @@ import (
 	"slices"
 )
 
-// requiredVersion marks a record whose features every reader must understand. Agents from before features existed refuse it by its
-// number, and later ones by the names.
+// requiredVersion is the format version of a record whose features every reader must understand. Agents that predate
+// features refuse such a record because of its version. Later agents refuse it if they do not know one of its features.
 const requiredVersion = 2
 
-// Features are the additions to the format that a leader uses.
+// Features lists the extensions to the journal's format that a leader uses.
 type Features struct {
 	Names []string
-	// Required is true when ignoring them would break a promise. An agent that lacks one then refuses to lead.
+	// Required is true if ignoring the features would break a guarantee. An agent that lacks one of them then refuses
+	// to lead.
 	Required bool
 }
 
 // KnownFeatures returns the names of the features that this version understands.
 func KnownFeatures() []string { return []string{FeatureIsolation, FeatureLocks} }
 
-// Equal reports whether two values say the same.
+// Equal reports whether f and o have the same Required flag, and the same names in the same order.
 func (f Features) Equal(o Features) bool {
 	return f.Required == o.Required && slices.Equal(f.Names, o.Names)
 }

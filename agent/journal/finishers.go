@@ -2,23 +2,24 @@ package journal
 
 import "slices"
 
-// maxFinishers bounds for how many messages it is known which delivery finished them.
+// maxFinishers is the number of recently finished jobs for which the state remembers the final delivery.
 const maxFinishers = 1 << 14
 
-// finisher is a delivery that was acked, or cancelled.
+// finisher records the delivery during which job seq was acked or cancelled.
 type finisher struct {
 	Delivery
 	seq       uint64
 	cancelled bool
 }
 
-// finishers remembers which deliveries finished the latest messages. An app whose ack got no answer repeats it, and an app that works on
-// a cancelled message is told so. That is rare, so the index is brought up to date only when somebody asks. The zero value is empty.
+// finishers is a ring buffer of the deliveries that finished the most recent jobs. The leader needs them to answer a
+// repeated ack, and to tell an app that its job was cancelled. Such lookups are rare, so the index is updated only when
+// find is called. The zero value is empty.
 type finishers struct {
-	ring    []finisher     // number n is at n % maxFinishers
-	count   int            // how many there were
-	index   map[uint64]int // their numbers by sequence; may name some that the ring has dropped
-	indexed int            // the first number that it lacks
+	ring    []finisher     // entry n is at index n % maxFinishers
+	count   int            // how many entries were ever added
+	index   map[uint64]int // entry numbers by sequence; may include entries that the ring has dropped
+	indexed int            // the first entry number that index lacks
 }
 
 func (f *finishers) add(one finisher) {
@@ -30,9 +31,11 @@ func (f *finishers) add(one finisher) {
 	f.count++
 }
 
-// oldest returns the first number that is remembered.
+// oldest returns the number of the oldest entry that is still in the ring.
 func (f *finishers) oldest() int { return f.count - len(f.ring) }
 
+// find returns the entry for job seq, if the ring still has it. It first brings the index up to date, and rebuilds it
+// if it has grown too large.
 func (f *finishers) find(seq uint64) (finisher, bool) {
 	if f.index == nil || len(f.index)+f.count-f.indexed > 2*maxFinishers {
 		f.index, f.indexed = map[uint64]int{}, 0
@@ -47,7 +50,7 @@ func (f *finishers) find(seq uint64) (finisher, bool) {
 	return f.ring[n%maxFinishers], true
 }
 
-// latest returns up to most, the oldest first.
+// latest returns up to limit of the most recent entries, the oldest first.
 func (f *finishers) latest(limit int) (list []finisher) {
 	for n := max(f.count-limit, f.oldest()); n < f.count; n++ {
 		list = append(list, f.ring[n%maxFinishers])
@@ -55,7 +58,7 @@ func (f *finishers) latest(limit int) (list []finisher) {
 	return list
 }
 
-// cut forgets the messages from seq on.
+// cut forgets the entries for all sequences from seq on.
 func (f *finishers) cut(seq uint64) {
 	kept := slices.DeleteFunc(f.latest(maxFinishers), func(one finisher) bool { return one.seq >= seq })
 	*f = finishers{ring: kept, count: len(kept)}

@@ -8,15 +8,16 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/mapcursor"
 )
 
-// frozenMap is a table of the state as it was when a snapshot began. It copies an entry only when that is about to change.
+// frozenMap iterates over a live map as it was when a snapshot began. It copies an entry only when that entry is about
+// to change.
 //
-// An entry of a large table that changes after it was visited comes a second time, with the same value. Every version's decoder puts
-// entries into a map, so that does no harm.
+// In a large map, an entry that changes after it was visited is yielded a second time, with the same old value. That is
+// harmless, because the decoder of every version puts the entries into a map.
 type frozenMap[K cmp.Ordered, V any] struct {
 	live    map[K]V
-	before  map[K]*V             // of the keys that have changed; nil: there was no entry
-	cursor  *mapcursor.Cursor[K] // through a large table; nil once that is done
-	pending []K                  // visited after the cursor: the keys that it may have missed, or all keys of a small table
+	before  map[K]*V             // old values of the changed keys; nil if the key was absent
+	cursor  *mapcursor.Cursor[K] // iterates over a large map; nil once it is done
+	pending []K                  // keys to visit after the cursor: those it may have missed, or all keys of a small map
 }
 
 func freeze[K cmp.Ordered, V any](live map[K]V) *frozenMap[K, V] {
@@ -31,7 +32,8 @@ func freeze[K cmp.Ordered, V any](live map[K]V) *frozenMap[K, V] {
 
 func (f *frozenMap[K, V]) done() bool { return f.cursor == nil && len(f.pending) == 0 }
 
-// preserve must be called before a key is set or deleted. An entry that is deleted without it is left out.
+// preserve saves the current value of key, and must be called before the key is set or deleted in the live map. An
+// entry that is deleted without this call may be left out of the snapshot.
 func (f *frozenMap[K, V]) preserve(key K) {
 	if _, changed := f.before[key]; changed || f.done() {
 		return
@@ -48,7 +50,8 @@ func (f *frozenMap[K, V]) preserve(key K) {
 	}
 }
 
-// next visits one key. ok is false if there is nothing to write for it.
+// next visits one key, and returns the value that it had when the snapshot began. ok is false if this call has no entry
+// to write; only done says that the iteration is over.
 func (f *frozenMap[K, V]) next() (key K, value V, ok bool) {
 	if f.cursor != nil {
 		if key, ok = f.cursor.Next(); !ok {

@@ -6,21 +6,22 @@ import (
 	"slices"
 )
 
-// IDs is what duplicate suppression and retries must know of finished messages. Most of it follows from operations that every
-// version writes. A version without it drops it from its snapshots, and nothing else changes.
+// IDs holds the facts about finished messages that deduplication and retries of dead letters need. Most of it is
+// derived from operations that every version of Fairlead writes. An older version drops it from its snapshots, with no
+// other effect.
 type IDs struct {
-	// Withdrawn has the messages that were cancelled, purged, evicted or found expired. Their ids may be published again. A leader
-	// drops those that are older than the dedup window.
+	// Withdrawn has the messages that were cancelled, purged, evicted or found expired. Their ids may be published
+	// again. The leader drops entries that are older than the dedup window.
 	Withdrawn Bits `json:"withdrawn,omitempty"`
-	// Superseded has the dead letters of which a newer version was published. They must not run again.
+	// Superseded has the dead letters for which a newer version was published. They must not run again.
 	Superseded Bits `json:"superseded,omitempty"`
-	// Reserved has the ids, with their tenants, that a publisher is about to store a job under. They are few.
+	// Reserved has the ids under which a publisher is about to store a job, keyed by tenant and id. It has few entries.
 	Reserved map[string]Reservation `json:"reserved,omitempty"`
 }
 
-// Reservation keeps other publishers of an id waiting while one stores its job.
+// Reservation makes other publishers of an id wait while one publisher stores its job.
 type Reservation struct {
-	By    string  `json:"by"` // names the publish
+	By    string  `json:"by"` // identifies the publish that holds the reservation
 	Until Instant `json:"until"`
 }
 
@@ -35,20 +36,21 @@ func (i *IDs) reserve(op *Op) {
 	i.Reserved[op.Line] = Reservation{op.Why, op.At}
 }
 
-// IsZero reports whether there is nothing to store.
+// IsZero reports whether i is empty, so that a snapshot can omit it.
 func (i IDs) IsZero() bool { return len(i.Withdrawn)+len(i.Superseded)+len(i.Reserved) == 0 }
 
-// Clone returns a copy that does not change with i.
+// Clone returns a deep copy of i.
 func (i IDs) Clone() IDs {
 	return IDs{maps.Clone(i.Withdrawn), maps.Clone(i.Superseded), maps.Clone(i.Reserved)}
 }
 
-// Withdraws reports whether a message that is finished for this reason gives its id back.
+// Withdraws reports whether a job that finishes for the reason why frees its id, so that the id can be published again.
 func Withdraws(why string) bool {
 	return why == Cancelled || why == Purged || why == Evicted || why == Expired
 }
 
-// noteID notes the end of a message that may have an id.
+// noteID updates s.IDs for op, the Done operation of a message that may have an id. It marks the message as withdrawn,
+// or as a superseded dead letter, if either applies.
 func (s *State) noteID(op *Op) {
 	switch {
 	case Withdraws(op.Why):
@@ -65,7 +67,7 @@ func (i *IDs) cut(seq uint64) {
 
 const (
 	bitsPerWord = 64
-	// maxWords bounds a [Bits] to four million sequences in a row, or 65,536 scattered ones.
+	// maxWords limits a [Bits] to about four million consecutive sequences, or 65,536 scattered ones.
 	maxWords = 1 << 16
 )
 
@@ -75,7 +77,8 @@ type Bits map[uint64]uint64
 // Has reports whether a sequence is in the set.
 func (b Bits) Has(seq uint64) bool { return b[seq/bitsPerWord]&(1<<(seq%bitsPerWord)) != 0 }
 
-// DropBelow forgets the sequences below one, but for up to 63 next to it.
+// DropBelow removes the sequences below seq from the set. It drops whole 64-bit words, so up to 63 sequences just below
+// seq may remain.
 func (b Bits) DropBelow(seq uint64) {
 	maps.DeleteFunc(b, func(word, _ uint64) bool { return word < seq/bitsPerWord })
 }
@@ -90,7 +93,7 @@ func (b *Bits) add(seq uint64) {
 	}
 }
 
-// cut forgets the sequences from one on.
+// cut removes seq and all higher sequences from the set.
 func (b Bits) cut(seq uint64) {
 	if _, ok := b[seq/bitsPerWord]; ok {
 		b[seq/bitsPerWord] &^= math.MaxUint64 << (seq % bitsPerWord)

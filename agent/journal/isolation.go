@@ -7,27 +7,30 @@ import (
 	"time"
 )
 
-// FeatureIsolation names the operations and fields of this file. An agent that skips them loses no job, but forgets spent budgets,
-// snoozed tenants, time limits, crashes, and the slots of cancelled jobs.
+// FeatureIsolation is the name of the journal feature for accounts, time limits, crash histories and revocations. An
+// agent that ignores it loses no job. However, it forgets spent budgets, snoozed tenants, time limits, crashes, and the
+// slots of cancelled jobs.
 const FeatureIsolation = "isolation"
 
-// Isolation says what may run beside a job in one session.
+// Isolation says which other jobs may run in the same worker as a job that is suspected of crashing workers.
 type Isolation uint8
 
 // The degrees of isolation, the weakest first.
 const (
-	Shared  Isolation = iota // anything
-	Suspect                  // few other suspects
-	Alone                    // nothing
+	Shared  Isolation = iota // any job may run beside it
+	Suspect                  // only a few other suspects may run beside it
+	Alone                    // no job may run beside it
 )
 
 // Instant is a time in nanoseconds since 1970, a third of the size of a time.Time. 0 is the zero time.
 type Instant int64
 
-// lastInstant is in the year 2200. It leaves room to add a period without overflow.
+// lastInstant is the latest supported time, in Unix seconds: the year 2200. A period can be added to it without
+// overflow.
 const lastInstant = 7_258_118_400
 
-// InstantOf converts a time. Times beyond the range saturate.
+// InstantOf converts t to an Instant. Times before 1970 become 0, and times beyond the start of the year 2200 are
+// capped there.
 func InstantOf(t time.Time) Instant {
 	switch seconds := t.Unix(); {
 	case seconds < 0:
@@ -38,7 +41,7 @@ func InstantOf(t time.Time) Instant {
 	return Instant(t.UnixNano())
 }
 
-// Time is the inverse of [InstantOf].
+// Time converts i to a time in UTC. 0 becomes the zero time.
 func (i Instant) Time() time.Time {
 	if i == 0 {
 		return time.Time{}
@@ -46,7 +49,7 @@ func (i Instant) Time() time.Time {
 	return time.Unix(0, int64(i)).UTC()
 }
 
-// Add returns a later or earlier instant. It saturates.
+// Add returns i+d, capped at the start of the year 2200. d may be negative.
 func (i Instant) Add(d time.Duration) Instant {
 	return i + min(Instant(d), lastInstant*Instant(time.Second)-i)
 }
@@ -54,71 +57,76 @@ func (i Instant) Add(d time.Duration) Instant {
 // Sub returns the time since an earlier instant.
 func (i Instant) Sub(earlier Instant) time.Duration { return time.Duration(i - earlier) }
 
-// Terms describe one attempt. They are set by an Out.
+// Terms holds the start time, the time limit and the cost of one attempt. An Out operation sets them.
 type Terms struct {
-	Started   Instant       `json:"started,omitempty"`   // 0: unknown
-	Timeout   time.Duration `json:"timeout,omitempty"`   // 0: none
-	Surcharge int64         `json:"surcharge,omitempty"` // the declared cost less the default of 1
+	Started   Instant       `json:"started,omitempty"`   // 0 if unknown
+	Timeout   time.Duration `json:"timeout,omitempty"`   // 0 means no time limit
+	Surcharge int64         `json:"surcharge,omitempty"` // the declared cost minus the default cost of 1
 }
 
 // Cost returns the declared cost.
 func (t Terms) Cost() int64 { return t.Surcharge + 1 }
 
-// Past is what a job carries from one attempt to the next. It is set by a Back.
+// Past is a job's attempt history: the counters and the isolation that carry over from one attempt to the next. A Back
+// operation sets it.
 type Past struct {
 	Snoozes   uint32    `json:"snoozes,omitempty"`
-	Losses    uint8     `json:"losses,omitempty"`  // deliveries that ended in a crash of their worker or agent; it saturates
-	Crashes   uint8     `json:"crashes,omitempty"` // the losses in which no other job ran beside it
+	Losses    uint8     `json:"losses,omitempty"`  // deliveries lost in a crash of the worker or agent; stops at 255
+	Crashes   uint8     `json:"crashes,omitempty"` // the losses during which the job was running by itself
 	Excused   uint8     `json:"excused,omitempty"` // attempts that do not count towards max_attempts
 	Isolation Isolation `json:"isolation,omitempty"`
-	Scope     Scope     `json:"scope,omitempty"` // of the snooze that it waits for
+	Scope     Scope     `json:"scope,omitempty"` // the scope of the snooze that the job waits for
 }
 
-// Scope says who else waits for a snooze. The zero value is nobody.
+// Scope says whether a job's snooze also applies to its tenant or to the whole queue. With the zero value, it applies
+// only to the job.
 type Scope uint8
 
-// The wider scopes.
+// The scopes of a snooze that applies to more than one job: the job's tenant, or the whole queue.
 const (
 	OfKey Scope = iota + 1
 	OfQueue
 )
 
-// Account is what a tenant, or the whole queue, has used up. The zero value has used nothing.
+// Account records how much of its rate limit and cost budget a tenant, or the whole queue, has used. It also records
+// snoozes, crashes and erasures. The zero value has used nothing.
 type Account struct {
-	Full    Instant `json:"full,omitempty"`     // when the token bucket of its rate is full again
-	Spent   int64   `json:"spent,omitempty"`    // of its cost budget, as of SpentAt
+	Full    Instant `json:"full,omitempty"`     // when the rate limit's token bucket is full again
+	Spent   int64   `json:"spent,omitempty"`    // the used part of the cost budget, as of SpentAt
 	SpentAt Instant `json:"spent_at,omitempty"` // see Spent
 	// Budget and BudgetPer are the cost rate under which Spent was last counted.
 	Budget    int64         `json:"budget,omitempty"`
 	BudgetPer time.Duration `json:"budget_per,omitempty"`
-	Snoozed   Instant       `json:"snoozed,omitempty"` // nothing starts before
-	Crashed   Instant       `json:"crashed,omitempty"` // the latest crash
-	Blame     int           `json:"blame,omitempty"`   // rises with crashes, and falls with jobs that their app settles
-	// Erased is when the tenant was erased, and ErasedTo the newest sequence that this covered.
+	Snoozed   Instant       `json:"snoozed,omitempty"` // no job starts before this time
+	Crashed   Instant       `json:"crashed,omitempty"` // when the latest worker crash counted against the tenant
+	Blame     int           `json:"blame,omitempty"`   // the crash score: rises with crashes, and falls as apps settle jobs
+	// Erased is when the tenant was erased, and ErasedTo is the newest sequence that the erasure covered.
 	Erased   Instant `json:"erased,omitempty"`
 	ErasedTo uint64  `json:"erased_to,omitempty"`
-	// Erasing is until when an erasure that has begun keeps the tenant's finished messages from being removed in the usual way.
+	// Erasing is set while an erasure is in progress. Until this time, regular cleaning skips the tenant's finished
+	// messages.
 	Erasing Instant `json:"erasing,omitempty"`
-	// Overwrite is true if the messages of the erasure are to be overwritten on the server's disk.
+	// Overwrite is true if the erased messages must be overwritten on the server's disk.
 	Overwrite bool    `json:"overwrite,omitempty"`
-	Expires   Instant `json:"expires,omitempty"` // from then on a tenant's account equals the zero value, and may be dropped
+	Expires   Instant `json:"expires,omitempty"` // from this time on, a tenant's account is equivalent to an empty one, and may be dropped
 }
 
-// Starts counts the jobs that started in a short stretch of time.
+// Starts counts the jobs that started in a short interval, for the queue's sliding-window rate limit.
 type Starts struct {
 	First Instant `json:"first"`
 	Last  Instant `json:"last"`
 	Count int     `json:"count"`
 }
 
-// KeptStarts is how many stretches a [Ledger] remembers.
+// KeptStarts is the maximum number of intervals in [Ledger.Starts].
 const KeptStarts = 160
 
-// Usage is the body of a Use. It holds values, not differences, so applying it twice does no harm.
+// Usage is the payload of a Use operation: the new state of one account. It holds absolute values, not differences, so
+// applying it twice is harmless.
 type Usage struct {
 	Account
-	Queue  bool     `json:"queue,omitempty"`  // the account of the whole queue, not of the tenant that the operation names
-	Starts []Starts `json:"starts,omitempty"` // the newest stretches, with Queue
+	Queue  bool     `json:"queue,omitempty"`  // the account is the whole queue's, not that of the tenant in Op.Line
+	Starts []Starts `json:"starts,omitempty"` // the newest intervals; only set with Queue
 }
 
 // Revoked is a cancelled delivery that keeps its slot while its handler stops.
@@ -129,7 +137,8 @@ type Revoked struct {
 	Terms
 }
 
-// Ledger is the part of a [State] that keeps tenants from hurting each other. The zero value is empty.
+// Ledger holds the accounts of the queue and its tenants, and the cancelled deliveries that still occupy a slot. It is
+// the part of a [State] that keeps tenants from hurting each other. The zero value is empty.
 type Ledger struct {
 	Queue   Account            `json:"queue,omitzero"`
 	Starts  []Starts           `json:"starts,omitempty"` // the oldest first
@@ -137,12 +146,13 @@ type Ledger struct {
 	Revoked map[uint64]Revoked `json:"revoked,omitempty"`
 }
 
-// IsZero reports whether a snapshot can leave the ledger out.
+// IsZero reports whether l is empty, so that a snapshot can omit it.
 func (l Ledger) IsZero() bool {
 	return l.Queue == Account{} && len(l.Starts)+len(l.Tenants)+len(l.Revoked) == 0
 }
 
-// Use applies the body of a Use.
+// Use stores u as the account of the tenant key, or as the queue's account if u.Queue is set. For the queue, it also
+// replaces the newest intervals of l.Starts with u.Starts.
 func (l *Ledger) Use(key string, u *Usage) {
 	if !u.Queue {
 		if l.Tenants == nil {
@@ -165,7 +175,7 @@ func (l *Ledger) Use(key string, u *Usage) {
 	}
 }
 
-// applyIsolation carries out a Use, a Revoke or a Release.
+// applyIsolation applies a Use, Revoke or Release operation. A Revoke is ignored unless the job is running.
 func (s *State) applyIsolation(op *Op) {
 	r, out := s.Out[op.Seq]
 	switch {
@@ -182,7 +192,8 @@ func (s *State) applyIsolation(op *Op) {
 	}
 }
 
-// WithoutIsolation removes everything of [FeatureIsolation] from a list of operations, in place.
+// WithoutIsolation strips the operations and fields of [FeatureIsolation] from ops, in place, and returns the shortened
+// slice.
 func WithoutIsolation(ops []Op) []Op {
 	for i := range ops {
 		ops[i].Terms, ops[i].Past = Terms{}, Past{}
@@ -190,14 +201,15 @@ func WithoutIsolation(ops []Op) []Op {
 	return slices.DeleteFunc(ops, func(op Op) bool { return op.Kind == Use || op.Kind == Revoke || op.Kind == Release })
 }
 
-// Upper bounds of what is encoded here, in bytes.
+// Upper bounds, in bytes, on the encoded size of Terms or Past, of an Account, and of a Starts.
 const (
 	termsBytes   = 120
 	accountBytes = 430
 	startsBytes  = 90
 )
 
-// isolationSize is the part of [Op.Size] that this file accounts for.
+// isolationSize returns an upper bound on the encoded size of op's [FeatureIsolation] fields, in bytes. It is part of
+// [Op.Size].
 func (op *Op) isolationSize() int {
 	switch {
 	case op.Usage != nil:
@@ -208,7 +220,8 @@ func (op *Op) isolationSize() int {
 	return 0
 }
 
-// appendIsolation writes the fields that a group has beyond the first version of the format. It opens the group if its kind is new.
+// appendIsolation appends op's [FeatureIsolation] fields to the JSON object that is open in b. For a Use, Revoke or
+// Release, it also opens the object. It never writes the closing brace.
 func appendIsolation(b []byte, op *Op) []byte {
 	field := func(name string, n int64) {
 		if n != 0 {

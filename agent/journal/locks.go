@@ -1,18 +1,21 @@
 package journal
 
-// FeatureLocks names the lock of an Out or a Back, and the table that follows from those. An agent that skips them would start jobs
-// whose lock is taken. So a leader names this feature only while the queue may have jobs with locks, and then always requires it.
+// FeatureLocks is the name of the journal feature for [Op.Lock] and [State.Locks]. An agent that ignored them would
+// start jobs whose lock is taken. A leader therefore names this feature only while the queue may have jobs with locks,
+// and then always marks it as required.
 const FeatureLocks = "locks"
 
-// takeLock notes the lock that an operation names for an unfinished job. It keeps the name as it is. Most locks have one holder, and
-// passing each name through [shared] would nearly double the time that the leader needs to start such a job.
+// takeLock records that an unfinished job holds the lock that op names, if any. It does not intern the name: most locks
+// have one holder, and passing each name through [intern] would nearly double the time that the leader needs to start
+// such a job.
 func (s *State) takeLock(op *Op) {
 	if op.Lock != "" {
 		s.Locks[op.Seq] = op.Lock
 	}
 }
 
-// freeLock forgets the lock of a job that is finished, unless that job still has its slot.
+// freeLock releases the lock of job seq if the job is finished. A cancelled job keeps its lock while it occupies its
+// slot, because its handler may still be running.
 func (s *State) freeLock(seq uint64) {
 	if len(s.Locks) == 0 {
 		return
@@ -22,7 +25,8 @@ func (s *State) freeLock(seq uint64) {
 	}
 }
 
-// appendLocks writes the locks that the jobs of a group take, unless none takes one.
+// appendLocks appends a "locks" array with the lock of each operation in ops. It appends nothing if no operation names
+// a lock.
 func appendLocks(b []byte, ops []Op) []byte {
 	some := false
 	for i := range ops {
@@ -39,7 +43,7 @@ func appendLocks(b []byte, ops []Op) []byte {
 	return b
 }
 
-// lockAt returns the lock that one job of a group takes, or "".
+// lockAt returns the name of the lock that the group's i-th job takes, or "".
 func (g *group) lockAt(i int) string {
 	if i < len(g.Locks) {
 		return intern(g.Locks[i])

@@ -9,24 +9,28 @@ import (
 const (
 	// lossesShownFor is how long after the latest loss the count of lost jobs is kept.
 	lossesShownFor = 24 * time.Hour
-	// maxSamples bounds Losses.Samples, which every record carries.
+	// maxSamples is the maximum length of Losses.Samples. It is small, because every record carries the samples.
 	maxSamples = 8
 )
 
-// Losses counts the jobs that have left the stream without ending. JetStream gives sequences without gaps, so each one belongs to a job
-// that is finished, stored or lost. The value is part of [Stream], so it must not be changed in place.
+// Losses counts the jobs that have disappeared from the stream without ending. JetStream assigns sequences without
+// gaps, so each sequence belongs to a job that is finished, stored or lost. The value is part of [Stream], which
+// records share, so it must not be changed in place.
 type Losses struct {
-	// From is the sequence below which all losses are counted. It is 0 until a leader has found out which gaps were there before:
-	// older versions and a stream that was replaced leave gaps that are no losses.
+	// From is the sequence below which all losses have been counted. It is 0 until a leader has determined which gaps
+	// existed beforehand: older versions and replaced streams leave gaps that are not losses.
 	From uint64 `json:"from,omitempty"`
-	// Gaps is how many unfinished sequences from From on are known to be missing. They are not counted again.
+	// Gaps is the number of unfinished sequences at or above From that are known to be missing. They are not counted
+	// again.
 	Gaps uint64 `json:"gaps,omitempty"`
-	// Estimate is what the stream's counts said about Gaps when it was last searched. The same figure needs no second search.
+	// Estimate is the value for Gaps that the stream's message counts implied at the last search. While that value
+	// stays the same, no new search is needed.
 	Estimate uint64 `json:"estimate,omitempty"`
-	// Lost is the number of jobs, and At the time of the latest loss.
+	// Lost is the number of lost jobs, and At is the time of the latest loss.
 	Lost uint64  `json:"lost,omitempty"`
 	At   Instant `json:"at,omitempty"`
-	// Samples are some of the missing sequences, in order, that another replica may still have. No purge may pass them.
+	// Samples are some of the missing sequences, in order. Another replica may still have them, so no purge may reach
+	// past them.
 	Samples []uint64 `json:"samples,omitempty"`
 }
 
@@ -38,7 +42,8 @@ func (l Losses) Recent(now time.Time) uint64 {
 	return l.Lost
 }
 
-// Unreadable reports whether the stream counts some of the missing jobs as stored, as it does with a damaged record.
+// Unreadable reports whether the stream still counts some of the missing jobs as stored, as it does when a stored
+// record is damaged.
 func (l Losses) Unreadable() bool { return l.Gaps > l.Estimate }
 
 func (l *Losses) add(n uint64, now time.Time) {
@@ -47,7 +52,7 @@ func (l *Losses) add(n uint64, now time.Time) {
 	}
 }
 
-// addSamples keeps the lowest of the missing sequences.
+// addSamples merges the missing sequences seqs into l.Samples, and keeps the lowest maxSamples.
 func (l *Losses) addSamples(seqs ...uint64) {
 	all := slices.Concat(l.Samples, seqs)
 	slices.Sort(all)
@@ -55,7 +60,7 @@ func (l *Losses) addSamples(seqs ...uint64) {
 	l.Samples = all[:min(len(all), maxSamples)]
 }
 
-// Losses returns what is known of lost jobs.
+// Losses returns the counts of jobs that have disappeared from the stream, or the zero value if the stream is unknown.
 func (s *State) Losses() Losses {
 	if s.Stream == nil {
 		return Losses{}
@@ -65,13 +70,14 @@ func (s *State) Losses() Losses {
 
 func (s *State) setLosses(l Losses) {
 	if s.Stream != nil {
-		changed := *s.Stream // records under way share the old value
+		changed := *s.Stream // copy it, because records that are being written share the old value
 		changed.Losses = l
 		s.Stream = &changed
 	}
 }
 
-// CountLostBelow counts the unfinished jobs below the stream's first sequence as lost. Call it before they are taken for finished.
+// CountLostBelow counts the unfinished jobs below first, the stream's first sequence, as lost. Call it before those
+// jobs are marked as finished.
 func (s *State) CountLostBelow(first uint64, now time.Time) {
 	l := s.Losses()
 	if l.From == 0 {
@@ -90,8 +96,9 @@ func (s *State) CountLostBelow(first uint64, now time.Time) {
 	s.setLosses(l)
 }
 
-// CountGaps takes the result of a search of the whole stream: the ranges in which it has no message. first is where the stream began,
-// and estimate what its counts had said.
+// CountGaps updates the count of lost jobs after a search of the whole stream. gaps are the ranges in which the search
+// found no message; an unfinished sequence in a gap is a lost job. first is the stream's first sequence, and estimate
+// is the number of missing jobs that the stream's counts implied. The first search only sets the baseline.
 func (s *State) CountGaps(first uint64, gaps []Span, estimate uint64, now time.Time) {
 	l := s.Losses()
 	var found uint64
@@ -109,29 +116,32 @@ func (s *State) CountGaps(first uint64, gaps []Span, estimate uint64, now time.T
 	case found > l.Gaps:
 		l.add(found-l.Gaps, now)
 		l.addSamples(samples...)
-	case len(l.Samples) > 0: // a replica that has them leads the stream now
+	case len(l.Samples) > 0: // a replica that has the missing jobs leads the stream now
 		l.Lost -= min(l.Gaps-found, l.Lost)
 	}
 	l.Gaps, l.Estimate = found, estimate
 	s.setLosses(l)
 }
 
-// RestartLosses has the gaps of the stream taken for granted once more. Call it if the state has forgotten which jobs are finished.
+// RestartLosses resets the baseline for counting lost jobs, so that the next search does not count the stream's
+// existing gaps as losses. Call it if the state has forgotten which jobs are finished.
 func (s *State) RestartLosses() {
 	l := s.Losses()
 	s.setLosses(Losses{Lost: l.Lost, At: l.At, Samples: l.Samples})
 }
 
-// DropSample says that no purge has to wait for a missing sequence any more.
+// DropSample removes seq from [Losses.Samples], so that this missing sequence no longer holds up purges.
 func (s *State) DropSample(seq uint64) {
 	l := s.Losses()
 	l.Samples = slices.DeleteFunc(slices.Clone(l.Samples), func(sample uint64) bool { return sample == seq })
 	s.setLosses(l)
 }
 
-// lossesAfter returns the losses that go with the stream that a new leader has found. cut and why are the result of mismatch.
+// lossesAfter returns the counts of lost jobs to carry over to the stream that a new leader has found. It keeps them if
+// the stream matches the journal, adds the lost jobs if the stream has lost its end, and otherwise resets them. cut and
+// why are the results of mismatch.
 func (s *State) lossesAfter(e *Evidence, cut uint64, why Mismatch) Losses {
-	if s.Stream == nil || s.Stream.Created != e.Created { // it was replaced on purpose; some restores keep the time
+	if s.Stream == nil || s.Stream.Created != e.Created { // the stream was replaced on purpose; some restores keep the creation time
 		return Losses{}
 	}
 	l := s.Stream.Losses
@@ -145,7 +155,7 @@ func (s *State) lossesAfter(e *Evidence, cut uint64, why Mismatch) Losses {
 	return Losses{}
 }
 
-// MissingIn counts the sequences from one up to, but not including, another that are not in the set.
+// MissingIn counts the sequences in the range [from, to) that are not in the set.
 func (s *Set) MissingIn(from, to uint64) uint64 {
 	from = max(from, s.floor)
 	if from >= to {
@@ -164,7 +174,8 @@ func (s *Set) MissingIn(from, to uint64) uint64 {
 	return missing
 }
 
-// countIn counts the sequences of a chunk that lie in a range. base is the chunk's first sequence. A nil chunk has none.
+// countIn counts the chunk's sequences in the range [from, to). base is the first sequence that the chunk covers. A nil
+// chunk is empty.
 func (c *chunk) countIn(base, from, to uint64) (n uint64) {
 	if c == nil {
 		return 0

@@ -26,66 +26,82 @@ const (
 	Scanned
 )
 
-// Why a message is finished.
+// The reasons for which a job is finished.
 const (
 	Acked     = "acked"
-	Dead      = "dead" // its dead letter is stored, or none is kept
+	Dead      = "dead" // its dead letter is stored, or the queue keeps none
 	Evicted   = "evicted"
 	Expired   = "expired"
 	Purged    = "purged"
 	Cancelled = "cancelled"
-	Replaced  = "replaced" // by a newer message of the same id
+	Replaced  = "replaced" // a newer job with the same id has replaced it
 )
 
-// Delivery names a hand-out of a message: a run of an agent, and the number of the take that it answers.
+// Delivery identifies one hand-out of a job. Boot is the id of the receiving agent's incarnation, that is, of one run
+// of its process. Take is the number of that agent's request for jobs.
 type Delivery struct {
 	Boot string
 	Take uint64
 }
 
-// Op is one decision. Which fields count depends on its kind.
+// Op is one decision of the leader. Kind determines which of the other fields are used.
 type Op struct {
 	Kind Kind
-	// Seq is the message's sequence. Of a Clean it is the first message that stays, 0 for none; of a Cut the first one that
-	// was lost; of a Plan the message that names it; of a Begin where what is unfinished begins; of a Scanned the newest one
-	// that the positions of the sources reflect.
+	// Seq is the message's sequence, except in these kinds:
+	//
+	//   - Clean: the first message that stays, or 0 if no range is purged.
+	//   - Cut: the first message that was lost.
+	//   - Plan: the message that names the plan.
+	//   - Begin: where the messages that were never handed out begin.
+	//   - Scanned: the newest message that the positions of the sources reflect.
 	Seq uint64
-	// Line is the message's subject behind the queue's prefix: its level and its key, such as "p0.acme". A Done needs it only for
-	// a message that nobody had. Of a Clean it limits Seq to subjects that it covers; "" is all. Of a Begin it is such a filter, of a Plan
-	// the tenant's key, of a Replace and a ReserveID the tenant and the id, of a Delay the handle, of a Source its stream and subject.
+	// Line is the message's subject without the queue's prefix: its level and its key, such as "p0.acme". A Done needs
+	// it only for a message that was never handed out. Other kinds use it differently:
+	//
+	//   - Clean: a filter that limits the purge below Seq; "" matches all subjects.
+	//   - Begin: the filter to which Seq applies.
+	//   - Plan: the tenant's key.
+	//   - Replace and ReserveID: the tenant and the id.
+	//   - Delay: the delayed job's handle.
+	//   - Source: the source's stream and subject.
 	Line string
 	Delivery
-	// Origin is the delivery that the message's token names, where another run of an agent speaks for it since: Out.
+	// Origin is set in an Out when another agent incarnation adopts a running job. It is the original delivery, which
+	// the app's token names.
 	Origin  Delivery
-	Attempt int       // Out: 1 for the first; Back: how many it has had
-	Fence   uint64    // Out, Fence: the tenure of a single active consumer
-	Until   time.Time // Back: not to be handed out before; the zero time is at once
-	Why     string    // Done: why; Back: the last error; Plan: its name; ReserveID: who
-	Final   string    // Back: why it is given up, such as "max_attempts"; "" when it is not
-	Seqs    []uint64  // Clean: single messages
+	Attempt int       // Out: the attempt's number, from 1; Back: the attempts used so far
+	Fence   uint64    // Out, Fence: the fencing token of a single active consumer
+	Until   time.Time // Back: the job does not start before this time; zero means at once
+	Why     string    // Done: the reason; Back: the last error; Plan: the plan; ReserveID: the holder
+	Final   string    // Back: why the job has failed permanently, such as "max_attempts", or ""
+	Seqs    []uint64  // Clean: messages to delete one by one
 	Newest  *Newest   // Replace
 	Terms   Terms     // Out
 	Lock    string    // Out, Back: the lock that the job holds from now until it ends; "" changes nothing
 	Past    Past      // Back
 	Usage   *Usage    // Use; Line is the tenant's key
-	Delayed *Delayed  // Delay; nil forgets the job
-	// Overwrite is true for a Clean whose single messages must not stay on the server's disk.
+	Delayed *Delayed  // Delay; nil deletes the job's entry
+	// Overwrite is true for a Clean whose Seqs must be overwritten on the server's disk.
 	Overwrite bool
-	// Position is for Source; nil forgets the source.
+	// Position is used by Source. nil deletes the source's entry.
 	Position *SourcePosition
-	// At is, for Plan, when that was published. For Out and Back it is when the message expires, if that is news. A message that only has
-	// its queue's TTL, which can change, has its stored time here, negated. For ReserveID it is until when; 0 ends the reservation.
+	// At is a time whose meaning depends on the kind:
+	//
+	//   - Plan: when the message that names the plan was published.
+	//   - Out and Back: when the message expires; a Back may leave it 0 to keep the known value. If only the queue's
+	//     TTL applies, which can change, At is the message's stored time, negated.
+	//   - ReserveID: when the reservation ends; 0 ends it now.
 	At Instant
-	// Plain is true when a message is known to have no id of its publisher's. It is not written: after a recovery every message
-	// may have one.
+	// Plain is true if the message is known to have no publisher's id. It is not written to the journal, so after a
+	// recovery every message is assumed to have an id.
 	Plain bool
-	// Unseen is true for the Done of a message that never was a job. It is not written.
+	// Unseen is true for the Done of a message that never was a job. It is not written to the journal.
 	Unseen bool
 }
 
 // Upper bounds of encoded sizes, in bytes.
 const (
-	fixedBytes  = 200 // the names, numbers and times of an operation, of a Delayed, or of half a Newest
+	fixedBytes  = 200 // the field names, numbers and times of an Op, of a Delayed, or of half a Newest
 	seqBytes    = 21
 	escapeBytes = 6
 )
@@ -108,9 +124,10 @@ func (op *Op) Size() int {
 	return size
 }
 
-// SeqsIn returns how many single messages a Clean of a size can name; at least one.
+// SeqsIn returns how many sequences fit into Op.Seqs of a Clean operation of at most size bytes. It returns at least 1.
 func SeqsIn(size int) int { return max((size-fixedBytes)/seqBytes, 1) }
 
+// textSize returns an upper bound on the total size of texts in JSON, allowing for escapes.
 func textSize(texts ...string) (size int) {
 	for _, text := range texts {
 		size += len(text)

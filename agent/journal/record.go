@@ -10,13 +10,16 @@ import (
 	"unicode/utf8"
 )
 
-// Version is that of the records and states that this package writes, unless they require [Features].
+// Version is the format version of the snapshots and records that this package writes. A record with required
+// [Features] has a higher version.
 const Version = 1
 
-// ErrVersion says that a newer version wrote a record. An agent that cannot read the journal must not lead.
+// ErrVersion means that a newer version of Fairlead wrote a record that this version cannot read. An agent that cannot
+// read the journal must not lead.
 var ErrVersion = errors.New("an agent with a newer version of Fairlead has written the queue's journal")
 
-// Writing names one writing of one record, also where it is sent twice: a run of an agent, and its count.
+// Writing identifies one write of a record, and stays the same if the write is sent twice. By is the writing agent's
+// incarnation id, and N is that agent's count of writes.
 type Writing struct {
 	By string
 	N  uint64
@@ -25,39 +28,42 @@ type Writing struct {
 // Record is one message of the journal.
 type Record struct {
 	Writing
-	Term  int64  // only grows
-	Agent string // who leads, for readers; set where Lead is
-	Lead  bool   // a term begins
-	// From is where recovery begins: the first part of the last complete state; 0 is the oldest record.
+	Term  int64  // the leader's term, which never decreases
+	Agent string // the leader's name, for human readers; set only with Lead
+	Lead  bool   // this record begins a term
+	// From is the journal sequence at which recovery begins: the first part of the last complete snapshot. 0 means the
+	// oldest record.
 	From uint64
 	Seen Mark
 	Ops  []Op
 	Part *Part
-	// Stream is the stream that the journal describes. It is nil where Lead is set, and in the records of older agents.
+	// Stream is the stream that the journal describes. It is nil if Lead is set, and in the records of older agents.
 	Stream   *Stream
 	Features Features
 }
 
-// Part is a piece of a state.
+// Part is one piece of a snapshot. Each piece is stored in a separate record.
 type Part struct {
-	Number, Of int    // 1 is the first. Of equals Number in the last part, and is greater in all others.
-	First      uint64 // the sequence of the record with part 1; 0 in that one
-	Data       []byte // a piece of what State.Encode gives
+	Number, Of int    // Number counts from 1. Of equals Number in the last part, and is greater in all others.
+	First      uint64 // the journal sequence of part 1; 0 in part 1 itself
+	Data       []byte // a piece of the output of State.Encode
 }
 
-// reserveBytes is how much room a new journal keeps for its first leader. JetStream accepts what begins below its limit, so a full store is
-// above it by a part of a message.
+// reserveBytes is the space that a new journal reserves for its first leader. The reserve has to cover an overshoot:
+// JetStream accepts any message that begins below its limit, so a full store exceeds the limit by part of a message.
 const reserveBytes = 128 << 10
 
-// Reserve is the first record of a journal. It has no content, only size: a candidate removes it to make room when the store is full.
+// Reserve returns the first record of a new journal, which contains only padding. If the store is full, a candidate for
+// leader deletes this record to free space for its own.
 func Reserve() []byte {
 	return append((&Record{}).Encode(nil), bytes.Repeat([]byte{' '}, reserveBytes)...)
 }
 
-// Beginning is the record behind the reserve, with its own sequence: recovery does not need what is before it.
+// Beginning returns the record that follows the padding of [Reserve] in a new journal. seq is this record's own
+// sequence. It tells recovery that no earlier record is needed.
 func Beginning(seq uint64) []byte { return (&Record{From: seq}).Encode(nil) }
 
-// Encode appends the record as JSON.
+// Encode appends the record to b as JSON, and returns the extended slice.
 func (r *Record) Encode(b []byte) []byte {
 	b = append(b, `{"v":`...)
 	b = strconv.AppendInt(b, r.Features.version(), 10)
@@ -95,7 +101,8 @@ func (r *Record) Encode(b []byte) []byte {
 	return append(b, '}')
 }
 
-// appendOps writes operations in groups: those of one kind that follow each other and have the rest in common.
+// appendOps appends ops as comma-separated JSON objects. Consecutive operations of one kind share an object if their
+// common fields are equal; see canGroupWith.
 func appendOps(b []byte, ops []Op) []byte {
 	for i := 0; i < len(ops); {
 		if i > 0 {
@@ -111,7 +118,8 @@ func appendOps(b []byte, ops []Op) []byte {
 	return b
 }
 
-// canGroupWith reports whether o can stand in one group with the one before it.
+// canGroupWith reports whether o can be encoded in the same JSON object as op. Only Out and Done operations are
+// grouped.
 func (op *Op) canGroupWith(o *Op) bool {
 	switch {
 	case op.Kind != o.Kind:
@@ -124,6 +132,7 @@ func (op *Op) canGroupWith(o *Op) bool {
 	return false
 }
 
+// appendGroup appends one JSON object for ops, which is a single operation or a run for which canGroupWith is true.
 func appendGroup(b []byte, ops []Op) []byte {
 	op := &ops[0]
 	switch op.Kind {
@@ -213,7 +222,8 @@ func appendSeqs(b []byte, ops []Op) []byte {
 	return append(b, ']')
 }
 
-// appendSubjects writes the lines of messages that were handed out, and their attempts unless each is the first.
+// appendSubjects appends the subjects of the Out operations in ops. It also appends their attempt numbers, unless all
+// are first attempts.
 func appendSubjects(b []byte, ops []Op) []byte {
 	b = append(b, `,"lines":[`...)
 	first := true
@@ -238,7 +248,7 @@ func appendSubjects(b []byte, ops []Op) []byte {
 	return append(b, ']')
 }
 
-// appendExpiries writes when messages that were handed out expire, unless none does.
+// appendExpiries appends the expiry times of the Out operations in ops. It appends nothing if none of the jobs expires.
 func appendExpiries(b []byte, ops []Op) []byte {
 	some := false
 	for i := range ops {
@@ -272,7 +282,7 @@ func appendTime(b []byte, t time.Time) []byte {
 	return append(t.UTC().AppendFormat(b, time.RFC3339Nano), '"')
 }
 
-// appendString writes a JSON string. Nearly all need no escapes.
+// appendString appends s as a JSON string. It has a fast path for strings that need no escapes, which nearly all are.
 func appendString(b []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
@@ -283,7 +293,7 @@ func appendString(b []byte, s string) []byte {
 	return append(append(append(b, '"'), s...), '"')
 }
 
-// group is a group of operations as a record stores it.
+// group is the JSON form of one element of a record's "ops" array. It holds one operation, or several of the same kind.
 type group struct {
 	Out      []uint64   `json:"out"`
 	Lines    []string   `json:"lines"`
@@ -379,7 +389,8 @@ func Decode(data []byte) (*Record, error) {
 	return r, nil
 }
 
-// appendTo appends the operations of a group.
+// appendTo converts the group to operations, appends them to list, and returns the result. A group of an unknown kind
+// adds nothing.
 func (g *group) appendTo(list []Op) []Op {
 	switch {
 	case g.Out != nil:

@@ -6,8 +6,9 @@ type Entry struct {
 	*Record
 }
 
-// Replay returns the state after the records: the last complete state among them, and all that stands behind its first part.
-// The records are in order, without gaps, and begin at the latest with the first part of the last complete state.
+// Replay rebuilds the state from journal entries. It loads the last complete snapshot among them, and applies all
+// records after that snapshot's first part. The entries must be in order and without gaps, and must begin no later than
+// that first part.
 func Replay(entries []Entry) (*State, error) {
 	r := NewReplayer()
 	for _, e := range entries {
@@ -18,26 +19,29 @@ func Replay(entries []Entry) (*State, error) {
 	return r.State(), nil
 }
 
-// Replayer adds up records one at a time. It keeps only those that lie between the parts of a snapshot.
+// Replayer rebuilds a State from journal records, one record at a time. It keeps only the records that lie between the
+// parts of a snapshot.
 type Replayer struct {
 	state    *State
-	snapshot bool // the state rests on one
+	snapshot bool // state is based on a complete snapshot
 
-	first      uint64    // the record that began the snapshot being read; 0: none
-	parts      [][]byte  // of that snapshot
-	sinceFirst []*Record // the records since its first
+	first      uint64    // the sequence of the first part of the snapshot being read; 0 if none
+	parts      [][]byte  // the parts of that snapshot so far
+	sinceFirst []*Record // the records after that snapshot's first part
 }
 
-// NewReplayer begins with the state of an empty journal.
+// NewReplayer returns a Replayer that starts from the state of an empty journal.
 func NewReplayer() *Replayer { return &Replayer{state: NewState()} }
 
-// State returns the state after the records so far.
+// State returns the state that results from the records added so far.
 func (r *Replayer) State() *State { return r.state }
 
-// HasSnapshot reports whether a complete snapshot was among them.
+// HasSnapshot reports whether the records added so far included a complete snapshot.
 func (r *Replayer) HasSnapshot() bool { return r.snapshot }
 
-// Add takes the next record.
+// Add applies the next journal record. If the record completes a snapshot, Add replaces the state with that snapshot,
+// and reapplies the records that were written after its first part. It returns an error if the snapshot cannot be
+// decoded.
 func (r *Replayer) Add(e Entry) error {
 	r.state.applyRecord(e.Record)
 	p := e.Part
@@ -68,7 +72,7 @@ func (r *Replayer) Add(e Entry) error {
 	return nil
 }
 
-// applyRecord applies a record, without its part of a snapshot.
+// applyRecord applies the operations of r, and adopts its Seen and Stream fields. It ignores any snapshot part in r.
 func (s *State) applyRecord(r *Record) {
 	for i := range r.Ops {
 		s.Apply(&r.Ops[i])

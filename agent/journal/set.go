@@ -11,8 +11,8 @@ const (
 	wordsPerChunk = chunkBits / 64
 )
 
-// chunk is a bit for each of 4,096 consecutive sequences. All full ones are the same one, so that a message that stays for days
-// while a billion others pass costs little.
+// chunk is a bitmap of 4,096 consecutive sequences. All full chunks share the single value fullChunk. The set therefore
+// stays small when one job remains unfinished for days while a billion others finish.
 type chunk [wordsPerChunk]uint64
 
 var fullChunk = func() *chunk {
@@ -23,7 +23,8 @@ var fullChunk = func() *chunk {
 	return c
 }()
 
-// Set is a set of sequences that has everything below a floor. The zero value has nothing.
+// Set is a set of sequences. It contains every sequence below a floor, and keeps the higher ones in bitmaps. The zero
+// value is empty.
 type Set struct {
 	floor  uint64
 	chunks map[uint64]*chunk
@@ -41,9 +42,9 @@ func (s *Set) Has(seq uint64) bool {
 	return c != nil && c[seq%chunkBits/64]>>(seq%64)&1 != 0
 }
 
-// hasFrom reports whether the set has a sequence from seq on.
+// hasFrom reports whether the set contains seq or any higher sequence.
 func (s *Set) hasFrom(seq uint64) bool {
-	for k := range s.chunks { // any of them
+	for k := range s.chunks { // order does not matter: any match decides
 		if k > seq/chunkBits && *s.chunks[k] != (chunk{}) {
 			return true
 		}
@@ -79,14 +80,15 @@ func (s *Set) Add(seq uint64) {
 	}
 }
 
-// Raise puts everything below floor into the set.
+// Raise adds all sequences below floor to the set.
 func (s *Set) Raise(floor uint64) {
 	if floor > s.floor {
 		s.raise(floor)
 	}
 }
 
-// raise moves the floor up to the first sequence from floor on that is not in the set.
+// raise sets the set's floor to the first sequence at or above floor that is not in the set, and frees the chunks below
+// it.
 func (s *Set) raise(floor uint64) {
 	old := s.floor / chunkBits
 	for {
@@ -117,7 +119,7 @@ func (s *Set) raise(floor uint64) {
 	}
 }
 
-// Cut takes everything from seq on out of the set.
+// Cut removes seq and all higher sequences from the set.
 func (s *Set) Cut(seq uint64) {
 	s.floor = min(s.floor, seq)
 	for k, c := range s.chunks {
@@ -135,7 +137,7 @@ func (s *Set) Cut(seq uint64) {
 	}
 }
 
-// addRange puts the sequences from, and all after it and before to, into the set.
+// addRange adds the sequences in the range [from, to) to the set.
 func (s *Set) addRange(from, to uint64) {
 	for from < to {
 		if from%chunkBits == 0 && to-from >= chunkBits && from > s.floor {
@@ -151,10 +153,10 @@ func (s *Set) addRange(from, to uint64) {
 	}
 }
 
-// clone returns a copy that does not change with s.
+// clone returns a copy of s that later changes to s do not affect.
 func (s *Set) clone() *Set {
 	c := &Set{floor: s.floor, chunks: maps.Clone(s.chunks)}
-	for k, original := range c.chunks { // each by itself
+	for k, original := range c.chunks { // order does not matter: the chunks are independent
 		if original != fullChunk {
 			copied := *original
 			c.chunks[k] = &copied
@@ -163,19 +165,20 @@ func (s *Set) clone() *Set {
 	return c
 }
 
-// runs reads a set above its floor as distances: how many sequences are missing, then how many are there, and so on.
+// runs iterates over the run-length encoding of a set above its floor. The lengths alternate between missing and
+// present sequences, starting with missing ones.
 type runs struct {
 	set    *Set
-	chunks []uint64 // that are left, ascending
-	from   uint64   // where the present run began
-	in     bool     // its sequences are in the set
+	chunks []uint64 // the numbers of the remaining chunks, ascending
+	from   uint64   // the first sequence of the current run
+	in     bool     // the current run's sequences are in the set
 }
 
 func (s *Set) runs() *runs {
 	return &runs{set: s, chunks: slices.Sorted(maps.Keys(s.chunks)), from: s.floor}
 }
 
-// next gives the runs that end in the next chunk. It returns false if there is no such chunk.
+// next calls emit with the length of each run that ends in the next chunk. It returns false if no chunk is left.
 func (r *runs) next(emit func(length uint64)) bool {
 	if len(r.chunks) == 0 {
 		return false
@@ -205,7 +208,7 @@ func (r *runs) next(emit func(length uint64)) bool {
 	return true
 }
 
-// setOf is the inverse of runs.
+// setOf builds a set from its floor and its run lengths, which alternate between missing and present sequences.
 func setOf(floor uint64, runs []uint64) Set {
 	s := Set{floor: floor}
 	at, in := floor, false

@@ -14,13 +14,13 @@ import (
 	"unicode/utf8"
 )
 
-// snapshot is a State as JSON, except for "back", a list of backBody.
+// snapshot is the JSON form of a State. It omits the "back" field, a list of backBody that is decoded separately.
 type snapshot struct {
 	Version  int                 `json:"v"`
 	Floor    uint64              `json:"floor"`
-	Finished []uint64            `json:"finished,omitempty"` // distances above the floor: missing, there, missing, …
+	Finished []uint64            `json:"finished,omitempty"` // run lengths above the floor: missing, present, missing, …
 	Out      []outBody           `json:"out,omitempty"`
-	Remains  map[string][]uint64 `json:"remains,omitempty"` // by line: the first sequence, then distances
+	Remains  map[string][]uint64 `json:"remains,omitempty"` // by subject: the first sequence, then deltas
 	Begins   map[string]uint64   `json:"begins,omitempty"`
 	Fence    uint64              `json:"fence,omitempty"`
 	Seen     Mark                `json:"seen"`
@@ -70,14 +70,16 @@ type byBody struct {
 	Cancelled bool   `json:"cancelled,omitempty"`
 }
 
-// snapshotFinishers is for how many finished messages a snapshot says which delivery finished them: enough for answers that were lost with
-// a leader.
+// snapshotFinishers is the number of recently finished jobs whose final delivery a snapshot records. It is enough to
+// answer the acks that apps repeat after a leader has failed.
 const snapshotFinishers = 512
 
-// maxFinished is how many messages can be finished behind the oldest unfinished one. It bounds the memory that a damaged state can take.
+// maxFinished is the most finished messages above the oldest unfinished one that a valid snapshot can list. It bounds
+// the memory that decoding a damaged snapshot can take.
 const maxFinished = 1 << 34
 
-// isPlausible reports whether the runs of a set can be real. The distances between them take no memory, and may have any size.
+// isPlausible reports whether a snapshot's run lengths describe a set that is safe to build: no sequence overflows, and
+// at most maxFinished are present. Runs of missing sequences take no memory, so they may have any length.
 func isPlausible(floor uint64, runs []uint64) bool {
 	at, finished := floor, uint64(0)
 	for i, n := range runs {
@@ -92,7 +94,7 @@ func isPlausible(floor uint64, runs []uint64) bool {
 	return finished <= maxFinished
 }
 
-// Split cuts an encoded state into parts of about this many bytes, between characters.
+// Split cuts an encoded snapshot into parts of at most size bytes, without splitting a UTF-8 character.
 func Split(state []byte, size int) (parts [][]byte) {
 	for len(state) > size {
 		n := size
@@ -104,7 +106,7 @@ func Split(state []byte, size int) (parts [][]byte) {
 	return append(parts, state)
 }
 
-// smallFields returns the fields of a snapshot that are encoded at once.
+// smallFields returns the fields of a snapshot that are small enough to encode in one step.
 func (s *State) smallFields() *snapshot {
 	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Sources: s.Sources}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
@@ -125,8 +127,8 @@ func backBodyOf(seq uint64, b Returned) *backBody {
 	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past, b.Expires}
 }
 
-// read decodes a snapshot from its parts. The list of returned messages can have tens of megabytes, so its entries go straight into
-// their table, and the parts are never joined.
+// read decodes a snapshot from its parts into j, and puts its returned jobs into back. That list can take tens of
+// megabytes, so read streams it, and never joins the parts.
 func (j *snapshot) read(parts [][]byte, back map[uint64]Returned) error {
 	readers := make([]io.Reader, len(parts))
 	for i, part := range parts {
@@ -159,7 +161,8 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 	return nil
 }
 
-// forEachElement calls read for every element of the object or array that comes next.
+// forEachElement consumes the next JSON object or array from d, which must begin with open, and calls read for each
+// element.
 func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
 	if token, err := d.Token(); token != open {
 		return cmp.Or(err, fmt.Errorf("%v is missing", open))
@@ -173,7 +176,7 @@ func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
 	return err
 }
 
-// DecodeState is the inverse of [State.Encode].
+// DecodeState parses the output of [State.Encode]. The error wraps [ErrVersion] if the snapshot has a newer format.
 func DecodeState(data []byte) (*State, error) { return decodeState([][]byte{data}) }
 
 func decodeState(parts [][]byte) (*State, error) {
@@ -192,7 +195,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	for _, o := range j.Out {
 		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past, Expires: o.Expires}
 	}
-	for subject, seqs := range j.Remains { // each by itself
+	for subject, seqs := range j.Remains { // order does not matter: the subjects are independent
 		at := uint64(0)
 		for _, d := range seqs {
 			at += d
@@ -207,7 +210,7 @@ func decodeState(parts [][]byte) (*State, error) {
 	s.Sources = j.Sources
 	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
-	for seq, lock := range j.Locks { // each by itself
+	for seq, lock := range j.Locks { // order does not matter: the entries are independent
 		s.Locks[seq] = intern(lock)
 	}
 	if j.Plans != nil {

@@ -11,20 +11,21 @@ import (
 	"unique"
 )
 
-// Running is a message that was handed out and is not settled.
+// Running describes a job that was handed out and has not been settled.
 type Running struct {
 	Line     string
-	Delivery          // who speaks for it
+	Delivery          // the agent that currently holds the job, and its request
 	Origin   Delivery // see Op
 	Attempt  int
 	Fence    uint64
 	Plain    bool // see Op
 	Terms    Terms
 	Past     Past
-	Expires  Instant // see Op.At; 0: never, or unknown
+	Expires  Instant // see Op.At; 0 means never, or unknown
 }
 
-// Token is the delivery that the message's token names.
+// Token returns the delivery that the app's token names. That is the original delivery, even after another agent has
+// adopted the job.
 func (r Running) Token() Delivery {
 	if r.Origin.Boot != "" {
 		return r.Origin
@@ -32,21 +33,22 @@ func (r Running) Token() Delivery {
 	return r.Delivery
 }
 
-// Returned is a message that was handed out before and waits again, or is given up.
+// Returned describes a job that waits for another attempt, was postponed before its first one, or is about to become a
+// dead letter.
 type Returned struct {
 	Line    string
-	From    Delivery // that ended last
-	Attempt int      // how many it has had
+	From    Delivery // the delivery that ended last
+	Attempt int      // the attempts used so far
 	Until   time.Time
 	Why     string // the last error
-	Final   string // why it is given up; "" when it is not
+	Final   string // why the job has failed permanently, or ""
 	Plain   bool   // see Op
 	Past    Past
-	Expires Instant // see Op.At; 0: never, or unknown
+	Expires Instant // see Op.At; 0 means never, or unknown
 }
 
-// Mark names a message by its sequence and by when it was stored: a server that lost the end of a stream gives a sequence
-// again.
+// Mark identifies a message by its sequence and its stored time. The sequence alone is not enough, because a server
+// that has lost the end of a stream reuses sequences.
 type Mark struct {
 	Seq uint64    `json:"seq"`
 	At  time.Time `json:"at"`
@@ -55,68 +57,73 @@ type Mark struct {
 // Is reports whether two marks name the same message.
 func (m Mark) Is(o Mark) bool { return m.Seq == o.Seq && m.At.Equal(o.At) }
 
-// Named is a tenant's plan, and the message that names it.
+// Named records a tenant's plan, and the sequence of the message that named it.
 type Named struct {
 	Plan string  `json:"plan"`
 	Seq  uint64  `json:"seq"`
-	At   Instant `json:"at,omitempty"` // when it was published; 0: unknown
+	At   Instant `json:"at,omitempty"` // when that message was published; 0 if unknown
 }
 
-// Newest is the newest message of an id whose publishers want it to replace the one that waits.
+// Newest describes the newest version of a job id that is published with the replace option. Each such version replaces
+// the waiting job with the same id.
 type Newest struct {
-	// Kind, Lock and LockLimit are those of a delayed one, for the history.
+	// Kind, Lock and LockLimit are set for a delayed version, for the history.
 	Kind      string `json:"kind,omitempty"`
 	Lock      string `json:"lock,omitempty"`
 	LockLimit int    `json:"lock_limit,omitempty"`
 
-	Turn   uint64    `json:"turn"`             // grows with each message of the id
-	Seq    uint64    `json:"seq,omitempty"`    // 0 while it is delayed
-	Line   string    `json:"line,omitempty"`   // with Seq
-	Handle string    `json:"handle,omitempty"` // of one that is delayed, or was
-	Since  time.Time `json:"since"`            // when the first one was published that it stands for
-	Kept   string    `json:"kept,omitempty"`   // the Name of the last one that was not replaced, because its time was over
+	Turn   uint64    `json:"turn"`             // the version number, which grows with each message of the id
+	Seq    uint64    `json:"seq,omitempty"`    // 0 while the version is delayed
+	Line   string    `json:"line,omitempty"`   // the subject; set with Seq
+	Handle string    `json:"handle,omitempty"` // set if the version is or was delayed
+	Since  time.Time `json:"since"`            // when the first of the versions that it replaces was published
+	Kept   string    `json:"kept,omitempty"`   // the Name of the last version that had waited too long to be replaced
 	// KeptBefore has the handles of earlier versions that were kept while they were delayed, separated by spaces. They may not have
 	// entered the queue yet. Older agents ignore it.
 	KeptBefore string `json:"kept_before,omitempty"`
-	// Freed is set when a job was withdrawn that JetStream does not know by the id: a delayed version, or a retried dead letter.
-	// Finished messages up to this sequence no longer hold the id. Older agents ignore it.
+	// Freed is set when a job is withdrawn that JetStream does not know by this id: a delayed version, or a retried
+	// dead letter. Finished messages up to this sequence no longer hold the id. Older agents ignore it.
 	Freed uint64 `json:"freed,omitempty"`
-	// Published is when the message itself was, and Sweep what it has yet to replace. Older agents ignore both.
+	// Published is when this version was published, and Sweep describes the jobs that it has yet to replace. Older
+	// agents ignore both.
 	Published Instant `json:"published,omitempty"`
 	Sweep     *Sweep  `json:"sweep,omitempty"`
 }
 
-// Name tells messages of an id apart, from their publishing to their end.
+// Name returns an identifier for this version that stays the same from its publish to its end: its handle if it was
+// delayed, and otherwise its sequence.
 func (n *Newest) Name() string { return cmp.Or(n.Handle, strconv.FormatUint(n.Seq, 10)) }
 
-// maxRemembered bounds of how many tenants the plan is remembered, and of how many ids the newest message: somebody may make them up.
+// maxRemembered limits the number of entries in State.Plans and in State.Newest. Publishers can invent any number of
+// tenants and ids.
 const maxRemembered = 1 << 17
 
-// State is the state of a queue's messages after all records of a journal. The zero value is that of an empty journal. It
-// is not safe for several goroutines.
+// State is the state of a queue's messages that results from applying a journal's records. [NewState] returns the state
+// of an empty journal. A State is not safe for concurrent use.
 type State struct {
 	Finished Set
 	Out      map[uint64]Running
 	Back     map[uint64]Returned
 	Remains  Remains
-	Begins   map[string]uint64 // by filter: all of its messages before that are finished, in Out, or in Back
+	Begins   map[string]uint64 // by filter: all earlier matching messages are finished, in Out, or in Back
 	Fence    uint64
-	Seen     Mark               // the newest message that is known
+	Seen     Mark               // the newest known message
 	Plans    map[string]Named   // by tenant
 	Newest   map[string]Newest  // by tenant and id
-	Stale    map[uint64]bool    // unfinished messages that are not to be handed out again: a newer one of their id is there
+	Stale    map[uint64]bool    // unfinished jobs that are not retried, because a newer version exists
 	Delayed  map[string]Delayed // by handle
 	Locks    map[uint64]string  // the lock that each job holds, by its sequence
-	// Cleaning is the last removal that was decided. It may not have been carried out when its leader stopped.
+	// Cleaning is the last Clean operation. Its leader may have stopped before carrying it out.
 	Cleaning Op
 	Ledger   Ledger
 	IDs      IDs
 	Sources  Sources
-	// Stream is the stream that all of this is about; nil when that is not known. Records carry it, snapshots do not.
+	// Stream identifies the stream that the state describes, or is nil if that is unknown. Records carry it, but
+	// snapshots do not.
 	Stream *Stream
 
 	finishers finishers
-	encoder   *Encoder // of the snapshot being written
+	encoder   *Encoder // the encoder of the snapshot being written, or nil
 }
 
 // NewState returns the state of an empty journal.
@@ -127,7 +134,8 @@ func NewState() *State {
 	}
 }
 
-// Apply carries out one operation.
+// Apply applies op to the state. It ignores an Out, Back or Done for a job that is already finished, so a finished job
+// cannot run again unless a Cut forgets it.
 func (s *State) Apply(op *Op) {
 	if s.encoder != nil {
 		s.encoder.preserve(op)
@@ -155,7 +163,7 @@ func (s *State) Apply(op *Op) {
 			subject = r.Line
 			delete(s.Out, op.Seq)
 		} else {
-			r.Delivery, r.Expires = s.Back[op.Seq].From, s.Back[op.Seq].Expires // it is put off again without another delivery
+			r.Delivery, r.Expires = s.Back[op.Seq].From, s.Back[op.Seq].Expires // the job is postponed again without another delivery
 		}
 		s.Back[op.Seq] = Returned{intern(subject), r.Token(), op.Attempt, op.Until, intern(op.Why), op.Final, r.Plain || op.Plain, op.Past, cmp.Or(op.At, r.Expires)}
 		s.takeLock(op)
@@ -186,15 +194,17 @@ func (s *State) Apply(op *Op) {
 			s.IDs.Superseded.add(op.Seq)
 		}
 	case Begin:
-		maps.DeleteFunc(s.Begins, func(_ string, begin uint64) bool { return begin <= s.Finished.Floor() }) // they say nothing any more
+		maps.DeleteFunc(s.Begins, func(_ string, begin uint64) bool { return begin <= s.Finished.Floor() }) // the floor already implies these entries
 		s.Begins[op.Line] = op.Seq
 	}
 }
 
-// intern returns one copy of a text for the many returned messages that have it. The original may be a slice of all their headers.
+// intern returns a canonical copy of text, which many returned jobs can share. It also avoids retaining the message
+// headers that text may point into.
 func intern(text string) string { return unique.Make(text).Value() }
 
-// evictOlderHalf drops the older half of a map that has more entries than are remembered.
+// evictOlderHalf deletes the older half of the entries in all, if it has more than maxRemembered. An entry with a lower
+// result of age is older.
 func evictOlderHalf[T any](all map[string]T, age func(T) uint64) {
 	if len(all) <= maxRemembered {
 		return
@@ -207,6 +217,8 @@ func evictOlderHalf[T any](all map[string]T, age func(T) uint64) {
 	maps.DeleteFunc(all, func(_ string, one T) bool { return age(one) < ages[len(ages)/2] })
 }
 
+// finish applies a Done operation: it moves the job to the finished set and the undeleted messages, and updates its id
+// and its lock.
 func (s *State) finish(op *Op) {
 	if s.Finished.Has(op.Seq) {
 		return
@@ -231,7 +243,8 @@ func (s *State) finish(op *Op) {
 	s.freeLock(op.Seq)
 }
 
-// FinishedBy returns the delivery with which a message ended not long ago, and how: Acked or Cancelled; "" when it is not known.
+// FinishedBy returns the delivery during which the recently finished job seq ended, and the reason: Acked or Cancelled.
+// why is "" if the job ended in another way, or is no longer remembered.
 func (s *State) FinishedBy(seq uint64) (d Delivery, why string) {
 	f, ok := s.finishers.find(seq)
 	switch {
@@ -253,7 +266,8 @@ func (s *State) clean(op *Op) {
 	}
 }
 
-// Covers reports whether a filter of lines, such as "p0.>", covers a line. "" covers all.
+// Covers reports whether filter matches subject. A filter is an exact subject, a prefix followed by ">" such as "p0.>",
+// or "", which matches all subjects.
 func Covers(filter, subject string) bool {
 	if prefix, wild := strings.CutSuffix(filter, ">"); wild {
 		return strings.HasPrefix(subject, prefix)
@@ -261,7 +275,8 @@ func Covers(filter, subject string) bool {
 	return filter == "" || filter == subject
 }
 
-// cut forgets everything from seq on: the stream lost it, and has other messages there now.
+// cut forgets everything about the messages from seq on. The stream has lost them and reuses their sequences, so any
+// fact that was kept would be applied to a different job.
 func (s *State) cut(seq uint64) {
 	s.Finished.Cut(seq)
 	s.IDs.cut(seq)

@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// Stream identifies the stream that a journal describes. A sequence means nothing without it: an operator can put a backup, or a
-// different stream, under the same name.
+// Stream identifies the stream that a journal describes. A sequence means nothing without this identity, because an
+// operator can restore a backup, or create a different stream, under the same name.
 //
-// Every record of a serving leader carries it. Agents that do not know the field ignore it, and their records clear it, because they
-// may have moved on to another stream.
+// Every record of a serving leader carries it. Older agents ignore the field, and their records clear it. That is
+// intended, because such an agent may have moved on to another stream.
 type Stream struct {
-	// Origin is the stream's first_seq setting, which survives backup and restore. Fairlead sets it to the time of creation in
-	// microseconds. It is 0 for a stream that somebody else created.
+	// Origin is the stream's first_seq setting, which survives backup and restore. Fairlead sets it to the time of
+	// creation in microseconds. It is 0 for a stream that Fairlead did not create.
 	Origin uint64 `json:"origin,omitempty"`
 	// Created is the server's creation time of this copy in Unix microseconds. A restore may change it.
 	Created int64 `json:"created,omitempty"`
-	// Vanished covers the messages that left the stream unfinished, for example in an operator's purge. They count as finished
-	// only while they stay away.
+	// Vanished spans the messages that left the stream unfinished, for example in an operator's purge. They count as
+	// finished only as long as they do not reappear.
 	Vanished Span `json:"vanished,omitzero"`
-	// Spared are the latest runs of finished messages that lie among them, as pairs of a distance from Vanished.From and a length.
-	// Without it, all of Vanished is suspected.
+	// Spared lists the latest runs of finished messages inside Vanished, which the search for reappeared messages
+	// skips. Each run is an offset from Vanished.From and a length. Without it, every sequence in Vanished is checked.
 	Spared [][2]uint64 `json:"spared,omitempty"`
-	// Fork is where the stream last lost its end. A message from Fork.Seq on that was stored by Fork.At belongs to the lost
-	// history, and the journal describes another message under its sequence.
+	// Fork marks where the stream last lost its end. A message from Fork.Seq on that was stored by Fork.At belongs to
+	// the lost history, and the journal describes a different message under its sequence.
 	Fork Mark `json:"fork,omitzero"`
 	// Skew is how far the server's clock was ahead of the leader's when the term began, in milliseconds.
 	Skew int64 `json:"skew,omitempty"`
@@ -31,13 +31,14 @@ type Stream struct {
 	Losses Losses `json:"losses,omitzero"`
 }
 
-// Span is the sequences from From up to, but not including, To.
+// Span is the half-open range of sequences [From, To).
 type Span struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 }
 
-// Evidence describes the stream that a new leader finds. A zero Mark means that there is no such message.
+// Evidence holds what a new leader has read from the queue's stream, so that [State.Bind] can check the journal against
+// it. A zero Mark means that there is no such message.
 type Evidence struct {
 	Origin      uint64
 	Created     int64
@@ -46,15 +47,17 @@ type Evidence struct {
 	AtSeen      Mark // the first message from State.Seen.Seq on; see [State.Probes]
 	AtFork      Mark // the first message from Stream.Fork.Seq on
 	AtKept      Mark // the first message from [State.Kept] on
-	// Gone is a sequence below which no vanished message is stored; see [State.Suspect].
+	// Gone is a sequence below which none of the messages in Stream.Vanished is stored; see [State.Suspect].
 	Gone uint64
-	// Now is the time by the server's clock, at some moment between Asked and Answered by the leader's.
+	// Now is a reading of the server's clock. It was taken between Asked and Answered, which are on the leader's clock.
 	Now, Asked, Answered time.Time
-	// Restart is the least time that a server's restart takes. If its clock goes back by less, new messages are still the later ones.
+	// Restart is the minimum time that a server's restart takes. If the server's clock goes back by less, new messages
+	// still get later times than the old ones.
 	Restart time.Duration
 }
 
-// skew returns the value for Stream.Skew that agrees with the evidence and is nearest to a known one.
+// skew estimates how far the server's clock is ahead of the leader's, in milliseconds. The evidence gives a range, and
+// skew returns the value in that range that is nearest to known, the previous estimate.
 func (e *Evidence) skew(known int64) int64 {
 	if e.Now.IsZero() {
 		return known
@@ -62,7 +65,7 @@ func (e *Evidence) skew(known int64) int64 {
 	return min(max(known, e.Now.Sub(e.Answered).Milliseconds()), e.Now.Sub(e.Asked).Milliseconds())
 }
 
-// skew returns the Skew of a stream that may be unknown.
+// skew returns s.Skew, or 0 if s is nil.
 func (s *Stream) skew() int64 {
 	if s == nil {
 		return 0
@@ -81,7 +84,8 @@ const (
 	Foreign     Mismatch = "the queue's journal has finished messages that its stream never had"
 )
 
-// Probes returns the sequences to read for Evidence.AtSeen and Evidence.AtFork. 0 means that the read is not needed.
+// Probes returns the sequences from which the leader must read to fill in Evidence.AtSeen and Evidence.AtFork. 0 means
+// that the read is not needed.
 func (s *State) Probes(e *Evidence) (seen, fork uint64) {
 	switch {
 	case s.Stream == nil:
@@ -92,8 +96,8 @@ func (s *State) Probes(e *Evidence) (seen, fork uint64) {
 	return s.Seen.Seq, s.Stream.Fork.Seq
 }
 
-// Kept returns the sequence to read for Evidence.AtKept, once the rest of the evidence is there: the newest one that a cut leaves.
-// It is 0 if there will be no cut.
+// Kept returns the sequence from which the leader must read to fill in Evidence.AtKept: the newest sequence that
+// [State.Bind] will keep. Call it once the rest of the evidence is complete. It returns 0 if Bind will cut nothing.
 func (s *State) Kept(e *Evidence) uint64 {
 	from, why := s.mismatch(e)
 	if why == "" {
@@ -102,12 +106,16 @@ func (s *State) Kept(e *Evidence) uint64 {
 	return min(s.Seen.Seq, from-1)
 }
 
-// Bind makes the state describe the stream that was found. It forgets every message that it cannot vouch for, so that a doubt repeats
-// work and never loses any. It returns the Cut that it applied, which the next record must carry, or nil when everything matches.
+// Bind reconciles the state with the stream that a new leader has found. It forgets everything about the messages that
+// the evidence cannot confirm. That is safe, because a forgotten message that is still stored just runs again:
+// uncertainty can repeat work, but never lose it.
+//
+// Bind returns the Cut that it has applied, which the next record must carry, and the reason. It returns nil and "" if
+// the stream matches the journal.
 func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	from, why := s.mismatch(e)
 	clockWentBack, fork := s.clockWentBack(e), from
-	if s.clockFellBehind(e) { // the cut is wider than the loss may be
+	if s.clockFellBehind(e) { // the cut may be wider than the loss
 		fork = s.lostByTime(e)
 	}
 	bound := Stream{Origin: e.Origin, Created: e.Created, Skew: e.skew(s.Stream.skew()), Losses: s.lossesAfter(e, from, why)}
@@ -135,42 +143,48 @@ func (s *State) Bind(e *Evidence) (*Op, Mismatch) {
 	return cut, why
 }
 
-// updateSeenTime gives Seen the stored time of its own message, if that is the one found. A cut changes only its sequence.
+// updateSeenTime corrects the stored time in s.Seen from found, if found has the same sequence. It is needed because a
+// cut lowers only the sequence of s.Seen.
 func (s *State) updateSeenTime(found Mark) {
 	if found.Seq == s.Seen.Seq && found.Seq > 0 {
 		s.Seen = found
 	}
 }
 
-// seenIsIntact reports whether the newest message that the journal knows is still stored. That vouches for all older ones, whatever the
-// server's clock has done.
+// seenIsIntact reports whether the stream still has the newest message that the journal knows, with the same stored
+// time. If so, no older sequence can have been reused either, whatever the server's clock has done.
 func (s *State) seenIsIntact(e *Evidence) bool { return e.AtSeen.Seq > 0 && e.AtSeen.Is(s.Seen) }
 
-// seenIsReused reports whether another message has the sequence of the newest one that the journal knows. Right after a cut, an older agent
-// has left the time of a lost message in Seen.
+// seenIsReused reports whether a different message now has the sequence of the newest message that the journal knows.
+// It returns false right after a cut, because an older agent leaves the time of a lost message in s.Seen then.
 func (s *State) seenIsReused(e *Evidence) bool {
 	justCut := s.Stream != nil && s.Stream.Fork.Seq == s.Seen.Seq+1
 	return e.AtSeen.Seq > 0 && e.AtSeen.Seq == s.Seen.Seq && !s.seenIsIntact(e) && !justCut
 }
 
-// clockWentBack reports whether the server's own times show that new messages may bear earlier ones than those that the journal knows.
+// clockWentBack reports whether the server's own timestamps show that its clock went back. New messages may then have
+// earlier stored times than messages that the journal knows.
 func (s *State) clockWentBack(e *Evidence) bool {
 	return !e.Now.IsZero() && e.Now.Before(s.Seen.At) || s.seenIsReused(e) && e.AtSeen.At.Before(s.Seen.At)
 }
 
-// clockFellBehind reports whether the server's clock is further behind this leader's than it was behind the last one's. The leaders'
-// clocks may be the cause, so that proves no loss. It only widens the cut for one.
+// clockFellBehind reports whether the server's clock has fallen back by more than e.Restart relative to the leader's
+// clock, compared with the previous term. A difference between the two leaders' clocks may be the cause, so this does
+// not prove that messages were lost. It only widens the cut for a loss that other evidence shows.
 func (s *State) clockFellBehind(e *Evidence) bool {
 	known := s.Stream.skew()
 	return e.skew(known) < known-e.Restart.Milliseconds()
 }
 
-// removedNewest reports whether the journal accounts for the absence of its newest message.
+// removedNewest reports whether the newest message that the journal knows was finished and deleted on purpose, or there
+// is none. Its absence from the stream is then no sign of a loss.
 func (s *State) removedNewest() bool {
 	return s.Seen.Seq == 0 || s.Finished.Has(s.Seen.Seq) && !s.Remains.has(s.Seen.Seq)
 }
 
-// lostByTime returns where the stream's history leaves the journal's, if the server's clock has not gone back.
+// lostByTime returns the first sequence at which the stream may differ from the journal, assuming that the server's
+// clock has not gone back. A known sequence must have been reused if its message was stored after the journal's newest
+// message. Without such a message, the result is the sequence after the stream's last.
 func (s *State) lostByTime(e *Evidence) uint64 {
 	if e.Later.Seq > 0 && e.Later.Seq <= s.Seen.Seq {
 		return min(e.Last+1, e.Later.Seq)
@@ -178,8 +192,10 @@ func (s *State) lostByTime(e *Evidence) uint64 {
 	return e.Last + 1
 }
 
-// lostFrom returns from which sequence on the stream may have other messages than the journal knows; 0 if it has lost none. Equal
-// marks say whether it has. Times only narrow down where, and stand in when the newest message has been removed.
+// lostFrom returns the first sequence that the stream may have lost and reused, or 0 if it has lost none. Comparing the
+// journal's newest message with the stored one shows whether there was a loss. Stored times only narrow down where it
+// began, and replace that comparison if the newest message was deleted. If the server's clock is unreliable, lostFrom
+// distrusts every stored message.
 func (s *State) lostFrom(e *Evidence) uint64 {
 	if s.seenIsIntact(e) && e.Last+1 >= s.Finished.Floor() {
 		return 0
@@ -194,12 +210,13 @@ func (s *State) lostFrom(e *Evidence) uint64 {
 	return from
 }
 
-// mismatch returns the first sequence that the state is wrong about.
+// mismatch compares the state with the evidence, and returns the first sequence about which the state is wrong, and
+// why. why is "" if the stream matches the journal.
 func (s *State) mismatch(e *Evidence) (from uint64, why Mismatch) {
 	from = e.Last + 1
 	if lost := s.lostFrom(e); lost > 0 {
 		from, why = lost, LostEnd
-	} else if s.Finished.hasFrom(from) { // an older leader has believed a header
+	} else if s.Finished.hasFrom(from) { // an older leader trusted a sequence in a message's header
 		why = Foreign
 	}
 	known := s.Stream

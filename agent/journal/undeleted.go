@@ -8,23 +8,23 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/mapcursor"
 )
 
-// undeletedEntry is a finished message that is still in the stream. There can be a million of them.
+// undeletedEntry is the compact form of a finished message that is still in the stream. There can be a million of them.
 type undeletedEntry struct {
 	offset  uint16
-	plain   bool   // without an id of its publisher's
-	subject uint32 // its place in Remains.lines
+	plain   bool   // the message has no publisher's id
+	subject uint32 // an index into Remains.subjects
 }
 
 const undeletedChunkSize = 1024
 
-// Remains are the finished messages that the stream still has. The leader subtracts them from its counts, and removes them in batches.
-// The zero value has none.
+// Remains is the set of undeleted messages: those that are finished, but still stored in the stream. The leader
+// subtracts them from the stream's counts, and deletes them in batches. The zero value is empty.
 type Remains struct {
-	chunks   map[uint64][]undeletedEntry // by sequence / undeletedChunkSize, in the order in which they were finished
+	chunks   map[uint64][]undeletedEntry // keyed by sequence / undeletedChunkSize; a chunk is not kept sorted
 	count    int
 	subjects []subjectCount
-	indexes  map[string]uint32 // in lines
-	free     []uint32          // places of lines that have none
+	indexes  map[string]uint32 // each subject's index in subjects
+	free     []uint32          // unused indexes in subjects
 }
 
 type subjectCount struct {
@@ -32,10 +32,10 @@ type subjectCount struct {
 	count int
 }
 
-// Len is how many there are.
+// Len returns the number of finished messages that are still stored.
 func (r *Remains) Len() int { return r.count }
 
-// On returns how many there are on a subject.
+// On returns the number of finished messages that are still stored on subject.
 func (r *Remains) On(subject string) int {
 	if index, known := r.indexes[subject]; known {
 		return r.subjects[index].count
@@ -43,13 +43,14 @@ func (r *Remains) On(subject string) int {
 	return 0
 }
 
-// Subjects walks through the subjects that have some.
+// Subjects returns a cursor over the subjects on which finished messages are still stored.
 func (r *Remains) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(r.indexes) }
 
-// maxDroppedPerCall is about how many one call of Drop forgets.
+// maxDroppedPerCall is the approximate limit on the messages that one call of Remains.Drop forgets.
 const maxDroppedPerCall = 1 << 14
 
-// Drop forgets the oldest ones below a sequence, which the stream does not have any more, and reports whether those were all.
+// Drop forgets one batch of the messages with sequences lower than below, because the stream no longer has them. It
+// starts with the oldest, and reports whether none is left.
 func (r *Remains) Drop(below uint64) (all bool) {
 	end, n := below, 0
 	for seq := range r.All() {
@@ -83,7 +84,7 @@ func (r *Remains) add(seq uint64, subject string, plain bool) {
 	r.count++
 }
 
-// decrement counts one less.
+// decrement lowers the total and the count of m's subject. At zero, it frees the subject's index for reuse.
 func (r *Remains) decrement(m undeletedEntry) {
 	r.count--
 	l := &r.subjects[m.subject]
@@ -93,7 +94,7 @@ func (r *Remains) decrement(m undeletedEntry) {
 	}
 }
 
-// All gives each one's sequence and line, and whether it is known to have no id, in ascending order.
+// All iterates over the finished messages that are still stored, in ascending order of sequence.
 func (r *Remains) All() iter.Seq2[uint64, Remain] {
 	return func(yield func(uint64, Remain) bool) {
 		for _, k := range slices.Sorted(maps.Keys(r.chunks)) {
@@ -111,14 +112,14 @@ func (r *Remains) All() iter.Seq2[uint64, Remain] {
 // Remain is a finished message that is still stored.
 type Remain struct {
 	Line  string
-	Plain bool // it has no id of its publisher's
+	Plain bool // the message is known to have no publisher's id
 }
 
 func (r *Remains) has(seq uint64) bool {
 	return slices.ContainsFunc(r.chunks[seq/undeletedChunkSize], func(m undeletedEntry) bool { return uint64(m.offset) == seq%undeletedChunkSize })
 }
 
-// drop forgets one.
+// drop forgets the message seq, if the set has it.
 func (r *Remains) drop(seq uint64) {
 	k := seq / undeletedChunkSize
 	list := r.chunks[k]
@@ -135,9 +136,9 @@ func (r *Remains) drop(seq uint64) {
 	}
 }
 
-// remove forgets those for which gone is true, below a bound.
+// remove forgets every message with a sequence lower than below for which gone returns true.
 func (r *Remains) remove(below uint64, gone func(seq uint64, line string) bool) {
-	for k, list := range r.chunks { // each by itself
+	for k, list := range r.chunks { // order does not matter: the chunks are independent
 		if k*undeletedChunkSize >= below {
 			continue
 		}

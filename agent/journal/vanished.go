@@ -6,10 +6,12 @@ import (
 	"slices"
 )
 
-// maxFinishedRuns bounds Stream.Spared, which every record carries. The oldest runs are the least likely to come back.
+// maxFinishedRuns is the maximum length of Stream.Spared, which every record carries. The oldest runs are dropped
+// first, because they are the least likely to reappear.
 const maxFinishedRuns = 16
 
-// NoteFirst notes that the stream now begins at a sequence. Call it before anything below that is taken for finished.
+// NoteFirst records that the stream now begins at first, and adds the unfinished sequences below it to
+// [Stream.Vanished]. Call it before those sequences are marked as finished.
 func (s *State) NoteFirst(first uint64) {
 	if s.Stream == nil {
 		return
@@ -18,7 +20,7 @@ func (s *State) NoteFirst(first uint64) {
 	if from >= first {
 		return
 	}
-	changed := *s.Stream // records under way share the old value
+	changed := *s.Stream // copy it, because records that are being written share the old value
 	changed.Spared = slices.Clone(changed.Spared)
 	for chunks := slices.Sorted(maps.Keys(s.Finished.chunks)); from < first; {
 		to := s.Finished.nextPresent(chunks, from, first)
@@ -28,7 +30,8 @@ func (s *State) NoteFirst(first uint64) {
 	s.Stream = &changed
 }
 
-// addVanished adds a run of messages behind those that have vanished.
+// addVanished extends s.Vanished to the end of run, a later range of messages that left the stream unfinished. It adds
+// the finished messages in between to s.Spared.
 func (s *Stream) addVanished(run Span) {
 	switch v := &s.Vanished; {
 	case v.To == 0:
@@ -39,7 +42,7 @@ func (s *Stream) addVanished(run Span) {
 	s.Vanished.To = run.To
 }
 
-// cutVanished forgets the vanished messages from a sequence on.
+// cutVanished shrinks s.Vanished and s.Spared, so that they cover no sequence at or above from.
 func (s *Stream) cutVanished(from uint64) {
 	v := &s.Vanished
 	v.To = min(v.To, from)
@@ -51,8 +54,9 @@ func (s *Stream) cutVanished(from uint64) {
 	}
 }
 
-// Suspect returns the first vanished sequence that the evidence does not rule out, or 0. Unless the stream has a message there, raise
-// Evidence.Gone to the next one that it has, and ask again.
+// Suspect returns the first sequence that left the stream unfinished and, as far as the evidence shows, may have
+// reappeared. It returns 0 if there is none. If the stream has no message at that sequence, set e.Gone to the next
+// stored sequence and call Suspect again.
 func (s *State) Suspect(e *Evidence) uint64 {
 	known := s.Stream
 	if known == nil || known.Origin != e.Origin {
@@ -70,7 +74,8 @@ func (s *State) Suspect(e *Evidence) uint64 {
 	return seq
 }
 
-// nextMissing returns the first sequence from seq on that is not in the set. It stops looking at limit.
+// nextMissing returns the first sequence at or above seq that is not in the set. It stops searching at limit, so a
+// result of limit or more means that none was found.
 func (s *Set) nextMissing(seq, limit uint64) uint64 {
 	for seq = max(seq, s.floor); seq < limit; {
 		c := s.chunks[seq/chunkBits]
@@ -85,7 +90,8 @@ func (s *Set) nextMissing(seq, limit uint64) uint64 {
 	return seq
 }
 
-// nextPresent returns the first sequence behind a missing one that is in the set, or limit if that comes first. chunks are the set's, in order.
+// nextPresent returns the first sequence after seq that is in the set, or limit if that is lower. seq itself must be
+// missing from the set. chunks lists the set's chunk numbers in ascending order.
 func (s *Set) nextPresent(chunks []uint64, seq, limit uint64) uint64 {
 	at, _ := slices.BinarySearch(chunks, seq/chunkBits)
 	for _, k := range chunks[at:] {
@@ -96,7 +102,8 @@ func (s *Set) nextPresent(chunks []uint64, seq, limit uint64) uint64 {
 	return limit
 }
 
-// next returns the first sequence from seq on whose bit differs from that in skip. If the chunk has none, it returns the next chunk's first.
+// next searches the chunk from seq on. With skip 0 it finds the first present sequence, and with all bits of skip set
+// it finds the first missing one. If there is none, it returns the first sequence of the next chunk and false.
 func (c *chunk) next(seq, skip uint64) (next uint64, found bool) {
 	end := (seq/chunkBits + 1) * chunkBits
 	if c == fullChunk && skip != 0 {

@@ -10,36 +10,42 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// accounts decides when rates, cost budgets and snoozes allow the next start, for the queue and for each tenant.
+// accounts decides when rate limits, cost budgets and snoozes allow the next job to start, for the queue and for each
+// tenant.
 //
-// What was spent is in the journal's ledger. The ledger changes at once, but an account is written to the journal only once for each
-// batch of decisions, however many jobs it paid for. After every change, the time of the next start is derived again, so the scheduler
-// only has to compare it with the clock. A caller that changes a tenant's account must refresh that tenant's shares.
+// The amounts spent are kept in [journal.Ledger]. That state changes at once, but each account is written to the
+// journal only once per batch of decisions, however many jobs were charged to it. Every change recomputes the time of
+// the next allowed start, so the scheduler only has to compare that time with the clock. A caller that changes a
+// tenant's account must then call Queue.refreshTenant.
 type accounts struct {
 	state *journal.State
 	def   *config.Queue
 	clock *clock
-	keyed bool // tenants are told apart
+	keyed bool // the queue tracks tenants separately
 
-	bucket    tokenBucket // of the whole queue
+	bucket    tokenBucket // the rate limit of the whole queue
 	ceiling   ceiling
-	nextStart journal.Instant        // no job of the queue starts earlier
-	refills   []timers.Heap[*tenant] // tenants that have to wait, by their highest level
+	nextStart journal.Instant        // no job of the queue starts before this time
+	refills   []timers.Heap[*tenant] // timers of throttled tenants, by each tenant's highest level
 
-	changed              map[string]bool // tenants whose accounts are yet to be written
+	changed              map[string]bool // tenants whose accounts have yet to be written to the journal
 	queueChanged         bool
-	firstChangedInterval journal.Instant // the oldest stretch of starts that has changed; 0 if none has
+	firstChangedInterval journal.Instant // start of the oldest unwritten interval of Ledger.Starts; 0 if none
 
-	expiries     timers.Heap[string] // one for each tenant in the ledger
-	charged      map[uint64]int64    // what the queue's budget paid for each running job that costs more than a period's worth
-	snoozedUntil journal.Instant     // when the last snooze of a tenant ends
-	lastSnoozed  []string            // keys, the latest first; for status where tenants are not told apart
+	expiries timers.Heap[string] // one expiry timer for each tenant that has an account
+	// charged is the amount charged to the queue's budget for each running job that costs more than one period's
+	// budget.
+	charged      map[uint64]int64
+	snoozedUntil journal.Instant // when the last of the tenants' snoozes ends
+	// lastSnoozed lists recently snoozed tenants, the latest first. Status needs it if tenants are not tracked
+	// separately.
+	lastSnoozed []string
 }
 
-// maxListedSnoozes bounds accounts.lastSnoozed.
+// maxListedSnoozes is the maximum length of accounts.lastSnoozed.
 const maxListedSnoozes = 32
 
-// newAccounts takes over the ledger of the previous leader.
+// newAccounts loads the accounts that the previous leader left in state, and sets their expiry timers.
 func newAccounts(state *journal.State, def *config.Queue, clock *clock) *accounts {
 	s := &accounts{state: state, def: def, clock: clock, changed: map[string]bool{}, charged: map[uint64]int64{}}
 	for _, key := range slices.Sorted(maps.Keys(state.Ledger.Tenants)) {
@@ -53,15 +59,16 @@ func newAccounts(state *journal.State, def *config.Queue, clock *clock) *account
 	return s
 }
 
-// reset drops the timers of all tenants, because the queue is about to create its tenants again.
+// reset drops the timers of all tenants, because the queue is about to recreate its tenants.
 func (s *accounts) reset(keyed bool) {
 	s.keyed, s.refills = keyed, make([]timers.Heap[*tenant], s.def.Levels)
 }
 
 func (s *accounts) get(key string) journal.Account { return s.state.Ledger.Tenants[key] }
 
-// dropExpired drops some of the accounts that equal an empty one by now, and reports whether those were all. That needs no operation in
-// the journal, because the next leader drops them too.
+// dropExpired deletes a batch of expired tenant accounts, and reports whether none is left to check. An expired account
+// is equivalent to an empty one. The deletion needs no journal operation, because the next leader drops the same
+// accounts.
 func (s *accounts) dropExpired() bool {
 	for range maxPerStep {
 		key, ok := s.expiries.Take(s.clock.now)
@@ -78,7 +85,8 @@ func (s *accounts) dropExpired() bool {
 	return false
 }
 
-// erasedUntil returns how long an account must remember an erasure, or 0 if it has none.
+// erasedUntil returns the time until which the account must be kept to remember that its tenant's data was erased, or
+// is being erased. It returns 0 if there was no erasure.
 func (s *accounts) erasedUntil(a *journal.Account) journal.Instant {
 	if a.Erased == 0 {
 		return a.Erasing
@@ -112,7 +120,8 @@ func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 	return ops
 }
 
-// save stores the account of a key that is scheduled under a tenant.
+// save stores a as the account of key, marks it for the journal, and recomputes when t may next start a job. t is the
+// tenant under which key is scheduled; if tenants are not tracked separately, all keys have the same t.
 func (s *accounts) save(t *tenant, key string, a journal.Account) {
 	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refilledAt(&a, a.Spent), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
 	if _, known := s.state.Ledger.Tenants[key]; !known {
@@ -123,7 +132,8 @@ func (s *accounts) save(t *tenant, key string, a journal.Account) {
 	s.updateNextStart(t)
 }
 
-// updateNextStart derives from a tenant's account when it may start a job, and sets a timer for the next change.
+// updateNextStart recomputes from the tenant's account when it may next start a job, and whether it is quarantined. It
+// sets a timer for the next time at which either changes.
 func (s *accounts) updateNextStart(t *tenant) {
 	if !s.keyed {
 		return
@@ -141,7 +151,8 @@ func (s *accounts) updateNextStart(t *tenant) {
 	}
 }
 
-// setTimer sets a tenant's timer in its highest level, unless it is set there or higher.
+// setTimer adds the tenant's pending timer to the heap of the highest level in which the tenant has jobs. It does
+// nothing if the timer is already in that level's heap or a higher one.
 func (s *accounts) setTimer(t *tenant) {
 	if t.timerAt > s.clock.at && len(t.shares) > 0 && t.shares[0].level < t.timerLevel {
 		t.timerLevel = t.shares[0].level
@@ -149,24 +160,25 @@ func (s *accounts) setTimer(t *tenant) {
 	}
 }
 
-// isThrottled reports whether a tenant has to wait for its rate, its budget or the end of a snooze.
+// isThrottled reports whether the tenant has to wait for its rate limit, its cost budget or the end of a snooze.
 func (s *accounts) isThrottled(t *tenant) bool { return t.nextStart > s.clock.at }
 
-// isQueueThrottled reports the same for the whole queue.
+// isQueueThrottled reports whether the whole queue has to wait for its rate limit, its cost budget or the end of a
+// snooze.
 func (s *accounts) isQueueThrottled() bool { return s.nextStart > s.clock.at }
 
-// updateQueueStart derives from the queue's account when it may start a job.
+// updateQueueStart recomputes from the queue's account when the queue may next start a job.
 func (s *accounts) updateQueueStart() {
 	a := &s.state.Ledger.Queue
 	s.nextStart = max(s.nextStartByRate(), budget(s.def.Limits.CostRate).nextStartAt(a), a.Snoozed)
 }
 
-// nextStartByRate returns from when on the queue's rate allows a start.
+// nextStartByRate returns the earliest time at which the queue's rate limit allows a job to start.
 func (s *accounts) nextStartByRate() journal.Instant {
 	return max(s.bucket.nextStartAt(&s.state.Ledger.Queue), s.ceiling.nextStartAt(s.state.Ledger.Starts))
 }
 
-// applyLimits applies the definition's limits to what the queue has spent.
+// applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.
 func (s *accounts) applyLimits() {
 	s.bucket, s.ceiling = newQueueLimiters(&s.def.Limits)
 	if s.bucket.adapt(&s.state.Ledger.Queue, s.clock.at) {
@@ -178,7 +190,8 @@ func (s *accounts) applyLimits() {
 	s.updateQueueStart()
 }
 
-// applyPlan applies a tenant's plan to what it has spent.
+// applyPlan rebuilds the tenant's token bucket from its plan, and adapts its account to the plan's rate and cost
+// budget.
 func (s *accounts) applyPlan(t *tenant) {
 	t.bucket = newTokenBucket(t.plan.Rate, t.plan.Burst)
 	a := s.get(t.key)
@@ -190,7 +203,7 @@ func (s *accounts) applyPlan(t *tenant) {
 	s.updateNextStart(t)
 }
 
-// snoozeKey keeps all jobs of a key from starting for a while. It never shortens a snooze.
+// snoozeKey keeps all jobs of the tenant key from starting for delay. It never shortens an existing snooze.
 func (s *accounts) snoozeKey(t *tenant, key string, delay time.Duration) {
 	a := s.get(key)
 	a.Snoozed = max(a.Snoozed, s.clock.at.Add(delay))
@@ -199,13 +212,14 @@ func (s *accounts) snoozeKey(t *tenant, key string, delay time.Duration) {
 	s.noteSnooze(key)
 }
 
+// noteSnooze adds key to the front of the list of recently snoozed tenants, unless it is already listed.
 func (s *accounts) noteSnooze(key string) {
 	if !slices.Contains(s.lastSnoozed, key) {
 		s.lastSnoozed = slices.Insert(s.lastSnoozed[:min(len(s.lastSnoozed), maxListedSnoozes-1)], 0, key)
 	}
 }
 
-// snoozeQueue is snoozeKey for all tenants.
+// snoozeQueue keeps all jobs of the queue from starting for delay. It never shortens an existing snooze.
 func (s *accounts) snoozeQueue(delay time.Duration) {
 	s.setQueueSnooze(max(s.state.Ledger.Queue.Snoozed, s.clock.at.Add(delay)))
 }
@@ -216,12 +230,13 @@ func (s *accounts) setQueueSnooze(until journal.Instant) {
 	s.updateQueueStart()
 }
 
-// isQuarantined reports whether all jobs of an account's tenant run alone.
+// isQuarantined reports whether the account's tenant has crashed workers so often that each of its jobs must run alone
+// on a worker.
 func (s *accounts) isQuarantined(a *journal.Account) bool {
 	return a.Blame > warningScore && s.isRecentCrash(a.Crashed)
 }
 
-// isRecentCrash reports whether a crash still counts against its tenant.
+// isRecentCrash reports whether a crash at the given time still counts against its tenant. The time 0 means no crash.
 func (s *accounts) isRecentCrash(crash journal.Instant) bool {
 	return crash != 0 && s.clock.at.Sub(crash) < crashRetention
 }

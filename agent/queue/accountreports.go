@@ -10,7 +10,8 @@ import (
 
 // This file describes snoozes, rates and budgets for status.
 
-// snoozeHeld returns nil unless a key is snoozed.
+// snoozeHeld returns the status entry that says that the tenant key is snoozed, or nil if it is not. waiting is the
+// number of jobs to report.
 func (s *accounts) snoozeHeld(key string, waiting int) *Held {
 	until := s.get(key).Snoozed
 	if until <= s.clock.at {
@@ -19,12 +20,15 @@ func (s *accounts) snoozeHeld(key string, waiting int) *Held {
 	return s.heldBySnooze(Held{Key: &key, Waiting: waiting}, "it is", until)
 }
 
+// heldBySnooze completes the status entry h for a snooze that ends at until. who begins the explanation, as in "the
+// queue is".
 func (s *accounts) heldBySnooze(h Held, who string, until journal.Instant) *Held {
 	h.Because, h.Until = api.HeldBySnooze, until.Time()
 	return explain(h, who+" snoozed for another "+max(until.Sub(s.clock.at).Round(time.Second), time.Second).String())
 }
 
-// describeRate adds a plan's rate to a profile, and returns the hold that follows from it; nil if there is none.
+// describeRate adds the plan's rate limit and its remaining tokens to p.Budgets. If the limit keeps the tenant's jobs
+// from starting now, it returns a status entry that says so; otherwise it returns nil.
 func (s *accounts) describeRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
 	bucket := newTokenBucket(plan.Rate, plan.Burst)
 	if bucket.tokenInterval == 0 {
@@ -41,7 +45,8 @@ func (s *accounts) describeRate(p *Profile, plan *config.Plan, a journal.Account
 	return heldByRate(Held{Key: &p.Key, Waiting: p.Waiting}, plan.Rate, bucket.nextStartAt(&a))
 }
 
-// describeCostRate is describeRate for the cost rate.
+// describeCostRate adds the plan's cost budget and its remaining amount to p.Budgets. If the budget is spent, it
+// returns a status entry that says so; otherwise it returns nil.
 func (s *accounts) describeCostRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
 	b := budget(plan.CostRate)
 	if b.Cost == 0 {

@@ -8,8 +8,9 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Admit shows the queue a message that somebody has read or heard of. The queue finishes it if it must never start, and otherwise notes
-// when it expires. It can be called any number of times, and the queue does the same before each start.
+// Admit checks a message that the leader has read or was notified of. If the message must never start, the queue
+// finishes it. Otherwise the queue sets a timer for its expiry, if it has one. Admit may be called any number of times
+// for a message, and the queue repeats the check before each start.
 func (q *Queue) Admit(now time.Time, m *Message) {
 	q.advance(now)
 	q.Saw(m.Mark())
@@ -25,8 +26,9 @@ func (q *Queue) Admit(now time.Time, m *Message) {
 	}
 }
 
-// admit is the one gate before a start. It reports whether a message may still run: not if it is a superfluous copy of a delayed job
-// or of a source's message, has been replaced, or has expired.
+// admit reports whether m may still run, and finishes it if it must not. A message must not run if it has expired, was
+// replaced, or is a duplicate copy of a delayed job or of a source stream's message. Every start passes through admit,
+// so such a message cannot reach a worker.
 func (q *Queue) admit(m *Message) bool {
 	if m.Delayed == "" && m.ID == "" && m.Expires.IsZero() && m.Source.Seq == 0 {
 		return true
@@ -50,8 +52,9 @@ func (q *Queue) admit(m *Message) bool {
 	return !q.state.Finished.Has(m.Seq)
 }
 
-// WouldEnd returns the reason for which [Queue.Admit] would finish a message that waits: [journal.Superfluous] if it is no job, or
-// [journal.Expired]. Otherwise it returns "". It changes nothing, so lookups can use it.
+// WouldEnd returns the reason for which [Queue.Admit] would finish the waiting message m: [journal.Superfluous] if it
+// is a duplicate or a placeholder, or [journal.Expired]. Otherwise it returns "". It changes nothing, so lookups can
+// use it.
 func (q *Queue) WouldEnd(now time.Time, m *Message) string {
 	fresh := q.Waits(m.Seq)
 	back, returned := q.state.Back[m.Seq]
@@ -66,7 +69,8 @@ func (q *Queue) WouldEnd(now time.Time, m *Message) string {
 	return ""
 }
 
-// sourceVerdict says whether a source has copied a message before. A job that has started once stays a job.
+// sourceVerdict determines whether m repeats a message that JetStream has already copied from a source stream. Only
+// fresh messages are checked: a job that has started once is never dropped as a repeat.
 func (q *Queue) sourceVerdict(m *Message) sources.Verdict {
 	if m.Source.Seq == 0 || !q.Waits(m.Seq) {
 		return sources.New
@@ -76,7 +80,8 @@ func (q *Queue) sourceVerdict(m *Message) sources.Verdict {
 
 func (q *Queue) hasExpired(at time.Time) bool { return !at.IsZero() && !at.After(q.now) }
 
-// watchExpiry has a fresh message end at its time, although its turn may be far off. The job table does that for all others.
+// watchExpiry sets a timer that ends a job that has never started when its TTL expires, even if its turn is far off.
+// The timer keeps the headers but not the payload. The job table handles the expiry of all other jobs.
 func (q *Queue) watchExpiry(m *Message) {
 	if m.Expires.IsZero() || !q.Waits(m.Seq) {
 		return

@@ -9,7 +9,7 @@ import (
 
 // This file charges jobs to the accounts, and corrects the charge when a delivery ends.
 
-// chargeStart charges the start of a job to the rates and budgets.
+// chargeStart charges the start of job seq to the rate limits and cost budgets of the queue and of the tenant t.
 func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 	ledger := &s.state.Ledger
 	if s.ceiling.limit > 0 {
@@ -27,8 +27,8 @@ func (s *accounts) chargeStart(t *tenant, seq uint64, cost int64) {
 	s.chargeTenant(t, t.bucket, cost)
 }
 
-// chargeQueue charges a cost to the queue's budget. One tenant's job must not stop all others for long, so a debt of more than one period
-// is forgiven. chargeQueue returns that amount.
+// chargeQueue charges cost to the queue's budget; a negative cost is a refund. One tenant's job must not stop all other
+// tenants for long, so any debt beyond one period's budget is written off. chargeQueue returns the amount written off.
 func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 	if b := budget(s.def.Limits.CostRate); b.Cost > 0 || s.bucket.tokenInterval > 0 {
 		b.spend(&s.state.Ledger.Queue, s.clock.at, cost)
@@ -39,7 +39,8 @@ func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 	return forgiven
 }
 
-// chargeTenant charges a cost to a tenant's budget, and takes a token of a pace from its bucket.
+// chargeTenant charges cost to the tenant's budget, and takes a token from its rate limit p. Pass the zero tokenBucket
+// to charge only the cost.
 func (s *accounts) chargeTenant(t *tenant, p tokenBucket, cost int64) {
 	if b := budget(t.plan.CostRate); b.Cost > 0 || p.tokenInterval > 0 {
 		a := s.get(t.key)
@@ -49,8 +50,8 @@ func (s *accounts) chargeTenant(t *tenant, p tokenBucket, cost int64) {
 	}
 }
 
-// refundStart returns to a tenant the start of a job that no app has seen. At ten jobs an hour, that start would otherwise cost six
-// minutes. It reports whether the account has changed.
+// refundStart gives a tenant back the rate token of a job that was handed out at started but reached no app. At ten
+// jobs an hour, that start would otherwise cost the tenant six minutes. It reports whether the account has changed.
 func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
 	a := s.get(t.key)
 	if !t.bucket.refund(&a, max(s.clock.at.Sub(started), 0)) {
@@ -60,7 +61,8 @@ func (s *accounts) refundStart(t *tenant, started journal.Instant) bool {
 	return true
 }
 
-// refundQueueStart is refundStart for the queue's rate.
+// refundQueueStart takes a start back out of the queue's rate limit, for a job that was handed out at started but
+// reached no app.
 func (s *accounts) refundQueueStart(started journal.Instant) {
 	if s.bucket.tokenInterval == 0 {
 		return
@@ -77,21 +79,23 @@ func (s *accounts) refundQueueStart(started journal.Instant) {
 	s.updateQueueStart()
 }
 
-// correctQueueCharge replaces the declared cost of a job with the actual one, in the queue's budget. Call it once for each delivery that ends.
+// correctQueueCharge replaces the declared cost of job seq with its actual cost in the queue's budget. Call it once for
+// each delivery that ends.
 func (s *accounts) correctQueueCharge(seq uint64, declared, actual int64) {
 	charged, known := s.charged[seq]
 	delete(s.charged, seq)
 	if actual == declared {
 		return
 	}
-	if !known { // after a change of leader, this is the least that it was charged
+	if !known { // after a change of leader, assume the least that can have been charged
 		charged = min(declared, s.def.Limits.CostRate.Cost)
 	}
-	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // what was forgiven is not refunded
+	s.chargeQueue(max(actual-declared, 0) + min(actual-charged, 0)) // a debt that was written off is not refunded
 }
 
-// correctCharge settles the accounts for a delivery that ends and still has its slot, and returns its actual cost. The key of an erased
-// tenant may belong to a new tenant by now, so such a job affects only the accounts of the whole queue.
+// correctCharge adjusts the accounts to the actual cost of a delivery that is ending, and returns that cost. Call it
+// while the job still has its slot. A delivery that reached no app is refunded. If erased is true, the job's tenant was
+// erased and its key may belong to a new tenant by now, so only the accounts of the whole queue change.
 func (q *Queue) correctCharge(j *jobs.Job, declared int64, how *Settlement, erased bool) (actual int64) {
 	t := shareOfJob(j).tenant
 	actual = declared

@@ -10,40 +10,42 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// maxPurgeDistance is how far back from its end a stream is worth being searched for the finished messages of a level. That takes the server 100
-// to 300 ms, and nobody can read or publish meanwhile.
+// maxPurgeDistance is how many sequences before the stream's end a filtered purge may begin and still be worth its
+// cost. Searching that far takes the server 100 to 300 ms, during which the stream serves no reads or publishes.
 const maxPurgeDistance = 300_000
 
-// cleaner chooses the finished messages that may be removed from the stream. It only reads the state, the job table and the backlog; the
-// queue writes each choice into the journal.
+// cleaner chooses the finished messages that may be removed from the stream. It only reads the journal's state, the job
+// table and the backlog; the queue writes each choice into the journal.
 //
-// A range is chosen only if it has no unfinished job. For the jobs that have started, the job table says so. For those that wait, the
-// backlog's reads and its independent ledger must agree.
+// Removing an unfinished job would lose it, so the cleaner chooses a range only if the range provably has none. The job
+// table knows all jobs that have started. For jobs that have never started, the backlog's reads must agree with an
+// independent count from the stream's leader.
 type cleaner struct {
 	def      *config.Queue
 	state    *journal.State
 	jobs     *jobs.Table
 	sources  *sources.Table
 	accounts *accounts
-	backlog  *backlog.Backlog // the queue replaces it, together with keyed
-	keyed    bool             // tenants are told apart
+	backlog  *backlog.Backlog // Queue.Forget replaces this field and keyed
+	keyed    bool             // the queue tracks tenants separately
 
 	ages       ageTracker
-	nextSurvey int          // how many finished messages justify the next survey
-	peak       int          // the most messages that were unfinished at a time since the last purge of a level
-	purges     []journal.Op // chosen, and not yet returned
+	nextSurvey int          // the number of finished messages that triggers the next survey
+	peak       int          // the highest number of unfinished messages since the last purge of a level
+	purges     []journal.Op // purges that were chosen but not yet returned
 	erasures   erasures
 }
 
-// keepRule reports whether a finished message has to stay for now.
+// keepRule reports whether a finished message has to stay in the stream for now.
 type keepRule func(seq uint64, m journal.Remain) bool
 
-// stored returns how many messages the stream has, finished ones included, as far as is known.
+// stored returns the number of messages in the stream according to the queue's own counts, including finished messages.
 func (c *cleaner) stored() int {
 	return c.state.Remains.Len() + len(c.state.Out) + len(c.state.Back) + c.backlog.Waiting()
 }
 
-// choose returns the next removal; see [Queue.Clean]. The backlog must have a listing.
+// choose returns the next removal of finished messages, and whether another removal may follow at once. [Queue.Clean]
+// describes the parameters. The backlog must have a complete listing of the stream.
 func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	finished := c.state.Remains.Len()
 	if finished == 0 {
@@ -57,7 +59,7 @@ func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op
 	}
 	c.classifyErased(now, needed)
 	erased := c.chooseErased(all, !garbage.NoPurges, batch)
-	if erased.Kind != journal.Clean || c.erasures.overwrote { // overwriting is slow, so it takes turns with the rest
+	if erased.Kind != journal.Clean || c.erasures.overwrote { // overwriting is slow, so it alternates with regular cleaning
 		awaited := c.awaitsOverwriting(journal.InstantOf(now))
 		kept := func(seq uint64, m journal.Remain) bool { return needed(seq, m) || !all && awaited(seq, m.Line) }
 		op, more = c.chooseRegular(kept, all, garbage, batch)
@@ -69,7 +71,9 @@ func (c *cleaner) choose(now time.Time, all bool, garbage Litter, batch int) (op
 	return op, more || erased.Kind == journal.Clean
 }
 
-// chooseRegular chooses everything below the oldest message that has to stay, or else litter.
+// chooseRegular returns the next removal that is not for an erased tenant. It prefers one purge of everything below the
+// oldest message that has to stay. If that would remove nothing, it chooses among the finished messages that lie
+// between unfinished ones.
 func (c *cleaner) chooseRegular(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
 	if garbage.NoPurges {
 		if singles := c.survey(kept, batch).singles; len(singles) > 0 {
@@ -98,13 +102,15 @@ func (c *cleaner) chooseRegular(kept keepRule, all bool, garbage Litter, batch i
 	return op, more
 }
 
-// waitingBound returns a lower bound for the messages of a class that were never handed out. It is never past the newest message that the
-// journal names: if the server lost later ones and reused their sequences, nobody would notice.
+// waitingBound returns a lower bound for the sequences of the jobs in class that were never handed out. The bound is at
+// most one past the newest message that the journal names. A higher bound would be unsafe: if the server lost later
+// messages and reused their sequences, no leader would notice.
 func (c *cleaner) waitingBound(class *backlog.Class) uint64 {
 	return min(c.backlog.Begin(class), c.state.Seen.Seq+1)
 }
 
-// unfinishedBound is begin, or the oldest job of the class's level if that is older.
+// unfinishedBound returns a lower bound for the sequences of all unfinished jobs in class, whether they have started or
+// not.
 func (c *cleaner) unfinishedBound(class *backlog.Class) uint64 {
 	if seq := c.jobs.Oldest(class.Level); seq != 0 {
 		return min(seq, c.waitingBound(class))

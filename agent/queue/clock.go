@@ -8,9 +8,9 @@ import (
 
 // clock is the leader's time. The queue advances it, and its parts read it.
 type clock struct {
-	now        time.Time       // the latest time that the queue was told
-	began      time.Time       // when this leader began
-	at, origin journal.Instant // the same two times as instants
+	now        time.Time       // the latest time that a caller has passed in
+	began      time.Time       // when this leader created the queue
+	at, origin journal.Instant // now and began, as instants
 }
 
 func newClock(now time.Time) clock {
@@ -18,7 +18,8 @@ func newClock(now time.Time) clock {
 	return clock{now: now, began: now, at: origin, origin: origin}
 }
 
-// instant converts a time to the leader's clock: the wall time at which it began, and monotonic from there.
+// instant converts t to the leader's clock, which starts at the wall time when the leader began and is monotonic from
+// then on. The zero time becomes 0.
 func (c *clock) instant(t time.Time) journal.Instant {
 	if t.IsZero() {
 		return 0
@@ -26,7 +27,7 @@ func (c *clock) instant(t time.Time) journal.Instant {
 	return c.origin.Add(t.Sub(c.began))
 }
 
-// timeOf is the inverse of instant.
+// timeOf converts an instant on the leader's clock back to a time. 0 becomes the zero time.
 func (c *clock) timeOf(i journal.Instant) time.Time {
 	if i == 0 {
 		return time.Time{}
@@ -34,10 +35,11 @@ func (c *clock) timeOf(i journal.Instant) time.Time {
 	return c.began.Add(i.Sub(c.origin))
 }
 
-// wall is the time of day. TTLs and windows of ids follow it, because publishers have set them by theirs.
+// wall returns the current wall-clock time. TTLs and dedup windows use it, because publishers set them by their own
+// wall clocks.
 func (c *clock) wall() journal.Instant { return journal.InstantOf(c.now) }
 
-// fromWall converts a time of day to the leader's clock; 0 stays 0.
+// fromWall converts a wall-clock time to the leader's monotonic clock. 0 stays 0.
 func (c *clock) fromWall(i journal.Instant) journal.Instant {
 	if i == 0 {
 		return 0
@@ -47,7 +49,7 @@ func (c *clock) fromWall(i journal.Instant) journal.Instant {
 
 func (c *clock) elapsed() time.Duration { return c.at.Sub(c.origin) }
 
-// timeIfFuture returns the time of an instant that is yet to come, and otherwise the zero time.
+// timeIfFuture returns i as a time if it is in the future, and otherwise the zero time.
 func (c *clock) timeIfFuture(i journal.Instant) time.Time {
 	if i <= c.at {
 		return time.Time{}

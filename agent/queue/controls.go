@@ -9,8 +9,9 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Control applies the pauses and weights that operators have set. They act on what waits. Weights come before those of the definition and
-// of messages. The pause of a tenant has no effect where tenants are not told apart.
+// Control replaces the pauses and weights that operators have set. They affect only jobs that have not started. An
+// operator's weight overrides the weights in the definition and in messages. Pausing a tenant has no effect if the
+// definition does not track tenants separately.
 func (q *Queue) Control(set api.QueueControls) {
 	before := q.pauses
 	q.paused, q.pauses, q.weights = set.Paused != nil, map[string]bool{}, map[string]fairshare.Weight{}
@@ -26,10 +27,12 @@ func (q *Queue) Control(set api.QueueControls) {
 	}
 }
 
-// isKeyPaused reports whether an operator has paused a tenant. That counts only while the definition tells tenants apart.
+// isKeyPaused reports whether an operator has paused the tenant. A pause counts only while the definition tracks
+// tenants separately.
 func (q *Queue) isKeyPaused(key string) bool { return q.pauses[key] && q.def.KeysApart() }
 
-// refreshKey looks again at a tenant that may run now, or may not any more.
+// refreshKey tells the scheduler again whether the tenant key may start jobs. It does nothing if the tenant has no
+// jobs, or tenants are not tracked separately.
 func (q *Queue) refreshKey(key string) {
 	if t := q.tenants[key]; t != nil && q.keyed {
 		q.refreshTenant(t)

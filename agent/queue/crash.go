@@ -6,40 +6,45 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// This file decides which attempts are excused and which jobs are isolated, blame.go what follows for their tenants, and isolation.go when
-// they run. DESIGN.md has the reasons.
+// This file decides which attempts are excused, that is, exempt from max_attempts, and which jobs are isolated after
+// worker crashes. quarantine.go handles the consequences for their tenants, and isolation.go decides when isolated jobs
+// run. DESIGN.md has the reasons.
 const (
-	// A job is a suspect after so many losses, and runs alone after so many.
+	// A job becomes a suspect after suspectLosses deliveries were lost in worker crashes, and runs alone after
+	// aloneLosses.
 	suspectLosses = 2
 	aloneLosses   = 4
-	// A job is held against its tenant after so many losses, if one was its own crash.
+	// culpritLosses is the number of lost deliveries after which a job counts against its tenant, provided that it
+	// crashed a worker at least once while running alone.
 	culpritLosses = 3
-	// After so many crashes of its own, its other losses count too. One may be bad luck.
+	// provenCrashes is the number of crashes while running alone after which a job's other losses count towards
+	// max_attempts too. A single crash may be bad luck.
 	provenCrashes = 2
-	// protectedAttempts is the least max_attempts under which a worker's crash or stop is excused.
+	// protectedAttempts is the lowest max_attempts at which an attempt is excused when its worker crashes or stops.
 	protectedAttempts = 3
 	maxExcuses        = 20
 )
 
-// Stop says who cut a lost delivery off on purpose.
+// Stop says whether a delivery was lost because its worker or its agent shut down on purpose.
 type Stop uint8
 
-// The zero value is a delivery that nobody stopped.
+// The zero Stop means that no shutdown caused the loss.
 const (
-	WorkerStop Stop = iota + 1 // its worker had announced that it stops
-	AgentStop                  // its agent's drain ended
+	WorkerStop Stop = iota + 1 // the worker had announced that it was stopping
+	AgentStop                  // the agent's time for draining ran out
 )
 
-// Witness is what an agent knows of the other jobs in a process that crashed.
+// Witness is an agent's report on whether other jobs were running in a worker process when it crashed.
 type Witness uint8
 
-// The zero value knows nothing: the agent is an older one, or has died too.
+// The zero Witness means that there is no report, because the agent is an older version or has died too.
 const (
 	SawNobody Witness = iota + 1
 	SawOthers
 )
 
-// AttemptLimit returns the attempt after whose failure a job is given up; 0 is never.
+// AttemptLimit returns the number of a job's last allowed attempt: maxAttempts plus the attempts that were excused. It
+// returns 0, for no limit, if maxAttempts is 0.
 func AttemptLimit(maxAttempts, excused int) int {
 	if maxAttempts == 0 {
 		return 0
@@ -47,7 +52,11 @@ func AttemptLimit(maxAttempts, excused int) int {
 	return maxAttempts + excused
 }
 
-// recordOutcome notes in r what the end of its delivery says about a job, and reports whether the attempt is excused.
+// recordOutcome updates the crash counters of the job r and of its tenant after a delivery has ended. It reports
+// whether the attempt is excused, that is, exempt from max_attempts.
+//
+// A crash loses all jobs of a worker, so it is proof only against a job that ran by itself. A job is excused at most
+// maxExcuses times, so it still reaches max_attempts in the end.
 func (q *Queue) recordOutcome(s *share, r *journal.Running, how *Settlement) bool {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
 	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.retry.excusesLosses(), how.Result != Unused && how.Result != Lost
@@ -74,7 +83,8 @@ func (q *Queue) recordOutcome(s *share, r *journal.Running, how *Settlement) boo
 	return true
 }
 
-// recordSoloCrash counts a loss that no other job can have caused.
+// recordSoloCrash counts a worker crash during which r was the only running job, so that no other job can have caused
+// it. After provenCrashes such crashes, the job's earlier losses are no longer excused.
 func (q *Queue) recordSoloCrash(s *share, r *journal.Running) {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
 	wasCulprit := isCulprit(past)
@@ -88,6 +98,8 @@ func (q *Queue) recordSoloCrash(s *share, r *journal.Running) {
 	q.raiseCrashScore(s, q.keyOf(s, r.Line), !wasCulprit && (isCulprit(past) || isolated && q.retry.finalReason(r.Attempt, *past) != ""))
 }
 
+// isCulprit reports whether a job has crashed a worker while running alone, and has lost enough deliveries to count
+// against its tenant.
 func isCulprit(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= culpritLosses }
 
 func saturatingIncrement(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }

@@ -1,17 +1,21 @@
 package queue
 
-// crashStats counts how the latest deliveries of a tenant, or of the queue, have ended. They live in the leader's memory only: they choose
-// which suspect is tried first, and never give a job up.
+// crashStats counts how many recent deliveries of a tenant, or of the whole queue, were lost in worker crashes and how
+// many were settled. The counts are not journalled. That is safe, because they only influence which jobs run in
+// isolation, and never make a job fail.
 type crashStats struct{ lost, settled int }
 
 const (
-	// The counts are halved when they reach these sums.
+	// The counts of a tenant, and those of the queue, are halved when their sum reaches these values.
 	tenantStatsWindow = 32
 	queueStatsWindow  = 256
-	// A tenant stands out if it has lost this many times more deliveries for each settled one than the queue has.
+	// A tenant is an outlier if its ratio of lost to settled deliveries is more than outlierFactor times the queue's
+	// ratio.
 	outlierFactor = 2
 )
 
+// record counts one delivery as lost or settled. It halves both counts when their sum reaches window, so that old
+// deliveries fade.
 func (o *crashStats) record(lost bool, window int) {
 	if lost {
 		o.lost++
@@ -23,7 +27,8 @@ func (o *crashStats) record(lost bool, window int) {
 	}
 }
 
-// isOutlier reports whether a tenant loses most of its deliveries, and far more of them than others do.
+// isOutlier reports whether a tenant with these statistics loses most of its deliveries to crashes, and loses far more
+// of them than the whole queue, whose statistics are all.
 func (o crashStats) isOutlier(all crashStats) bool {
 	return o.lost > o.settled && o.lost*all.settled > outlierFactor*all.lost*o.settled
 }

@@ -8,24 +8,27 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// DelayedJob is a delayed job with all that its headers say to the leader.
+// DelayedJob describes a delayed job to the leader, with all the header values that the leader needs.
 type DelayedJob struct {
 	delayed.Job
 	Plan     string       `json:"plan,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
 	Replaces *Replacement `json:"replaces,omitempty"`
-	// Follows is from its publisher: the handle of the id's earlier job, which a mark calls withdrawn.
+	// Follows is set by the publisher. It is the handle of an earlier job with the same id, which a stored marker shows
+	// as withdrawn.
 	Follows string `json:"follows,omitempty"`
 }
 
-// Delayed returns the table of the delayed jobs, with its clock set. Its decisions are among the queue's [Effects].
+// Delayed advances the queue's clock to now, and returns the table of delayed jobs. The table's decisions appear in the
+// queue's [Effects].
 func (q *Queue) Delayed(now time.Time) *delayed.Table {
 	q.advance(now)
 	return q.delayed
 }
 
-// Publish notes a delayed job that was just stored: its id is taken, and its plan counts from now on. after is the newest message
-// that the leader has heard of.
+// Publish registers a delayed job that was just stored. Unless the job is a replacement, it tries to claim its id;
+// claim is the result. If the id was not already taken, the plan that the job names applies to its tenant from now on.
+// after is the sequence of the newest message that the leader has heard of.
 func (q *Queue) Publish(now time.Time, job *DelayedJob, after uint64) (claim ids.Claim) {
 	q.advance(now)
 	if job.Replaces == nil {
@@ -37,12 +40,15 @@ func (q *Queue) Publish(now time.Time, job *DelayedJob, after uint64) (claim ids
 	return claim
 }
 
-// JudgeDelayed holds a delayed job against the newest version of its id.
+// JudgeDelayed compares a delayed job with the newest version of its id, and records a replacement if one supersedes
+// the other.
 func (q *Queue) JudgeDelayed(now time.Time, job *DelayedJob) {
 	q.IDs(now).Judge(&ids.Job{Job: job.Job, Version: job.Replaces})
 }
 
-// Enter reports whether a job that is due is to be copied into the queue. It repeats what its publisher may not have told the leader.
+// Enter reports whether a delayed job that is due should be copied into the queue. It ends the job instead if it has
+// expired or was replaced. Enter also applies the job's version and plan again, because the publisher may have failed
+// to notify the leader.
 func (q *Queue) Enter(now time.Time, job *DelayedJob) bool {
 	q.JudgeDelayed(now, job)
 	if q.hasExpired(job.Expires) {

@@ -5,26 +5,28 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Effects is all that the caller has to do about the queue's decisions. Nothing but Ops and Resume may take effect before the journal
-// has Ops.
+// Effects lists the actions that the caller must take as a result of the queue's decisions. The caller must not act on
+// any field except Ops and Resume until Ops is stored in the journal. Otherwise the next leader could decide
+// differently about an action that has already happened.
 type Effects struct {
-	// Ops are for the journal. The next decision may overwrite them.
+	// Ops are the operations to write to the journal. The next decision may overwrite the slice.
 	Ops []journal.Op
-	// Revocations are the deliveries whose agents are to be told. The answers to beats repeat them.
+	// Revocations are the deliveries whose agents must be told to stop them. The answers to heartbeats repeat them.
 	Revocations []Revocation
-	// GivenUp are the messages that are to become dead letters: see [Queue.DeadLettered].
+	// GivenUp lists the jobs that must be moved to the dead letters: see [Queue.DeadLettered].
 	GivenUp []uint64
-	// Removals are the delayed jobs whose originals are to be deleted: see [delayed.Table.Removed].
+	// Removals lists the delayed jobs that must be deleted from the stream of delayed jobs: see
+	// [delayed.Table.Removed].
 	Removals []delayed.Removal
-	// Resume is true if a call has stopped early to keep its step short. No read or timer resumes that work: try the waiting takes and
-	// [Queue.Reads] again soon.
+	// Resume is true if a call stopped early to keep its step short. No read or timer resumes that work, so the caller
+	// must soon retry the waiting requests for jobs, and call [Queue.Reads] again.
 	Resume bool
 }
 
-// reusedOps bounds the buffer of operations that a queue keeps between two calls of Effects.
+// reusedOps is the largest capacity of the operations buffer that the queue reuses between calls of Effects.
 const reusedOps = 512
 
-// Effects returns the effects of all calls since the last one.
+// Effects returns and clears the effects of all decisions since the previous call.
 func (q *Queue) Effects() Effects {
 	q.effects.Ops = q.accounts.appendChanges(q.effects.Ops)
 	e := q.effects

@@ -7,10 +7,11 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// noPlan overwrites the plan that a tenant's publisher has named. No plan can have this name.
+// noPlan is the placeholder that replaces an erased tenant's plan name in the journal. No real plan can have this name.
 const noPlan = "(none)"
 
-// GivenUpOf returns a tenant's jobs that are about to become dead letters.
+// GivenUpOf returns the sequences of the tenant's jobs that have failed permanently and are about to become dead
+// letters.
 func (q *Queue) GivenUpOf(key string) (seqs []uint64) {
 	for j := range q.Jobs().Ascend(jobs.GivenUp, 0) {
 		if q.keyOf(shareOfJob(j), j.Subject) == key {
@@ -20,8 +21,9 @@ func (q *Queue) GivenUpOf(key string) (seqs []uint64) {
 	return seqs
 }
 
-// Erase forgets a tenant whose jobs up to a sequence have been cancelled: its account, the plan that it has named and its figures. From
-// now on, its jobs that have ended so far are [Queue.Erased], their ids are free, and [Queue.Clean] removes their messages as soon as it may.
+// Erase forgets a tenant's account, its usage figures and the plan that its messages named. The caller must already
+// have cancelled the tenant's jobs up to the sequence upTo. From now on, [Queue.Erased] is true for the tenant's jobs
+// that have ended so far, their ids are free, and [Queue.Clean] removes their messages as soon as that is safe.
 func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.advance(now)
 	q.saveAccount(key, journal.Account{Erased: q.wall(), ErasedTo: upTo, Overwrite: q.accounts.get(key).Overwrite})
@@ -32,20 +34,23 @@ func (q *Queue) Erase(now time.Time, key string, upTo uint64) {
 	q.cleaner.resumeErasure(key, q.wall(), q.wall())
 }
 
-// Erased reports whether a tenant was erased after a job of it had ended.
+// Erased reports whether the tenant key was erased at or after ended, the time at which one of its jobs ended.
 func (q *Queue) Erased(key string, ended time.Time) bool {
 	at := q.accounts.get(key).Erased
 	return at != 0 && journal.InstantOf(ended) <= at
 }
 
-// TakeScrub reports whether a tenant was erased since the last call. The journal should then give up its older records.
+// TakeScrub reports whether a tenant was erased since the last call, and clears that flag. The caller should then trim
+// the journal's older records, which may mention the tenant.
 func (q *Queue) TakeScrub() bool {
 	scrub := q.cleaner.erasures.scrub
 	q.cleaner.erasures.scrub = false
 	return scrub
 }
 
-// BeginErasure says that a tenant's jobs are about to be cancelled for [Queue.Erase]. It decides whether they will be overwritten.
+// BeginErasure announces that a tenant's jobs are about to be cancelled for [Queue.Erase]. If the tenant has at most
+// 10,000 stored messages, they will be overwritten on the server's disk, and regular cleaning leaves them alone from
+// now on.
 func (q *Queue) BeginErasure(now time.Time, key string) {
 	p := q.Profile(now, key)
 	stored := p.Waiting + p.InFlight + p.Later + q.cleaner.countFinished(func(tenant string) bool { return tenant == key })
@@ -58,7 +63,8 @@ func (q *Queue) BeginErasure(now time.Time, key string) {
 	q.saveAccount(key, a)
 }
 
-// Overwrites reports whether an erased tenant's messages will be overwritten, and about how many of all tenants are yet to be.
+// Overwrites reports whether the messages of the erased tenant key will be overwritten on the server's disk. pending
+// estimates how many messages of all erased tenants have yet to be overwritten.
 func (q *Queue) Overwrites(key string) (overwrites bool, pending int) {
 	return q.accounts.get(key).Overwrite, q.cleaner.countFinished(func(tenant string) bool { return q.accounts.get(tenant).Overwrite })
 }

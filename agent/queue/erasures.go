@@ -9,33 +9,37 @@ import (
 )
 
 const (
-	// erasureRetention is how long an erasure is remembered beyond the dedup_window and the history's max_age. A new leader repeats its removals for that long.
+	// erasureRetention is how long a tenant's erasure is remembered beyond the dedup_window and the history's max_age.
+	// During that time, each new leader repeats the erasure's removals.
 	erasureRetention = 24 * time.Hour
 )
 
-// erasures is the work that erased tenants leave behind.
+// erasures tracks the finished messages of erased tenants that the cleaner still has to remove.
 type erasures struct {
-	unclassified []string          // tenants whose finished messages may still be in the stream
-	removable    []erasedRun       // those that have some which can go
-	deferred     []deferredErasure // those that have one which stays for its id
-	scrub        bool              // the journal may have records of one
+	unclassified []string          // tenants whose finished messages have yet to be looked for
+	removable    []erasedRun       // tenants with messages that can be removed now
+	deferred     []deferredErasure // tenants with a message that must stay for deduplication
+	scrub        bool              // the journal may still have records of an erased tenant
 
 	begunUntil journal.Instant // the latest Account.Erasing
-	overwrote  bool            // the last removal overwrote messages, so the usual cleaning has its turn now
+	overwrote  bool            // the last removal overwrote messages, so regular cleaning goes next
 }
 
-// erasedRun is a tenant's finished messages up to a sequence.
+// erasedRun stands for the finished messages of the erased tenant key, up to and including the sequence upTo.
 type erasedRun struct {
 	key  string
 	upTo uint64
 }
 
+// deferredErasure is an erased tenant whose remaining messages are removed one dedup_window after at, the time of the
+// erasure.
 type deferredErasure struct {
 	key string
 	at  journal.Instant
 }
 
-// resumeErasures takes over the erasures of the previous leader.
+// resumeErasures schedules the removals for all tenants that were erased under previous leaders, which may not have
+// finished them.
 func (c *cleaner) resumeErasures(now journal.Instant) {
 	for _, key := range slices.Sorted(maps.Keys(c.state.Ledger.Tenants)) {
 		a := c.accounts.get(key)
@@ -46,15 +50,18 @@ func (c *cleaner) resumeErasures(now journal.Instant) {
 	}
 }
 
-// resumeErasure has what is left of a tenant removed, unless its erasure is long past.
+// resumeErasure schedules the removal of an erased tenant's finished messages, and a trim of the journal. It does
+// nothing if the time of the erasure, erased, is more than dedup_window plus erasureRetention ago.
 func (c *cleaner) resumeErasure(key string, erased, now journal.Instant) {
 	if now.Sub(erased) < c.def.DedupWindow+erasureRetention {
 		c.erasures.unclassified, c.erasures.scrub = append(c.erasures.unclassified, key), true
 	}
 }
 
-// chooseErased chooses messages of an erased tenant to remove. Those that are to be overwritten go singly, unless the stream needs their
-// room now. Of the others, a subject goes as far as it can with one purge, and then single ones.
+// chooseErased returns the next removal of an erased tenant's messages, or the zero Op if there is none. Messages that
+// must be overwritten are deleted one by one, unless needsSpace says that the stream needs their space now. For other
+// messages, it first purges each large subject as far as is safe, if mayPurge is true. It then deletes the rest one by
+// one, at most maxSingles at a time.
 func (c *cleaner) chooseErased(needsSpace, mayPurge bool, maxSingles int) journal.Op {
 	for e := &c.erasures; len(e.removable) > 0; e.removable = e.removable[1:] {
 		key := e.removable[0].key
@@ -90,11 +97,14 @@ func (c *cleaner) chooseErased(needsSpace, mayPurge bool, maxSingles int) journa
 	return journal.Op{}
 }
 
-// classifyErased finds out which messages of erased tenants can go. It looks for all tenants at once: a new leader begins with those of a day
-// or more, and to search the finished messages for each would hold it up for seconds.
+// classifyErased determines which finished messages of erased tenants can be removed now, and which must wait. It
+// handles all tenants in one scan: a new leader starts with a day's erasures or more, and one scan per tenant would
+// block it for seconds.
 //
-// A tenant's messages stay from the first one that is kept for its id, until a dedup_window after the erasure. JetStream suppresses that
-// id meanwhile, so a new job is stored under another; and after a restart, JetStream knows only the ids of the messages that it has.
+// Once a tenant has a message that is kept for deduplication, that message and the tenant's later ones stay until a
+// dedup_window after the erasure. JetStream still suppresses the message's id during that time, so a new job with that
+// id is stored under a different one. After a restart, however, JetStream knows only the ids of the messages that it
+// still stores.
 func (c *cleaner) classifyErased(now time.Time, kept keepRule) {
 	e := &c.erasures
 	over := func(erased journal.Instant) bool { return journal.InstantOf(now).Sub(erased) >= c.def.DedupWindow }
@@ -127,15 +137,16 @@ func (c *cleaner) classifyErased(now time.Time, kept keepRule) {
 	e.unclassified = nil
 }
 
-// erasedTenant is an erased tenant during classifyErased.
+// erasedTenant is the working state for one erased tenant during the scan in classifyErased.
 type erasedTenant struct {
 	journal.Account
 	key      string
-	position int // in erasures.stored, from 1; 0: none
+	position int // 1-based index in erasures.removable; 0 if not listed
 	deferred bool
 }
 
-// erasedSubjects returns the subjects on which erased tenants have finished messages, and the last sequence that can be one of them.
+// erasedSubjects maps each subject on which one of the erased tenants in keys has finished messages to that tenant.
+// last is the highest sequence that their erasures cover.
 func (c *cleaner) erasedSubjects(keys []string) (bySubject map[string]*erasedTenant, last uint64) {
 	tenants := make(map[string]*erasedTenant, len(keys))
 	for _, key := range keys {

@@ -10,29 +10,30 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Newcomer is a message for which there is no room.
+// Newcomer describes a message that cannot be published because the queue is full, and how much must be evicted for it.
 type Newcomer struct {
 	Line     string `json:"line"`
 	Size     int    `json:"size"`
-	Messages int    `json:"messages"` // that must go
-	Bytes    int    `json:"bytes"`    // that must go
+	Messages int    `json:"messages"` // how many messages must be evicted
+	Bytes    int    `json:"bytes"`    // how many bytes must be freed
 	SameLine bool   `json:"same_line,omitempty"`
 }
 
-// Verdict says whether there can be room.
+// Verdict is the result of searching for jobs to evict from a full queue.
 type Verdict int
 
-// What came of looking for victims.
+// The results of [Queue.Evictable]. Victims means that enough jobs to evict were found.
 const (
 	Victims   Verdict = iota
-	Unread            // the next one has to be read first: see Reads
-	Ranked            // all that waits ranks above the newcomer
-	AllInHand         // nothing waits
-	Freed             // a job has just expired, which may have made the room
+	Unread            // the next candidate has to be read first: see [Queue.Reads]
+	Ranked            // the remaining jobs have a higher priority than the new message
+	AllInHand         // no more jobs are waiting
+	Freed             // a job has just expired, which may have freed enough space
 )
 
-// Evictable chooses the messages that make room for a newcomer: the oldest waiting messages of the lowest level, and none that rank
-// above it. A returned message waits like any other, also during its backoff. No eviction is decided.
+// Evictable chooses the jobs to evict so that the new message n fits. It chooses the oldest waiting jobs of the lowest
+// level, and never a job with a higher priority than n. A job that waits for a retry is a candidate too, even during
+// its backoff. Evictable only chooses the jobs; the caller evicts them.
 func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	finished := q.state.Remains.Len()
 	if q.Due(now); q.state.Remains.Len() > finished {
@@ -45,7 +46,7 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	for level := q.def.Levels - 1; level >= 0 && verdict == AllInHand; level-- {
 		verdict = q.evictAt(level, &e)
 	}
-	if len(q.rereads.victims) > 0 { // their sizes are only guesses so far
+	if len(q.rereads.victims) > 0 { // the sizes of unread messages are only estimates
 		verdict = Unread
 	}
 	if verdict != Unread {
@@ -57,15 +58,16 @@ func (q *Queue) Evictable(now time.Time, n Newcomer) ([]*Message, Verdict) {
 	return e.victims, verdict
 }
 
-// eviction is a search for victims.
+// eviction is the state of one search for jobs to evict.
 type eviction struct {
 	Newcomer
-	level      int // the newcomer's
+	level      int // the level of the new message
 	victims    []*Message
-	freedBytes int // bytes
+	freedBytes int // the total size of victims
 }
 
-// evictAt adds the victims of one level, merging fresh, blocked and returned messages by age. AllInHand means that the level has no more.
+// evictAt adds the waiting jobs of one level to e.victims, the oldest first, until the new message fits. It merges
+// fresh jobs, jobs blocked on a lock, and returned jobs. It returns AllInHand if the level runs out of jobs first.
 func (q *Queue) evictAt(level int, e *eviction) Verdict {
 	var only *backlog.Line
 	returned := q.jobs.Returned(level)
@@ -109,7 +111,8 @@ func (q *Queue) evictAt(level int, e *eviction) Verdict {
 	return Victims
 }
 
-// oldestReturned lists at least the n oldest returned messages of a line, if it has so many.
+// oldestReturned returns the sorted sequences of jobs on l's subject that wait for another attempt. The result includes
+// the n oldest such jobs, or all of them if there are fewer.
 func (q *Queue) oldestReturned(l *backlog.Line, n int) (seqs []uint64) {
 	for _, state := range []jobs.State{jobs.Ready, jobs.BackingOff} {
 		end := len(seqs) + n
@@ -126,7 +129,9 @@ func (q *Queue) oldestReturned(l *backlog.Line, n int) (seqs []uint64) {
 	return seqs
 }
 
-// returnedVictim describes a returned message. It has that read first if its size matters.
+// returnedVictim returns the message of a returned job that is to be evicted. If the message is not in memory and the
+// eviction needs no bytes, the result has only the sequence and the subject. If the size matters, returnedVictim
+// requests a read and returns readPending.
 func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
 	if n.Bytes == 0 && q.rereads.get(seq) == nil {
 		return &Message{Seq: seq, Line: q.state.Back[seq].Line}
@@ -134,7 +139,8 @@ func (q *Queue) returnedVictim(seq uint64, n Newcomer) *Message {
 	return q.rereads.victim(seq)
 }
 
-// giveUpReturned gives up a returned message, which keeps its attempts and its last error.
+// giveUpReturned marks a job that waits for another attempt as permanently failed, for the reason why. The job keeps
+// its attempt count and its last error.
 func (q *Queue) giveUpReturned(seq uint64, why string) {
 	b := q.state.Back[seq]
 	s := shareOfLine(q.lineOf(b.Line))
@@ -142,7 +148,8 @@ func (q *Queue) giveUpReturned(seq uint64, why string) {
 	q.refresh(s)
 }
 
-// DeadLetter gives up a message that waits, for instance because it is evicted and dead letters are kept of those.
+// DeadLetter marks a waiting job as permanently failed, so that it becomes a dead letter with the reason why. For
+// example, a queue may keep dead letters of evicted jobs. DeadLetter does nothing if the job is not waiting.
 func (q *Queue) DeadLetter(m *Message, why string) {
 	if b, back := q.state.Back[m.Seq]; back && b.Final == "" {
 		q.giveUpReturned(m.Seq, why)

@@ -11,26 +11,30 @@ import (
 )
 
 const (
-	// maxSurveyed bounds how many finished messages one step looks at, the oldest first.
+	// maxSurveyed limits how many finished messages one cleaning step examines, starting with the oldest.
 	maxSurveyed = 1 << 16
-	// minPurgeCount is how many single deletes cost about as much as the purge of one subject.
+	// minPurgeCount is the number of single deletes that cost about as much as purging one subject.
 	minPurgeCount = 32
-	// maxSurveyedSubjects bounds how many subjects a survey tells apart. No more could be worth a purge.
+	// maxSurveyedSubjects limits how many subjects one survey tracks. A survey cannot find more subjects than this that
+	// are worth a purge.
 	maxSurveyedSubjects = maxSurveyed / minPurgeCount
 )
 
-// purgeRange is the finished messages of a class or a subject that come before its others, and can go with one purge.
+// purgeRange describes finished messages that one purge can remove, because they precede all messages that must stay.
+// It covers either one subject, or a class: the filter for all subjects of a level.
 type purgeRange struct {
 	filter      string
-	below       uint64 // nothing below it has to stay
+	below       uint64 // no message below this sequence has to stay
 	first, last uint64
 	count       int
 
-	begin      uint64      // of a class: see cleaner.begin
-	oldestJobs *oldestJobs // of a class, where tenants are not told apart
-	class      *purgeRange // of a subject
+	begin      uint64      // for a class: the result of cleaner.waitingBound
+	oldestJobs *oldestJobs // for a class, if tenants are not tracked separately
+	class      *purgeRange // for a subject: the range of its class
 }
 
+// add extends the range with the finished message seq, or ends the range there if that message stays. Call it in
+// ascending order of seq.
 func (w *purgeRange) add(seq uint64, stays bool) {
 	switch {
 	case seq >= w.below:
@@ -49,13 +53,15 @@ func (w *purgeRange) purge() journal.Op {
 	return journal.Op{Kind: journal.Clean, Seq: w.last + 1, Line: w.filter}
 }
 
-// survey is what one look at the oldest finished messages has found.
+// survey is the result of one scan of the oldest finished messages: the candidates for purges and for single deletes.
 type survey struct {
-	classes, subjects []*purgeRange // in the order of their first messages
-	singles           []uint64      // the oldest that may go
-	scattered         int           // behind a waiting message of their class
+	classes, subjects []*purgeRange // ordered by their first messages
+	singles           []uint64      // the oldest messages that may be deleted
+	scattered         int           // how many finished messages follow a waiting job of their class
 }
 
+// survey scans up to maxSurveyed finished messages, the oldest first. It returns the ranges that can be purged, and up
+// to batch messages that can be deleted singly.
 func (c *cleaner) survey(kept keepRule, batch int) (v survey) {
 	classes, subjects, seen := map[string]*purgeRange{}, map[string]*purgeRange{}, 0
 	classFor := func(subject string) *purgeRange {
@@ -97,7 +103,8 @@ func (c *cleaner) survey(kept keepRule, batch int) (v survey) {
 	return v
 }
 
-// finishedBelow returns the sequence below which every message of a subject is finished.
+// finishedBelow returns a sequence below which every message on the subject w.filter is finished. It returns 0 if the
+// subject cannot be purged safely.
 func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
 	subject := w.filter
 	if !isPurgeable(subject) {
@@ -111,19 +118,20 @@ func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
 	if c.keyed {
 		return min(below, c.findOldestJobs(shareOfLine(l), 0).rest)
 	}
-	if w.class.oldestJobs == nil { // one share has all subjects, and one key's long job must not keep those of the others
+	if w.class.oldestJobs == nil { // one share has all subjects, and one tenant's long job must not block purges for the others
 		w.class.oldestJobs = c.findOldestJobs(shareOfLine(l), maxPerStep)
 	}
 	return min(below, w.class.oldestJobs.rest, cmp.Or(w.class.oldestJobs.bySubject[subject], below))
 }
 
-// oldestJobs is where the unfinished jobs of a share begin.
+// oldestJobs holds the sequences of a share's oldest unfinished jobs in the job table. A purge must stop before them.
 type oldestJobs struct {
-	bySubject map[string]uint64 // by subject, of those that were looked at
-	rest      uint64            // the oldest of the others, whatever its subject
+	bySubject map[string]uint64 // the oldest job on each subject, among the jobs that were examined
+	rest      uint64            // the oldest job that was not examined, on any subject
 }
 
-// findOldestJobs looks at so many of a share's oldest jobs in each state.
+// findOldestJobs returns the sequence of the share's oldest unfinished job on each subject. It examines at most limit
+// jobs in each state, and reports the oldest unexamined job as a bound for all subjects.
 func (c *cleaner) findOldestJobs(s *share, limit int) *oldestJobs {
 	h := &oldestJobs{bySubject: map[string]uint64{}, rest: math.MaxUint64}
 	for state := range jobs.Fresh {
@@ -141,15 +149,17 @@ func (c *cleaner) findOldestJobs(s *share, limit int) *oldestJobs {
 	return h
 }
 
-// isPurgeable reports whether a subject, used as a filter, covers only itself: a plain publisher can write wildcards.
+// isPurgeable reports whether subject matches only itself when it is used as a purge filter. A plain NATS publisher can
+// write subjects with wildcards, and purging those would remove other jobs.
 func isPurgeable(subject string) bool {
 	return subject != "" && !strings.ContainsAny(subject, "*>?") && utf8.ValidString(subject)
 }
 
-// chooseGarbage chooses finished messages among unfinished ones, by the cheapest means: a class, then subjects, then single ones.
-// A range is purged only as far as the stream's leader agrees with the reads.
+// chooseGarbage returns the next removal of finished messages that lie among unfinished ones. It uses the cheapest
+// method that applies: purging a level's filter, then purging subjects, then deleting single messages. A purge reaches
+// only as far as the stream's leader has confirmed the backlog's reads, so it cannot remove a job that a read missed.
 func (c *cleaner) chooseGarbage(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
-	if len(c.purges) > 0 { // what was finished stays so
+	if len(c.purges) > 0 { // an earlier choice is still safe: a finished message stays finished
 		op, c.purges = c.purges[0], c.purges[1:]
 		return op, true
 	}
@@ -160,7 +170,7 @@ func (c *cleaner) chooseGarbage(kept keepRule, all bool, garbage Litter, batch i
 		return op, false
 	}
 	v := c.survey(kept, batch)
-	grown := c.stored() > c.peak+garbage.threshold(c.peak) // a backlog that is worked off level by level needs no more room than before
+	grown := c.stored() > c.peak+garbage.threshold(c.peak) // a backlog that is worked off level by level needs no more space than before
 	for _, w := range v.classes {
 		if w.count > batch && c.backlog.Known()-w.first <= maxPurgeDistance && (all || grown) {
 			c.peak = 0
@@ -172,9 +182,9 @@ func (c *cleaner) chooseGarbage(kept keepRule, all bool, garbage Litter, batch i
 		return op, false
 	}
 	for _, w := range v.subjects {
-		// A purge far back stalls publishers, so it waits until single deletes have fallen behind.
+		// A purge far from the stream's end stalls publishers, so it waits until single deletes have fallen behind.
 		affordable := c.backlog.Known()-w.first <= maxPurgeDistance || n > garbage.Most/2
-		blocked := w.last >= w.class.below // else its class could go as a whole, and was spared above
+		blocked := w.last >= w.class.below // otherwise one purge could cover the whole class, which the loop above declined
 		if w.count >= minPurgeCount && blocked && affordable {
 			c.purges = append(c.purges, w.purge())
 		}

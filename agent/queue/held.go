@@ -12,29 +12,31 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Held says that messages wait because of a limit, as status shows it.
+// Held is a status entry that says which limit keeps how many jobs from starting.
 type Held = api.HeldBack
 
-// Reasons that only [Queue.HeldBackFor] gives.
+// Values of Held.Because that [Queue.HeldBackFor] can return, but [Queue.HeldBack] does not.
 const (
 	HeldByPause = "paused"
 	HeldByOrder = "ordered"
 )
 
-// Pulse is what a queue does, as far as that is known without counting anything.
+// Pulse is a summary of a queue's activity. It is cheap to compute, because it uses only counters that the leader
+// already keeps.
 type Pulse struct {
-	Waiting  int    `json:"waiting"`         // for their first attempt, or for another one that is due
-	Later    int    `json:"later,omitempty"` // back off
+	Waiting  int    `json:"waiting"`         // jobs that wait for their first attempt, or for a retry that is due
+	Later    int    `json:"later,omitempty"` // jobs that back off, or are about to become dead letters
 	InFlight int    `json:"in_flight"`
-	Started  uint64 `json:"started"` // messages handed out since this leader began
+	Started  uint64 `json:"started"` // jobs handed out since this leader began
 	Acked    uint64 `json:"acked,omitempty"`
 	Failed   uint64 `json:"failed,omitempty"`
 	Held     []Held `json:"held,omitempty"`
-	// Suggestion is a sentence about a setting that would share the workers better; "" is none.
+	// Suggestion is a sentence that recommends a setting that would share the workers more fairly, or "".
 	Suggestion string `json:"suggestion,omitempty"`
 }
 
-// Pulse returns it, with what the most important limits hold back.
+// Pulse returns a summary of the queue's activity. It reports the queue-wide limit that holds jobs back, if any, and
+// the limit of the tenant with the most jobs held back.
 func (q *Queue) Pulse(now time.Time) *Pulse {
 	held, u := q.HeldBack(now, 1), q.usage.queue
 	return &Pulse{
@@ -43,9 +45,10 @@ func (q *Queue) Pulse(now time.Time) *Pulse {
 	}
 }
 
+// countLater counts the jobs in c that are backing off or are about to become dead letters.
 func countLater(c *jobs.Counts) int { return c.Count(jobs.BackingOff) + c.Count(jobs.GivenUp) }
 
-// waitingFrom counts the waiting jobs of a level and all lower ones.
+// waitingFrom counts the waiting jobs in the given level and in all levels of lower priority.
 func (q *Queue) waitingFrom(level int) (n int) {
 	for ; level < q.def.Levels; level++ {
 		n += q.waitingIn(level)
@@ -53,8 +56,8 @@ func (q *Queue) waitingFrom(level int) (n int) {
 	return n
 }
 
-// HeldBack returns what waits because of a limit: first that of all, then those of at most so many tenants, the one with the most
-// waiting first.
+// HeldBack returns the limits that currently keep jobs from starting. The queue-wide limit comes first. The limits of
+// individual tenants follow, ordered by their number of waiting jobs; tenants is the maximum number of those entries.
 func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	q.advance(now)
 	q.recount()
@@ -75,8 +78,8 @@ func (q *Queue) HeldBack(now time.Time, tenants int) (list []Held) {
 	return list
 }
 
-// HeldBackFor returns the rule that keeps a waiting job from starting; nil if it only waits for its turn or its backoff. Only the
-// job's message says whether it waits for a lock: see [LockGate.HeldBack].
+// HeldBackFor returns the rule that keeps the waiting job seq from starting, or nil if the job only waits for its turn
+// or its backoff. It does not check locks, because only the job's message names its lock: see [LockGate.HeldBack].
 func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	q.advance(now)
 	a := AddressOf(&q.def, subject)
@@ -102,7 +105,7 @@ func (q *Queue) HeldBackFor(now time.Time, seq uint64, subject string) *Held {
 	return q.queueHeld(a.Level)
 }
 
-// queueHeld returns the limit of the whole queue that holds a level; nil if there is none.
+// queueHeld returns the queue-wide limit that keeps jobs of the given level from starting, or nil if there is none.
 func (q *Queue) queueHeld(level int) *Held {
 	limits, out := &q.def.Limits, q.jobs.InFlight()
 	h := Held{Waiting: q.waitingFrom(0)}
@@ -123,7 +126,8 @@ func (q *Queue) queueHeld(level int) *Held {
 	return nil
 }
 
-// tenantLimit names the limit that holds a tenant's jobs; "" if there is none.
+// tenantLimit returns the name of the limit that keeps the tenant's jobs from starting, such as [api.HeldByRate], or ""
+// if there is none.
 func (q *Queue) tenantLimit(t *tenant) string {
 	var a journal.Account
 	if q.accounts.isThrottled(t) {
@@ -146,6 +150,7 @@ func (q *Queue) tenantLimit(t *tenant) string {
 	return ""
 }
 
+// tenantHeld builds the status entry for a tenant whose jobs are held back. limit is a result of tenantLimit.
 func (q *Queue) tenantHeld(t *tenant, limit string) *Held {
 	h := Held{Waiting: t.waiting(), Because: limit}
 	if key := t.key; q.keyed {
@@ -187,7 +192,8 @@ func heldByCost(h Held, r config.CostRate, until journal.Instant) *Held {
 
 func unitOf(period time.Duration) string { return config.Rate{Starts: 1, Per: period}.Unit() }
 
-// explain completes a reason with its sentence.
+// explain sets h.Says to a sentence that gives the number of waiting jobs and the reason why, and returns the completed
+// entry.
 func explain(h Held, why string) *Held {
 	noun, verb := "jobs", "are"
 	if h.Waiting == 1 {
@@ -202,7 +208,7 @@ func explain(h Held, why string) *Held {
 	return &h
 }
 
-// formatCount writes a number with a comma before each three digits.
+// formatCount formats n with commas as thousands separators, as in "12,345".
 func formatCount(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)

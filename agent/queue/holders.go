@@ -8,30 +8,35 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Holding is a delivery that an agent knows its app to have.
+// Holding identifies a delivery that an agent's app is working on. Agents list these in their heartbeats, and the
+// leader's answer lists the deliveries that the agent must give up.
 type Holding struct {
 	Seq       uint64 `json:"seq"`
 	Take      uint64 `json:"take"`
-	Cancelled bool   `json:"cancelled,omitempty"` // in an answer: the message was cancelled
-	// Elsewhere is true in an answer if the app has gone to another agent, and has extended or acked the delivery there.
+	Cancelled bool   `json:"cancelled,omitempty"` // in an answer: the job was cancelled
+	// Elsewhere is true in an answer if the app has reconnected to another agent, and has extended or acked the
+	// delivery there.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	TimedOut  bool `json:"timed_out,omitempty"` // in an answer: the attempt ran past its time limit
-	// Keep is true in an answer if the delivery keeps its slot until it is settled, a later answer ends it, or a beat no longer names it.
-	// A beat sets it to say that the app has been told.
+	// Keep is true in an answer if the delivery keeps its slot for now. The slot is freed when the delivery is settled,
+	// a later answer ends it, or a heartbeat no longer lists it. In a heartbeat, Keep says that the app has been told
+	// to stop.
 	Keep bool `json:"keep,omitempty"`
 }
 
-// Beat is the heartbeat that each agent sends to the leader once a second.
+// Beat is the heartbeat that each agent sends to the leader once a second. Boot is the id of the agent's incarnation,
+// that is, of this run of its process.
 type Beat struct {
 	Boot string `json:"boot"`
-	// Open is its oldest take that was not answered yet, or the next one: what was handed out in answer to earlier ones has
-	// arrived, or never will.
+	// Open is the number of the agent's oldest unanswered request for jobs, or of its next request if all are answered.
+	// The jobs that were sent in answer to earlier requests have either arrived or never will.
 	Open uint64    `json:"open"`
 	Held []Holding `json:"held,omitempty"`
 }
 
-// Beat compares the messages that an agent has with the queue's records. Messages that were lost on their way to the agent
-// go back, which is no attempt. It returns those that the agent holds and must give up.
+// Beat handles an agent's heartbeat by comparing the deliveries that it lists with the queue's records. Jobs that were
+// lost on their way to the agent are requeued without using an attempt. Beat returns the deliveries that the agent
+// holds and must give up.
 func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 	q.lastHeard[b.Boot] = now
 	q.advance(now)
@@ -44,11 +49,12 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 				q.jobs.Get(h.Seq).Told = true
 				revoked = append(revoked, q.revocation(h.Seq, h.Take))
 			}
-		case !ours || r.Take < b.Open: // otherwise the answer is on its way
+		case !ours || r.Take < b.Open: // otherwise a newer delivery of the job is on its way to this agent
 			by, why := q.state.FinishedBy(h.Seq)
 			own := journal.Delivery{Boot: b.Boot, Take: h.Take}
-			// An agent keeps the slot of a cancelled job, but this delivery may have been settled at another agent. So the agent first tells
-			// its app of the cancellation, and the answer to its next beat ends the delivery.
+			// An agent keeps the slot of a cancelled job, but this delivery may have been settled at another agent. So
+			// this answer makes the agent tell its app of the cancellation, and the answer to its next heartbeat ends
+			// the delivery.
 			tell := why == journal.Cancelled && !h.Keep
 			elsewhere := out && r.Token() == own || !out && by == own && !tell
 			revoked = append(revoked, Holding{Seq: h.Seq, Take: h.Take, Cancelled: tell, Keep: tell, Elsewhere: elsewhere})
@@ -60,10 +66,13 @@ func (q *Queue) Beat(now time.Time, b *Beat) (revoked []Holding) {
 	return revoked
 }
 
-// maxReclaimedPerBeat is more than a few lost answers carry.
+// maxReclaimedPerBeat limits how many deliveries one heartbeat takes back. It exceeds the number of jobs in a few lost
+// answers.
 const maxReclaimedPerBeat = 4 * maxPerStep
 
-// reclaim takes back the deliveries that a beat should have named. Of very many, it leaves the rest to the next beats.
+// reclaim takes back the deliveries that the queue has recorded for an agent, but that its heartbeat b does not list.
+// It skips the deliveries for requests from b.Open on. Those may still be in transit, and taking them back would give a
+// job to two apps. Beyond maxReclaimedPerBeat deliveries, it leaves the rest to later heartbeats.
 func (q *Queue) reclaim(b *Beat) {
 	takes := make(map[uint64]uint64, len(b.Held))
 	for _, h := range b.Held {
@@ -76,8 +85,8 @@ func (q *Queue) reclaim(b *Beat) {
 		}
 		switch r, _ := q.jobs.Delivery(seq); {
 		case r.Take >= b.Open || takes[seq] == r.Take:
-		case q.jobs.Get(seq).Told, // an older agent lets go of it as soon as it is told
-			r.Token() != r.Delivery: // an app has it, and the repetition of its adoption came too late
+		case q.jobs.Get(seq).Told, // an older agent drops a revoked job as soon as it is told
+			r.Token() != r.Delivery: // an app has the job, but the repeated request to adopt it came too late
 			q.endDelivery(&r, Settlement{Seq: seq, Result: TimedOut})
 		default:
 			q.endDelivery(&r, Settlement{Seq: seq, Result: Unused, Reason: "it did not arrive"})
@@ -85,7 +94,8 @@ func (q *Queue) reclaim(b *Beat) {
 	}
 }
 
-// markLost takes back a delivery whose agent is gone. If that agent had no other job, this one counts as having crashed alone.
+// markLost ends the delivery of job seq as lost in a crash, because its agent is gone. Set alone if that agent had no
+// other job; the crash then counts as this job's own.
 func (q *Queue) markLost(seq uint64, alone bool, why string) {
 	r, _ := q.jobs.Delivery(seq)
 	how := Settlement{Seq: seq, Result: Lost, Crashed: true, Reason: why}
@@ -95,21 +105,23 @@ func (q *Queue) markLost(seq uint64, alone bool, why string) {
 	q.endDelivery(&r, how)
 }
 
-// Heard notes that a run of an agent is alive.
+// Heard records that the agent incarnation boot is alive, which restarts its ack_wait timeout.
 func (q *Queue) Heard(now time.Time, boot string) { q.lastHeard[boot] = now }
 
-// Listen restarts the ack_wait of all agents, after the leader was cut off and could hear none.
+// Listen restarts the ack_wait timeout of all agents. Call it after the leader was frozen or disconnected, because the
+// agents' silence during that time says nothing about them.
 func (q *Queue) Listen(now time.Time) {
-	for boot := range q.lastHeard { // each by itself
+	for boot := range q.lastHeard { // order does not matter: the entries are independent
 		q.lastHeard[boot] = now
 	}
 }
 
-// GiveUp takes back the messages of agents that have been silent for the queue's ack_wait. It counts as an attempt. Call it once
-// a second: it also does the queue's housekeeping. What is too much for one step is left to [Queue.Chores].
+// GiveUp takes back the jobs of agents that have been silent for longer than the queue's ack_wait, and returns the ids
+// of those agent incarnations. Each lost delivery uses an attempt. Call GiveUp once a second, because it also does the
+// queue's periodic work. Work that does not fit in one step is left to [Queue.Chores].
 func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	q.advance(now)
-	if q.jobs.Loading() { // it is not known who has what
+	if q.jobs.Loading() { // the table does not know yet which agent has which job
 		return nil
 	}
 	for boot, heard := range q.lastHeard { // sorted below
@@ -132,14 +144,14 @@ func (q *Queue) GiveUp(now time.Time) (silent []string) {
 	return silent
 }
 
-// silentAgent is a run of an agent whose messages are to be taken back.
+// silentAgent is an agent incarnation that has missed its heartbeats, and whose jobs are being taken back.
 type silentAgent struct {
 	boot  string
-	alone bool // it had only one
+	alone bool // the agent had only one job
 }
 
-// reclaimFromSilent takes back some of the messages of silent agents, and reports whether those were all. An agent that is heard again before
-// its turn keeps what it has.
+// reclaimFromSilent takes back one batch of the jobs of agents that have missed their heartbeats, and reports whether
+// none is left. An agent that is heard from again in the meantime keeps the jobs that it still has.
 func (q *Queue) reclaimFromSilent() bool {
 	for left := maxPerStep; len(q.silent) > 0; q.silent = q.silent[1:] {
 		if _, heard := q.lastHeard[q.silent[0].boot]; heard {
@@ -156,8 +168,9 @@ func (q *Queue) reclaimFromSilent() bool {
 	return true
 }
 
-// Adopt lets another run of an agent speak for a delivery from now on: its app has found it there. The token stays good. It returns
-// false when the message is not out under that token.
+// Adopt transfers a running delivery to another agent incarnation, because the job's app has reconnected to that agent.
+// token identifies the original delivery and stays valid; by identifies the new holder. Adopt returns false if job seq
+// is not running under that token, or is being revoked.
 func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) bool {
 	q.advance(now)
 	r, out := q.state.Out[seq]
@@ -166,15 +179,15 @@ func (q *Queue) Adopt(now time.Time, seq uint64, token, by journal.Delivery) boo
 	}
 	q.lastHeard[by.Boot] = now
 	if r.Boot == by.Boot && r.Take >= by.Take {
-		return true // asked again, or before the last time
+		return true // a repeated or outdated request
 	}
 	q.decide(journal.Op{Kind: journal.Out, Seq: seq, Line: r.Line, Delivery: by, Origin: token, Attempt: r.Attempt, Fence: r.Fence, Plain: r.Plain, Terms: r.Terms})
 	return true
 }
 
-// Tenure begins the tenure of another single active consumer at a run of an agent, if the fence is newer: what the one before has comes
-// back. An app goes on with what it has extended at this agent, and the next message waits for that. It returns false when the fence is an
-// old one.
+// Tenure checks the fencing token of a single active consumer, and returns false if it is stale. A newer token starts a
+// new lease epoch, and marks all running jobs as lost, except those that the calling agent incarnation boot has
+// adopted. The app goes on with an adopted job, and the next job waits for it.
 func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	if fence <= q.state.Fence {
 		return fence == q.state.Fence
@@ -182,9 +195,9 @@ func (q *Queue) Tenure(now time.Time, fence uint64, boot string) bool {
 	q.decide(journal.Op{Kind: journal.Fence, Fence: fence})
 	q.advance(now)
 	for _, seq := range slices.Concat(slices.Sorted(maps.Keys(q.state.Out)), slices.Sorted(maps.Keys(q.state.Ledger.Revoked))) {
-		q.jobs.Get(seq) // it may not be indexed yet
+		q.jobs.Get(seq) // load the job, in case it is not indexed yet
 	}
-	for j := range q.inFlight() { // a clean hand-over leaves nothing out, so this is an attempt
+	for j := range q.inFlight() { // a clean hand-over leaves no job running, so this loss uses an attempt
 		if r, _ := q.jobs.Delivery(j.Seq); r.Boot != boot || r.Token() == r.Delivery {
 			q.markLost(j.Seq, true, "the queue's single active consumer has died, or has lost its lease")
 		}

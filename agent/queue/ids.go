@@ -8,20 +8,23 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// The types of package ids, under the names that callers outside of the agent's folder can import.
+// These aliases expose types of the internal package ids to callers outside agent/. A Replacement is a version of a job
+// that replaces waiting jobs with its id. A Holder is a message that was stored under an id. A Standing is an id's
+// status: whether its holder still has it.
 type (
 	Replacement = ids.Replacement
 	Holder      = ids.Holder
 	Standing    = ids.Standing
 )
 
-// IDs returns the registry of the queue's ids, with its clock set. Its decisions are among the queue's [Effects].
+// IDs advances the queue's clock to now, and returns the registry of job ids. The registry's decisions appear in the
+// queue's [Effects].
 func (q *Queue) IDs(now time.Time) *ids.Registry {
 	q.advance(now)
 	return q.ids
 }
 
-// job describes a message for the registry.
+// job converts the message to the form that the id registry uses.
 func (m *Message) job() *ids.Job {
 	published := m.Stored
 	if m.Delayed != "" {
@@ -31,7 +34,7 @@ func (m *Message) job() *ids.Job {
 	return &ids.Job{Job: job, Seq: m.Seq, Retried: m.Retried, Version: m.Replaces}
 }
 
-// idHost is the queue as its registry and its table of delayed jobs see it.
+// idHost adapts the Queue to the callback interfaces of the id registry and the table of delayed jobs.
 type idHost struct{ *Queue }
 
 func (h idHost) Now() journal.Instant       { return h.wall() }
@@ -47,7 +50,8 @@ func (h idHost) Replace(seq uint64, subject, id string) {
 	h.Remove(&Message{Seq: seq, Line: subject, ID: id}, journal.Replaced)
 }
 
-// freeID tells the registry of a message that has ended without an ack.
+// freeID tells the id registry that m has ended without an ack, if m is a retried dead letter. The journal's Done
+// operation is enough for other messages.
 func (q *Queue) freeID(m *Message, why string) {
 	if m.Retried {
 		q.ids.Finished(m.job(), why)

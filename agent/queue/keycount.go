@@ -6,16 +6,17 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 )
 
-// keyCount is the jobs of each key in a queue that does not tell tenants apart, and so has no shares to ask.
+// keyCount counts the jobs of each tenant for status reports, in a queue whose scheduler does not track tenants
+// separately.
 type keyCount struct {
 	byKey  map[string]*countedKey
 	bySize ranking[*countedKey]
 }
 
-// tally is a key's jobs, or a change to them.
+// tally holds a tenant's job counts by state, or a change to those counts.
 type tally struct{ waiting, inFlight, later int }
 
-// add counts jobs in a state of the table.
+// add adds n to the count that corresponds to state. Fresh and finished jobs are not counted here.
 func (t *tally) add(state jobs.State, n int) {
 	switch {
 	case state == jobs.Ready:
@@ -36,10 +37,12 @@ type countedKey struct {
 func (k *countedKey) name() string     { return k.key }
 func (k *countedKey) rankIn(int) *rank { return &k.rank }
 
+// add applies change to the counts of the tenant key, and updates its rank. It forgets a tenant whose counts are all
+// zero.
 func (c *keyCount) add(key string, change tally) {
 	k := c.byKey[key]
 	if k == nil {
-		k = &countedKey{key: strings.Clone(key)} // the original may be a slice of a message's headers
+		k = &countedKey{key: strings.Clone(key)} // do not retain the message headers that key may point into
 		c.byKey[k.key] = k
 	}
 	k.waiting += change.waiting

@@ -24,7 +24,8 @@ func (q *Queue) largestKeys(n int) (keys []string, total int) {
 	return keys, q.totals.unkeyed.bySize.Len()
 }
 
-// keyNumbers returns the figures of a key, in a queue in which so many jobs could start.
+// keyNumbers returns the status figures of the tenant key. runnable is how many jobs the whole queue could start now,
+// and caps the tenant's own figure.
 func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	k := KeyNumbers{Key: key}
 	if counted := q.totals.unkeyed.byKey[key]; counted != nil {
@@ -47,7 +48,8 @@ func (q *Queue) keyNumbers(key string, runnable int) KeyNumbers {
 	return k
 }
 
-// messageWeight returns the weight on a tenant's next message, or failing that on the last one that was heard of or started; 0 is none.
+// messageWeight returns the fair-share weight that the tenant's next message carries. If that message is not in memory,
+// it uses the latest message that was admitted or started. It returns 0 if no weight is known.
 func (q *Queue) messageWeight(key string) fairshare.Weight {
 	if t := q.tenants[key]; t != nil && q.keyed {
 		for _, s := range t.shares {
@@ -66,15 +68,17 @@ func (q *Queue) messageWeight(key string) fairshare.Weight {
 }
 
 const (
-	// Sharing by time is suggested when the busiest tenant's jobs are so many times as long, and its time per weight so many times as
-	// much, as those of a tenant that waits.
+	// Sharing by time is suggested when the busiest tenant's jobs take more than slowFactor times as long as those of a
+	// waiting tenant, and it also gets more than slowFactor times as much worker time per weight.
 	slowFactor = 4
-	// That takes so many recent seconds of the one, and starts of the other.
+	// The suggestion needs at least evidenceSeconds of recent worker time from the busiest tenant, and evidenceStarts
+	// recent starts from the waiting tenant.
 	evidenceSeconds = 2
 	evidenceStarts  = 2
 )
 
-// suggestion says when turns give a tenant far more time than its weight. The census must be up to date.
+// suggestion returns a sentence that recommends sharing by time, if sharing by number of jobs gives one tenant far more
+// worker time than its weight justifies. Otherwise it returns "". Call recount first.
 func (q *Queue) suggestion() string {
 	if !q.def.FairShare.Enabled || q.def.FairShare.By != config.ShareByTurns || q.totals.byAge.Len() == 0 {
 		return ""
@@ -89,7 +93,7 @@ func (q *Queue) suggestion() string {
 		if u == nil || u.RecentStarts-u.RecentSnoozed < evidenceStarts || !q.waitsBeside(t, slow.key) {
 			continue
 		}
-		// A snooze is no short job.
+		// Snoozed attempts are left out, because they would look like short jobs.
 		longer := slow.RecentSeconds*(u.RecentStarts-u.RecentSnoozed) > slowFactor*u.RecentSeconds*(slow.RecentStarts-slow.RecentSnoozed)
 		if longer && slow.RecentSeconds/q.configuredWeightOrOne(q.tenants[slow.key]) > slowFactor*u.RecentSeconds/q.configuredWeightOrOne(t) {
 			return fmt.Sprintf("queue %s: tenant %q holds %.0f %% of the worker time while others wait. The queue shares by number of jobs, and ignores how long jobs take. "+
@@ -99,7 +103,7 @@ func (q *Queue) suggestion() string {
 	return ""
 }
 
-// waitsBeside reports whether a tenant waits in a level in which another one waits or runs.
+// waitsBeside reports whether t has a job ready in a level in which the tenant named other has a job ready or running.
 func (q *Queue) waitsBeside(t *tenant, other string) bool {
 	return slices.ContainsFunc(t.shares, func(s *share) bool {
 		o := q.shares[shareKey{s.level, other}]

@@ -10,14 +10,16 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Listing is how many messages a stream has on each subject, finished and running ones included. Make one with [NewListing].
+// Listing holds the number of messages on each subject of a stream, including finished and running ones. Create one
+// with [NewListing].
 type Listing struct {
 	first, last uint64
 	counts      map[string]int
 	subjects    []string // sorted
 }
 
-// NewListing prepares the listing of a stream with these ends. It sorts the subjects, so a leader calls it beside its goroutine.
+// NewListing returns the listing of a stream whose first and last sequences are given, with counts by subject. Sorting
+// the subjects can be slow, so the leader calls it outside its own goroutine.
 func NewListing(first, last uint64, counts map[string]int) *Listing {
 	return &Listing{first: first, last: last, counts: counts, subjects: slices.Sorted(maps.Keys(counts))}
 }
@@ -25,16 +27,19 @@ func NewListing(first, last uint64, counts map[string]int) *Listing {
 // Subjects returns the subjects in order. Do not change the slice.
 func (l *Listing) Subjects() []string { return l.subjects }
 
-// listingProgress is how far a listing has been taken in. Each stage does a bounded amount of work, and reports whether it is complete.
+// listingProgress tracks the remaining stages of loading a Listing into the queue. Each call of a stage does a bounded
+// amount of work, and reports whether that stage is complete.
 type listingProgress struct {
 	*Listing
 	stages []func() (complete bool)
 }
 
-// TakeIn does one step of replacing the queue's counts with those of a listing, and reports whether it was the last one. What an
-// operator has removed counts as purged. Shares and read-ahead survive a listing.
+// TakeIn does one step of replacing the queue's message counts with those of list, and reports whether it has finished.
+// Jobs that an operator has removed from the stream are recorded as purged. The tenants' turns and the messages that
+// were read ahead are kept.
 //
-// Between two steps, jobs may be settled and removed, and the definition may change. Takes, cleaning and [Queue.Stored] have to wait.
+// Between two steps, jobs may be settled and removed, and the definition may change. Handing out jobs, cleaning and
+// [Queue.Stored] have to wait until TakeIn has finished.
 func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	in := &q.listing
 	if in.Listing != list {
@@ -51,13 +56,14 @@ func (q *Queue) TakeIn(now time.Time, list *Listing) (done bool) {
 	return done
 }
 
-// Begin takes in a listing all at once.
+// Begin loads list in a single call, by running all steps of [Queue.TakeIn].
 func (q *Queue) Begin(now time.Time, list *Listing) {
 	for done := false; !done; {
 		done = q.TakeIn(now, list)
 	}
 }
 
+// stagesOf returns the stages of loading list, in the order in which TakeIn runs them.
 func (q *Queue) stagesOf(list *Listing) []func() bool {
 	return []func() bool{
 		q.loadJobs,
@@ -65,14 +71,16 @@ func (q *Queue) stagesOf(list *Listing) []func() bool {
 		func() bool { return q.locks.dropLostBelow(list.first) },
 		func() bool { return q.openListing(list) },
 		q.recountListed(list),
-		// In the order in which a message passes through them, so that none slips by.
+		// A message moves from the backlog to the job table, and then to the finished messages. Scanning them in that
+		// order cannot miss a message that moves between two steps.
 		q.recountUnlisted(list, q.waitingSubjects),
 		q.recountUnlisted(list, q.jobs.Subjects),
 		q.recountUnlisted(list, q.state.Remains.Subjects),
 	}
 }
 
-// finishBelow finishes some of the jobs that the stream no longer has, and reports whether those were all.
+// finishBelow marks one batch of the job table's jobs below first, the stream's first sequence, as purged. It reports
+// whether none is left.
 func (q *Queue) finishBelow(first uint64) bool {
 	left := maxPerStep
 	for _, state := range []jobs.State{jobs.Running, jobs.Revoking, jobs.Ready, jobs.BackingOff, jobs.GivenUp} {
@@ -80,7 +88,7 @@ func (q *Queue) finishBelow(first uint64) bool {
 			if j.Seq >= first || left == 0 {
 				break
 			}
-			if !q.state.Finished.Has(j.Seq) { // a cancelled one only holds its slot
+			if !q.state.Finished.Has(j.Seq) { // a cancelled job is already finished, and only holds its slot
 				q.finish(j.Seq, journal.Purged)
 				left--
 			}
@@ -89,7 +97,8 @@ func (q *Queue) finishBelow(first uint64) bool {
 	return left > 0
 }
 
-// openListing forgets the messages below the stream's first one.
+// openListing treats all messages below the stream's first sequence as finished and deleted, and prepares the backlog
+// for new counts. It reports whether it has finished; if not, call it again.
 func (q *Queue) openListing(list *Listing) bool {
 	q.state.Finished.Raise(list.first)
 	q.removedUpTo = max(q.removedUpTo, list.first)
@@ -97,6 +106,7 @@ func (q *Queue) openListing(list *Listing) bool {
 	return q.state.Remains.Drop(list.first)
 }
 
+// recountListed returns a stage of TakeIn that recounts the subjects in list, one batch per call.
 func (q *Queue) recountListed(list *Listing) func() bool {
 	subjects := list.subjects
 	return func() bool {
@@ -109,7 +119,8 @@ func (q *Queue) recountListed(list *Listing) func() bool {
 	}
 }
 
-// recountUnlisted returns the stage that finds subjects of which the queue knows messages, and the stream has none.
+// recountUnlisted returns a stage of TakeIn that recounts the subjects for which the queue has messages on record, but
+// list has none. known returns a cursor over the subjects to check.
 func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[string]) func() bool {
 	var cursor *mapcursor.Cursor[string]
 	return func() (complete bool) {
@@ -131,9 +142,12 @@ func (q *Queue) recountUnlisted(list *Listing, known func() *mapcursor.Cursor[st
 	}
 }
 
-// recountSubject derives how many messages of a subject wait from how many are stored. Whatever becomes of them during a listing only
-// moves them between the terms of that sum, so a subject can be recounted at any step, and more than once. Only a message that is
-// newer than the listing and is removed before its notice leaves the count one short, until the leader notices and lists again.
+// recountSubject corrects the number of fresh jobs on a subject: it is the number stored in the stream, minus the jobs
+// in the job table and the finished messages.
+//
+// This is safe at any step of a listing, and can be repeated, because a job that changes state only moves between the
+// terms of that sum. The one exception is a message that is newer than the listing and is removed before its
+// notification arrives. It leaves the count one too low, until the leader notices and lists the stream again.
 func (q *Queue) recountSubject(subject string, stored int) {
 	l := q.lineOf(subject)
 	change := stored - q.jobs.StoredOn(subject) - q.state.Remains.On(subject) - q.freshOn(subject)
@@ -141,7 +155,7 @@ func (q *Queue) recountSubject(subject string, stored int) {
 	q.backlog.Recount(l, change, stored > 0)
 }
 
-// freshOn counts the messages of a subject that were never handed out.
+// freshOn counts the jobs on a subject that were never handed out.
 func (q *Queue) freshOn(subject string) int {
 	if !q.keyed {
 		return q.waiting.bySubject[subject]
@@ -152,6 +166,6 @@ func (q *Queue) freshOn(subject string) int {
 	return 0
 }
 
-// HasListing reports whether a listing was completed under the present definition, and no other one is replacing its counts. Otherwise
-// nothing may be taken or evicted.
+// HasListing reports whether the queue's message counts are valid: a [Listing] was fully loaded under the current
+// definition, and no other is being loaded. While it is false, no job may be handed out or evicted.
 func (q *Queue) HasListing() bool { return q.backlog.Listed() }

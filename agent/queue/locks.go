@@ -16,39 +16,41 @@ import (
 )
 
 const (
-	// scanWindow is how many small blocked jobs are read in a row while other tenants wait. scanUnit is the size, in bytes, that counts as
-	// one more job.
+	// scanWindow is how many small jobs in a row may be found blocked on locks before their share lets other tenants go
+	// first. Each scanUnit bytes of a job count as one more job.
 	scanWindow = backlog.Window
 	scanUnit   = 2 << 10
-	// maxConcurrentScans bounds the shares whose scans are read at a time.
+	// maxConcurrentScans limits how many shares read ahead at the same time in search of a job that is not blocked.
 	maxConcurrentScans = 32
 )
 
-// LockGate keeps jobs from starting while their locks are taken. Package locks has the rules. The gate connects them to the journal, which
-// has the holders, and to the backlog and the job table, which keep the blocked jobs.
+// LockGate keeps jobs from starting while other jobs hold their locks. Package locks has the rules. The gate connects
+// those rules to the journal, which records the holders, and to the backlog and the job table, which keep the blocked
+// jobs.
 //
-// A lock is in a job's headers, so a blocked job is found only when its turn comes. A share may have to scan through very many of them.
-// After a window of those, it gives up its turn whenever its next job is still being read. It goes on when that job is there, and
-// another share has started a job or none has any.
+// A lock is named in a job's headers, so a blocked job is found only when its turn comes. A tenant may have very many
+// blocked jobs in a row to scan through. After a window of them, the tenant gives up its turn whenever its next job is
+// still being read. It continues once that job has been read, and another tenant has started a job or no other tenant
+// has work.
 type LockGate struct {
 	def     *config.Queue
 	state   *journal.State
 	jobs    *jobs.Table
 	rereads *rereads
-	backlog *backlog.Backlog // the queue replaces it, together with the table
+	backlog *backlog.Backlog // reset replaces this field and table
 	table   *locks.Table
 
-	newest    uint64       // the newest message that may have a lock; 0 if there is none
-	unstarted ordered.Seqs // the jobs that were put off before their first start
-	scanned   int          // the cost of the jobs that were found blocked since all scans had ended
-	scanning  list.List    // the shares that have given up their turn
+	newest    uint64       // the newest message that may need a lock; 0 if there is none
+	unstarted ordered.Seqs // jobs that were postponed before their first start
+	scanned   int          // blocked jobs found since the last time no scan was active, weighted by size
+	scanning  list.List    // the shares that have given up their turn while they scan
 }
 
-// Locks returns the queue's locks.
+// Locks returns the gate that enforces the locks of the queue's jobs.
 func (q *Queue) Locks() *LockGate { return &q.locks }
 
-// refreshLockOffers refreshes the shares whose offers have changed. That is put off until here, because a lock can become free in the middle of
-// another share's change.
+// refreshLockOffers refreshes every share for which a freed lock was offered or withdrawn. The refresh is deferred to
+// this call, because a lock can become free in the middle of a change to another share.
 func (q *Queue) refreshLockOffers() {
 	for g := q.locks.table.TakeChanged(); g != nil; g = q.locks.table.TakeChanged() {
 		if s := g.Owner.(*share); q.shares[shareKey{s.level, s.key}] == s {
@@ -57,7 +59,8 @@ func (q *Queue) refreshLockOffers() {
 	}
 }
 
-// lockState tells the lock table whether a share can use a lock, and if not, whether it is worth waiting for.
+// lockState returns the state to report to the lock table for a share: able to use a lock, held back by a limit, or
+// paused. A lock may wait for a limited share, but not for a paused one. open says that no limit holds the share back.
 func (q *Queue) lockState(s *share, open bool) locks.State {
 	switch {
 	case open:
@@ -68,7 +71,8 @@ func (q *Queue) lockState(s *share, open bool) locks.State {
 	return locks.Limited
 }
 
-// resumeScan gives a share its turns back that has given them up, and reports whether there was one that can go on.
+// resumeScan puts one share back into the scheduler that gave up its turn while scanning past blocked jobs, and can now
+// continue. It reports whether there was such a share.
 func (q *Queue) resumeScan() bool {
 	s := q.locks.takeScan()
 	if s != nil {
@@ -77,7 +81,8 @@ func (q *Queue) resumeScan() bool {
 	return s != nil
 }
 
-// reset forgets the blocked jobs, for a new backlog.
+// reset switches to the new backlog b. It forgets all blocked jobs, and reloads the lock holders from the journal's
+// state.
 func (g *LockGate) reset(b *backlog.Backlog) {
 	g.backlog, g.table, g.unstarted, g.scanned = b, locks.New(g.def.Levels, g.def.StarvationGuard, g.isHeldByHeadroom), ordered.Seqs{}, 0
 	g.scanning.Init()
@@ -86,16 +91,17 @@ func (g *LockGate) reset(b *backlog.Backlog) {
 	}
 }
 
-// isHeldByHeadroom reports whether the lower levels already use all slots that are not headroom.
+// isHeldByHeadroom reports whether jobs of the given level cannot start, because the levels below the highest already
+// use every slot that is not reserved as headroom.
 func (g *LockGate) isHeldByHeadroom(level int) bool {
 	limits := &g.def.Limits
 	return level > 0 && limits.Headroom > 0 && g.jobs.InFlight()-g.jobs.Level(0).InFlight() >= limits.InFlight-limits.Headroom
 }
 
-// Expect says that the messages up to a sequence may have locks.
+// Expect tells the gate that messages up to and including seq may need locks.
 func (g *LockGate) Expect(seq uint64) { g.newest = max(g.newest, seq) }
 
-// noteMessage notes a message that was read or heard of.
+// noteMessage records that locks are in use if m, which the leader has read or was notified of, names a lock.
 func (g *LockGate) noteMessage(m *Message) {
 	if m.Lock != "" {
 		g.Expect(m.Seq)
@@ -111,18 +117,20 @@ func (g *LockGate) InUse() bool {
 	return g.newest > 0 && (!g.backlog.Listed() || g.backlog.Known() < g.newest || slices.ContainsFunc(g.backlog.Classes(), mayWait))
 }
 
-// mayBePostponed reports whether a job with a lock may wait in the job table, because it was delayed or isolated before its first start.
+// mayBePostponed reports whether the job table may hold a job that has yet to take its lock, because the job was
+// delayed or isolated before its first start.
 func (g *LockGate) mayBePostponed() bool {
 	return g.newest > 0 && (g.jobs.Loading() || g.unstarted.Len() > 0 && g.unstarted.Next(0) <= g.newest)
 }
 
-// awaitsFirstStart reports whether a job that was put off has never run, and holds no lock.
+// awaitsFirstStart reports whether the postponed job seq has never run, and holds no lock.
 func (g *LockGate) awaitsFirstStart(seq uint64) bool {
 	b := g.state.Back[seq]
 	return b.Attempt == 0 && b.From.Boot == "" && g.state.Locks[seq] == ""
 }
 
-// trackUnstarted updates the set of unstarted jobs after a job has changed, or was loaded into the job table.
+// trackUnstarted adds job seq to the set of postponed jobs that have never run, or removes it, according to its new
+// state is. Call it after a job has changed or was loaded into the job table.
 func (g *LockGate) trackUnstarted(seq uint64, is jobs.State) {
 	switch unstarted := (is == jobs.Ready || is == jobs.BackingOff) && g.awaitsFirstStart(seq); {
 	case unstarted == g.unstarted.Has(seq):
@@ -133,7 +141,8 @@ func (g *LockGate) trackUnstarted(seq uint64, is jobs.State) {
 	}
 }
 
-// neededLock returns the lock that a job has yet to take, or "".
+// neededLock returns the name of the lock that m must take before it starts, or "" if it needs none or already holds
+// it.
 func (g *LockGate) neededLock(m *Message) string {
 	if m.Lock == "" || g.state.Locks[m.Seq] != "" {
 		return ""
@@ -141,9 +150,11 @@ func (g *LockGate) neededLock(m *Message) string {
 	return m.Lock
 }
 
-// nameToHold is [LockGate.needs] for a job that starts. The journal's state and the table keep the result until the job ends.
+// nameToHold returns the name of the lock that m takes as it starts, or "". The name is interned, because the journal's
+// state and the lock table keep it until the job ends.
 func (g *LockGate) nameToHold(m *Message) string { return g.table.Intern(g.neededLock(m)) }
 
+// jobOf describes m for the lock table. It creates the share's group in that table on first use.
 func (g *LockGate) jobOf(s *share, m *Message) locks.Job {
 	if s.locks == nil {
 		s.locks = &locks.Group{Level: s.level, Owner: s}
@@ -159,20 +170,22 @@ func (g *LockGate) mayTake(s *share, m *Message) bool {
 	if !g.jobs.IsReady(m.Seq) {
 		return true
 	}
-	// A job that was put off comes before the backlog. Under a new leader, that can still have older jobs of its lock.
-	// An isolated job also comes before the jobs whose delay has just ended.
+	// A postponed job is considered before the backlog. Under a new leader, the backlog can still hold older jobs that
+	// need the same lock. An isolated job is also considered before jobs whose delay has just ended. The job must not
+	// overtake either kind.
 	returned := s.firstReturned()
 	return !s.mayHaveOlder(m.Seq) && (returned == 0 || returned >= m.Seq)
 }
 
-// keepPlace puts a job that waits to run alone into its lock's line, unless it is there already.
+// keepPlace adds a job that waits to run alone to its lock's wait list, unless it is already there.
 func (g *LockGate) keepPlace(s *share, m *Message) {
 	if !g.table.IsBlocked(m.Seq) {
 		g.table.Block(g.jobOf(s, m))
 	}
 }
 
-// block sets the next job of a share aside if it cannot have its lock, and reports whether it did. The caller refreshes the share.
+// block sets m, the share's next job, aside if it cannot take its lock now, and reports whether it did. The caller must
+// then refresh the share.
 func (g *LockGate) block(s *share, m *Message) bool {
 	if g.neededLock(m) == "" || g.mayTake(s, m) {
 		return false
@@ -180,7 +193,7 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	switch {
 	case g.jobs.IsReady(m.Seq):
 		g.jobs.Park(m.Seq)
-	case g.table.IsBlocked(m.Seq): // another job has taken the room that was offered to it
+	case g.table.IsBlocked(m.Seq): // another job has taken the lock that was offered to this one
 	default:
 		g.backlog.SetAside(s.firstLine())
 		g.scanned += 1 + m.Size/scanUnit
@@ -191,11 +204,12 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	return true
 }
 
-// syncJob brings the table in line with the journal after an operation on a job. was is the job before, and held the lock that it had.
+// syncJob updates the lock table after a journal operation on job seq, which may have taken or freed a lock. was and
+// held are the job and its lock before the operation, and is is the job's new state.
 func (g *LockGate) syncJob(seq uint64, was *jobs.Job, held string, is jobs.State) {
 	g.trackUnstarted(seq, is)
 	switch holds := g.state.Locks[seq]; {
-	case holds == held && is == jobs.Ready: // a change of its isolation does not cost a job its place
+	case holds == held && is == jobs.Ready: // a job keeps its place in the wait list when only its isolation changes
 	case holds == held:
 		g.table.Forget(seq)
 	case held == "":
@@ -205,7 +219,8 @@ func (g *LockGate) syncJob(seq uint64, was *jobs.Job, held string, is jobs.State
 	}
 }
 
-// dropLost forgets a job if it is set aside, because the stream no longer has it.
+// dropLost forgets the blocked job seq, because the stream no longer has it. It does nothing if the job is not blocked
+// on a lock.
 func (g *LockGate) dropLost(seq uint64) {
 	if group := g.table.GroupOf(seq); group != nil {
 		for _, l := range group.Owner.(*share).lines {
@@ -216,7 +231,8 @@ func (g *LockGate) dropLost(seq uint64) {
 	}
 }
 
-// dropLostBelow forgets some of the jobs that are set aside below the stream's first sequence, and reports whether those were all.
+// dropLostBelow forgets one batch of the blocked jobs below first, the stream's first sequence. It reports whether none
+// is left.
 func (g *LockGate) dropLostBelow(first uint64) bool {
 	left := maxPerStep
 	for level := range g.def.Levels {
@@ -234,22 +250,24 @@ func (g *LockGate) tick() {
 	g.dropPayloads()
 }
 
-// dropPayloads lets go of the blocked jobs that were read again in vain.
+// dropPayloads frees the messages of blocked jobs that were read again but have no offer of a lock. It skips a round if
+// an eviction has recently needed such messages.
 func (g *LockGate) dropPayloads() {
 	r := g.rereads
 	if r.evicting || g.table.Blocked() == 0 {
 		r.evicting = false
 		return
 	}
-	for seq, m := range r.fetched { // each by itself
+	for seq, m := range r.fetched { // order does not matter: the entries are independent
 		if m != readPending && g.table.IsBlocked(seq) && !g.table.HasOffer(seq) {
 			r.drop(seq)
 		}
 	}
 }
 
-// noteStart notes that a share has started a job. waiting is how many shares of its level have work. Twice that many starts are a round,
-// which leaves room for a share that has just had its turn.
+// noteStart tells the lock table that the share has started a job. waiting is the number of shares with work in its
+// level. The table counts twice that many starts as a full round of turns, which allows for a share that has only just
+// had its turn.
 func (g *LockGate) noteStart(s *share, waiting int) {
 	g.table.Started(s.locks, s.level, 2*waiting)
 	s.blockedLast = false
@@ -258,7 +276,9 @@ func (g *LockGate) noteStart(s *share, waiting int) {
 	}
 }
 
-// updateYielding reports whether a share gives up its turn, or has done so. ready says that it has a job for its turn.
+// updateYielding decides whether a share that is scanning past blocked jobs should give up its turn until its next job
+// is read. It adds the share to the list of scanning shares or removes it, and returns the decision. ready says that
+// the share has a job for its turn.
 func (g *LockGate) updateYielding(s *share, ready bool) bool {
 	yields := ready && s.blockedLast && g.scanned >= scanWindow && s.toReread() == 0 && (s.scanning != nil || s.firstLine().Buffered() == 0)
 	switch {
@@ -271,7 +291,8 @@ func (g *LockGate) updateYielding(s *share, ready bool) bool {
 	return yields
 }
 
-// scans yields the first of the shares that have given up their turn, with their next lines. A line is nil if its share has no more jobs.
+// scans iterates over the first maxConcurrentScans shares that have given up their turn, each with the backlog line of
+// its next job. The line is nil if the share has no more jobs.
 func (g *LockGate) scans(yield func(*share, *backlog.Line) bool) {
 	for e, n := g.scanning.Front(), 0; e != nil && n < maxConcurrentScans; e, n = e.Next(), n+1 {
 		if s := e.Value.(*share); !yield(s, s.firstLine()) {
@@ -280,7 +301,8 @@ func (g *LockGate) scans(yield func(*share, *backlog.Line) bool) {
 	}
 }
 
-// takeScan returns a share that has given up its turn and can go on now, for the caller to refresh; nil if there is none.
+// takeScan removes and returns a share that gave up its turn while scanning past blocked jobs, and can now continue. It
+// returns nil if there is none. The caller must refresh the share.
 func (g *LockGate) takeScan() *share {
 	for s, l := range g.scans {
 		if l == nil || l.Buffered() > 0 {
@@ -292,7 +314,8 @@ func (g *LockGate) takeScan() *share {
 	return nil
 }
 
-// firstScanning returns a share that has given up its turn; nil if there is none.
+// firstScanning returns the first share that gave up its turn while scanning past blocked jobs, or nil if there is
+// none.
 func (g *LockGate) firstScanning() *share {
 	if e := g.scanning.Front(); e != nil {
 		return e.Value.(*share)
@@ -300,7 +323,8 @@ func (g *LockGate) firstScanning() *share {
 	return nil
 }
 
-// readScans has the next jobs read of the shares that have given up their turn.
+// readScans asks the backlog to read the next jobs of the shares that gave up their turn while scanning past blocked
+// jobs.
 func (g *LockGate) readScans() {
 	for _, l := range g.scans {
 		if l != nil && l.Buffered() == 0 {
@@ -309,7 +333,8 @@ func (g *LockGate) readScans() {
 	}
 }
 
-// HeldBack says why a waiting job cannot have its lock; nil if it has it, or could take it. It changes nothing.
+// HeldBack returns a status entry that explains why the waiting job m cannot take its lock. It returns nil if the job
+// needs no lock, holds it, or could take it. HeldBack changes nothing.
 func (g *LockGate) HeldBack(m *Message) *Held {
 	if g.neededLock(m) == "" || g.table.HasOffer(m.Seq) {
 		return nil

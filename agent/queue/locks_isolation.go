@@ -6,16 +6,18 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// A job of a quarantined tenant needs an idle worker for its first start, and it may need a lock too. It then waits in the lane for
-// isolated jobs and in its lock's line at once. If the two disagree, the job is recalled from the lane and gets an ordinary turn again.
-// That turn blocks it, or isolates it again if the quarantine still lasts.
+// A job of a quarantined tenant needs an idle worker for its first start, and it may need a lock too. It then waits in
+// the lane for isolated jobs and in its lock's wait list at the same time. If it reaches the front of the lane but
+// cannot take the lock, the job is recalled: it leaves the lane and gets an ordinary turn again. That turn blocks it on
+// the lock, or isolates it again if the quarantine still lasts.
 
-// recallIfBlocked recalls the next job of a lane if it cannot take its lock, and reports whether it did.
+// recallIfBlocked moves m, the next job that is to run alone, back among the ordinary jobs if it cannot take its lock.
+// It reports whether it did.
 func (q *Queue) recallIfBlocked(s *share, m *Message) bool {
 	if m.Lock == "" || !q.locks.awaitsFirstStart(m.Seq) {
 		return false
 	}
-	if q.locks.table.IsBlocked(m.Seq) { // otherwise an earlier leader has isolated it, and it has no place in the line yet
+	if q.locks.table.IsBlocked(m.Seq) { // otherwise an earlier leader isolated the job, and it is not in the wait list yet
 		if q.locks.mayTake(s, m) {
 			return false
 		}
@@ -25,8 +27,10 @@ func (q *Queue) recallIfBlocked(s *share, m *Message) bool {
 	return true
 }
 
-// recallInherited recalls the jobs that were in a share's lane before its first job with a lock had a turn. An earlier leader may have
-// isolated them, and the journal does not say which locks they need. It handles one job per call, and returns false when none is left.
+// recallInherited moves jobs that were isolated before their first start back among the share's ordinary jobs. It runs
+// once per share, before the share's first job with a lock gets a turn. An earlier leader may have isolated these jobs,
+// and the journal does not say which locks they need, so newer jobs could otherwise overtake them. It handles one job
+// per call, and returns false when none is left.
 func (q *Queue) recallInherited(s *share) bool {
 	const all = math.MaxUint64
 	if s.recalledTo == all {
@@ -44,7 +48,8 @@ func (q *Queue) recallInherited(s *share) bool {
 	return true
 }
 
-// recall takes a job out of its lane. The job must never have run, so that only a quarantine can have isolated it.
+// recall ends the isolation of job seq, so that it gets an ordinary turn. The job must never have run: then only its
+// tenant's quarantine, and no crash of its own, can have isolated it.
 func (q *Queue) recall(seq uint64) {
 	past := q.state.Back[seq].Past
 	past.Isolation = journal.Shared

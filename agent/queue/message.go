@@ -15,33 +15,37 @@ import (
 type Message struct {
 	Seq       uint64
 	Stored    time.Time
-	Line      string           // its subject behind the queue's prefix
-	Weight    fairshare.Weight // its own; 0: none, or none that can be used
-	Plan      string           // that it names for its tenant; "": none
-	Expires   time.Time        // not to be handed out from then on; the zero time is never
-	ByQueue   bool             // Expires follows from the queue's TTL, and changes with it
-	ID        string           // of its publisher's; "": none
+	Line      string           // the subject, without the queue's prefix
+	Weight    fairshare.Weight // the message's own weight; 0 if it has no valid one
+	Plan      string           // the plan that it names for its tenant, or ""
+	Expires   time.Time        // it is not handed out from this time on; zero means never
+	ByQueue   bool             // Expires comes from the queue's TTL, and changes with that setting
+	ID        string           // the id that its publisher set, or ""
 	Kind      string
-	Lock      string        // that it needs from its first start until it ends; "": none
-	LockLimit int           // it first starts only while its lock has fewer holders; 0 means 1
-	StandIn   string        // it is no job, and only holds this id for a delayed one; it has expired. "": it is a job
-	Delayed   string        // the handle that it had while it was delayed; "": none
-	Published time.Time     // of one that was delayed; zero: unknown
-	Retried   bool          // it is the copy of a dead letter
-	Size      int           // of what is kept in memory
-	Cost      *int64        // declared by its publisher; nil: 1
-	Timeout   time.Duration // of one attempt; 0: the queue's
-	Delay     time.Duration // after Stored, from a plain NATS publisher; an agent stores a delayed message only when it is due
-	// Replaces is set for a message that is to replace others of its id.
+	Lock      string // the lock that it holds from its first start until it ends, or ""
+	LockLimit int    // it first starts only while its lock has fewer holders than this; 0 means 1
+	// StandIn is set if the message is not a job, but an expired placeholder that reserves this id for a delayed job.
+	StandIn   string
+	Delayed   string        // the handle that it had while it was delayed, or ""
+	Published time.Time     // when a delayed job was published; zero if unknown
+	Retried   bool          // it is a copy of a dead letter that is being retried
+	Size      int           // the bytes that it takes in memory
+	Cost      *int64        // the cost that its publisher declared; nil means 1
+	Timeout   time.Duration // the time limit of one attempt; 0 means the queue's limit
+	// Delay is how long after Stored the job is due. Only plain NATS publishers set it: an agent stores a delayed job
+	// in the queue only when it is due.
+	Delay time.Duration
+	// Replaces is set if the message replaces waiting jobs with the same id.
 	Replaces *Replacement
-	Source   sources.Origin // the zero value unless a source has brought it
-	Content  any            // for whoever hands it out
+	Source   sources.Origin // the zero value unless it was copied from a source stream
+	Content  any            // opaque to the queue; the caller uses it to deliver the job
 }
 
-// Mark identifies the message.
+// Mark returns the message's sequence and stored time, which together identify it.
 func (m *Message) Mark() journal.Mark { return journal.Mark{Seq: m.Seq, At: m.Stored} }
 
-// expiry returns when the message expires, as the journal keeps that; see [journal.Op.At].
+// expiry returns the message's expiry in the journal's encoding: the time of expiry, or the negated stored time if the
+// queue's TTL applies. See [journal.Op.At].
 func (m *Message) expiry() journal.Instant {
 	if m.ByQueue {
 		return -journal.InstantOf(m.Stored)
@@ -49,7 +53,7 @@ func (m *Message) expiry() journal.Instant {
 	return journal.InstantOf(m.Expires)
 }
 
-// dueAt returns when the delay of a plain NATS publisher's message ends; 0 if it has none.
+// dueAt returns when the delay that a plain NATS publisher has set on the message ends, or 0 if it has no delay.
 func (m *Message) dueAt(c *clock) journal.Instant {
 	if m.Delay == 0 {
 		return 0
@@ -65,30 +69,31 @@ func (m *Message) DeclaredCost() int64 {
 	return *m.Cost
 }
 
-// Address is where a message belongs.
+// Address is the priority level and the tenant that a message's subject names.
 type Address struct {
 	Level int
 	Key   string
-	// Odd is true for a subject that no publisher of Fairlead's writes, or a level that the queue does not have.
+	// Odd is true if no Fairlead publisher would write the subject, or if it names a level that the queue does not
+	// have.
 	Odd bool
 }
 
-// AddressOf reads the subject of a message behind the queue's prefix. Whatever a publisher wrote there, the message has a level and
-// a tenant: a level's name is its number, a level that the queue does not have is the lowest one, and a key that no agent would write
-// like this is taken as it stands, up to a dot.
+// AddressOf parses a message's subject, given without the queue's prefix, into a level and a tenant. It accepts any
+// subject. A level may be given by its name, and an unknown level counts as the lowest. A key that is not in an agent's
+// encoding is used as it stands, up to the next dot.
 func AddressOf(def *config.Queue, subject string) Address {
 	token, rest, _ := strings.Cut(subject, ".")
 	level, ok := names.ClassLevel(token)
 	if !ok {
 		if level, ok = def.LevelByName(token); !ok {
-			level = def.Levels // there is none like that
+			level = def.Levels // the queue has no such level
 		}
 	}
 	if level < 0 {
 		level = def.DefaultPriority
 	}
 	a := Address{Level: min(level, def.Levels-1), Odd: level >= def.Levels}
-	rest, _, long := strings.Cut(rest, ".") // a source may not know how to drop what follows
+	rest, _, long := strings.Cut(rest, ".") // a source stream may be unable to drop further tokens
 	a.Odd = a.Odd || long
 	if a.Key, ok = names.DecodeKey(rest); !ok && rest != "" {
 		a.Odd = true
@@ -99,7 +104,8 @@ func AddressOf(def *config.Queue, subject string) Address {
 	return a
 }
 
-// classOf returns the filter that covers a line and all others that name their level the same way.
+// classOf returns the filter that matches subject and all other subjects with the same level token, such as "p0.>" for
+// "p0.acme". If the subject has only one token, or its first token names no level, classOf returns the subject itself.
 func classOf(def *config.Queue, subject string) string {
 	token, _, more := strings.Cut(subject, ".")
 	if !more {

@@ -13,32 +13,32 @@ import (
 // Numbers are the figures of a queue that its status shows.
 type Numbers struct {
 	Levels []LevelNumbers `json:"levels"`
-	Keys   []KeyNumbers   `json:"keys"`  // those with the most messages first
-	Total  int            `json:"total"` // keys that have messages
+	Keys   []KeyNumbers   `json:"keys"`  // the tenants with the most jobs, largest first
+	Total  int            `json:"total"` // the number of tenants that have jobs
 	Held   []Held         `json:"held,omitempty"`
-	Odd    int            `json:"odd"`   // messages on subjects that no publisher of Fairlead's writes
-	Bytes  uint64         `json:"bytes"` // of the stream
+	Odd    int            `json:"odd"`   // waiting jobs on subjects that no Fairlead publisher writes
+	Bytes  uint64         `json:"bytes"` // the size of the stream
 
-	// An older leader leaves out the rest, and Usage is nil.
+	// An older leader omits the remaining fields, so Usage is nil.
 	Usage      *Usage       `json:"usage,omitempty"`
-	Busiest    []KeyNumbers `json:"busiest,omitempty"` // those with the most recent worker time first
+	Busiest    []KeyNumbers `json:"busiest,omitempty"` // the tenants with the most recent worker time, busiest first
 	Suggestion string       `json:"suggestion,omitempty"`
-	Lost       uint64       `json:"lost,omitempty"` // jobs that have left the stream without ending; see [journal.Losses.Recent]
+	Lost       uint64       `json:"lost,omitempty"` // jobs that left the stream without ending; see [journal.Losses.Recent]
 	// OldestRunnable is when the oldest job that could start now was stored, if that is known.
 	OldestRunnable time.Time `json:"oldest_runnable,omitzero"`
 }
 
-// LevelNumbers are those of a level.
+// LevelNumbers are the status figures of one priority level.
 type LevelNumbers struct {
 	Waiting  int       `json:"waiting"`
 	InFlight int       `json:"in_flight"`
-	Later    int       `json:"later"`              // wait to be tried again
-	Oldest   time.Time `json:"oldest,omitzero"`    // when the first one that waits was stored, if that is known
-	Runnable int       `json:"runnable,omitempty"` // could start now, given enough workers
+	Later    int       `json:"later"`              // jobs that wait for a retry
+	Oldest   time.Time `json:"oldest,omitzero"`    // when the oldest waiting job was stored, if that is known
+	Runnable int       `json:"runnable,omitempty"` // jobs that could start now, given enough workers
 	Usage    *Usage    `json:"usage,omitempty"`
 }
 
-// KeyNumbers are those of a tenant.
+// KeyNumbers are the status figures of one tenant.
 type KeyNumbers struct {
 	Key      string `json:"key"`
 	Waiting  int    `json:"waiting"`
@@ -48,15 +48,15 @@ type KeyNumbers struct {
 	Runnable int    `json:"runnable,omitempty"`
 	Usage    *Usage `json:"usage,omitempty"`
 
-	Weight   fairshare.Weight `json:"weight,omitempty"` // that its messages carry; 0: none
+	Weight   fairshare.Weight `json:"weight,omitempty"` // the weight that its messages carry; 0 if none
 	CostLeft *int64           `json:"cost_left,omitempty"`
 }
 
-// busiestKeys bounds Numbers.Busiest.
+// busiestKeys is the maximum length of Numbers.Busiest.
 const busiestKeys = 32
 
-// Numbers returns the queue's figures with at most so many tenants, from what the leader has in memory. The ages come from
-// [Queue.Oldest] and [Queue.OldestRunnable].
+// Numbers returns the queue's status figures from the leader's memory, listing at most keys tenants. It leaves the
+// times of the oldest jobs unset, because they may need a read: see [Queue.Oldest] and [Queue.OldestRunnable].
 func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	n := &Numbers{Held: q.HeldBack(now, max(keys, 1)), Odd: max(q.waiting.odd, 0)}
 	n.Usage, n.Suggestion = q.usage.queue.read(q.at), q.suggestion()
@@ -82,7 +82,7 @@ func (q *Queue) Numbers(now time.Time, keys int) *Numbers {
 	return n
 }
 
-// startable returns how many jobs the limits of the whole queue let start now, at most.
+// startable returns an upper bound on the number of jobs that the queue-wide limits allow to start now.
 func (q *Queue) startable() int {
 	n := q.accounts.bucket.capToBurst(math.MaxInt)
 	switch {
@@ -96,7 +96,8 @@ func (q *Queue) startable() int {
 	return n
 }
 
-// OldestRunnable is like [Queue.Oldest] for the jobs of all levels that no limit of their tenant holds.
+// OldestRunnable returns when the oldest job of any level was stored that no tenant limit holds back, or the zero time
+// if there is none. If that job is not in memory, known is false, and r is the read that fetches it.
 func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 	q.recount()
 	if q.totals.byAge.Len() == 0 {
@@ -114,12 +115,13 @@ func (q *Queue) OldestRunnable() (at time.Time, r Read, known bool) {
 			return at, Read{Filter: l.Name, From: seq, Max: 1}, false
 		}
 	}
-	return at, Read{From: seq, Max: 1}, false // it came back
+	return at, Read{From: seq, Max: 1}, false // the job is not in the backlog, so read it by its sequence
 }
 
-// Oldest returns when the first waiting message of a level was stored, or which read tells that.
+// Oldest returns when the level's oldest waiting job was stored, or the zero time if no job waits. If that job is not
+// in memory, known is false, and r is the read that fetches it.
 func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
-	var first *backlog.Line // nil: the first message came back, or is blocked
+	var first *backlog.Line // nil if the oldest job is a returned job, or is blocked on a lock
 	least := min(cmp.Or(q.jobs.First(level, jobs.Ready), math.MaxUint64), cmp.Or(q.backlog.NextAside(level, 0), math.MaxUint64))
 	for _, c := range q.backlog.Classes() {
 		if l, bound := c.First(); c.Level == level && l != nil && bound < least {
@@ -137,8 +139,8 @@ func (q *Queue) Oldest(level int) (at time.Time, r Read, known bool) {
 	return at, Read{Filter: first.Class.Filter, From: least, Max: 1}, false
 }
 
-// Unfinished returns the reads that find the unfinished messages of a level. With a key they find those of that tenant, and others where
-// tenants are not told apart.
+// Unfinished returns the reads that cover all unfinished jobs of a level. If key is not nil, the reads cover that
+// tenant's jobs. They then include other tenants' jobs too if the queue does not track tenants separately.
 func (q *Queue) Unfinished(level int, key *string) (reads []Read) {
 	if key != nil && q.keyed {
 		if s := q.shares[shareKey{level, *key}]; s != nil {

@@ -2,24 +2,27 @@ package queue
 
 import "github.com/fairlead/fairlead/agent/journal"
 
-// Company is the jobs that one process runs together. The zero value has none.
+// Company is a worker's occupancy: it counts the jobs that one worker process is running, and decides which crash
+// suspects may run beside them. The zero value is an idle worker.
 type Company struct {
 	Jobs          int
 	Slots         int // how many jobs the process can run, as far as is known
-	alone         int // jobs that must have no company
-	suspectWeight int // the sum of the suspects' weights
+	alone         int // how many of the jobs must run alone
+	suspectWeight int // the sum of Risk.weight over the jobs
 }
 
-// Risk is what a job asks of its company.
+// Risk holds the parts of a job's crash history that decide which other jobs may run in the same worker process.
 type Risk struct {
 	Isolation journal.Isolation
 	Losses    int
 }
 
-// Risk returns that of a job.
+// Risk returns the job's degree of isolation and its number of deliveries lost in crashes.
 func (t *Taken) Risk() Risk { return Risk{t.Isolation, t.Losses} }
 
-// weight is how many of a process's slots a job closes to other suspects. Each loss quarters the suspects that run together.
+// weight returns how many of a worker's slots this job closes to other crash suspects, or 0 if the job is not a
+// suspect. The weight quadruples with each lost delivery, so each loss quarters the number of suspects that run
+// together.
 func (r Risk) weight() int {
 	if r.Isolation != journal.Suspect {
 		return 0
@@ -27,10 +30,11 @@ func (r Risk) weight() int {
 	return 1 << (2 * (min(max(r.Losses, suspectLosses), aloneLosses) - 1))
 }
 
-// Exclusive reports whether the process runs a job alone, and takes no other.
+// Exclusive reports whether the worker is running a job that must run alone, and therefore accepts no other job.
 func (c *Company) Exclusive() bool { return c.alone > 0 }
 
-// Accepts says which isolated jobs the process can run, unless it is exclusive.
+// Accepts returns which isolated jobs the worker can take now. The result is meaningless while [Company.Exclusive] is
+// true.
 func (c *Company) Accepts() Accepts {
 	switch {
 	case c.Jobs == 0:
@@ -41,7 +45,8 @@ func (c *Company) Accepts() Accepts {
 	return AcceptsShared
 }
 
-// Join adds a job. It returns false, and changes nothing, if the process must not run it now.
+// Join adds a job with risk r to the worker. It returns false, and changes nothing, if the worker must not run that job
+// now.
 func (c *Company) Join(r Risk) bool {
 	if c.Exclusive() || !c.Accepts().Allows(r.Isolation) {
 		return false
@@ -51,7 +56,7 @@ func (c *Company) Join(r Risk) bool {
 	return true
 }
 
-// Leave removes a job that has joined.
+// Leave removes a job that [Company.Join] added with the same risk.
 func (c *Company) Leave(r Risk) { c.add(r, -1) }
 
 func (c *Company) add(r Risk, n int) {

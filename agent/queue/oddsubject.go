@@ -6,7 +6,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// OddPart says which part makes a subject's [Address] odd: "level" or "key".
+// OddPart returns which part of an irregular subject is at fault, "level" or "key". Call it only if the subject's
+// [Address] has Odd set.
 func OddPart(def *config.Queue, subject string) string {
 	if class, _, _ := strings.Cut(subject, "."); AddressOf(def, class).Odd {
 		return "level"

@@ -6,18 +6,22 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// A purge or a plain delete leaves a message's bytes in the server's file, and nothing can overwrite them afterwards. So the usual
-// cleaning has to leave an erased tenant's messages alone, from before they are cancelled until each is overwritten.
+// A purge or a plain delete leaves a message's bytes in the server's file, and nothing can overwrite them afterwards.
+// Regular cleaning must therefore skip an erased tenant's messages, from before they are cancelled until each one is
+// overwritten.
 const (
-	// maxOverwritten bounds the stored messages of a tenant whose erasure overwrites them. The server rewrites a file for each one.
+	// maxOverwritten is the most stored messages that a tenant may have for its erasure to overwrite them. The server
+	// rewrites a file for each message.
 	maxOverwritten = 10_000
-	// overwriteBatch bounds one such removal, because publishers that need room wait for it.
+	// overwriteBatch limits how many messages one removal overwrites, because publishers that need space wait for that
+	// removal.
 	overwriteBatch = 16
-	// erasureTimeout is how long an erasure may take from its beginning to [Queue.Erase]. Its caller may have gone away.
+	// erasureTimeout is how long an erasure may take from [Queue.BeginErasure] to [Queue.Erase]. Regular cleaning then
+	// resumes, because the erasure's caller may have gone away.
 	erasureTimeout = 15 * time.Minute
 )
 
-// countFinished counts the finished messages of some tenants that are still stored.
+// countFinished counts the finished messages that are still stored for the tenants for which chosen returns true.
 func (c *cleaner) countFinished(chosen func(key string) bool) (n int) {
 	subjects := c.state.Remains.Subjects()
 	for subject, ok := subjects.Next(); ok; subject, ok = subjects.Next() {
@@ -28,7 +32,9 @@ func (c *cleaner) countFinished(chosen func(key string) bool) (n int) {
 	return n
 }
 
-// awaitsOverwriting returns a test for the finished messages that only an erasure may remove. It is valid during one call of Clean.
+// awaitsOverwriting returns a predicate that reports whether a finished message belongs to an erased tenant and must be
+// overwritten, so that regular cleaning must skip it. The predicate caches accounts, so it is valid for only one call
+// of Clean.
 func (c *cleaner) awaitsOverwriting(now journal.Instant) func(seq uint64, subject string) bool {
 	if e := &c.erasures; e.begunUntil <= now && len(e.unclassified)+len(e.removable)+len(e.deferred) == 0 {
 		return func(uint64, string) bool { return false }
@@ -44,8 +50,8 @@ func (c *cleaner) awaitsOverwriting(now journal.Instant) func(seq uint64, subjec
 	}
 }
 
-// beginErasure keeps the usual cleaning from removing messages that are to be overwritten, until a time.
+// beginErasure keeps regular cleaning from removing messages that are to be overwritten, until the given time.
 func (c *cleaner) beginErasure(until journal.Instant) {
 	c.erasures.begunUntil = until
-	c.purges = nil // they were chosen without regard to the tenant
+	c.purges = nil // the pending purges may cover the tenant's messages
 }

@@ -6,10 +6,12 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// peakPeriod is the least time for which a peak is remembered. Viewers look about once a second, so they miss none.
+// peakPeriod is the minimum time for which a peak value is remembered. Status viewers poll about once a second, so they
+// miss no peak.
 const peakPeriod = journal.Instant(2 * time.Second)
 
-// peaks holds the longest wait and the greatest age of the jobs that started in the current period, and in the one before.
+// peaks holds the longest wait and the greatest age among the jobs that started in the current peakPeriod, and in the
+// one before.
 type peaks struct {
 	period            journal.Instant
 	current, previous peak
@@ -32,7 +34,7 @@ func (p *peaks) note(now journal.Instant, wait, age time.Duration) {
 	p.current = peak{max(p.current.wait, wait), max(p.current.age, age)}
 }
 
-// read returns both peaks in seconds.
+// read returns the longest wait and the greatest age of the current and the previous period, in seconds.
 func (p *peaks) read(now journal.Instant) (wait, age float64) {
 	p.advance(now)
 	return max(p.current.wait, p.previous.wait).Seconds(), max(p.current.age, p.previous.age).Seconds()

@@ -11,13 +11,14 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// isKnownPlan reports whether a name is that of a plan. One that the definition does not have says nothing.
+// isKnownPlan reports whether the queue's definition has a plan with this name. Callers ignore other names.
 func (q *Queue) isKnownPlan(name string) bool {
 	_, ok := q.def.Plans[name]
 	return ok
 }
 
-// learnPlan notes the plan that a message of the queue names: its tenant has that from then on.
+// learnPlan gives a tenant the plan that one of its messages names, unless a later message has already named a plan.
+// subject and at identify the message. An unknown plan is ignored.
 func (q *Queue) learnPlan(subject string, at journal.Mark, plan string) {
 	if !q.isKnownPlan(plan) {
 		q.reload.unknownPlan = q.reload.unknownPlan || plan != ""
@@ -28,8 +29,9 @@ func (q *Queue) learnPlan(subject string, at journal.Mark, plan string) {
 	}
 }
 
-// NamePlan gives a tenant the plan of a publish that was just stored outside the queue: a delayed job or a schedule. after is the newest
-// message that the leader has heard of. A name that the definition does not have is ignored.
+// NamePlan gives a tenant the plan named by a delayed job or a schedule that was just stored outside the queue's
+// stream. after is the sequence of the newest message that the leader has heard of, and only later messages override
+// the plan. A plan that the definition does not have is ignored.
 func (q *Queue) NamePlan(now time.Time, key, plan string, published time.Time, after uint64) {
 	q.advance(now)
 	if q.isKnownPlan(plan) {
@@ -37,18 +39,20 @@ func (q *Queue) NamePlan(now time.Time, key, plan string, published time.Time, a
 	}
 }
 
-// RepeatPlan is [Queue.NamePlan] for when the job of such a publish enters the queue, because its publisher may not have told the leader.
-// It changes nothing if a later publish has named a plan.
+// RepeatPlan applies the plan of a delayed or scheduled job again when the job enters the queue, because its publisher
+// may have failed to notify the leader ([Queue.NamePlan]). It changes nothing if a later publish has named a plan.
 func (q *Queue) RepeatPlan(now time.Time, key, plan string, published time.Time) {
 	if had := q.state.Plans[key]; had.Plan != plan && (had.Plan == "" || journal.InstantOf(published) > had.At) {
 		q.NamePlan(now, key, plan, published, 0)
 	}
 }
 
-// setPlan gives a tenant the plan of its latest publish.
+// setPlan records in the journal the plan that the tenant's latest publish named, and applies the plan if it has
+// changed.
 func (q *Queue) setPlan(key string, latest journal.Named) {
-	// Notices come in order, reads do not. A plan that is named again has to be recorded again while a message between the two may
-	// still turn up with another plan.
+	// Notifications of new messages arrive in order, but reads do not. So a message between the recorded one and the
+	// latest may still turn up with another plan. While that is possible, an unchanged plan must be recorded again with
+	// the newer sequence, or that older message would override it.
 	had := q.state.Plans[key]
 	noticed := had.Seq > q.backlog.ListedTo() && latest.Seq <= q.Known()+1
 	if had.Plan == latest.Plan && (noticed || had.Seq == latest.Seq) {
@@ -60,14 +64,14 @@ func (q *Queue) setPlan(key string, latest journal.Named) {
 	}
 }
 
-// ReplanAll applies the plan of each tenant that has jobs.
+// ReplanAll looks up and applies the current plan of every tenant that has jobs.
 func (q *Queue) ReplanAll() {
 	for _, key := range slices.Sorted(maps.Keys(q.tenants)) {
 		q.Replan(q.now, key)
 	}
 }
 
-// Replan applies a tenant's plan, which may have changed.
+// Replan looks up and applies the current plan of the tenant key. Call it when the tenant's plan may have changed.
 func (q *Queue) Replan(now time.Time, key string) {
 	q.advance(now)
 	if t := q.tenants[key]; t != nil {
@@ -76,13 +80,14 @@ func (q *Queue) Replan(now time.Time, key string) {
 	}
 }
 
-// PlanOf returns the name of a tenant's plan; "" is none.
+// PlanOf returns the name of the tenant's plan, or "" if it has none.
 func (q *Queue) PlanOf(key string) string {
 	plan, _ := q.planFrom(key)
 	return plan
 }
 
-// planFrom also says where the plan comes from.
+// planFrom returns the name of the tenant's plan and its origin, such as [api.PlanOverride]. Both are "" if the tenant
+// has no plan.
 func (q *Queue) planFrom(key string) (plan, from string) {
 	if len(q.def.Plans) == 0 {
 		return "", ""
@@ -95,7 +100,8 @@ func (q *Queue) planFrom(key string) (plan, from string) {
 	return q.UnassignedPlan(key)
 }
 
-// UnassignedPlan returns the plan that a tenant has unless an operator assigns one, and where it comes from.
+// UnassignedPlan returns the plan that the tenant has if no operator assigns one. from says whether the plan comes from
+// the configuration, from the tenant's messages or from the default.
 func (q *Queue) UnassignedPlan(key string) (plan, from string) {
 	named := q.state.Plans[key].Plan
 	switch plan = q.def.PlanOf(key, named); plan {
@@ -109,7 +115,7 @@ func (q *Queue) UnassignedPlan(key string) (plan, from string) {
 	return plan, api.PlanDefault
 }
 
-// applyPlan applies a tenant's plan.
+// applyPlan looks up the tenant's plan, and updates the tenant's in-flight limit, rate limit and cost budget from it.
 func (q *Queue) applyPlan(t *tenant) {
 	t.planVersion = q.reload.version
 	if !q.keyed {
@@ -121,11 +127,11 @@ func (q *Queue) applyPlan(t *tenant) {
 	q.accounts.applyPlan(t)
 }
 
-// inFlightLimit returns how many jobs a tenant may have in flight under a plan; 0 is any number.
+// inFlightLimit returns how many jobs a tenant may have in flight under plan. 0 means no limit.
 func (q *Queue) inFlightLimit(plan *config.Plan) int {
 	switch {
 	case q.def.SingleActiveConsumer:
-		return 0 // there is one message in flight
+		return 0 // the whole queue is limited to one job in flight
 	case q.def.OrderedKeys:
 		return 1
 	}

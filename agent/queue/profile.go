@@ -7,16 +7,17 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Profile is all that the leader knows of one tenant.
+// Profile is the leader's status report on one tenant: its job counts, its plan, its budgets and the limits that hold
+// it back.
 type Profile struct {
 	KeyNumbers
 	PlanFrom string       `json:"plan_from,omitempty"`
-	Most     int          `json:"most,omitempty"` // jobs in flight; 0: any number
+	Most     int          `json:"most,omitempty"` // the limit of jobs in flight; 0 means no limit
 	Budgets  []api.Budget `json:"budgets,omitempty"`
 	Held     []Held       `json:"held,omitempty"`
 }
 
-// Profile describes a tenant, which need not have any jobs.
+// Profile returns the status report on the tenant key, which need not have any jobs.
 func (q *Queue) Profile(now time.Time, key string) *Profile {
 	q.advance(now)
 	q.recount()

@@ -8,18 +8,21 @@ import (
 )
 
 const (
-	// crashWindow is how far apart the losses of one crash arrive, at most.
+	// crashWindow is the longest time between the reports of lost deliveries that one worker crash causes.
 	crashWindow = 100 * time.Millisecond
-	// crashRetention is how long a crash counts against a tenant.
+	// crashRetention is how long a worker crash counts against a tenant.
 	crashRetention = 10 * time.Minute
 
-	// A tenant's blame is warned after one guilty job. The next one, or a suspect while the tenant stands out, puts it into quarantine,
-	// until it has settled probation jobs in a row.
+	// A tenant's crash score ([journal.Account.Blame]) is set to warningScore when one of its jobs is found to crash
+	// workers. The tenant is quarantined after a second such job, or when it loses a suspect job while its loss rate is
+	// an outlier. Its jobs then run alone until apps have settled quarantineJobs of them in a row.
 	warningScore   = 1
 	quarantineJobs = 8
 )
 
-// raiseCrashScore holds a crash against a tenant: once for each guilty job, and each time during a quarantine.
+// raiseCrashScore counts a worker crash against the tenant key. Outside a quarantine, a crash counts only if newCulprit
+// is true, that is, if it has just identified a job as the cause. The first culprit is a warning, and a second one
+// within crashRetention starts a quarantine. During a quarantine, every crash restarts the quarantine.
 func (q *Queue) raiseCrashScore(s *share, key string, newCulprit bool) {
 	a := q.accounts.get(key)
 	quarantined := q.accounts.isQuarantined(&a)
@@ -38,7 +41,9 @@ func (q *Queue) raiseCrashScore(s *share, key string, newCulprit bool) {
 	}
 }
 
-// clearSuspects lifts the suspicion from the waiting jobs of blameless tenants: a guilty job explains their losses.
+// clearSuspects lowers the loss count of waiting jobs that were suspected of crashing workers, so that they are no
+// longer suspects. It runs when a culprit was found, which explains their losses. It skips jobs that have crashed alone
+// or whose tenant has a recent crash, and looks at no more than maxPerStep jobs.
 func (q *Queue) clearSuspects() {
 	var cleared []uint64
 	looked := 0
@@ -59,7 +64,8 @@ func (q *Queue) clearSuspects() {
 	}
 }
 
-// lowerCrashScore notes that an app has settled a job that ran alone.
+// lowerCrashScore takes one point off a quarantined tenant's crash score. Call it when an app has settled a job of the
+// tenant that ran alone.
 func (q *Queue) lowerCrashScore(s *share, key string) {
 	if a := q.accounts.get(key); q.accounts.isQuarantined(&a) {
 		a.Blame--
@@ -68,12 +74,15 @@ func (q *Queue) lowerCrashScore(s *share, key string) {
 	}
 }
 
-// isCrashOutlier reports whether a job is a suspect, and its tenant loses unusually many deliveries.
+// isCrashOutlier reports whether the job with this past is suspected of crashing workers, and its tenant loses far more
+// deliveries to crashes than the queue as a whole.
 func (q *Queue) isCrashOutlier(s *share, past *journal.Past) bool {
 	return past.Losses >= suspectLosses && s.tenant.crashStats.isOutlier(q.isolation.crashStats)
 }
 
-// pickForEarlyIsolation reports whether a job that was just lost should run alone before its past calls for that. One job of a crash may.
+// pickForEarlyIsolation reports whether a job that was just lost in a crash should run alone next, before its own loss
+// count requires that. It picks a suspect whose tenant loses unusually many deliveries. It records the time of the
+// pick, so that it picks at most one job per crash.
 func (q *Queue) pickForEarlyIsolation(s *share, past journal.Past) bool {
 	i := &q.isolation
 	if q.at.Sub(i.lastEarlyPick) < crashWindow || !q.isCrashOutlier(s, &past) {

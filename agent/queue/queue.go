@@ -15,13 +15,13 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Queue is one queue as its leader sees it. It is not safe for several goroutines. Make one with [New].
+// Queue holds the leader's scheduling state for one queue. It is not safe for concurrent use. Create one with [New].
 type Queue struct {
 	clock
 	def     config.Queue
 	retry   *retryPolicy // points into def
 	state   *journal.State
-	effects Effects // not yet fetched
+	effects Effects // collected since the last call of Effects
 
 	jobs      *jobs.Table
 	delayed   *delayed.Table
@@ -30,13 +30,13 @@ type Queue struct {
 	accounts  *accounts
 	cleaner   cleaner
 	locks     LockGate
-	deadlines jobs.Deadlines[*Message] // of fresh messages, without their contents
+	deadlines jobs.Deadlines[*Message] // expiry timers of fresh jobs, without their payloads
 
 	observer      func(Transition)
 	omitIsolation bool // see JournalIsolation
 
-	keyed     bool // tenants are told apart
-	serial    bool // a message that is out, or waits to be tried again, holds up its share
+	keyed     bool // the queue tracks tenants separately; see needsKeys
+	serial    bool // a job that is running or backing off holds up the rest of its share
 	sched     *scheduler
 	isolation isolation
 	totals    tenantTotals
@@ -46,19 +46,20 @@ type Queue struct {
 	rereads       rereads
 	waiting       subjectCounts
 	listing       listingProgress
-	removedUpTo   uint64 // messages in memory up to it may have been removed
+	removedUpTo   uint64 // buffered messages up to this sequence may no longer be waiting; see dropRemoved
 	shares        map[shareKey]*share
 	tenants       map[string]*tenant
-	cappedTenants int // tenants that have as many messages in flight as they may
+	cappedTenants int // how many tenants are at their limit of jobs in flight
 	reload        reload
 
-	previousAttempts map[uint64]journal.Returned // of jobs that this leader has started again: how the attempt before ended
+	// previousAttempts records how the previous attempt ended, for each running job that this leader has started again.
+	previousAttempts map[uint64]journal.Returned
 
-	lastHeard map[string]time.Time        // when each agent's run was heard last
-	silent    []silentAgent               // runs whose jobs are being taken back
-	paused    bool                        // the whole queue
-	pauses    map[string]bool             // tenants
-	weights   map[string]fairshare.Weight // set by operators
+	lastHeard map[string]time.Time        // when each agent incarnation was last heard from
+	silent    []silentAgent               // agent incarnations whose jobs are being taken back
+	paused    bool                        // an operator has paused the whole queue
+	pauses    map[string]bool             // tenants that an operator has paused
+	weights   map[string]fairshare.Weight // tenant weights that operators have set
 
 	assigned func(key string) string // see NewAssigned
 }
@@ -68,14 +69,16 @@ type shareKey struct {
 	key   string
 }
 
-// New returns a queue in which nothing is known to wait: see [Queue.TakeIn]. The state is the queue's from now on. now is when the
-// runs of agents that have messages count as heard last.
+// New returns a queue for the recovered journal state, and takes ownership of state. The queue knows of no fresh jobs
+// until [Queue.TakeIn] has loaded a listing of the stream. Agents that have running jobs count as last heard from at
+// now, so each gets a full ack_wait to reach the new leader.
 func New(def config.Queue, state *journal.State, now time.Time) *Queue {
 	return NewAssigned(def, state, now, nil)
 }
 
-// NewAssigned is [New] with a function that returns the plan that an operator has assigned to a tenant, or "". The queue needs that from
-// the start: under another plan, a tenant's debt would be cut. Call [Queue.Replan] when the function's answer changes.
+// NewAssigned is like [New], but takes a callback that returns the plan that an operator has assigned to a tenant, or
+// "". The queue needs the assignments from the start: applying another plan first would cut the tenant's debt. Call
+// [Queue.Replan] when the callback's result changes.
 func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned func(key string) string) *Queue {
 	q := &Queue{def: def, state: state, assigned: assigned, clock: newClock(now), lastHeard: map[string]time.Time{}}
 	q.retry, q.previousAttempts = (*retryPolicy)(&q.def.Retry), map[uint64]journal.Returned{}
@@ -97,14 +100,15 @@ func NewAssigned(def config.Queue, state *journal.State, now time.Time, assigned
 		q.lastHeard[r.Boot] = now
 	}
 	for _, seq := range slices.Sorted(maps.Keys(state.Ledger.Revoked)) {
-		if !q.jobs.Cancelled(seq) { // the cancellation itself was in a record that was never written
+		if !q.jobs.Cancelled(seq) { // the revocation was journalled, but the record with the cancellation was never written
 			q.decide(journal.Op{Kind: journal.Release, Seq: seq})
 		}
 	}
 	return q
 }
 
-// Define changes the definition. The waiting messages have to be listed again, and many jobs leave [Queue.Chores].
+// Define replaces the queue's definition, and forgets the fresh jobs. The caller must then load a new listing with
+// [Queue.TakeIn]. If the job table is large, [Queue.Chores] has to finish rebuilding it.
 func (q *Queue) Define(def config.Queue) {
 	q.def = def
 	q.keyed = q.needsKeys()
@@ -114,13 +118,15 @@ func (q *Queue) Define(def config.Queue) {
 	q.Forget()
 }
 
-// needsKeys reports whether tenants have to be told apart. That costs memory and time for each of them, so a queue that has no rule
-// about tenants begins with it only when one is snoozed. With a single active consumer, nothing may overtake a snoozed job.
+// needsKeys reports whether the queue has to track tenants separately. That costs memory and time for each tenant, so a
+// queue without per-tenant rules starts doing so only when a tenant is snoozed. A queue with a single active consumer
+// does not, because no job may overtake a snoozed one there.
 func (q *Queue) needsKeys() bool {
 	return q.def.KeysApart() || !q.def.SingleActiveConsumer && q.accounts.snoozedUntil > q.at
 }
 
-// Forget forgets all waiting messages, as if nothing had been read or listed. The state of the others stays.
+// Forget discards the backlog and the scheduler, as if no message had been read or listed. The journal's state is kept,
+// and the job table is rebuilt from it.
 func (q *Queue) Forget() {
 	var known uint64
 	if q.backlog != nil {
@@ -137,35 +143,40 @@ func (q *Queue) Forget() {
 	q.resetJobs()
 }
 
-// Definition returns the definition that the queue follows.
+// Definition returns the queue's current settings.
 func (q *Queue) Definition() *config.Queue { return &q.def }
 
-// Sources returns the positions of the streams that feed the queue. Its decisions are among the queue's [Effects].
+// Sources returns the table of positions in the source streams that feed the queue. The table's decisions appear in the
+// queue's [Effects].
 func (q *Queue) Sources() *sources.Table { return q.sources }
 
-// State returns the state of the queue's messages. Do not change it.
+// State returns the journal's state of the queue's messages. The caller must not change it.
 func (q *Queue) State() *journal.State { return q.state }
 
-// JournalIsolation says whether the fleet understands [journal.FeatureIsolation]; a new queue assumes that it does. While it does not,
-// all rules still apply, but their operations are not written, so the next leader may not know of them.
+// JournalIsolation tells the queue whether all agents understand [journal.FeatureIsolation]; a new queue assumes that
+// they do. While they do not, the queue still applies all rules of that feature, but leaves their operations out of the
+// journal. The next leader may then not know of them.
 func (q *Queue) JournalIsolation(understood bool) { q.omitIsolation = !understood }
 
-// NeedsIsolation reports whether a leader that does not know [journal.FeatureIsolation] would break a limit that a user has asked for.
+// NeedsIsolation reports whether the queue uses a timeout, cost budget, burst, headroom or snooze, which a leader
+// without [journal.FeatureIsolation] would fail to enforce.
 func (q *Queue) NeedsIsolation(now time.Time) bool {
 	limits := &q.def.Limits
 	needs := q.def.Timeout > 0 || limits.CostRate.Cost > 0 || limits.Burst > 0 || limits.Headroom > 0
-	for _, plan := range q.def.Plans { // any of them
+	for _, plan := range q.def.Plans { // order does not matter: any plan decides
 		needs = needs || plan.CostRate.Cost > 0
 	}
 	return needs || max(q.accounts.snoozedUntil, q.state.Ledger.Queue.Snoozed) > q.instant(now)
 }
 
-// Waits reports whether a message that is stored is neither finished, nor out, nor given up, nor waiting to be tried again.
+// Waits reports whether the stored message seq is still in the backlog: it is not finished, running, postponed, waiting
+// for a retry, or about to become a dead letter.
 func (q *Queue) Waits(seq uint64) bool {
 	return !q.state.Finished.Has(seq) && q.jobs.Get(seq) == nil
 }
 
-// Ready reports whether a message waits and may be handed out now, whether anybody had it before or not.
+// Ready reports whether job seq is waiting and due at now, either for its first attempt or for a retry. It does not
+// consider limits.
 func (q *Queue) Ready(now time.Time, seq uint64) bool {
 	b, back := q.state.Back[seq]
 	return q.Waits(seq) || back && b.Final == "" && !b.Until.After(now)

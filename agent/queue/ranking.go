@@ -5,24 +5,25 @@ import (
 	"slices"
 )
 
-// rank is a tenant's place in a ranking.
+// rank is a tenant's score and heap index in one ranking.
 type rank struct {
-	score int64 // 0: it is not ranked
+	score int64 // 0 means that the tenant is not in the ranking
 	index int
 }
 
-// ranked is a tenant, or what is counted of one.
+// ranked is an element of a ranking: a *tenant or a *countedKey. Each element stores its own rank for every ranking.
 type ranked interface {
 	name() string
 	rankIn(which int) *rank
 }
 
-// ranking is a heap of tenants: the highest score first, then by key.
+// ranking is a heap of tenants, ordered by descending score and then by key.
 type ranking[T ranked] struct {
 	which   int
 	tenants []T
 }
 
+// set changes the score of t, and adds or moves t accordingly. A score of 0 removes t from the ranking.
 func (r *ranking[T]) set(t T, score int64) {
 	s := t.rankIn(r.which)
 	was := s.score
@@ -38,7 +39,7 @@ func (r *ranking[T]) set(t T, score int64) {
 	}
 }
 
-// top returns the first n tenants in order.
+// top returns the n tenants with the highest scores, in order. They stay in the ranking.
 func (r *ranking[T]) top(n int) (list []T) {
 	for len(list) < n && r.Len() > 0 {
 		list = append(list, heap.Pop(r).(T))

@@ -8,22 +8,25 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// This file has the arithmetic of the three kinds of limits over time. Their state is in the journal's ledger; see account.go.
+// This file has the arithmetic of the three limits over time: token buckets, ceilings and cost budgets. Their state is
+// in [journal.Ledger], and account.go does the bookkeeping.
 
-// tokenBucket is the setting of a token bucket. The bucket itself is the time at which it will be full again: each start moves that on by the
-// time between two starts, and there may be one as long as it is less than a burst ahead. The zero value allows any number.
+// tokenBucket holds the parameters of a token bucket. The bucket's state is a single time, [journal.Account.Full], at
+// which it will be full again. Each start moves that time forward by tokenInterval, and is allowed if the result is at
+// most fillTime ahead. The zero value allows any number of starts.
 type tokenBucket struct {
 	tokenInterval time.Duration
-	fillTime      time.Duration // the time in which an empty bucket fills
+	fillTime      time.Duration // how long an empty bucket takes to fill
 }
 
-// newTokenBucket makes a pace of a rate. A burst of 0 is as many as start in a second, at least one.
+// newTokenBucket returns a bucket that refills at rate r and holds burst tokens. If burst is 0, it holds one second's
+// worth of tokens, and at least one.
 func newTokenBucket(r config.Rate, burst int) tokenBucket {
 	if r.Starts == 0 {
 		return tokenBucket{}
 	}
 	starts := time.Duration(r.Starts)
-	every := (r.Per + starts - 1) / starts // rounded up: rather too few
+	every := (r.Per + starts - 1) / starts // round up, so that the rate is never exceeded
 	if burst == 0 {
 		burst = max(int(starts*time.Second/r.Per), 1)
 	}
@@ -31,7 +34,8 @@ func newTokenBucket(r config.Rate, burst int) tokenBucket {
 	return tokenBucket{every, time.Duration(fills)}
 }
 
-// nextStartAt returns from when on there may be a start.
+// nextStartAt returns the earliest time at which the bucket in account a has a token. It returns 0 if there is no
+// limit.
 func (p tokenBucket) nextStartAt(a *journal.Account) journal.Instant {
 	if p.tokenInterval == 0 {
 		return 0
@@ -39,14 +43,15 @@ func (p tokenBucket) nextStartAt(a *journal.Account) journal.Instant {
 	return a.Full.Add(p.tokenInterval - p.fillTime)
 }
 
-// takeToken takes a token.
+// takeToken takes one token from the bucket in account a. It does not check that a token is available.
 func (p tokenBucket) takeToken(a *journal.Account, now journal.Instant) {
 	if p.tokenInterval > 0 {
 		a.Full = max(a.Full, now).Add(p.tokenInterval)
 	}
 }
 
-// refund returns the token of a start, and reports whether it did. After the time between two starts the bucket may have replaced it.
+// refund puts back the token of a start that happened ago earlier, and reports whether it did. It refuses after one
+// tokenInterval, because the bucket may have refilled that token by then.
 func (p tokenBucket) refund(a *journal.Account, ago time.Duration) bool {
 	if ago >= p.tokenInterval || a.Full == 0 {
 		return false
@@ -55,7 +60,8 @@ func (p tokenBucket) refund(a *journal.Account, ago time.Duration) bool {
 	return true
 }
 
-// adapt adapts a bucket to a new pace, under which it is empty at worst. It reports whether that changed anything.
+// adapt fits the bucket state in account a to these parameters after a change of rate: at worst, the bucket is now
+// empty. It reports whether the account has changed.
 func (p tokenBucket) adapt(a *journal.Account, now journal.Instant) bool {
 	empty := now.Add(p.fillTime)
 	if p.tokenInterval == 0 || a.Full <= empty {
@@ -65,12 +71,12 @@ func (p tokenBucket) adapt(a *journal.Account, now journal.Instant) bool {
 	return true
 }
 
-// tokensLeft returns how many jobs may start now.
+// tokensLeft returns how many tokens the bucket in account a holds at now. The bucket must not be the zero value.
 func (p tokenBucket) tokensLeft(a *journal.Account, now journal.Instant) int64 {
 	return max(int64((p.fillTime-max(a.Full.Sub(now), 0))/p.tokenInterval), 0)
 }
 
-// capToBurst limits a number of jobs to a burst.
+// capToBurst returns n, or the bucket's capacity in tokens if that is smaller. The zero bucket returns n.
 func (p tokenBucket) capToBurst(n int) int {
 	if p.tokenInterval == 0 {
 		return n
@@ -78,25 +84,30 @@ func (p tokenBucket) capToBurst(n int) int {
 	return min(n, int(p.fillTime/p.tokenInterval))
 }
 
-// ceiling allows a number of starts in any window. Starts are counted in short stretches, and each counts until a window after the end of
-// its stretch. The zero value allows any number.
+// ceiling is a sliding-window rate limit: it allows at most limit starts in any window. Starts are counted in short
+// intervals, and each start counts until one window after the last start of its interval. The zero value allows any
+// number of starts.
 type ceiling struct {
 	limit  int
 	window time.Duration
 }
 
 const (
-	// intervalsPerWindow is how many stretches fit into a window. It is less than journal.KeptStarts.
+	// intervalsPerWindow is the number of counting intervals in a ceiling's window. It must be less than
+	// journal.KeptStarts.
 	intervalsPerWindow = 128
-	// A window is longer than the period by 1/marginDivisor, or by maxMargin: jobs reach their handlers after uneven delays.
+	// A ceiling's window is longer than the rate's period by 1/marginDivisor, and by maxMargin at most, because jobs
+	// reach their handlers after uneven delays.
 	marginDivisor = 20
 	maxMargin     = time.Second
-	// Under a ceiling, at most 1/burstDivisor of a period's starts happen at once. That bounds the excess after a longer delay.
+	// Under a ceiling, at most 1/burstDivisor of a period's starts happen at once. That bounds the excess that handlers
+	// see after a longer delay.
 	burstDivisor = 5
 )
 
-// newQueueLimiters returns what enforces the rate of a whole queue: a token bucket if it has a burst, otherwise a ceiling and a small bucket that
-// spreads the starts over the period.
+// newQueueLimiters returns the limiters that enforce the rate of a whole queue. If the limits set a burst, that is a
+// token bucket alone. Otherwise it is a sliding-window ceiling, and a small bucket that spreads the starts over the
+// period.
 func newQueueLimiters(l *config.Limits) (tokenBucket, ceiling) {
 	r := l.Rate
 	p := newTokenBucket(r, l.Burst)
@@ -106,7 +117,8 @@ func newQueueLimiters(l *config.Limits) (tokenBucket, ceiling) {
 	return newTokenBucket(r, p.capToBurst((r.Starts+burstDivisor-1)/burstDivisor)), ceiling{r.Starts, r.Per + min(r.Per/marginDivisor, maxMargin)}
 }
 
-// nextStartAt returns from when on there may be a start.
+// nextStartAt returns the earliest time at which the sliding window allows another start, given the log of recent
+// starts. It returns 0 if the log has fewer starts than the limit.
 func (c ceiling) nextStartAt(log []journal.Starts) journal.Instant {
 	left := c.limit
 	for i := len(log) - 1; i >= 0 && c.limit > 0; i-- {
@@ -117,7 +129,8 @@ func (c ceiling) nextStartAt(log []journal.Starts) journal.Instant {
 	return 0
 }
 
-// countStart returns the newest stretch after one more start.
+// countStart returns the log entry that counts one more start at now: the updated newest entry, or a new entry if that
+// entry's interval is over. It does not change log.
 func (c ceiling) countStart(log []journal.Starts, now journal.Instant) journal.Starts {
 	if n := len(log); n > 0 && now.Sub(log[n-1].First) < c.window/intervalsPerWindow {
 		last := log[n-1]
@@ -126,10 +139,12 @@ func (c ceiling) countStart(log []journal.Starts, now journal.Instant) journal.S
 	return journal.Starts{First: now, Last: now, Count: 1}
 }
 
-// budget is a cost rate. It holds one period's worth and refills evenly. The zero value allows any cost.
+// budget limits the total cost of jobs per period. It holds one period's allowance, and refills evenly. The zero value
+// allows any cost.
 type budget config.CostRate
 
-// spend charges a cost, into debt if need be, or refunds a negative one.
+// spend refills account a up to now, and then charges cost to it, even if that leaves a debt. A negative cost is a
+// refund.
 func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	if b.Cost == 0 {
 		return
@@ -138,12 +153,12 @@ func (b budget) spend(a *journal.Account, now journal.Instant, cost int64) {
 	if refilled >= a.Spent {
 		a.Spent, a.SpentAt = 0, now
 	} else {
-		a.Spent, a.SpentAt = a.Spent-refilled, b.refilledAt(a, refilled) // a part of a unit stays in the time
+		a.Spent, a.SpentAt = a.Spent-refilled, b.refilledAt(a, refilled) // SpentAt lags behind now, which preserves the fraction of a unit
 	}
 	a.Spent, a.Budget, a.BudgetPer = min(max(a.Spent+cost, 0), saturated), b.Cost, b.Per
 }
 
-// capDebt cuts a debt to one period's worth, and returns the rest.
+// capDebt reduces the debt in account a to at most one period's allowance, and returns the amount written off.
 func (b budget) capDebt(a *journal.Account) int64 {
 	if b.Cost == 0 {
 		return 0
@@ -153,11 +168,11 @@ func (b budget) capDebt(a *journal.Account) int64 {
 	return rest
 }
 
-// adapt carries what was spent under another budget over to this one, under which it is a period's debt at worst. It reports whether that
-// changed anything.
+// adapt carries the spending in account a over from a previous budget to this one, and caps any debt at one period's
+// allowance. It reports whether the account has changed.
 func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 	before := budget{Cost: a.Budget, Per: a.BudgetPer}
-	if a.Spent == 0 || b.Cost == 0 || before == b { // without a budget, the account runs out by itself
+	if a.Spent == 0 || b.Cost == 0 || before == b { // without a budget, the account simply expires
 		return false
 	}
 	before.spend(a, now, 0)
@@ -166,14 +181,15 @@ func (b budget) adapt(a *journal.Account, now journal.Instant) bool {
 	return true
 }
 
-// remaining returns what may still be spent; below zero, a debt.
+// remaining returns how much account a may still spend at now. A negative result is a debt.
 func (b budget) remaining(a journal.Account, now journal.Instant) int64 {
 	b.adapt(&a, now)
 	b.spend(&a, now, 0)
 	return b.Cost - a.Spent
 }
 
-// nextStartAt returns from when on the budget is positive.
+// nextStartAt returns the earliest time at which account a has a positive balance. It returns 0 if the recorded
+// spending leaves one already.
 func (b budget) nextStartAt(a *journal.Account) journal.Instant {
 	if a.Spent < b.Cost {
 		return 0
@@ -181,7 +197,8 @@ func (b budget) nextStartAt(a *journal.Account) journal.Instant {
 	return b.refilledAt(a, a.Spent-b.Cost+1)
 }
 
-// refilledAt returns when so much of what was spent is back.
+// refilledAt returns the time at which the budget has refilled cost units, counting from a.SpentAt. It returns 0 if
+// there is no budget.
 func (b budget) refilledAt(a *journal.Account, cost int64) journal.Instant {
 	if b.Cost == 0 {
 		return 0
@@ -190,10 +207,11 @@ func (b budget) refilledAt(a *journal.Account, cost int64) journal.Instant {
 	return a.SpentAt.Add(time.Duration(d + min(rest, 1)))
 }
 
-// saturated bounds costs and durations. As a duration it is 73 years.
+// saturated is the cap on costs and durations that prevents overflow. As a duration it is 73 years.
 const saturated = 1 << 61
 
-// mulDiv returns a × b / c and the remainder, for numbers that are not negative. It saturates.
+// mulDiv returns a × b / c and the remainder, without overflow in the product. The arguments must not be negative. The
+// quotient is capped at saturated.
 func mulDiv(a, b, c int64) (quotient, rest int64) {
 	high, low := bits.Mul64(uint64(a), uint64(b))
 	if high >= uint64(c) {

@@ -9,16 +9,17 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// reload is the state of a change of plans that is being applied to the tenants in steps.
+// reload tracks a change of the definition's plans while it is applied to the tenants in batches.
 type reload struct {
-	version uint32   // counts such changes; a tenant with another number has yet to follow
+	version uint32   // counts the changes; a tenant with a different planVersion is outdated
 	pending []string // keys of the tenants that Chores has yet to visit
 	// unknownPlan is true once a message has named a plan that the definition lacks. That message has to be read again if plans are added.
 	unknownPlan bool
 }
 
-// Reload changes the definition like [Queue.Define], but keeps the waiting messages and the tenants' turns if the new settings allow
-// that. [Queue.HasListing] then stays true, and [Queue.Chores] applies new plans to the tenants. No job starts under an outdated plan.
+// Reload replaces the definition like [Queue.Define], but keeps the waiting jobs and the tenants' turns if the new
+// settings allow that. In that case [Queue.HasListing] stays true, and [Queue.Chores] applies the new plans to the
+// tenants. No job starts under an outdated plan, because a tenant whose turn comes first gets its new plan at once.
 func (q *Queue) Reload(now time.Time, def config.Queue) {
 	q.advance(now)
 	before := q.def
@@ -34,8 +35,9 @@ func (q *Queue) Reload(now time.Time, def config.Queue) {
 	}
 }
 
-// sameLayout reports whether two definitions put every message into the same line, and read its headers alike. It names the settings that
-// may differ, so that a setting that is added later is on the safe side.
+// sameLayout reports whether two definitions sort messages into the same levels and tenants, and interpret their
+// headers alike, so that the backlog can be kept. It lists the settings that may differ. A setting that is added later
+// therefore causes a rebuild, which is always safe.
 func sameLayout(before, after *config.Queue) bool {
 	rest := *after
 	rest.Revision, rest.Limits, rest.ConcurrencyPerKey = before.Revision, before.Limits, before.ConcurrencyPerKey
@@ -53,7 +55,7 @@ func addsPlans(before, after *config.Queue) bool {
 	return false
 }
 
-// applyReload applies the present plans to a tenant, and reports whether it had outdated ones.
+// applyReload applies the current plans to t if t has outdated ones, and reports whether it did. t may be nil.
 func (q *Queue) applyReload(t *tenant) bool {
 	if t == nil || t.planVersion == q.reload.version {
 		return false
@@ -63,7 +65,8 @@ func (q *Queue) applyReload(t *tenant) bool {
 	return true
 }
 
-// continueReload applies the present plans to some tenants, and reports whether those were all.
+// continueReload applies the current plans to the next batch of tenants after a reload, and reports whether all tenants
+// are done.
 func (q *Queue) continueReload() bool {
 	step := q.reload.pending[:min(len(q.reload.pending), maxPerStep)]
 	q.reload.pending = q.reload.pending[len(step):]

@@ -2,15 +2,16 @@ package queue
 
 import "github.com/fairlead/fairlead/agent/journal"
 
-// DeadLettered finishes a message after its dead letter was stored, or if the queue keeps none.
+// DeadLettered finishes a job that has failed permanently. Call it after the job's dead letter was stored, or at once
+// if the queue keeps no dead letters.
 func (q *Queue) DeadLettered(seq uint64) {
 	if b, back := q.state.Back[seq]; back && b.Final != "" {
 		q.finish(seq, journal.Dead)
 	}
 }
 
-// Remove finishes a message that waits, in nobody's hands, for instance because it is evicted. It returns false when it does not
-// wait.
+// Remove finishes a waiting job without running it, for the reason why, such as an eviction. It returns false if the
+// job is running, finished, or about to become a dead letter.
 func (q *Queue) Remove(m *Message, why string) bool {
 	if b, back := q.state.Back[m.Seq]; back {
 		if b.Final != "" {
@@ -32,8 +33,8 @@ func (q *Queue) Remove(m *Message, why string) bool {
 	return true
 }
 
-// Cancel finishes a message that waits, or that an app has: see [Effects]. It returns false when the message is
-// finished already, or given up.
+// Cancel finishes a job that is waiting or running. running reports that an app has the job; [Effects] then includes
+// its revocation. ok is false if the job is already finished, or is about to become a dead letter.
 func (q *Queue) Cancel(m *Message) (running, ok bool) {
 	if _, out := q.state.Out[m.Seq]; out {
 		q.cancelRunning(m)

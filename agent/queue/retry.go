@@ -7,10 +7,10 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// retryPolicy applies a queue's retry settings to the past of one job.
+// retryPolicy applies a queue's retry settings to a job's attempt count and crash history.
 type retryPolicy config.Retry
 
-// finalReason returns why a job is given up after so many attempts; "" if it is not.
+// finalReason returns [MaxAttempts] if a job that has failed the given attempt has no attempts left, and otherwise "".
 func (r *retryPolicy) finalReason(attempt int, past journal.Past) string {
 	if most := AttemptLimit(r.MaxAttempts, int(past.Excused)); most > 0 && attempt >= most {
 		return MaxAttempts
@@ -18,14 +18,17 @@ func (r *retryPolicy) finalReason(attempt int, past journal.Past) string {
 	return ""
 }
 
-// excusesLosses reports whether a job has enough attempts for losses by other causes to be excused.
+// excusesLosses reports whether max_attempts is high enough for an attempt to be exempt from it when the job is lost
+// through no fault of its own.
 func (r *retryPolicy) excusesLosses() bool {
 	return r.MaxAttempts == 0 || r.MaxAttempts >= protectedAttempts
 }
 
-// isolationAfter returns the isolation that a job's own past calls for, after so many attempts.
+// isolationAfter returns the degree of isolation for a job's next attempt, given its number of attempts so far and its
+// crash history. A last attempt runs alone if the job has been lost before and another loss would not be excused, so
+// that another job's crash cannot make it fail.
 func (r *retryPolicy) isolationAfter(attempts int, past journal.Past) journal.Isolation {
-	exposed := past.Excused >= maxExcuses || !r.excusesLosses() && past.Losses > 0 // a neighbour's crash would count
+	exposed := past.Excused >= maxExcuses || !r.excusesLosses() && past.Losses > 0 // a crash caused by another job would use an attempt
 	switch {
 	case past.Losses >= aloneLosses, past.Losses >= suspectLosses && past.Crashes > 0, exposed && r.finalReason(attempts+1, past) != "":
 		return journal.Alone
@@ -35,7 +38,9 @@ func (r *retryPolicy) isolationAfter(attempts int, past journal.Past) journal.Is
 	return journal.Shared
 }
 
-// delay is how long a message waits after a failure. Jitter only adds, and comes of the message and its attempt.
+// delay returns how long a job waits after the given attempt has failed: the settlement's own delay, or the queue's
+// backoff. Jitter only lengthens the backoff, and is derived from the job's sequence and attempt, so it is
+// deterministic.
 func (r *retryPolicy) delay(s *Settlement, attempt int) time.Duration {
 	if s.Delay != Backoff || len(r.Backoff) == 0 {
 		return max(s.Delay, 0)
@@ -44,7 +49,7 @@ func (r *retryPolicy) delay(s *Settlement, attempt int) time.Duration {
 	return wait + time.Duration(float64(wait)*r.Jitter*jitterFraction(s.Seq, attempt))
 }
 
-// jitterFraction is a number in [0, 1) that looks like chance.
+// jitterFraction hashes seq and attempt to a pseudo-random number in [0, 1).
 func jitterFraction(seq uint64, attempt int) float64 {
 	x := seq*0x9e3779b97f4a7c15 + uint64(attempt)
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9

@@ -7,32 +7,35 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Jobs that came back are read again shortly before they start. Those that back off keep no payload in memory.
+// The message of a job that waits for another attempt is read again shortly before the job starts. A job that is
+// backing off keeps no payload in memory. These constants bound the messages that are read again.
 const (
-	maxRereadMessages  = 4096    // in memory or being read
-	maxRereadBytes     = 8 << 20 // their size
-	maxRereadsPerShare = 64      // of one share
-	defaultRereadSize  = 1 << 20 // the size of one, until one has been read
+	maxRereadMessages  = 4096    // messages in memory or being read
+	maxRereadBytes     = 8 << 20 // the total size of those messages
+	maxRereadsPerShare = 64      // messages read ahead for one share
+	defaultRereadSize  = 1 << 20 // the assumed size of a message, until one has been read
 )
 
-// readPending stands for a message that came back and is being read: perhaps a large one.
+// readPending is the placeholder in rereads.fetched for a message whose read is in flight. Its size assumes a large
+// message.
 var readPending = &Message{Size: maxRereadBytes / maxRereadsPerShare}
 
-// rereads holds the messages of the jobs that came back, and says which ones to read next.
+// rereads caches the messages of jobs that have left the read-ahead window and must be read again, such as retries. It
+// also records which messages to read next.
 type rereads struct {
-	fetched       map[uint64]*Message       // messages that were read again, or are unread
-	size          int                       // of those, in bytes
-	lastSize      int                       // the size of the last one that was read
-	pendingShares []*share                  // shares whose next messages are to be read when there is room
-	needed        [journal.Alone + 1]uint64 // by isolation: a message whose turn it is
+	fetched       map[uint64]*Message       // by sequence; readPending while the read is in flight
+	size          int                       // the total size of fetched, in bytes
+	lastSize      int                       // the size of the last message that was read
+	pendingShares []*share                  // shares whose next messages are read when memory allows
+	needed        [journal.Alone + 1]uint64 // by degree of isolation: the message whose turn has come
 	victims       []uint64                  // messages that an eviction needs
-	evicting      bool                      // an eviction has needed some within the last second
+	evicting      bool                      // an eviction has needed a message within the last second
 }
 
-// reset forgets all messages.
+// reset empties the cache, and the list of shares that wait for reads.
 func (r *rereads) reset() { r.fetched, r.pendingShares, r.size = map[uint64]*Message{}, nil, 0 }
 
-// get returns a message that came back; nil until it has been read again.
+// get returns the cached message seq, or nil if it has not been read again yet.
 func (r *rereads) get(seq uint64) *Message {
 	if m := r.fetched[seq]; m != readPending {
 		return m
@@ -40,14 +43,14 @@ func (r *rereads) get(seq uint64) *Message {
 	return nil
 }
 
-// put keeps a message that came back.
+// put caches m under seq, replacing any earlier entry.
 func (r *rereads) put(seq uint64, m *Message) {
 	r.drop(seq)
 	r.fetched[seq] = m
 	r.size += m.Size
 }
 
-// drop forgets a message that came back.
+// drop removes the message seq from the cache, if it is there.
 func (r *rereads) drop(seq uint64) {
 	if m := r.fetched[seq]; m != nil {
 		r.size -= m.Size
@@ -55,7 +58,8 @@ func (r *rereads) drop(seq uint64) {
 	}
 }
 
-// victim returns a message that is to be evicted. If that has to be read first, it asks for it and returns unread.
+// victim returns the cached message of job seq, which is to be evicted from the queue. If the message is not cached,
+// victim requests a read and returns readPending.
 func (r *rereads) victim(seq uint64) *Message {
 	r.evicting = true
 	if m := r.get(seq); m != nil {
@@ -65,7 +69,9 @@ func (r *rereads) victim(seq uint64) *Message {
 	return readPending
 }
 
-// nextRereads reads the next messages of each share that came back, as long as there is room: very many can come back at once.
+// nextRereads returns the reads for messages that must be read again, and marks them as in flight. Messages whose turn
+// has come, or that an eviction needs, are always read. It reads ahead for the shares only within the memory limits,
+// because very many jobs can return at once.
 func (q *Queue) nextRereads() (reads []Read) {
 	read := func(seq uint64) {
 		if q.rereads.fetched[seq] == nil && (q.jobs.IsReady(seq) || q.locks.table.IsBlocked(seq)) {
@@ -86,7 +92,7 @@ func (q *Queue) nextRereads() (reads []Read) {
 		}
 	}
 	q.rereads.victims = nil
-	if q.hasOverdueTimers() { // it is not known yet which ones come first
+	if q.hasOverdueTimers() { // the pending timers may change which jobs come first
 		return reads
 	}
 	limit := min(maxRereadBytes, q.backlog.Limit())
@@ -109,7 +115,9 @@ func (q *Queue) nextRereads() (reads []Read) {
 	return reads
 }
 
-// handleReread takes a message that came back, or that was set aside for its lock.
+// handleReread handles the result of reading job seq again, for a retry or because it was blocked on a lock. It caches
+// the message. If the read was complete and found nothing, the message was deleted from the stream, and the queue drops
+// the job.
 func (q *Queue) handleReread(seq uint64, messages []*Message, complete bool) {
 	q.rereads.drop(seq)
 	var s *share
@@ -126,7 +134,7 @@ func (q *Queue) handleReread(seq uint64, messages []*Message, complete bool) {
 	case len(messages) > 0:
 		q.rereads.put(seq, messages[0])
 		q.rereads.lastSize = messages[0].Size
-	case complete && j == nil: // somebody removed it
+	case complete && j == nil: // a blocked job was deleted from the stream
 		q.locks.dropLost(seq)
 	case complete:
 		q.finish(seq, journal.Purged)

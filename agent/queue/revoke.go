@@ -6,11 +6,12 @@ import (
 
 // Revocation is a delivery whose app must be told to stop.
 type Revocation struct {
-	Boot string // the run of the agent that has it
+	Boot string // the agent incarnation that holds the delivery
 	Holding
 }
 
-// announceRevocation queues the revocation of a job that is in the state Revoking.
+// announceRevocation adds a revocation of job seq to the effects, so that the leader tells its agent to stop it. The
+// job must be in the state Revoking.
 func (q *Queue) announceRevocation(seq uint64) {
 	r, _ := q.jobs.Delivery(seq)
 	q.effects.Revocations = append(q.effects.Revocations, Revocation{r.Boot, q.revocation(seq, r.Take)})
@@ -21,7 +22,8 @@ func (q *Queue) revocation(seq, take uint64) Holding {
 	return Holding{Seq: seq, Take: take, Cancelled: cancelled, TimedOut: !cancelled, Keep: true}
 }
 
-// cancelRunning finishes a job that an app has. Its slot stays taken until the delivery ends.
+// cancelRunning finishes a running job as cancelled, and announces its revocation. The job's slot stays occupied until
+// the delivery ends, because its handler may still be running.
 func (q *Queue) cancelRunning(m *Message) {
 	q.decide(journal.Op{Kind: journal.Revoke, Seq: m.Seq})
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: m.Seq, Line: q.jobs.SubjectOf(m.Seq), Why: journal.Cancelled})

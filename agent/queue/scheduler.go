@@ -9,12 +9,13 @@ import (
 	"github.com/fairlead/fairlead/priority"
 )
 
-// scheduler chooses among the shares that are awake: first the level, then the tenant, by turns, cost or time. Every now is the time
-// since the leader began.
+// scheduler chooses which tenant starts the next job. It picks a priority level first, and then a tenant with work in
+// that level, sharing by number of jobs, by cost or by worker time. In all its methods, now is the time since the
+// leader began.
 type scheduler struct {
 	levels *priority.Levels
-	turns  []fairshare.Picker     // by level; nil when time is shared
-	times  []fairshare.TimePicker // by level; nil otherwise
+	turns  []fairshare.Picker     // by level; nil when sharing by time
+	times  []fairshare.TimePicker // by level; nil unless sharing by time
 	byCost bool
 }
 
@@ -29,6 +30,8 @@ func newScheduler(def *config.Queue) *scheduler {
 	return c
 }
 
+// wake adds the share to its level's picker, or updates its order there. A share that yielded claims its turn again
+// once its next message has been read.
 func (c *scheduler) wake(now time.Duration, s *share) {
 	if c.times != nil {
 		c.times[s.level].Wake(micros(now), s.key, s.order)
@@ -41,10 +44,12 @@ func (c *scheduler) wake(now time.Duration, s *share) {
 	c.turns[s.level].Wake(s.key, s.order)
 }
 
-// yieldThreshold is how many tenants have to wait in a level before reading for each of them alone becomes costly.
+// yieldThreshold is the number of waiting tenants in a level above which a separate read for each tenant becomes too
+// costly.
 const yieldThreshold = 256
 
-// yield lets others go first while the next message of a share that was just served is unread; see [fairshare.TimePicker.Yield].
+// yield lets other tenants go first while the next message of a share that was just served has not been read. It
+// applies only when sharing by time among more than yieldThreshold tenants; see [fairshare.TimePicker.Yield].
 func (c *scheduler) yield(s *share) {
 	if c.times != nil && s.awake && s.unread && c.times[s.level].Waiting() > yieldThreshold {
 		s.yields = true
@@ -96,7 +101,8 @@ func (c *scheduler) next(now time.Duration, level int) (key string) {
 	return key
 }
 
-// start charges a share for a job.
+// start charges the share for starting a job with weight w and the given cost. It returns the ticket that end and
+// correct need to adjust the charge.
 func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost int64) fairshare.Ticket {
 	c.levels.Serve(s.level, c.hasWork)
 	switch {
@@ -109,27 +115,31 @@ func (c *scheduler) start(now time.Duration, s *share, w fairshare.Weight, cost 
 	return fairshare.Ticket{}
 }
 
-// resume counts a job that was started under an earlier leader or definition.
+// resume counts a running job that was started under an earlier leader or definition. Only sharing by time needs that.
 func (c *scheduler) resume(now time.Duration, s *share, w fairshare.Weight) {
 	if c.times != nil {
 		c.times[s.level].Start(micros(now), s.key, w)
 	}
 }
 
-// end notes that a job has freed its slot.
+// end charges j's tenant for the time, held, that the job has occupied its slot. It has an effect only when sharing by
+// time.
 func (c *scheduler) end(now time.Duration, j *jobs.Job, held time.Duration) {
 	if s := shareOfJob(j); c.times != nil {
 		c.times[s.level].End(micros(now), s.key, j.Ticket, micros(held))
 	}
 }
 
+// correct replaces the declared cost of j with its actual cost in the tenant's share. It has an effect only when
+// sharing by cost.
 func (c *scheduler) correct(j *jobs.Job, declared, actual int64) {
 	if s := shareOfJob(j); c.byCost {
 		c.turns[s.level].Correct(s.key, j.Ticket, declared, actual)
 	}
 }
 
-// nextLevel returns the level whose turn it is, as far as the headroom allows.
+// nextLevel returns the priority level whose turn it is, or level 0 if the only free slots are reserved for that level
+// as headroom. ok is false if no level can start a job.
 func (q *Queue) nextLevel() (level int, ok bool) {
 	level, ok = q.sched.levels.Next(q.sched.hasWork)
 	if ok && q.onlyHeadroomLeft(level) {
@@ -138,7 +148,8 @@ func (q *Queue) nextLevel() (level int, ok bool) {
 	return level, ok
 }
 
-// onlyHeadroomLeft reports whether the free slots are all headroom, which a level may not use.
+// onlyHeadroomLeft reports whether the given level may not start a job, because all free slots are headroom, which is
+// reserved for level 0.
 func (q *Queue) onlyHeadroomLeft(level int) bool {
 	limits := &q.def.Limits
 	if level == 0 || limits.Headroom == 0 {
@@ -146,7 +157,8 @@ func (q *Queue) onlyHeadroomLeft(level int) bool {
 	}
 	used := q.jobs.InFlight()
 	if q.def.StarvationGuard > 0 && q.sched.hasWork(0) {
-		// A flood at level 0 never leaves the headroom free. Its jobs count as using it, or the guard could never act.
+		// A flood at level 0 never leaves the headroom free. Its jobs count as using the headroom, because the
+		// starvation guard could otherwise never start a lower level's job.
 		used -= q.jobs.Level(0).InFlight()
 	}
 	return used >= limits.InFlight-limits.Headroom

@@ -15,62 +15,68 @@ type Result string
 
 // The ways in which a delivery ends.
 const (
-	Ack      Result = "ack"     // the message is done
-	Nack     Result = "nack"    // it is to be tried again
-	Reject   Result = "reject"  // it is to be given up
-	Lost     Result = "lost"    // its app had it and went away, or took too long
-	Unused   Result = "unused"  // no app had it: no attempt
-	Snooze   Result = "snooze"  // it is to wait for Delay: no attempt
-	TimedOut Result = "timeout" // it ran past its time limit, and its handler has stopped or was abandoned
+	Ack      Result = "ack"     // the job succeeded
+	Nack     Result = "nack"    // the job failed, and is to be retried
+	Reject   Result = "reject"  // the job failed permanently
+	Lost     Result = "lost"    // the app had the job, and went away or took too long
+	Unused   Result = "unused"  // the job reached no app; this uses no attempt
+	Snooze   Result = "snooze"  // the job is to wait for Delay; this uses no attempt
+	TimedOut Result = "timeout" // the job exceeded its time limit, and its handler has stopped or was abandoned
 )
 
-// Backoff is the delay of a [Nack] that leaves it to the queue's definition.
+// Backoff is the value of Settlement.Delay that makes a [Nack] use the backoff from the queue's definition.
 const Backoff time.Duration = -1
 
-// Settlement is an app's answer to a delivery.
+// Settlement reports the result of a delivery. It comes from the app, or from an agent on the app's behalf.
 type Settlement struct {
 	Seq uint64
 	journal.Delivery
 	Result     Result
-	Delay      time.Duration // of a Nack; or Backoff
+	Delay      time.Duration // for a Nack or a Snooze; a Nack may use Backoff
 	Reason     string
-	WholeKey   bool    // of a Snooze: no job of the tenant starts for Delay
-	WholeQueue bool    // of a Snooze: no job at all starts for Delay
-	Cost       *int64  // what the attempt really used; nil: as declared
-	Crashed    bool    // of Lost and TimedOut: its process ended or froze, so any job of that process may be the cause
-	Witness    Witness // with Crashed
-	Stop       Stop    // of Lost
-	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was one, too large to keep.
+	WholeKey   bool    // for a Snooze: no job of the tenant starts for Delay
+	WholeQueue bool    // for a Snooze: no job at all starts for Delay
+	Cost       *int64  // the attempt's actual cost; nil means the declared cost
+	Crashed    bool    // for Lost and TimedOut: the worker died or froze, so any of its jobs may be the cause
+	Witness    Witness // set with Crashed
+	Stop       Stop    // for Lost
+	// Output is the result of an Ack, for the queue's history. OutputDropped says that there was an output, but it was
+	// too large to keep.
 	Output        api.JSON
 	OutputDropped bool
-	// Fence is the tenure in which the message was taken; 0 when the agent only knows its token. The token is good as long as no other
-	// tenure has begun: that takes all messages back.
+	// Fence is the single active consumer's fencing token from when the job was taken. It is 0 if the agent knows only
+	// the delivery's token. That token is a sufficient check, because a new lease epoch takes all running jobs back.
 	Fence uint64
-	// Again is true when the agent repeats the request, because it has not heard what became of the first one.
+	// Again is true if the agent is repeating the request, because the first one got no answer.
 	Again bool
-	// Said is true if the app has settled the delivery, although its agent reports another result. It stays in that agent.
+	// Said is true if the app has settled the delivery, although its agent reports another result. The field is not
+	// sent to the leader.
 	Said bool
-	// Timed is true when the agent that held the job has sent the settlement. That agent enforces the time limit, so it was in time.
+	// Timed is true if the agent that held the job has sent the settlement. That agent enforces the time limit, so the
+	// leader accepts the settlement as being in time.
 	Timed bool
-	// By is the run of an agent that gives the message back without its app's word, for instance because its lease is over. That is
-	// up to the agent that speaks for the delivery; an app can settle at every agent.
+	// By is the agent incarnation that returns the job without a settlement from its app, for example because the lease
+	// has expired. Only the agent that currently holds the delivery may do that, whereas an app can settle at any
+	// agent.
 	By string
 }
 
-// Status answers a settlement, in the words of the apps.
+// Status is the answer to a settlement, as apps receive it.
 type Status = api.Status
 
 // The answers to settlements.
 const (
 	OK             Status = "ok"
 	AlreadySettled Status = "already_settled"
-	Expired        Status = "expired"   // the message went to somebody else, or waits again
-	Cancelled      Status = "cancelled" // somebody has cancelled the message
+	Expired        Status = "expired"   // the job was handed out again, or is waiting again
+	Cancelled      Status = "cancelled" // the job was cancelled
 	LeaseLost      Status = "lease_lost"
-	Unavailable    Status = "unavailable" // it cannot be moved to the dead letters for now, and is as soon as it can
+	Unavailable    Status = "unavailable" // the job cannot be moved to the dead letters now, and will be as soon as possible
 )
 
-// Settle ends a delivery. The first snooze of a tenant may have the effect of [Queue.Define]: see [Queue.HasListing].
+// Settle ends the delivery that s names, and returns the answer for the app. A settlement for a delivery that has
+// already ended changes nothing. The first snooze of a tenant may reset the backlog as [Queue.Define] does, so check
+// [Queue.HasListing] afterwards.
 func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	if q.def.SingleActiveConsumer && s.Fence > 0 && s.Fence < q.state.Fence {
 		return LeaseLost
@@ -90,12 +96,14 @@ func (q *Queue) Settle(now time.Time, s *Settlement) Status {
 	return status
 }
 
-// endDelivery frees the slot of a delivery, whether its app has settled it or it is taken back.
+// endDelivery ends the running delivery r with the result how, and returns the answer for the app. It corrects the
+// accounts, frees the slot, and then finishes the job, requeues it or marks it as permanently failed. Settlements and
+// deliveries that the leader takes back both use it, so they free a slot in the same way.
 func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	j := q.jobs.Get(how.Seq)
 	s, status := shareOfJob(j), OK
 	key := q.keyOf(s, r.Line)
-	// The key of an erased tenant may be a new tenant's by now, so the job affects only the queue as a whole.
+	// The key of an erased tenant may belong to a new tenant by now, so the job affects only the queue as a whole.
 	erased := q.jobs.Cancelled(j.Seq) && j.Seq <= q.accounts.get(key).ErasedTo
 	cost := q.correctCharge(j, r.Terms.Cost(), &how, erased)
 	switch scope := scopeOf(&how); {
@@ -114,7 +122,8 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 		return Cancelled
 	}
 	excused := q.recordOutcome(s, r, &how)
-	// Only without the holder's word does the leader's clock decide, and not about a request that has waited for a leader.
+	// The leader's clock declares a timeout only if the settlement does not come from the holder, which enforces the
+	// limit itself. A repeated request is exempt too, because it may be late only from waiting for a leader.
 	if j.State == jobs.Revoking && !how.Timed && !how.Again && how.Result != Unused && how.Result != TimedOut {
 		how.Result, how.Reason, status = TimedOut, "", Expired
 	}
@@ -132,7 +141,9 @@ func (q *Queue) endDelivery(r *journal.Running, how Settlement) Status {
 	return status
 }
 
-// buildBackOp decides what becomes of a job whose delivery has ended without an ack.
+// buildBackOp returns the journal operation for a job whose delivery has ended without an ack. The operation says
+// whether the job has failed permanently, when it may be retried, and how it must be isolated. excused says that the
+// attempt is exempt from max_attempts.
 func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) journal.Op {
 	op := journal.Op{Kind: journal.Back, Seq: how.Seq, Line: r.Line, Attempt: r.Attempt, Why: how.Reason, Past: r.Past}
 	op.Past.Scope = scopeOf(&how)
@@ -166,8 +177,9 @@ func (q *Queue) buildBackOp(r *journal.Running, how Settlement, excused bool) jo
 	return op
 }
 
-// settleLate answers a settlement of a delivery that is over. A repeated request gets the answer of the first one; an app that settles
-// twice is told so, whichever agent it asks.
+// settleLate returns the answer to a settlement for a delivery that has already ended, and changes nothing. A repeated
+// request gets the same answer as the first one. An app that settles a finished job a second time gets AlreadySettled,
+// whichever agent it asks.
 func (q *Queue) settleLate(s *Settlement) Status {
 	if q.state.Finished.Has(s.Seq) {
 		switch by, why := q.state.FinishedBy(s.Seq); {
@@ -180,34 +192,37 @@ func (q *Queue) settleLate(s *Settlement) Status {
 		return AlreadySettled
 	}
 	b, back := q.state.Back[s.Seq]
-	if !back && s.Again { // the delay can end before the repeat arrives
+	if !back && s.Again { // the job may have started again before the repeated request arrived
 		b, back = q.previousAttempts[s.Seq]
 	}
-	// An agent that gives a job back states its own reason. An app's delay or backoff has then had no effect.
+	// An agent that returns a job records its own reason. A different reason therefore shows that the app's delay or
+	// backoff was not applied.
 	overtaken := s.By == "" && (s.Result == Snooze || s.Result == Nack) && shorten(b.Why) != shorten(s.Reason)
 	if back && b.From == s.Delivery && s.Result != Ack && (s.Result != Reject || b.Final != "") && !overtaken {
 		return OK
 	}
-	if s.Again && s.Timed && s.Result == Nack && s.Delay == 0 { // it asked only for another attempt, whoever has begun that
+	if s.Again && s.Timed && s.Result == Nack && s.Delay == 0 { // the app asked only for another attempt, and it does not matter what caused that attempt
 		return OK
 	}
 	return Expired
 }
 
-// Why a message is given up.
+// The reasons for which a job fails permanently.
 const (
 	MaxAttempts = "max_attempts"
 	Rejected    = "rejected"
 )
 
-// maxReasonBytes is how much of an error the journal keeps of a job that is tried again: very many can come back at once.
+// maxReasonBytes is how much of the error text the journal keeps for a job that will be retried. It is small, because
+// very many jobs can fail at once.
 const maxReasonBytes = 60
 
 func shorten(reason string) string {
 	return strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
 }
 
-// applyBackOp carries out a setback. It drops a job that has a newer version instead.
+// applyBackOp records op, which requeues a job or marks it as permanently failed, and refreshes the job's share. If the
+// job would be retried but a newer version has replaced it, applyBackOp finishes the job instead.
 func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	if op.Final == "" {
 		if q.state.Stale[op.Seq] {
@@ -220,7 +235,8 @@ func (q *Queue) applyBackOp(s *share, op journal.Op) {
 	q.refreshAfterChange(s)
 }
 
-// refreshAfterChange looks again at a share, and at all of its tenant's if that is no longer at its limit.
+// refreshAfterChange tells the scheduler about a change to the share's jobs. If the tenant has just reached or dropped
+// below its in-flight limit, it refreshes the tenant's shares in all levels.
 func (q *Queue) refreshAfterChange(s *share) {
 	if q.updateCapped(s.tenant) {
 		q.refreshTenant(s.tenant)
@@ -229,7 +245,8 @@ func (q *Queue) refreshAfterChange(s *share) {
 	}
 }
 
-// refreshAfterRelease is changed for a share that has one job less in flight and the same jobs waiting. If it is awake, no limit held it.
+// refreshAfterRelease is a cheaper refreshAfterChange for a share that has freed a slot and has the same jobs waiting.
+// If the share is already in the scheduler, no limit held it back, so freeing a slot can change only its totals.
 func (q *Queue) refreshAfterRelease(s *share) {
 	if s.awake {
 		q.totals.markDirty(s.tenant)
@@ -238,10 +255,10 @@ func (q *Queue) refreshAfterRelease(s *share) {
 	}
 }
 
-// finish ends a message that is out, or came back.
+// finish ends job seq for the reason why, and refreshes its share. The job must be in the job table.
 func (q *Queue) finish(seq uint64, why string) { q.finishWith(q.rereads.get(seq), seq, why) }
 
-// finishWith is finish for a caller that may have the message at hand.
+// finishWith ends job seq like finish, and passes its message m to the observer. m may be nil.
 func (q *Queue) finishWith(m *Message, seq uint64, why string) {
 	s := shareOfJob(q.jobs.Get(seq))
 	q.decideOn(m, journal.Op{Kind: journal.Done, Seq: seq, Line: q.jobs.SubjectOf(seq), Why: why})

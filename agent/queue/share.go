@@ -10,30 +10,34 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// share is a tenant in a level: shares take turns. In a queue without tenants, the whole level is one share.
+// share holds the jobs of one tenant in one priority level. It is the unit that takes turns in the scheduler. If the
+// queue does not track tenants separately, each level has a single share.
 type share struct {
 	level        int
 	key          string
 	tenant       *tenant
 	lines        []*backlog.Line
-	jobs         jobs.Group              // those that have left the backlog
-	locks        *locks.Group            // those that wait for a lock; nil until a job needs one
-	scanning     *list.Element           // its place among the shares that have given up their turn; see LockGate
-	blockedLast  bool                    // its latest job from the backlog was blocked
-	inLane       [journal.Alone + 1]bool // see isolation
-	recalledTo   uint64                  // see recallInherited
-	runnable     int                     // see census
-	awake        bool                    // takes part
+	jobs         jobs.Group              // the jobs that have left the backlog
+	locks        *locks.Group            // the jobs that wait for a lock; nil until a job needs one
+	scanning     *list.Element           // its entry in LockGate.scanning, or nil
+	blockedLast  bool                    // its latest job from the backlog was blocked on a lock
+	inLane       [journal.Alone + 1]bool // by degree: it takes turns in that lane of isolation
+	recalledTo   uint64                  // the cursor of recallInherited
+	runnable     int                     // its part of tenantTotals.runnable
+	awake        bool                    // it is in the scheduler, because it has a job that may start
 	unread       bool                    // its next message is in the backlog, and not in memory
 	yields       bool                    // see scheduler.yield
-	rereadQueued bool                    // is in the queue's list
-	order        uint64                  // the sequence of its next message; as long as that is not known, the lowest that it can be
+	rereadQueued bool                    // it is listed in rereads.pendingShares
+	order        uint64                  // the sequence of its next message, or a lower bound until that is read
 }
 
-// firstReturned is the oldest job that came back and can run beside any other; 0 if there is none.
+// firstReturned returns the sequence of the share's oldest job that is ready for another attempt and needs no
+// isolation, or 0 if there is none.
 func (s *share) firstReturned() uint64 { return s.jobs.NextReady(journal.Shared, 0) }
 
-// toReread returns the job that goes before those in the backlog: one that came back, or one to which a lock is offered. 0 is none.
+// toReread returns the sequence of the job that goes before the share's backlog, or 0 if there is none. That is a job
+// that is ready for another attempt, or else a blocked job to which its lock is offered. Its message has to be read
+// again.
 func (s *share) toReread() uint64 {
 	if seq := s.firstReturned(); seq != 0 {
 		return seq
@@ -44,7 +48,8 @@ func (s *share) toReread() uint64 {
 	return 0
 }
 
-// firstOffer returns the oldest job to which a lock is offered, apart from those that wait to run alone. 0 is none.
+// firstOffer returns the sequence of the share's oldest blocked job to which a freed lock is offered, or 0 if there is
+// none. It skips jobs that wait to run alone.
 func (s *share) firstOffer() uint64 {
 	seq := s.locks.NextOffer(0)
 	for seq != 0 && s.jobs.NextReady(journal.Alone, seq-1) == seq {
@@ -53,7 +58,8 @@ func (s *share) firstOffer() uint64 {
 	return seq
 }
 
-// mayHaveOlder reports whether the backlog may have an older job than one, which is not known to be blocked.
+// mayHaveOlder reports whether the share's backlog may hold a job older than seq, not counting jobs that are known to
+// be blocked on a lock.
 func (s *share) mayHaveOlder(seq uint64) bool {
 	return slices.ContainsFunc(s.lines, func(l *backlog.Line) bool {
 		bound, ok := l.Bound()
@@ -61,7 +67,8 @@ func (s *share) mayHaveOlder(seq uint64) bool {
 	})
 }
 
-// firstLine returns the line with the oldest job in the backlog that is not blocked; nil if there is none.
+// firstLine returns the backlog line (the list of waiting jobs on a subject) with the share's oldest job, or nil if
+// there is none. Jobs that are known to be blocked on a lock do not count.
 func (s *share) firstLine() (best *backlog.Line) {
 	var at uint64
 	for _, l := range s.lines {
@@ -72,7 +79,7 @@ func (s *share) firstLine() (best *backlog.Line) {
 	return best
 }
 
-// waiting is how many of a share's jobs could be handed out, as far as is known.
+// waiting returns the number of the share's jobs that wait for their first attempt, or for a retry that is due.
 func (s *share) waiting() (n int) {
 	for _, l := range s.lines {
 		n += l.Waiting()
@@ -80,11 +87,12 @@ func (s *share) waiting() (n int) {
 	return max(n, 0) + s.jobs.Count(jobs.Ready)
 }
 
-// waitingIn is the same for a level.
+// waitingIn returns the number of the level's jobs that wait for their first attempt, or for a retry that is due.
 func (q *Queue) waitingIn(level int) int {
 	return max(q.freshIn(level), 0) + q.jobs.Level(level).Count(jobs.Ready)
 }
 
+// shareOf returns the share of the tenant key in a level. It creates the share and the tenant if they do not exist.
 func (q *Queue) shareOf(level int, key string) *share {
 	k := shareKey{level, key}
 	if s := q.shares[k]; s != nil {
@@ -105,7 +113,8 @@ func (q *Queue) shareOf(level int, key string) *share {
 	return s
 }
 
-// dropIfIdle forgets a share that has nothing: a tenant costs nothing while it is idle.
+// dropIfIdle deletes the share if it has no jobs left, and its tenant too if that was the tenant's last share. An idle
+// tenant therefore costs the scheduler no memory.
 func (q *Queue) dropIfIdle(s *share) {
 	if !q.keyed || s.awake || s.jobs.Len() > 0 {
 		return
@@ -116,7 +125,7 @@ func (q *Queue) dropIfIdle(s *share) {
 		}
 	}
 	for _, l := range s.lines {
-		q.addWaiting(l.Name, -l.Waiting()) // below zero if somebody else has removed messages
+		q.addWaiting(l.Name, -l.Waiting()) // the count is negative if messages were removed from outside
 		q.backlog.Drop(l)
 	}
 	delete(q.shares, shareKey{s.level, s.key})
@@ -129,7 +138,8 @@ func (q *Queue) dropIfIdle(s *share) {
 	}
 }
 
-// refresh tells the scheduler whether a share has work that may run now.
+// refresh re-evaluates whether the share has a job that may start now, and updates the scheduler, the lanes of isolated
+// jobs and the lock table. It deletes a share that has no jobs left.
 func (q *Queue) refresh(s *share) {
 	q.dropRemoved(s)
 	q.totals.markDirty(s.tenant)
@@ -151,14 +161,16 @@ func (q *Queue) refresh(s *share) {
 	}
 }
 
-// refreshTenant refreshes all shares of a tenant, after its limit may have begun or ceased to bind.
+// refreshTenant refreshes the tenant's shares in all levels. Call it when one of the tenant's limits may have started
+// or stopped holding its jobs back.
 func (q *Queue) refreshTenant(t *tenant) {
 	for _, s := range slices.Clone(t.shares) {
 		q.refresh(s)
 	}
 }
 
-// limitsAllowStart reports whether the limits of a share and its tenant allow a start.
+// limitsAllowStart reports whether the share may start a job, given its tenant's pause, limits and quarantine, and the
+// queue's ordering rule. It does not check the queue-wide limits.
 func (q *Queue) limitsAllowStart(s *share) bool {
 	t := s.tenant
 	if q.keyed && (q.isKeyPaused(s.key) || t.capped || q.accounts.isThrottled(t) || t.quarantined && countRunningAlone(&s.jobs.Counts) > 0) {
@@ -167,7 +179,8 @@ func (q *Queue) limitsAllowStart(s *share) bool {
 	return !q.serial || s.jobs.InFlight()+s.jobs.Count(jobs.BackingOff) == 0
 }
 
-// hasReadyJob reports whether an open share has a job for an ordinary turn.
+// hasReadyJob reports whether the share has a job that can start without isolation, provided that its limits allow a
+// start.
 func (q *Queue) hasReadyJob(s *share) bool {
 	if (q.serial || s.tenant.quarantined) && countIsolatedReady(&s.jobs.Counts) > 0 {
 		return false
@@ -186,6 +199,8 @@ func (q *Queue) hasReadyJob(s *share) bool {
 	return false
 }
 
+// wake adds the share to the scheduler, or updates its order there. If its next job has to be read again, wake also
+// queues that read.
 func (q *Queue) wake(s *share) {
 	var order uint64
 	m, l := q.firstMessage(s)
@@ -210,8 +225,9 @@ func (q *Queue) sleep(s *share) {
 	q.sched.sleep(s)
 }
 
-// firstMessage returns the message that a share would give now, or, when that has to be read, its line; neither when the first one has left the
-// window before and is to be read again.
+// firstMessage returns the share's next message, and the backlog line that it is in. The message is nil if it has not
+// been read yet. The line is nil if the next job has already left the backlog, as a retry has. Both are nil if the
+// share has no job.
 func (q *Queue) firstMessage(s *share) (*Message, *backlog.Line) {
 	if seq := s.toReread(); seq != 0 {
 		return q.rereads.get(seq), nil

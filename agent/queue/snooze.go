@@ -7,6 +7,7 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
+// scopeOf returns whether a settlement snoozes the whole queue or the job's tenant. It returns 0 if it does neither.
 func scopeOf(s *Settlement) journal.Scope {
 	switch {
 	case s.Result != Snooze:
@@ -19,7 +20,8 @@ func scopeOf(s *Settlement) journal.Scope {
 	return 0
 }
 
-// Unsnooze ends the snooze of a tenant, or with nil that of the queue, also for the jobs that asked for it. It reports whether there was one.
+// Unsnooze ends the snooze of the tenant key, or of the whole queue if key is nil. The jobs that asked for that snooze
+// become ready too. Unsnooze reports whether there was a snooze to end.
 func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	q.advance(now)
 	if key == nil {
@@ -38,7 +40,7 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	a.Snoozed = 0
 	q.saveAccount(*key, a)
 	q.wakeSnoozed(func(j *jobs.Job, scope journal.Scope) bool {
-		// An older leader writes no scope, but has the job wait as long as its tenant.
+		// An older leader writes no scope, but makes the job wait exactly as long as its tenant.
 		b := q.state.Back[j.Seq]
 		asked := scope == journal.OfKey || scope == 0 && b.Past.Snoozes > 0 && b.Until.Sub(until).Abs() < time.Second
 		return asked && q.keyOf(shareOfJob(j), j.Subject) == *key
@@ -46,6 +48,7 @@ func (q *Queue) Unsnooze(now time.Time, key *string) bool {
 	return true
 }
 
+// wakeSnoozed ends the wait of every backing-off job for which chosen returns true.
 func (q *Queue) wakeSnoozed(chosen func(*jobs.Job, journal.Scope) bool) {
 	var seqs []uint64
 	for j := range q.Jobs().Ascend(jobs.BackingOff, 0) {
@@ -60,7 +63,7 @@ func (q *Queue) wakeSnoozed(chosen func(*jobs.Job, journal.Scope) bool) {
 	}
 }
 
-// makeReady lets a job that came back start at once, with another past.
+// makeReady ends any backoff of the returned job seq, and replaces its attempt history with past.
 func (q *Queue) makeReady(seq uint64, past journal.Past) {
 	b, s := q.state.Back[seq], shareOfJob(q.jobs.Get(seq))
 	q.decide(journal.Op{Kind: journal.Back, Seq: seq, Line: b.Line, Attempt: b.Attempt, Why: b.Why, Past: past, Plain: b.Plain})

@@ -11,22 +11,23 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Taken is a message that was handed out.
+// Taken is a job that was handed out to an agent, with the details of this attempt.
 type Taken struct {
 	*Message
 	Level       int
 	Key         string
 	Attempt     int
-	MaxAttempts int // 0: no limit
-	Excused     int // of its attempts so far
+	MaxAttempts int // the number of the last allowed attempt; 0 means no limit
+	Excused     int // earlier attempts that do not count towards max_attempts
 	Losses      int
 	Snoozes     int
-	TimeLimit   time.Duration     // of this attempt; 0: none
-	Isolation   journal.Isolation // an isolated job is the only one of its take
+	TimeLimit   time.Duration     // the time limit of this attempt; 0 means none
+	Isolation   journal.Isolation // an isolated job is the only job in its answer
 }
 
-// Take hands out up to n messages. It gives fewer when there are no more, or when the next one is still being read: then
-// [Queue.Reads] has something to read.
+// Take hands out up to n jobs in answer to the agent's request to. fence is the single active consumer's fencing token,
+// or 0. Take returns fewer jobs if no more can start, after an isolated job, or if the next message has not been read
+// yet. In the last case, [Queue.Reads] returns the read that is needed.
 func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (taken []Taken) {
 	t := Taker{Delivery: to, Fence: fence}
 	for len(taken) < n {
@@ -41,8 +42,9 @@ func (q *Queue) Take(now time.Time, to journal.Delivery, fence uint64, n int) (t
 	return taken
 }
 
-// Next hands out one message. It returns false when there is none for this taker, or when the next one is still being read; see
-// [Queue.HasWorkFor]. The take must end after an isolated job.
+// Next hands out one job for the request t. It returns false if no job can start for that request, or if the next
+// message is still being read; [Queue.HasWorkFor] tells the two apart. After an isolated job, the caller must add no
+// more jobs to the same answer.
 func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	q.advance(now)
 	if q.isolation.crashedAt != 0 && t.Accepts == AcceptsAlone {
@@ -51,7 +53,7 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	if q.paused || !q.hasCapacity() {
 		return Taken{}, false
 	}
-	if _, heard := q.lastHeard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // it was given up while its take waited
+	if _, heard := q.lastHeard[t.Boot]; !heard && !slices.ContainsFunc(q.silent, func(s silentAgent) bool { return s.boot == t.Boot }) { // the agent timed out while its request waited, so start tracking it again
 		q.lastHeard[t.Boot] = now
 	}
 	s, m, degree := q.choose(t.Accepts)
@@ -70,7 +72,9 @@ func (q *Queue) Next(now time.Time, t *Taker) (Taken, bool) {
 	return q.start(s, m, t), true
 }
 
-// choose returns the share whose turn it is, its message if that was read, and the message's isolation.
+// choose returns the share whose turn it is, its next message, and that job's degree of isolation. accepts says which
+// isolated jobs the worker can run. The share is nil if no job can start. The message is nil if it has not been read
+// yet, or if choose has used up its step. Jobs that cannot start are finished, blocked or postponed on the way.
 func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 	for steps := 0; ; steps++ {
 		q.refreshLockOffers()
@@ -79,31 +83,32 @@ func (q *Queue) choose(accepts Accepts) (*share, *Message, journal.Isolation) {
 			s, m = q.peek()
 		}
 		if s == nil {
-			s, m, degree = q.peekIsolated(accepts) // they may have yielded to work that was not there
+			s, m, degree = q.peekIsolated(accepts) // the isolated jobs may have yielded to ordinary jobs that could not start after all
 		}
 		switch {
 		case s == nil && q.resumeScan():
 			steps--
 		case s == nil:
-			return q.locks.firstScanning(), nil, journal.Shared // it may find a job that can start
+			return q.locks.firstScanning(), nil, journal.Shared // the scan may still find a job that can start
 		case steps == maxPerStep:
 			q.effects.Resume = true
 			return s, nil, degree
-		case q.applyReload(s.tenant): // its new limits may hold it back
+		case q.applyReload(s.tenant): // the tenant's new limits may hold it back, so choose again
 		case m != nil && degree == journal.Alone && q.recallIfBlocked(s, m):
 		case m == nil || degree != journal.Shared:
 			return s, m, degree
 		case q.locks.neededLock(m) != "" && q.recallInherited(s):
 		case m.dueAt(&q.clock) <= q.at && q.locks.block(s, m):
 			q.refresh(s)
-			steps-- // this is cheap, and the window bounds it
+			steps-- // blocking is cheap, and the read-ahead window bounds it
 		case !q.postpone(s, m):
 			return s, m, degree
 		}
 	}
 }
 
-// start hands out the next message of a share, and charges for it.
+// start hands out m, the share's next job, in answer to the request to. It records the delivery for the journal, and
+// charges the scheduler and the accounts.
 func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	b, cost := q.state.Back[m.Seq], m.DeclaredCost()
 	got := Taken{
@@ -118,7 +123,7 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	}
 	q.usage.start(q.at, &got, wait, age)
 
-	weight := fairshare.Free // in the order of arrival
+	weight := fairshare.Free // without fair sharing, jobs start in order of arrival
 	if q.def.FairShare.Enabled {
 		weight = q.weightOf(m, s.tenant)
 	}
@@ -146,10 +151,11 @@ func (q *Queue) start(s *share, m *Message, to *Taker) Taken {
 	return got
 }
 
-// hasCapacity reports whether the queue's limits allow one more message in flight.
+// hasCapacity reports whether the queue-wide in-flight limit, rate limit, cost budget and snooze allow one more job to
+// start.
 func (q *Queue) hasCapacity() bool { return !q.isAtInFlightLimit() && !q.accounts.isQueueThrottled() }
 
-// isAtInFlightLimit reports whether as many messages are in flight as may be.
+// isAtInFlightLimit reports whether the queue has as many jobs in flight as its definition allows.
 func (q *Queue) isAtInFlightLimit() bool {
 	most := q.def.Limits.InFlight
 	if q.def.SingleActiveConsumer {
@@ -158,15 +164,18 @@ func (q *Queue) isAtInFlightLimit() bool {
 	return most > 0 && q.jobs.InFlight() >= most
 }
 
-// Tight reports whether a limit on messages in flight may hold something back, so that a settlement makes room for it.
+// Tight reports whether a waiting job may be held back by an in-flight limit, by isolation or by a lock. If so, a
+// settlement may allow another job to start.
 func (q *Queue) Tight() bool {
 	return q.cappedTenants > 0 || q.isAtInFlightLimit() || q.onlyHeadroomLeft(q.def.Levels-1) || countIsolatedReady(&q.jobs.Counts) > 0 || q.locks.table.Blocked() > 0
 }
 
-// HasWork reports whether a take would find something now, or soon, when it was read.
+// HasWork reports whether a request from an idle worker would get a job now, or as soon as the next message has been
+// read.
 func (q *Queue) HasWork(now time.Time) bool { return q.HasWorkFor(now, AcceptsAlone) }
 
-// HasWorkFor is HasWork for a take that may not accept all isolated jobs.
+// HasWorkFor reports whether a request would get a job now, or as soon as the next message has been read. accepts says
+// which isolated jobs the requesting worker can run.
 func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	q.advance(now)
 	if q.paused || !q.hasCapacity() {
@@ -179,7 +188,9 @@ func (q *Queue) HasWorkFor(now time.Time, accepts Accepts) bool {
 	return s != nil
 }
 
-// peek returns the share whose turn it is, and its message if that was read. Messages that must not start are finished on the way.
+// peek returns the share whose turn it is among the ordinary jobs, and its next message. The share is nil if none has
+// work. The message is nil if it is not available yet; the share then keeps its turn, so a slow read cannot cost a
+// tenant its place. Messages that must not start are finished on the way.
 func (q *Queue) peek() (*share, *Message) {
 	for steps := 0; ; steps++ {
 		q.refreshLockOffers()
@@ -195,13 +206,13 @@ func (q *Queue) peek() (*share, *Message) {
 			return s, nil
 		case m != nil && !q.admit(m):
 		case m != nil && q.sourceVerdict(m) == sources.InDoubt:
-			return s, nil // it keeps its turn, as while it is being read
+			return s, nil // the message may be a repeat; the share keeps its turn, as during a read
 		case m != nil && m.Seq != s.order:
-			q.refresh(s) // now it is known where it stands among the others
+			q.refresh(s) // the message has been read, so the share's exact order is now known
 		case m != nil:
 			return s, m
 		case l != nil && s.order <= l.Seen():
-			q.refresh(s) // its level was read on meanwhile, and what that brought comes first
+			q.refresh(s) // reads of the level have advanced, and the jobs that they found may come first
 		case l != nil:
 			q.backlog.Need(l)
 			return s, nil
@@ -209,17 +220,18 @@ func (q *Queue) peek() (*share, *Message) {
 			q.rereads.needed[journal.Shared] = s.toReread()
 			return s, nil
 		default:
-			q.refresh(s) // it was believed to have something
+			q.refresh(s) // the scheduler's view of the share was outdated
 		}
 	}
 }
 
-// popMessage takes the first message of a share out of the window, unless it came back.
+// popMessage removes m, the share's next message, from the backlog. It does nothing for a job that is already in the
+// job table, such as a retry.
 func (q *Queue) popMessage(s *share, m *Message) {
 	if s.jobs.Count(jobs.Ready) > 0 && q.jobs.IsReady(m.Seq) {
 		return
 	}
-	if s.locks != nil && q.locks.table.IsBlocked(m.Seq) { // it has left the window before
+	if s.locks != nil && q.locks.table.IsBlocked(m.Seq) { // a blocked job has already left the read-ahead window
 		q.uncountWaiting(q.lineOf(m.Line), m)
 		return
 	}
@@ -228,7 +240,8 @@ func (q *Queue) popMessage(s *share, m *Message) {
 	q.uncountWaiting(l, m)
 }
 
-// weightOf returns the weight of a message: its operator's, the definition's, or its own.
+// weightOf returns the fair-share weight for starting m: the weight that is configured for its tenant, or else the
+// message's own weight, or else 1.
 func (q *Queue) weightOf(m *Message, t *tenant) fairshare.Weight {
 	if w, ok := q.configuredWeight(t); ok {
 		return w
@@ -239,7 +252,8 @@ func (q *Queue) weightOf(m *Message, t *tenant) fairshare.Weight {
 	return fairshare.One
 }
 
-// configuredWeight is the weight that is set for a tenant.
+// configuredWeight returns the tenant's weight from an operator's override, from the definition or from its plan, in
+// that order. It returns false if none of them sets a weight.
 func (q *Queue) configuredWeight(t *tenant) (fairshare.Weight, bool) {
 	if w, ok := q.weights[t.key]; ok {
 		return w, true

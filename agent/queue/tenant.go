@@ -7,32 +7,33 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// tenant is a key over all levels. It exists while it has jobs; what has to outlast that is in its account.
+// tenant holds the scheduling state of one tenant across all priority levels. It exists only while the tenant has jobs.
+// State that must last longer is in the tenant's [journal.Account].
 type tenant struct {
 	key         string
 	plan        config.Plan
-	planVersion uint32 // see reload
-	maxInFlight int    // messages in flight; 0: any number
+	planVersion uint32 // the reload.version at which plan was looked up
+	maxInFlight int    // 0 means no limit
 	bucket      tokenBucket
-	lastWeight  fairshare.Weight // on the latest message that had one; for status
+	lastWeight  fairshare.Weight // from the latest message that had a weight; for status
 	shares      []*share         // by ascending level
 
-	nextStart   journal.Instant // no job starts earlier; see accounts.updateNextStart
-	timerAt     journal.Instant // of its earliest timer
-	timerLevel  int             // the highest level that has this timer
+	nextStart   journal.Instant // no job starts before this time; see accounts.updateNextStart
+	timerAt     journal.Instant // when its earliest timer fires
+	timerLevel  int             // the highest level whose heap has that timer
 	quarantined bool            // its jobs run alone, one at a time in each level
-	capped      bool            // it has as many jobs in flight as it may; see recap
+	capped      bool            // it is at maxInFlight; see updateCapped
 
 	crashStats crashStats
 
-	dirty bool // see census
+	dirty bool // it is listed in tenantTotals.dirty
 	ranks [numRankings]rank
 }
 
 func (t *tenant) name() string           { return t.key }
 func (t *tenant) rankIn(which int) *rank { return &t.ranks[which] }
 
-// sum adds up a count over the tenant's levels.
+// sum applies count to the tenant's job counts in each level, and returns the total.
 func (t *tenant) sum(count func(*jobs.Counts) int) (n int) {
 	for _, s := range t.shares {
 		n += count(&s.jobs.Counts)
@@ -42,7 +43,7 @@ func (t *tenant) sum(count func(*jobs.Counts) int) (n int) {
 
 func (t *tenant) inFlight() int { return t.sum((*jobs.Counts).InFlight) }
 
-// waiting is how many jobs of a tenant could be handed out, as far as is known.
+// waiting returns the number of the tenant's jobs that wait for their first attempt, or for a retry that is due.
 func (t *tenant) waiting() (n int) {
 	for _, s := range t.shares {
 		n += s.waiting()
@@ -50,7 +51,7 @@ func (t *tenant) waiting() (n int) {
 	return n
 }
 
-// blocked is how many of those are known to wait for a lock.
+// blocked returns the number of the tenant's waiting jobs that are known to be blocked on a lock.
 func (t *tenant) blocked() (n int) {
 	for _, s := range t.shares {
 		n += min(s.locks.Blocked(), s.waiting())
@@ -58,7 +59,7 @@ func (t *tenant) blocked() (n int) {
 	return n
 }
 
-// updateCapped compares what a tenant has in flight with its limit, and reports whether the limit has begun or ceased to bind.
+// updateCapped recomputes whether the tenant is at its limit of jobs in flight, and reports whether that has changed.
 func (q *Queue) updateCapped(t *tenant) bool {
 	capped := t.maxInFlight > 0 && t.inFlight() >= t.maxInFlight
 	if capped == t.capped {
@@ -73,7 +74,8 @@ func (q *Queue) updateCapped(t *tenant) bool {
 	return true
 }
 
-// saveAccount stores the account of a key that may have no jobs, and refreshes its tenant.
+// saveAccount stores the account of the tenant key, and refreshes the tenant in the scheduler. The tenant need not have
+// any jobs.
 func (q *Queue) saveAccount(key string, a journal.Account) {
 	t := q.tenantOf(key)
 	if t == nil {

@@ -7,11 +7,11 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Due tells the queue what time it is: backoffs, snoozes, time limits and TTLs end, and rates allow more. It returns when to call it next; the
-// zero time is never.
+// Due advances the queue's clock to now, and fires the timers for backoffs, snoozes, time limits, TTLs and rate limits.
+// It returns the time at which to call Due again, or the zero time if no timer is pending.
 func (q *Queue) Due(now time.Time) time.Time {
 	q.advance(now)
-	if len(q.totals.dirty) >= maxPerStep { // so that they never add up to a long step
+	if len(q.totals.dirty) >= maxPerStep { // recount early, so that dirty tenants never add up to a long step
 		q.recount()
 	}
 	next := sooner(q.nextTimer(q.def.Levels-1), q.fromWall(q.deadlines.Next()))
@@ -24,10 +24,11 @@ func (q *Queue) Due(now time.Time) time.Time {
 	return q.timeOf(next)
 }
 
-// overduePause is the time between two steps through jobs that fell due together.
+// overduePause is the pause between two batches of timers, when more are due than one step can handle.
 const overduePause = time.Millisecond
 
-// advance moves the clock. Timers are only set for the future, so nothing falls due unless it moves.
+// advance moves the queue's clock forward to now, and fires the timers that are due. It does nothing unless now is
+// later than the clock. That is safe, because timers are only ever set for the future.
 func (q *Queue) advance(now time.Time) {
 	if !now.After(q.now) {
 		return
@@ -36,7 +37,7 @@ func (q *Queue) advance(now time.Time) {
 	q.fireTimers()
 }
 
-// sooner returns the earlier of two instants, where 0 is never.
+// sooner returns the earlier of two instants, treating 0 as never.
 func sooner(a, b journal.Instant) journal.Instant {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -44,7 +45,7 @@ func sooner(a, b journal.Instant) journal.Instant {
 	return a
 }
 
-// nextTimer returns when the first timer of a level or a higher one is due; 0 is never.
+// nextTimer returns when the earliest timer in levels 0 to lowest is due, or 0 if they have no timer.
 func (q *Queue) nextTimer(lowest int) (next journal.Instant) {
 	for level := range lowest + 1 {
 		next = sooner(next, sooner(q.jobs.NextDue(level), q.instant(q.accounts.refills[level].Next())))
@@ -52,17 +53,17 @@ func (q *Queue) nextTimer(lowest int) (next journal.Instant) {
 	return next
 }
 
-// hasOverdueTimersAt reports whether fireTimers has left timers of a level or a higher one for its next call. Nothing of that level starts until
-// then, because one of their jobs may come first.
+// hasOverdueTimersAt reports whether the given level or a higher one has timers that are due but have not fired yet. No
+// job of that level may start until they have, because a timer may release a job that should go first.
 func (q *Queue) hasOverdueTimersAt(level int) bool {
 	next := q.nextTimer(level)
 	return next != 0 && next <= q.at
 }
 
-// hasOverdueTimers is hasOverdueTimersAt for any level.
+// hasOverdueTimers reports whether any level has timers that are due but have not fired yet.
 func (q *Queue) hasOverdueTimers() bool { return q.hasOverdueTimersAt(q.def.Levels - 1) }
 
-// fireTimers handles at most maxPerStep jobs and tenants whose time has come, the highest level first.
+// fireTimers fires at most maxPerStep due timers of jobs and tenants, starting with the highest priority level.
 func (q *Queue) fireTimers() {
 	left := maxPerStep
 	for level := range q.def.Levels {
@@ -70,7 +71,7 @@ func (q *Queue) fireTimers() {
 			left--
 		}
 	}
-	for ; left > 0; left-- { // nothing waits for these: a start checks its own message
+	for ; left > 0; left-- { // expiry timers can go last, because every start checks its own message for expiry
 		m, ok := q.deadlines.Take(q.wall())
 		if !ok {
 			return
@@ -79,6 +80,8 @@ func (q *Queue) fireTimers() {
 	}
 }
 
+// fireJob fires one due timer of a job in the level: the job expires, its backoff ends, or it exceeds its time limit.
+// It reports whether a timer was due.
 func (q *Queue) fireJob(level int) bool {
 	j, expired := q.jobs.Advance(q.at, level)
 	if j == nil {
@@ -100,6 +103,8 @@ func (q *Queue) fireJob(level int) bool {
 	return true
 }
 
+// fireRefill fires one due timer of a throttled or quarantined tenant in the level, and re-evaluates that tenant. It
+// reports whether a timer was due.
 func (q *Queue) fireRefill(level int) bool {
 	t, ok := q.accounts.refills[level].Take(q.now)
 	if ok && t.timerAt <= q.at && len(t.shares) > 0 {

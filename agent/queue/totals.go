@@ -7,18 +7,19 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobs"
 )
 
-// tenantTotals keeps sums and rankings over all tenants. A change only marks its tenant; the next question recounts the marked ones. So a
-// question costs in proportion to what has changed since the last one, however many tenants there are.
+// tenantTotals keeps sums and rankings over all tenants, for status reports. A change only marks its tenant as dirty,
+// and the next query recounts the dirty tenants. The cost of a query is therefore proportional to the changes since the
+// last query, however many tenants there are.
 type tenantTotals struct {
 	dirty    []*tenant
-	runnable []int            // by level: jobs that no limit of their tenant holds
-	bySize   ranking[*tenant] // tenants that have jobs
-	byHeld   ranking[*tenant] // tenants that a limit holds, by what waits
-	byAge    ranking[*tenant] // tenants with runnable jobs, by the oldest one
+	runnable []int            // by level: jobs that no tenant limit holds back
+	bySize   ranking[*tenant] // tenants that have jobs, by number of jobs
+	byHeld   ranking[*tenant] // tenants that a limit holds back, by number of waiting jobs
+	byAge    ranking[*tenant] // tenants that have runnable jobs, by age of the oldest job
 	unkeyed  keyCount
 }
 
-// The rankings in which a tenant has a standing.
+// These constants index tenant.ranks, which holds the tenant's position in each ranking.
 const (
 	sizeRanking = iota
 	heldRanking
@@ -36,7 +37,7 @@ func newTenantTotals(levels int) tenantTotals {
 	}
 }
 
-// markDirty notes that a tenant's jobs or limits may have changed.
+// markDirty queues the tenant for the next recount, because its jobs or limits may have changed.
 func (c *tenantTotals) markDirty(t *tenant) {
 	if !t.dirty {
 		t.dirty = true
@@ -44,7 +45,7 @@ func (c *tenantTotals) markDirty(t *tenant) {
 	}
 }
 
-// recount brings the census up to date.
+// recount brings the totals and rankings up to date by recounting every tenant that is marked as dirty.
 func (q *Queue) recount() {
 	q.refreshLockOffers()
 	for _, t := range q.totals.dirty {
@@ -54,6 +55,8 @@ func (q *Queue) recount() {
 	q.totals.dirty = nil
 }
 
+// recountTenant recomputes how many of the tenant's jobs could start in each level, and updates the tenant's scores in
+// the three rankings.
 func (q *Queue) recountTenant(t *tenant) {
 	c := &q.totals
 	capacity := t.bucket.capToBurst(math.MaxInt)
@@ -81,7 +84,7 @@ func (q *Queue) recountTenant(t *tenant) {
 		held = 0
 	case api.HeldByLock:
 		held = int64(t.blocked())
-	case api.HeldBySnooze: // the job that caused it may be the only one
+	case api.HeldBySnooze: // the job that asked for the snooze may be the tenant's only job
 		held += int64(t.sum(countLater))
 	}
 	c.bySize.set(t, size)
@@ -89,7 +92,8 @@ func (q *Queue) recountTenant(t *tenant) {
 	c.byAge.set(t, age)
 }
 
-// firstRunnable returns the sequence of a share's oldest job that could start, or a lower bound of it; 0 if there is none.
+// firstRunnable returns the sequence of the share's oldest job that could start, or a lower bound if that job has not
+// been read. It returns 0 if there is no such job.
 func (s *share) firstRunnable() (seq uint64) {
 	if s.awake {
 		seq = s.order

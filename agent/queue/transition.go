@@ -9,30 +9,32 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Transition is a change of a job. An adoption goes from Running to Running. A job that is put off without having run has a Back
-// operation, but a From that has no slot.
+// Transition describes a change of a job's state, for the observer. When another agent adopts a running job, From and
+// To are both Running. When a job is postponed without having run, Op is a Back operation, but From is not a running
+// state.
 type Transition struct {
 	Seq      uint64
 	From, To jobs.State
 	At       time.Time
-	Op       *journal.Op // valid during the call; nil when a backoff or a time limit has ended
-	Message  *Message    // nil unless the queue has it at hand
-	// Out and Back are what the journal said about the job before Op; one of them at most is set.
+	Op       *journal.Op // valid only during the callback; nil when a backoff or a time limit has ended
+	Message  *Message    // nil unless the message is in memory
+	// Out and Back are the journal's entries for the job before Op. At most one of them is set.
 	Out  journal.Running
 	Back journal.Returned
 }
 
-// Observe has f called after every change of a job, and after each new version of an id. f must not change the queue.
+// Observe registers f as the callback for every change of a job's state, and for each new version of an id. f must not
+// change the queue.
 func (q *Queue) Observe(f func(Transition)) { q.observer = f }
 
-// Jobs returns the table of the jobs that have left the backlog and have not ended. Do not change it. It completes the table first, which
-// is a long step while the queue is [Queue.Indexing].
+// Jobs returns the table of the jobs that have left the backlog and have not ended. The caller must not change it. Jobs
+// first finishes rebuilding the table, which can be slow while [Queue.Indexing] is true.
 func (q *Queue) Jobs() *jobs.Table {
 	q.jobs.Load(math.MaxInt)
 	return q.jobs
 }
 
-// StateOf returns where a stored message stands.
+// StateOf returns the state of the stored message seq at now.
 func (q *Queue) StateOf(now time.Time, seq uint64) jobs.State {
 	q.advance(now)
 	if j := q.jobs.Get(seq); j != nil {
@@ -44,10 +46,12 @@ func (q *Queue) StateOf(now time.Time, seq uint64) jobs.State {
 	return jobs.Fresh
 }
 
-// decide carries out an operation, and keeps it for the journal. The caller refreshes the share.
+// decide applies op to the queue's state, and queues it for the journal. The caller must refresh the job's share.
 func (q *Queue) decide(op journal.Op) { q.decideOn(nil, op) }
 
-// decideOn is decide for a message that is at hand. Whatever follows from a job's change of state, whichever the cause, happens here.
+// decideOn applies op to the queue's state and queues it for the journal, like decide. m is the job's message for the
+// observer, and may be nil. All consequences of a job's change of state happen here, whatever its cause, so the locks,
+// timers, caches and meters stay consistent with the journal.
 func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	q.effects.Ops = append(q.effects.Ops, decided)
 	op := &q.effects.Ops[len(q.effects.Ops)-1]
@@ -61,7 +65,7 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 		if op.Kind == journal.Replace && q.observer != nil {
 			q.observer(change)
 		}
-		return // it is not about a job
+		return // the operation does not change a job
 	}
 	q.locks.syncJob(op.Seq, &was, lock, is)
 	if was.State == jobs.Fresh {
@@ -88,7 +92,8 @@ func (q *Queue) decideOn(m *Message, decided journal.Op) {
 	}
 }
 
-// resetJobs begins to build the table and the scheduler from the state. There must be no shares yet.
+// resetJobs creates a new scheduler, and starts rebuilding the job table from the journal's state. The queue must have
+// no shares yet.
 func (q *Queue) resetJobs() {
 	q.sched = newScheduler(&q.def)
 	q.isolation.reset(q.def.Levels, q.sched)
@@ -103,6 +108,8 @@ func (h host) GroupOf(subject string) *jobs.Group  { return &shareOfLine(h.lineO
 func (h host) Now() journal.Instant                { return h.at }
 func (h host) Instant(t time.Time) journal.Instant { return h.instant(t) }
 
+// Expiry converts an expiry from the journal's encoding (see [journal.Op.At]) to the leader's clock. It returns 0 if
+// the job never expires.
 func (h host) Expiry(kept journal.Instant) journal.Instant {
 	switch {
 	case kept >= 0:
@@ -113,6 +120,8 @@ func (h host) Expiry(kept journal.Instant) journal.Instant {
 	return 0
 }
 
+// Moved updates the per-tenant counts for status after a job has changed state, if the queue does not track tenants
+// separately.
 func (h host) Moved(subject string, from, to jobs.State) {
 	if h.keyed {
 		return
@@ -123,7 +132,8 @@ func (h host) Moved(subject string, from, to jobs.State) {
 	h.totals.unkeyed.add(AddressOf(&h.def, subject).Key, change)
 }
 
-// Loaded counts a job that was started or put off under an earlier leader or definition.
+// Loaded is the job table's callback for each job that it loads from the journal's state. It counts a running job from
+// an earlier leader or definition in the scheduler, the usage meters and the tenant's limit.
 func (h host) Loaded(j *jobs.Job) {
 	h.locks.trackUnstarted(j.Seq, j.State)
 	if !j.State.HasSlot() {
@@ -136,7 +146,7 @@ func (h host) Loaded(j *jobs.Job) {
 	h.updateCapped(s.tenant)
 }
 
-// inFlight yields the jobs that have a slot.
+// inFlight iterates over the jobs that occupy a slot: those that are running or being revoked.
 func (q *Queue) inFlight() iter.Seq[*jobs.Job] {
 	return func(yield func(*jobs.Job) bool) {
 		for _, state := range []jobs.State{jobs.Running, jobs.Revoking} {
@@ -151,7 +161,7 @@ func (q *Queue) inFlight() iter.Seq[*jobs.Job] {
 
 func shareOfJob(j *jobs.Job) *share { return j.Group.Owner.(*share) }
 
-// keyOf returns the tenant of one of a share's subjects, also where tenants are not told apart.
+// keyOf returns the tenant of a subject in the share s. It works even if the queue does not track tenants separately.
 func (q *Queue) keyOf(s *share, subject string) string {
 	if q.keyed {
 		return s.key
@@ -159,7 +169,8 @@ func (q *Queue) keyOf(s *share, subject string) string {
 	return AddressOf(&q.def, subject).Key
 }
 
-// tenantOf returns the tenant under which a key is scheduled; nil if that has no jobs.
+// tenantOf returns the tenant under which key is scheduled, or nil if that tenant has no jobs. If the queue does not
+// track tenants separately, all keys map to one tenant.
 func (q *Queue) tenantOf(key string) *tenant {
 	if !q.keyed {
 		key = ""

@@ -13,22 +13,23 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// Usage is what a queue, a level or a tenant has done, as status shows it.
+// Usage holds the activity counters of a queue, a level or a tenant, as status shows them.
 type Usage = api.Usage
 
 const (
 	halfLife = 30 * time.Second
-	// maxIdleMeters bounds how many tenants without jobs in flight are counted. Beyond it, the half with the least recent time goes.
+	// maxIdleMeters limits how many tenants without jobs in flight keep a usage meter. At the limit, the half with the
+	// least recent worker time is dropped.
 	maxIdleMeters = 1 << 14
 )
 
-// meter keeps a Usage. No decision depends on it.
+// meter accumulates the Usage of a queue, a level or a tenant. No scheduling decision depends on it.
 type meter struct {
 	Usage
 	key     string
 	running int
-	weight  fairshare.Weight // of the message that started last; 0: it had none
-	at      journal.Instant  // up to when the slots are counted
+	weight  fairshare.Weight // the weight of the job that started last; 0 if it had none
+	at      journal.Instant  // worker time is counted up to this time
 	peaks   peaks
 }
 
@@ -36,7 +37,8 @@ func newMeter(now journal.Instant, key string) *meter {
 	return &meter{Usage: Usage{Since: now.Time()}, key: key, at: now}
 }
 
-// update counts the time since the last call. All meters halve at the same instants, so their recent figures add up.
+// update adds the worker time since the last call, and halves the recent figures once per halfLife. All meters halve at
+// the same instants, so their recent figures can be added up.
 func (m *meter) update(now journal.Instant) {
 	if now == m.at {
 		return
@@ -58,7 +60,7 @@ func (m *meter) update(now journal.Instant) {
 	m.at = now
 }
 
-// read returns a copy of the counters; nil if there is no meter.
+// read returns a copy of the counters as of now, or nil if m is nil.
 func (m *meter) read(now journal.Instant) *Usage {
 	if m == nil {
 		return nil
@@ -69,16 +71,18 @@ func (m *meter) read(now journal.Instant) *Usage {
 	return &u
 }
 
-// meters count for the queue, its levels and its busiest tenants, also where tenants are not told apart.
+// meters holds the usage meters of the queue, its levels and its busiest tenants. Tenants are metered even if the
+// scheduler does not track them separately.
 type meters struct {
 	queue   *meter
 	levels  []*meter
 	tenants map[string]*meter
-	last    *meter // of the tenant that was asked for last
-	busy    int    // tenants that had jobs in flight when some were last dropped
+	last    *meter // caches the latest lookup in tenants
+	busy    int    // how many tenants had jobs in flight at the last eviction
 }
 
-// reset forgets what is in flight, and keeps the counters.
+// reset sets every meter's number of running jobs to zero, but keeps the counters. It creates the queue's and the
+// levels' meters if they are missing.
 func (u *meters) reset(now journal.Instant, levels int) {
 	if u.queue == nil {
 		u.queue, u.tenants = newMeter(now, ""), map[string]*meter{}
@@ -92,7 +96,8 @@ func (u *meters) reset(now journal.Instant, levels int) {
 	}
 }
 
-// forJob returns the meters that count a job, up to date.
+// forJob returns the meters of the queue, the level and the tenant key, updated to now. It creates the tenant's meter
+// if necessary.
 func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
 	if u.last == nil || u.last.key != key {
 		u.last = u.tenants[key]
@@ -109,6 +114,7 @@ func (u *meters) forJob(now journal.Instant, level int, key string) [3]*meter {
 	return all
 }
 
+// evictIdle drops the least busy meters of tenants without running jobs, once there are about maxIdleMeters of them.
 func (u *meters) evictIdle(now journal.Instant) {
 	if len(u.tenants) < maxIdleMeters+u.busy {
 		return
@@ -139,7 +145,7 @@ func (u *meters) busiest(now journal.Instant, n int) (top []*meter) {
 	if n <= 0 {
 		return nil
 	}
-	for _, m := range u.tenants { // kept in order
+	for _, m := range u.tenants { // order does not matter: top is kept sorted
 		if m.update(now); len(top) < n || compareByRecentTime(m, top[n-1]) < 0 {
 			i, _ := slices.BinarySearchFunc(top, m, compareByRecentTime)
 			top = slices.Insert(top[:min(len(top), n-1)], i, m)
@@ -174,7 +180,7 @@ func (u *meters) end(now journal.Instant, level int, key string, held time.Durat
 	}
 }
 
-// settle counts the outcome of a delivery.
+// settle counts the result and the cost of a delivery in the meters of the queue, the job's level and the tenant key.
 func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlement, cost int64) {
 	held := max(now.Sub(j.Since), 0).Seconds()
 	for _, m := range u.forJob(now, j.Group.Level, key) {
@@ -204,7 +210,7 @@ func (u *meters) settle(now journal.Instant, j *jobs.Job, key string, s *Settlem
 	}
 }
 
-// forget drops what was counted for a tenant, but for the slots that it still holds.
+// forget clears the usage counters of the tenant key. If the tenant still has running jobs, their number is kept.
 func (u *meters) forget(key string) {
 	m := u.tenants[key]
 	if m == nil {

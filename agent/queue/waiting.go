@@ -5,13 +5,14 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// subjectCounts counts messages that were never handed out in the ways that lines do not.
+// subjectCounts holds the counts of never-delivered jobs that the backlog does not keep itself.
 type subjectCounts struct {
-	odd       int            // on subjects that no publisher of Fairlead's writes
-	bySubject map[string]int // only where tenants are not told apart
+	odd       int            // jobs on subjects that no Fairlead publisher writes
+	bySubject map[string]int // used only if tenants are not tracked separately
 }
 
-// addWaiting adds to the waiting messages of a subject.
+// addWaiting adds n, which may be negative, to the queue's own counts of never-delivered jobs for subject. It does not
+// change the backlog's counts.
 func (q *Queue) addWaiting(subject string, n int) {
 	if n == 0 {
 		return
@@ -32,7 +33,7 @@ func (q *Queue) addWaiting(subject string, n int) {
 	q.totals.unkeyed.add(a.Key, tally{waiting: max(before+n, 0) - max(before, 0)})
 }
 
-// waitingSubjects walks through the subjects that have a count.
+// waitingSubjects returns a cursor over the subjects for which the queue counts never-delivered jobs.
 func (q *Queue) waitingSubjects() *mapcursor.Cursor[string] {
 	if q.keyed {
 		return q.backlog.Names()
@@ -40,14 +41,15 @@ func (q *Queue) waitingSubjects() *mapcursor.Cursor[string] {
 	return mapcursor.Over(q.waiting.bySubject)
 }
 
-// Saw notes the newest message that is known.
+// Saw records at as the newest message that the journal knows, unless it knows a newer one.
 func (q *Queue) Saw(at journal.Mark) {
 	if at.Seq > q.state.Seen.Seq {
 		q.state.Seen = at
 	}
 }
 
-// Stored notes a new message, behind all others, and the plan that it names for its tenant; "" is none.
+// Stored tells the queue that a new message was appended to the stream on subject. plan is the plan that the message
+// names for its tenant, or "". A message that is already known is not counted again.
 func (q *Queue) Stored(subject string, at journal.Mark, plan string) {
 	q.Saw(at)
 	q.learnPlan(subject, at, plan)

@@ -7,25 +7,27 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// maxPerStep bounds how many items of one kind a call handles: expired messages, outdated turns, timers, subjects of a listing.
+// maxPerStep limits how many items of one kind a single call handles, so that the leader stays responsive. Such items
+// are expired messages, outdated turns, timers, and the subjects of a listing.
 const maxPerStep = 1024
 
-// Read says what to read from the stream: messages that a filter covers, in order, from a sequence on; or, without a filter, the
-// one with that sequence.
+// Read is a request to read from the queue's stream. With a Filter, it asks for up to Max matching messages in order,
+// starting at the sequence From. Without a Filter, it asks for the single message From.
 type Read struct {
-	Filter string // subjects behind the queue's prefix
+	Filter string // a subject filter, without the queue's prefix
 	From   uint64
 	Max    int
-	Bytes  int    // no further message is wanted once so many bytes have come; 0: the reader chooses
-	Last   uint64 // who has read this sequence need not ask whether there are more; 0: unknown
+	Bytes  int    // stop after this many bytes; 0 lets the reader choose
+	Last   uint64 // the newest known sequence, at which the read can stop; 0 if unknown
 	Sure   bool   // only the stream's leader may answer; Max is 1
-	// Stored is when the one message that is wanted was stored, if that is known. It spares asking the stream's leader.
+	// Stored is the stored time of the single requested message, if it is known. It lets the reader verify a replica's
+	// answer without asking the stream's leader.
 	Stored time.Time
 
-	ahead *backlog.Read // nil: of a returned message
+	ahead *backlog.Read // nil if the read fetches one job again
 }
 
-// host is the queue as its backlog and its table of jobs see it.
+// host adapts the Queue to the callback interfaces of the backlog and the job table.
 type host struct{ *Queue }
 
 func (h host) LineOf(subject string) *backlog.Line { return h.lineOf(subject) }
@@ -34,7 +36,8 @@ func (h host) Changed(l *backlog.Line)             { h.refresh(shareOfLine(l)) }
 func shareOfLine(l *backlog.Line) *share { return l.Owner.(*share) }
 func messageOf(m *backlog.Item) *Message { return m.Value.(*Message) }
 
-// lineOf returns the line of a subject, and makes it if there is none.
+// lineOf returns the backlog line that lists the waiting jobs of subject. It creates the line and its share if
+// necessary.
 func (q *Queue) lineOf(subject string) *backlog.Line {
 	name := lineName(&q.def, q.keyed, subject)
 	if l := q.backlog.Line(name); l != nil {
@@ -50,13 +53,15 @@ func (q *Queue) lineOf(subject string) *backlog.Line {
 	return l
 }
 
-// LimitReadAhead sets how many bytes of waiting messages may be read ahead, and again as many of returned ones.
+// LimitReadAhead sets how many bytes of never-delivered messages may be read ahead. The same limit applies separately
+// to the messages that are read again for retries.
 func (q *Queue) LimitReadAhead(bytes int) { q.backlog.SetLimit(bytes) }
 
-// ReadsAhead reports whether the queue has a use for memory to read ahead.
+// ReadsAhead reports whether the queue needs memory for reading ahead, because it has a backlog or holds messages for
+// retries.
 func (q *Queue) ReadsAhead() bool { return q.backlog.Waiting() > 0 || q.rereads.size > 0 }
 
-// Reads returns the reads that the queue needs now. Answer each with [Queue.Got].
+// Reads returns the stream reads that the queue needs now. Pass the result of each to [Queue.Got].
 func (q *Queue) Reads() []Read {
 	q.refreshLockOffers()
 	q.locks.readScans()
@@ -69,12 +74,12 @@ func (q *Queue) Reads() []Read {
 	return reads
 }
 
-// Got takes the result of a read. complete is true when the stream had nothing more for it at the time when it was asked for;
-// a replica that may be behind does not know that. When nothing is known, because the read failed, it is false and there are
-// no messages: the read is asked for again.
+// Got gives the queue the result of the read r. Set complete if the stream had no further matching message when the
+// read was requested; a replica that may be lagging cannot confirm that. If the read failed, pass no messages and
+// false, and the queue will request the read again.
 func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	items := make([]backlog.Item, len(messages))
-	for i := len(messages) - 1; i >= 0; i-- { // the newest first, so that each tenant's plan is decided once
+	for i := len(messages) - 1; i >= 0; i-- { // the newest first, so that each tenant's plan is recorded only once
 		m := messages[i]
 		q.learnPlan(m.Line, m.Mark(), m.Plan)
 		q.watchExpiry(m)
@@ -88,14 +93,15 @@ func (q *Queue) Got(r Read, messages []*Message, complete bool) {
 	q.backlog.Got(r.ahead, items, complete)
 }
 
-// Audit compares what was read with what the stream's leader says it holds. Where they differ, [Queue.Reads] searches the range at
-// the stream's leader, and skipped messages are delivered late.
+// Audit checks that the reads have found as many messages as the stream's leader reports. If they differ, [Queue.Reads]
+// searches the range again at the stream's leader, and the skipped messages are delivered late.
 func (q *Queue) Audit() { q.backlog.Audit(q.state.Finished.Floor()) }
 
-// TakeWriteOff reports whether an audit has given up on a message since the last call: it was counted, but no read finds it.
+// TakeWriteOff reports whether [Queue.Audit] has given up on a message since the last call, and clears that flag. Such
+// a message was counted, but no read can find it.
 func (q *Queue) TakeWriteOff() bool { return q.backlog.TakeWriteOff() }
 
-// freshIn is how many messages of a level were never handed out.
+// freshIn counts the jobs in a level that were never handed out.
 func (q *Queue) freshIn(level int) (n int) {
 	for _, c := range q.backlog.Classes() {
 		if c.Level == level {
@@ -105,7 +111,7 @@ func (q *Queue) freshIn(level int) (n int) {
 	return n
 }
 
-// uncountWaiting takes a message that is about to stop waiting out of the counts.
+// uncountWaiting subtracts m from the counts of waiting jobs, because it is about to leave the backlog line l.
 func (q *Queue) uncountWaiting(l *backlog.Line, m *Message) {
 	q.backlog.Left(l, m.Seq)
 	if m.Seq <= q.Known() {
@@ -113,7 +119,8 @@ func (q *Queue) uncountWaiting(l *backlog.Line, m *Message) {
 	}
 }
 
-// dropRemoved takes messages off the front of a share's lines that were removed while they were in memory.
+// dropRemoved pops messages from the front of the share's read-ahead buffers if their jobs stopped waiting after they
+// were read, for example through a cancellation.
 func (q *Queue) dropRemoved(s *share) {
 	for _, l := range s.lines {
 		for l.Buffered() > 0 && l.Head().Seq <= q.removedUpTo && !q.Waits(l.Head().Seq) {
@@ -122,7 +129,8 @@ func (q *Queue) dropRemoved(s *share) {
 	}
 }
 
-// lineName returns the name of the line that a subject belongs to.
+// lineName returns the name of the backlog line for subject. That is the subject itself if tenants are tracked
+// separately (keyed), and otherwise the filter for its level.
 func lineName(def *config.Queue, keyed bool, subject string) string {
 	if keyed {
 		return subject
