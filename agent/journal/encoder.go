@@ -140,7 +140,7 @@ func newEncoder(s *State) *Encoder {
 		e.addAccountSteps(s.Ledger)
 	}
 	if !ids.IsZero() {
-		e.addIDSteps(ids)
+		e.ids(ids)
 	}
 	e.steps = append(e.steps, e.literalStep("}"))
 	return e
@@ -155,12 +155,12 @@ func (e *Encoder) finishedStep(r *runs) step {
 	}
 }
 
-func (e *Encoder) addIDSteps(addIDSteps IDs) {
+func (e *Encoder) ids(ids IDs) {
 	words := func(open string, bits Bits) step {
 		return tableStep(e, open, '}', freeze(bits), nil, func(word, set uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, set) })
 	}
-	e.steps = append(e.steps, e.literalStep(`,"ids":{"v":1`), words(`,"withdrawn":{`, addIDSteps.Withdrawn), words(`,"superseded":{`, addIDSteps.Superseded),
-		objectStep(e, `,"reserved":{`, freeze(addIDSteps.Reserved), nil), e.literalStep("}"))
+	e.steps = append(e.steps, e.literalStep(`,"ids":{"v":1`), words(`,"withdrawn":{`, ids.Withdrawn), words(`,"superseded":{`, ids.Superseded),
+		objectStep(e, `,"reserved":{`, freeze(ids.Reserved), nil), e.literalStep("}"))
 }
 
 func (e *Encoder) addAccountSteps(l Ledger) {

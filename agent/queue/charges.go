@@ -41,10 +41,10 @@ func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 
 // chargeTenant charges cost to the tenant's budget, and takes a token from its rate limit p. Pass the zero tokenBucket
 // to charge only the cost.
-func (s *accounts) chargeTenant(t *tenant, p tokenBucket, cost int64) {
-	if b := budget(t.plan.CostRate); b.Cost > 0 || p.tokenInterval > 0 {
+func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64) {
+	if b := budget(t.plan.CostRate); b.Cost > 0 || bucket.tokenInterval > 0 {
 		a := s.get(t.key)
-		p.takeToken(&a, s.clock.at)
+		bucket.takeToken(&a, s.clock.at)
 		b.spend(&a, s.clock.at, cost)
 		s.save(t, t.key, a)
 	}

@@ -131,8 +131,8 @@ func (g *LockGate) awaitsFirstStart(seq uint64) bool {
 
 // trackUnstarted adds job seq to the set of postponed jobs that have never run, or removes it, according to its new
 // state is. Call it after a job has changed or was loaded into the job table.
-func (g *LockGate) trackUnstarted(seq uint64, is jobs.State) {
-	switch unstarted := (is == jobs.Ready || is == jobs.BackingOff) && g.awaitsFirstStart(seq); {
+func (g *LockGate) trackUnstarted(seq uint64, state jobs.State) {
+	switch unstarted := (state == jobs.Ready || state == jobs.BackingOff) && g.awaitsFirstStart(seq); {
 	case unstarted == g.unstarted.Has(seq):
 	case unstarted:
 		g.unstarted.Add(seq)
@@ -206,16 +206,16 @@ func (g *LockGate) block(s *share, m *Message) bool {
 
 // syncJob updates the lock table after a journal operation on job seq, which may have taken or freed a lock. was and
 // held are the job and its lock before the operation, and is is the job's new state.
-func (g *LockGate) syncJob(seq uint64, was *jobs.Job, held string, is jobs.State) {
-	g.trackUnstarted(seq, is)
+func (g *LockGate) syncJob(seq uint64, before *jobs.Job, heldBefore string, state jobs.State) {
+	g.trackUnstarted(seq, state)
 	switch holds := g.state.Locks[seq]; {
-	case holds == held && is == jobs.Ready: // a job keeps its place in the wait list when only its isolation changes
-	case holds == held:
+	case holds == heldBefore && state == jobs.Ready: // a job keeps its place in the wait list when only its isolation changes
+	case holds == heldBefore:
 		g.table.Forget(seq)
-	case held == "":
+	case heldBefore == "":
 		g.table.Hold(seq, holds)
 	default:
-		g.table.Free(seq, held, was.Group.Level)
+		g.table.Free(seq, heldBefore, before.Group.Level)
 	}
 }
 

@@ -52,8 +52,8 @@ func (p tokenBucket) takeToken(a *journal.Account, now journal.Instant) {
 
 // refund puts back the token of a start that happened ago earlier, and reports whether it did. It refuses after one
 // tokenInterval, because the bucket may have refilled that token by then.
-func (p tokenBucket) refund(a *journal.Account, ago time.Duration) bool {
-	if ago >= p.tokenInterval || a.Full == 0 {
+func (p tokenBucket) refund(a *journal.Account, age time.Duration) bool {
+	if age >= p.tokenInterval || a.Full == 0 {
 		return false
 	}
 	a.Full = a.Full.Add(-p.tokenInterval)
