@@ -20,6 +20,7 @@ type frozenMap[K cmp.Ordered, V any] struct {
 	pending []K                  // keys to visit after the cursor: those it may have missed, or all keys of a small map
 }
 
+// freeze starts an iteration over the current contents of live. A small map is visited in key order.
 func freeze[K cmp.Ordered, V any](live map[K]V) *frozenMap[K, V] {
 	f := &frozenMap[K, V]{live: live, before: map[K]*V{}}
 	if len(live) <= maxSortedKeys {

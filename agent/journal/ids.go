@@ -25,6 +25,7 @@ type Reservation struct {
 	Until Instant `json:"until"`
 }
 
+// reserve applies a ReserveID operation, which sets or ends the reservation of an id.
 func (i *IDs) reserve(op *Op) {
 	if op.At == 0 {
 		delete(i.Reserved, op.Line)

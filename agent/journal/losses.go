@@ -46,6 +46,7 @@ func (l Losses) Recent(now time.Time) uint64 {
 // record is damaged.
 func (l Losses) Unreadable() bool { return l.Gaps > l.Estimate }
 
+// add counts n more lost jobs. The count starts from zero again if the previous loss is at least lossesShownFor old.
 func (l *Losses) add(n uint64, now time.Time) {
 	if n > 0 {
 		l.Lost, l.At = l.Recent(now)+n, InstantOf(now)

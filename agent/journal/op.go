@@ -88,8 +88,8 @@ type Op struct {
 	// At is a time whose meaning depends on the kind:
 	//
 	//   - Plan: when the message that names the plan was published.
-	//   - Out and Back: when the message expires; a Back may leave it 0 to keep the known value. If only the queue's
-	//     TTL applies, which can change, At is the message's stored time, negated.
+	//   - Out and Back: when the message expires. A Back or an adoption may leave it 0 to keep the known value. If only
+	//     the queue's TTL applies, which can change, At is the message's stored time, negated.
 	//   - ReserveID: when the reservation ends; 0 ends it now.
 	At Instant
 	// Plain is true if the message is known to have no publisher's id. It is not written to the journal, so after a

@@ -179,6 +179,8 @@ func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
 // DecodeState parses the output of [State.Encode]. The error wraps [ErrVersion] if the snapshot has a newer format.
 func DecodeState(data []byte) (*State, error) { return decodeState([][]byte{data}) }
 
+// decodeState builds a State from the parts of a snapshot. It returns an error if the snapshot is damaged or has a
+// newer format.
 func decodeState(parts [][]byte) (*State, error) {
 	var j snapshot
 	s := NewState()

@@ -256,6 +256,8 @@ func (s *State) FinishedBy(seq uint64) (d Delivery, why string) {
 	return f.Delivery, Acked
 }
 
+// clean applies a Clean operation: it forgets the finished messages that op removes, and keeps op so that the next
+// leader can repeat the removal.
 func (s *State) clean(op *Op) {
 	s.Cleaning = *op
 	if op.Seq > 0 {

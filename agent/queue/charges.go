@@ -39,8 +39,8 @@ func (s *accounts) chargeQueue(cost int64) (forgiven int64) {
 	return forgiven
 }
 
-// chargeTenant charges cost to the tenant's budget, and takes a token from its rate limit p. Pass the zero tokenBucket
-// to charge only the cost.
+// chargeTenant charges cost to the tenant's budget, and takes a token from its rate limit, bucket. Pass the zero
+// tokenBucket to charge only the cost.
 func (s *accounts) chargeTenant(t *tenant, bucket tokenBucket, cost int64) {
 	if b := budget(t.plan.CostRate); b.Cost > 0 || bucket.tokenInterval > 0 {
 		a := s.get(t.key)

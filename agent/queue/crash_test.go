@@ -149,7 +149,7 @@ func TestAStreamOfCrashersComesOutOfItsTenantsShare(t *testing.T) {
 	}
 }
 
-// On a single worker, every stint idles all slots.
+// On a single worker, every isolation period idles all slots.
 func TestIsolationTakesOneTenantsShare(t *testing.T) {
 	f := newFleet(t, retrying(1, 3), 1, 8)
 	f.restart, f.length = time.Second, func(Taken) time.Duration { return 200 * time.Millisecond }

@@ -79,6 +79,7 @@ func (i *isolation) reset(levels int, sched *scheduler) {
 	}
 }
 
+// countIsolatedReady counts the jobs in c that are ready to start, but need isolation from other jobs.
 func countIsolatedReady(c *jobs.Counts) int {
 	return c.Count(jobs.Ready) - c.CountOf(jobs.Ready, journal.Shared)
 }

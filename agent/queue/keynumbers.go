@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// largestKeys returns the n keys with the most jobs, and how many keys have any.
+// largestKeys returns the keys of the n tenants with the most jobs, and the total number of tenants that have jobs.
 func (q *Queue) largestKeys(n int) (keys []string, total int) {
 	if q.keyed {
 		for _, t := range q.totals.bySize.top(n) {

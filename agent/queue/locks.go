@@ -130,7 +130,7 @@ func (g *LockGate) awaitsFirstStart(seq uint64) bool {
 }
 
 // trackUnstarted adds job seq to the set of postponed jobs that have never run, or removes it, according to its new
-// state is. Call it after a job has changed or was loaded into the job table.
+// state. Call it after a job has changed or was loaded into the job table.
 func (g *LockGate) trackUnstarted(seq uint64, state jobs.State) {
 	switch unstarted := (state == jobs.Ready || state == jobs.BackingOff) && g.awaitsFirstStart(seq); {
 	case unstarted == g.unstarted.Has(seq):
@@ -204,8 +204,8 @@ func (g *LockGate) block(s *share, m *Message) bool {
 	return true
 }
 
-// syncJob updates the lock table after a journal operation on job seq, which may have taken or freed a lock. was and
-// held are the job and its lock before the operation, and is is the job's new state.
+// syncJob updates the lock table after a journal operation on job seq, which may have taken or freed a lock. before and
+// heldBefore are the job and its lock before the operation, and state is the job's new state.
 func (g *LockGate) syncJob(seq uint64, before *jobs.Job, heldBefore string, state jobs.State) {
 	g.trackUnstarted(seq, state)
 	switch holds := g.state.Locks[seq]; {

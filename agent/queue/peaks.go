@@ -19,6 +19,7 @@ type peaks struct {
 
 type peak struct{ wait, age time.Duration }
 
+// advance moves to the period that contains now, and drops peaks that are older than the previous period.
 func (p *peaks) advance(now journal.Instant) {
 	switch period := now / peakPeriod; period {
 	case p.period:

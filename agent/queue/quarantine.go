@@ -14,8 +14,8 @@ const (
 	crashRetention = 10 * time.Minute
 
 	// A tenant's crash score ([journal.Account.Blame]) is set to warningScore when one of its jobs is found to crash
-	// workers. The tenant is quarantined after a second such job, or when it loses a suspect job while its loss rate is
-	// an outlier. Its jobs then run alone until apps have settled quarantineJobs of them in a row.
+	// workers. A warned tenant is quarantined after a second such job, or when it loses a suspect job while its loss
+	// rate is an outlier. Its jobs then run alone until apps have settled quarantineJobs of them in a row.
 	warningScore   = 1
 	quarantineJobs = 8
 )

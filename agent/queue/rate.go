@@ -50,8 +50,8 @@ func (p tokenBucket) takeToken(a *journal.Account, now journal.Instant) {
 	}
 }
 
-// refund puts back the token of a start that happened ago earlier, and reports whether it did. It refuses after one
-// tokenInterval, because the bucket may have refilled that token by then.
+// refund puts back the token that an earlier start took, and reports whether it did. age is the time since that start.
+// refund refuses once age reaches tokenInterval, because the bucket may have refilled the token by then.
 func (p tokenBucket) refund(a *journal.Account, age time.Duration) bool {
 	if age >= p.tokenInterval || a.Full == 0 {
 		return false

@@ -13,7 +13,8 @@ import (
 type reload struct {
 	version uint32   // counts the changes; a tenant with a different planVersion is outdated
 	pending []string // keys of the tenants that Chores has yet to visit
-	// unknownPlan is true once a message has named a plan that the definition lacks. That message has to be read again if plans are added.
+	// unknownPlan is true once a message has named a plan that the definition lacks. That message has to be read again
+	// if plans are added.
 	unknownPlan bool
 }
 

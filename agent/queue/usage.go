@@ -160,6 +160,8 @@ func (u *meters) resume(now journal.Instant, level int, key string) {
 	}
 }
 
+// start counts the start of a job. wait is how long the job has waited for this attempt, and age is the time since it
+// was stored.
 func (u *meters) start(now journal.Instant, got *Taken, wait, age time.Duration) {
 	for _, m := range u.forJob(now, got.Level, got.Key) {
 		m.weight = got.Weight
