@@ -140,7 +140,7 @@ func newEncoder(s *State) *Encoder {
 		e.addAccountSteps(s.Ledger)
 	}
 	if !ids.IsZero() {
-		e.ids(ids)
+		e.addIDSteps(ids)
 	}
 	e.steps = append(e.steps, e.literalStep("}"))
 	return e
@@ -155,7 +155,7 @@ func (e *Encoder) finishedStep(r *runs) step {
 	}
 }
 
-func (e *Encoder) ids(ids IDs) {
+func (e *Encoder) addIDSteps(ids IDs) {
 	words := func(open string, bits Bits) step {
 		return tableStep(e, open, '}', freeze(bits), nil, func(word, set uint64) { e.text = fmt.Appendf(e.text, `"%d":%d`, word, set) })
 	}
