@@ -2,61 +2,64 @@ package journal
 
 import "slices"
 
-// rememberFinishers bounds for how many messages it is known which delivery finished them.
-const rememberFinishers = 1 << 14
+// maxFinishers is the number of recently finished jobs for which the state remembers the final delivery.
+const maxFinishers = 1 << 14
 
-// finisher is a delivery that was acked, or cancelled.
+// finisher records the delivery during which job seq was acked or cancelled.
 type finisher struct {
 	Delivery
 	seq       uint64
 	cancelled bool
 }
 
-// finishers remembers which deliveries finished the latest messages. An app whose ack got no answer repeats it, and an app that works on
-// a cancelled message is told so. That is rare, so the index is brought up to date only when somebody asks. The zero value is empty.
+// finishers is a ring buffer of the deliveries that finished the most recent jobs. The leader needs them to answer a
+// repeated ack, and to tell an app that its job was cancelled. Such lookups are rare, so the index is updated only when
+// find is called. The zero value is empty.
 type finishers struct {
-	ring    []finisher     // number n is at n % rememberFinishers
-	count   int            // how many there were
-	index   map[uint64]int // their numbers by sequence; may name some that the ring has dropped
-	indexed int            // the first number that it lacks
+	ring    []finisher     // entry n is at index n % maxFinishers
+	count   int            // how many entries were ever added
+	index   map[uint64]int // entry numbers by sequence; may include entries that the ring has dropped
+	indexed int            // the first entry number that index lacks
 }
 
 func (f *finishers) add(one finisher) {
-	if len(f.ring) < rememberFinishers {
+	if len(f.ring) < maxFinishers {
 		f.ring = append(f.ring, one)
 	} else {
-		f.ring[f.count%rememberFinishers] = one
+		f.ring[f.count%maxFinishers] = one
 	}
 	f.count++
 }
 
-// oldest returns the first number that is remembered.
+// oldest returns the number of the oldest entry that is still in the ring.
 func (f *finishers) oldest() int { return f.count - len(f.ring) }
 
+// find returns the entry for job seq, if the ring still has it. It first brings the index up to date, and rebuilds it
+// if it has grown too large.
 func (f *finishers) find(seq uint64) (finisher, bool) {
-	if f.index == nil || len(f.index)+f.count-f.indexed > 2*rememberFinishers {
+	if f.index == nil || len(f.index)+f.count-f.indexed > 2*maxFinishers {
 		f.index, f.indexed = map[uint64]int{}, 0
 	}
 	for f.indexed = max(f.indexed, f.oldest()); f.indexed < f.count; f.indexed++ {
-		f.index[f.ring[f.indexed%rememberFinishers].seq] = f.indexed
+		f.index[f.ring[f.indexed%maxFinishers].seq] = f.indexed
 	}
 	n, ok := f.index[seq]
 	if !ok || n < f.oldest() {
 		return finisher{}, false
 	}
-	return f.ring[n%rememberFinishers], true
+	return f.ring[n%maxFinishers], true
 }
 
-// latest returns up to most, the oldest first.
-func (f *finishers) latest(most int) (list []finisher) {
-	for n := max(f.count-most, f.oldest()); n < f.count; n++ {
-		list = append(list, f.ring[n%rememberFinishers])
+// latest returns up to limit of the most recent entries, the oldest first.
+func (f *finishers) latest(limit int) (list []finisher) {
+	for n := max(f.count-limit, f.oldest()); n < f.count; n++ {
+		list = append(list, f.ring[n%maxFinishers])
 	}
 	return list
 }
 
-// cut forgets the messages from seq on.
+// cut forgets the entries for all sequences from seq on.
 func (f *finishers) cut(seq uint64) {
-	kept := slices.DeleteFunc(f.latest(rememberFinishers), func(one finisher) bool { return one.seq >= seq })
+	kept := slices.DeleteFunc(f.latest(maxFinishers), func(one finisher) bool { return one.seq >= seq })
 	*f = finishers{ring: kept, count: len(kept)}
 }

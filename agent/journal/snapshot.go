@@ -14,13 +14,13 @@ import (
 	"unicode/utf8"
 )
 
-// snapshot is a State as JSON, except for "back", a list of backBody.
+// snapshot is the JSON form of a State. It omits the "back" field, a list of backBody that is decoded separately.
 type snapshot struct {
 	Version  int                 `json:"v"`
 	Floor    uint64              `json:"floor"`
-	Finished []uint64            `json:"finished,omitempty"` // distances above the floor: missing, there, missing, …
+	Finished []uint64            `json:"finished,omitempty"` // run lengths above the floor: missing, present, missing, …
 	Out      []outBody           `json:"out,omitempty"`
-	Remains  map[string][]uint64 `json:"remains,omitempty"` // by line: the first sequence, then distances
+	Remains  map[string][]uint64 `json:"remains,omitempty"` // by subject: the first sequence, then deltas
 	Begins   map[string]uint64   `json:"begins,omitempty"`
 	Fence    uint64              `json:"fence,omitempty"`
 	Seen     Mark                `json:"seen"`
@@ -70,15 +70,17 @@ type byBody struct {
 	Cancelled bool   `json:"cancelled,omitempty"`
 }
 
-// latestFinishers is for how many finished messages a snapshot says which delivery finished them: enough for answers that were lost with
-// a leader.
-const latestFinishers = 512
+// snapshotFinishers is the number of recently finished jobs whose final delivery a snapshot records. It is enough to
+// answer the acks that apps repeat after a leader has failed.
+const snapshotFinishers = 512
 
-// mostFinished is how many messages can be finished behind the oldest unfinished one. It bounds the memory that a damaged state can take.
-const mostFinished = 1 << 34
+// maxFinished is the most finished messages above the oldest unfinished one that a valid snapshot can list. It bounds
+// the memory that decoding a damaged snapshot can take.
+const maxFinished = 1 << 34
 
-// plausible reports whether the runs of a set can be real. The distances between them take no memory, and may have any size.
-func plausible(floor uint64, runs []uint64) bool {
+// isPlausible reports whether a snapshot's run lengths describe a set that is safe to build: no sequence overflows, and
+// at most maxFinished are present. Runs of missing sequences take no memory, so they may have any length.
+func isPlausible(floor uint64, runs []uint64) bool {
 	at, finished := floor, uint64(0)
 	for i, n := range runs {
 		if n > math.MaxUint64-at {
@@ -89,10 +91,10 @@ func plausible(floor uint64, runs []uint64) bool {
 			finished += n
 		}
 	}
-	return finished <= mostFinished
+	return finished <= maxFinished
 }
 
-// Split cuts an encoded state into parts of about this many bytes, between characters.
+// Split cuts an encoded snapshot into parts of at most size bytes, without splitting a UTF-8 character.
 func Split(state []byte, size int) (parts [][]byte) {
 	for len(state) > size {
 		n := size
@@ -104,14 +106,14 @@ func Split(state []byte, size int) (parts [][]byte) {
 	return append(parts, state)
 }
 
-// smallFields returns the fields of a snapshot that are encoded at once.
+// smallFields returns the fields of a snapshot that are small enough to encode in one step.
 func (s *State) smallFields() *snapshot {
 	j := &snapshot{Version: Version, Floor: s.Finished.floor, Begins: s.Begins, Fence: s.Fence, Seen: s.Seen, Sources: s.Sources}
 	j.Stale = slices.Sorted(maps.Keys(s.Stale))
 	if c := &s.Cleaning; c.Kind == Clean {
 		j.Clean = &cleanBody{c.Seq, c.Line, c.Seqs, c.Overwrite}
 	}
-	for _, f := range s.by.latest(latestFinishers) {
+	for _, f := range s.finishers.latest(snapshotFinishers) {
 		j.By = append(j.By, byBody{f.seq, f.Boot, f.Take, f.cancelled})
 	}
 	return j
@@ -125,21 +127,21 @@ func backBodyOf(seq uint64, b Returned) *backBody {
 	return &backBody{seq, b.Line, b.From.Boot, b.From.Take, b.Attempt, b.Until, b.Why, b.Final, b.Past, b.Expires}
 }
 
-// read decodes a snapshot from its parts. The list of returned messages can have tens of megabytes, so its entries go straight into
-// their table, and the parts are never joined.
+// read decodes a snapshot from its parts into j, and puts its returned jobs into back. That list can take tens of
+// megabytes, so read streams it, and never joins the parts.
 func (j *snapshot) read(parts [][]byte, back map[uint64]Returned) error {
 	readers := make([]io.Reader, len(parts))
 	for i, part := range parts {
 		readers[i] = bytes.NewReader(part)
 	}
 	d := json.NewDecoder(io.MultiReader(readers...))
-	return each(d, '{', func() error {
+	return forEachElement(d, '{', func() error {
 		name, err := d.Token()
 		if err != nil {
 			return err
 		}
 		if name == "back" {
-			return each(d, '[', func() error { return readBack(d, back) })
+			return forEachElement(d, '[', func() error { return readBack(d, back) })
 		}
 		var value json.RawMessage
 		if err := d.Decode(&value); err != nil {
@@ -154,13 +156,14 @@ func readBack(d *json.Decoder, back map[uint64]Returned) error {
 	if err := d.Decode(&b); err != nil {
 		return err
 	}
-	b.Line, b.From, b.Why = shared(b.Line), shared(b.From), shared(b.Why)
+	b.Line, b.From, b.Why = intern(b.Line), intern(b.From), intern(b.Why)
 	back[b.Seq] = Returned{Line: b.Line, From: Delivery{b.From, b.Take}, Attempt: b.Attempt, Until: b.Until, Why: b.Why, Final: b.Final, Past: b.Past, Expires: b.Expires}
 	return nil
 }
 
-// each calls read for every element of the object or array that comes next.
-func each(d *json.Decoder, open json.Delim, read func() error) error {
+// forEachElement consumes the next JSON object or array from d, which must begin with open, and calls read for each
+// element.
+func forEachElement(d *json.Decoder, open json.Delim, read func() error) error {
 	if token, err := d.Token(); token != open {
 		return cmp.Or(err, fmt.Errorf("%v is missing", open))
 	}
@@ -173,9 +176,11 @@ func each(d *json.Decoder, open json.Delim, read func() error) error {
 	return err
 }
 
-// DecodeState is the inverse of [State.Encode].
+// DecodeState parses the output of [State.Encode]. The error wraps [ErrVersion] if the snapshot has a newer format.
 func DecodeState(data []byte) (*State, error) { return decodeState([][]byte{data}) }
 
+// decodeState builds a State from the parts of a snapshot. It returns an error if the snapshot is damaged or has a
+// newer format.
 func decodeState(parts [][]byte) (*State, error) {
 	var j snapshot
 	s := NewState()
@@ -185,18 +190,18 @@ func decodeState(parts [][]byte) (*State, error) {
 	if j.Version > Version {
 		return nil, fmt.Errorf("%w. This agent cannot read the new snapshot format (version %d): upgrade this agent", ErrVersion, j.Version)
 	}
-	if !plausible(j.Floor, j.Finished) {
+	if !isPlausible(j.Floor, j.Finished) {
 		return nil, errors.New("a snapshot in the queue's journal is damaged: the snapshot lists more finished jobs than a stream can hold")
 	}
 	s.Finished, s.Fence, s.Seen = setOf(j.Floor, j.Finished), j.Fence, j.Seen
 	for _, o := range j.Out {
 		s.Out[o.Seq] = Running{Line: o.Line, Delivery: Delivery{o.To, o.Take}, Origin: Delivery{o.For, o.ForTake}, Attempt: o.Attempt, Fence: o.Fence, Terms: o.Terms, Past: o.Past, Expires: o.Expires}
 	}
-	for line, seqs := range j.Remains { // each by itself
+	for subject, seqs := range j.Remains { // order does not matter: the subjects are independent
 		at := uint64(0)
 		for _, d := range seqs {
 			at += d
-			s.Remains.add(at, line, false)
+			s.Remains.add(at, subject, false)
 		}
 	}
 	if c := j.Clean; c != nil {
@@ -207,8 +212,8 @@ func decodeState(parts [][]byte) (*State, error) {
 	s.Sources = j.Sources
 	maps.Copy(s.Delayed, j.Delayed)
 	maps.Copy(s.Begins, j.Begins)
-	for seq, lock := range j.Locks { // each by itself
-		s.Locks[seq] = shared(lock)
+	for seq, lock := range j.Locks { // order does not matter: the entries are independent
+		s.Locks[seq] = intern(lock)
 	}
 	if j.Plans != nil {
 		s.Plans = j.Plans
@@ -218,7 +223,7 @@ func decodeState(parts [][]byte) (*State, error) {
 		s.Stale[seq] = true
 	}
 	for _, b := range j.By {
-		s.by.add(finisher{Delivery{b.By, b.Take}, b.Seq, b.Cancelled})
+		s.finishers.add(finisher{Delivery{b.By, b.Take}, b.Seq, b.Cancelled})
 	}
 	return s, nil
 }

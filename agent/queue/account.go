@@ -10,41 +10,47 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// accounts decides when rates, cost budgets and snoozes allow the next start, for the queue and for each tenant.
+// accounts decides when rate limits, cost budgets and snoozes allow the next job to start, for the queue and for each
+// tenant.
 //
-// What was spent is in the journal's ledger. The ledger changes at once, but an account is written to the journal only once for each
-// batch of decisions, however many jobs it paid for. After every change, the time of the next start is derived again, so the scheduler
-// only has to compare it with the clock. A caller that changes a tenant's account must refresh that tenant's shares.
+// The amounts spent are kept in [journal.Ledger]. That state changes at once, but each account is written to the
+// journal only once per batch of decisions, however many jobs were charged to it. Every change recomputes the time of
+// the next allowed start, so the scheduler only has to compare that time with the clock. A caller that changes a
+// tenant's account must then call Queue.refreshTenant.
 type accounts struct {
 	state *journal.State
 	def   *config.Queue
 	clock *clock
-	keyed bool // tenants are told apart
+	keyed bool // the queue tracks tenants separately
 
-	pace      pace // of the whole queue
+	bucket    tokenBucket // the rate limit of the whole queue
 	ceiling   ceiling
-	nextStart journal.Instant        // no job of the queue starts earlier
-	refills   []timers.Heap[*tenant] // tenants that have to wait, by their highest level
+	nextStart journal.Instant        // no job of the queue starts before this time
+	refills   []timers.Heap[*tenant] // timers of throttled tenants, by each tenant's highest level
 
-	changed      map[string]bool // tenants whose accounts are yet to be written
-	queueChanged bool
-	stretch      journal.Instant // the oldest stretch of starts that has changed; 0 if none has
+	changed              map[string]bool // tenants whose accounts have yet to be written to the journal
+	queueChanged         bool
+	firstChangedInterval journal.Instant // start of the oldest unwritten interval of Ledger.Starts; 0 if none
 
-	expiries    timers.Heap[string] // one for each tenant in the ledger
-	charged     map[uint64]int64    // what the queue's budget paid for each running job that costs more than a period's worth
-	snoozed     journal.Instant     // when the last snooze of a tenant ends
-	lastSnoozed []string            // keys, the latest first; for status where tenants are not told apart
+	expiries timers.Heap[string] // one expiry timer for each tenant that has an account
+	// charged is the amount charged to the queue's budget for each running job that costs more than one period's
+	// budget.
+	charged      map[uint64]int64
+	snoozedUntil journal.Instant // when the last of the tenants' snoozes ends
+	// lastSnoozed lists recently snoozed tenants, the latest first. Status needs it if tenants are not tracked
+	// separately.
+	lastSnoozed []string
 }
 
-// listedSnoozes bounds accounts.lastSnoozed.
-const listedSnoozes = 32
+// maxListedSnoozes is the maximum length of accounts.lastSnoozed.
+const maxListedSnoozes = 32
 
-// newAccounts takes over the ledger of the previous leader.
+// newAccounts loads the accounts that the previous leader left in state, and sets their expiry timers.
 func newAccounts(state *journal.State, def *config.Queue, clock *clock) *accounts {
 	s := &accounts{state: state, def: def, clock: clock, changed: map[string]bool{}, charged: map[uint64]int64{}}
 	for _, key := range slices.Sorted(maps.Keys(state.Ledger.Tenants)) {
-		a := s.of(key)
-		s.snoozed = max(s.snoozed, a.Snoozed)
+		a := s.get(key)
+		s.snoozedUntil = max(s.snoozedUntil, a.Snoozed)
 		s.expiries.Add(clock.timeOf(a.Expires), key)
 		if a.Snoozed > clock.at {
 			s.noteSnooze(key)
@@ -53,22 +59,23 @@ func newAccounts(state *journal.State, def *config.Queue, clock *clock) *account
 	return s
 }
 
-// reset drops the timers of all tenants, because the queue is about to create its tenants again.
+// reset drops the timers of all tenants, because the queue is about to recreate its tenants.
 func (s *accounts) reset(keyed bool) {
 	s.keyed, s.refills = keyed, make([]timers.Heap[*tenant], s.def.Levels)
 }
 
-func (s *accounts) of(key string) journal.Account { return s.state.Ledger.Tenants[key] }
+func (s *accounts) get(key string) journal.Account { return s.state.Ledger.Tenants[key] }
 
-// dropExpired drops some of the accounts that equal an empty one by now, and reports whether those were all. That needs no operation in
-// the journal, because the next leader drops them too.
+// dropExpired deletes a batch of expired tenant accounts, and reports whether none is left to check. An expired account
+// is equivalent to an empty one. The deletion needs no journal operation, because the next leader drops the same
+// accounts.
 func (s *accounts) dropExpired() bool {
-	for range turnSteps {
+	for range maxPerStep {
 		key, ok := s.expiries.Take(s.clock.now)
 		if !ok {
 			return true
 		}
-		a := s.of(key)
+		a := s.get(key)
 		if until := max(a.Expires, s.erasedUntil(&a)); until > s.clock.at {
 			s.expiries.Add(s.clock.timeOf(until), key)
 		} else {
@@ -78,12 +85,13 @@ func (s *accounts) dropExpired() bool {
 	return false
 }
 
-// erasedUntil returns how long an account must remember an erasure, or 0 if it has none.
+// erasedUntil returns the time until which the account must be kept to remember that its tenant's data was erased, or
+// is being erased. It returns 0 if there was no erasure.
 func (s *accounts) erasedUntil(a *journal.Account) journal.Instant {
 	if a.Erased == 0 {
 		return a.Erasing
 	}
-	until := a.Erased.Add(s.def.DedupWindow + erasedFor)
+	until := a.Erased.Add(s.def.DedupWindow + erasureRetention)
 	if s.def.History != nil {
 		until = until.Add(s.def.History.MaxAge)
 	}
@@ -95,12 +103,12 @@ func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 	ledger := &s.state.Ledger
 	if s.queueChanged {
 		from := len(ledger.Starts)
-		for s.stretch != 0 && from > 0 && ledger.Starts[from-1].First >= s.stretch {
+		for s.firstChangedInterval != 0 && from > 0 && ledger.Starts[from-1].First >= s.firstChangedInterval {
 			from--
 		}
 		usage := &journal.Usage{Account: ledger.Queue, Queue: true, Starts: slices.Clone(ledger.Starts[from:])}
 		ops = append(ops, journal.Op{Kind: journal.Use, Usage: usage})
-		s.queueChanged, s.stretch = false, 0
+		s.queueChanged, s.firstChangedInterval = false, 0
 	}
 	if len(s.changed) == 0 {
 		return ops
@@ -112,9 +120,10 @@ func (s *accounts) appendChanges(ops []journal.Op) []journal.Op {
 	return ops
 }
 
-// save stores the account of a key that is scheduled under a tenant.
+// save stores a as the account of key, marks it for the journal, and recomputes when t may next start a job. t is the
+// tenant under which key is scheduled; if tenants are not tracked separately, all keys have the same t.
 func (s *accounts) save(t *tenant, key string, a journal.Account) {
-	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refills(&a, a.Spent), a.Crashed.Add(crashMemory), s.erasedUntil(&a))
+	a.Expires = max(a.Full, a.Snoozed, budget(t.plan.CostRate).refilledAt(&a, a.Spent), a.Crashed.Add(crashRetention), s.erasedUntil(&a))
 	if _, known := s.state.Ledger.Tenants[key]; !known {
 		s.expiries.Add(s.clock.timeOf(a.Expires), key)
 	}
@@ -123,89 +132,94 @@ func (s *accounts) save(t *tenant, key string, a journal.Account) {
 	s.updateNextStart(t)
 }
 
-// updateNextStart derives from a tenant's account when it may start a job, and sets a timer for the next change.
+// updateNextStart recomputes from the tenant's account when it may next start a job, and whether it is quarantined. It
+// sets a timer for the next time at which either changes.
 func (s *accounts) updateNextStart(t *tenant) {
 	if !s.keyed {
 		return
 	}
-	a, now := s.of(t.key), s.clock.at
-	t.nextStart = max(t.pace.opens(&a), budget(t.plan.CostRate).opens(&a), a.Snoozed)
-	t.quarantined = s.quarantines(&a)
+	a, now := s.get(t.key), s.clock.at
+	t.nextStart = max(t.bucket.nextStartAt(&a), budget(t.plan.CostRate).nextStartAt(&a), a.Snoozed)
+	t.quarantined = s.isQuarantined(&a)
 	next := t.nextStart
 	if next <= now && t.quarantined {
-		next = a.Crashed.Add(crashMemory)
+		next = a.Crashed.Add(crashRetention)
 	}
-	if next > now && (t.reminder <= now || next < t.reminder) {
-		t.reminder, t.remindedIn = next, s.def.Levels
-		s.remind(t)
-	}
-}
-
-// remind sets a tenant's timer in its highest level, unless it is set there or higher.
-func (s *accounts) remind(t *tenant) {
-	if t.reminder > s.clock.at && len(t.shares) > 0 && t.shares[0].level < t.remindedIn {
-		t.remindedIn = t.shares[0].level
-		s.refills[t.remindedIn].Add(s.clock.timeOf(t.reminder), t)
+	if next > now && (t.timerAt <= now || next < t.timerAt) {
+		t.timerAt, t.timerLevel = next, s.def.Levels
+		s.setTimer(t)
 	}
 }
 
-// holds reports whether a tenant has to wait for its rate, its budget or the end of a snooze.
-func (s *accounts) holds(t *tenant) bool { return t.nextStart > s.clock.at }
+// setTimer adds the tenant's pending timer to the heap of the highest level in which the tenant has jobs. It does
+// nothing if the timer is already in that level's heap or a higher one.
+func (s *accounts) setTimer(t *tenant) {
+	if t.timerAt > s.clock.at && len(t.shares) > 0 && t.shares[0].level < t.timerLevel {
+		t.timerLevel = t.shares[0].level
+		s.refills[t.timerLevel].Add(s.clock.timeOf(t.timerAt), t)
+	}
+}
 
-// holdsQueue reports the same for the whole queue.
-func (s *accounts) holdsQueue() bool { return s.nextStart > s.clock.at }
+// isThrottled reports whether the tenant has to wait for its rate limit, its cost budget or the end of a snooze.
+func (s *accounts) isThrottled(t *tenant) bool { return t.nextStart > s.clock.at }
 
-// updateQueueStart derives from the queue's account when it may start a job.
+// isQueueThrottled reports whether the whole queue has to wait for its rate limit, its cost budget or the end of a
+// snooze.
+func (s *accounts) isQueueThrottled() bool { return s.nextStart > s.clock.at }
+
+// updateQueueStart recomputes from the queue's account when the queue may next start a job.
 func (s *accounts) updateQueueStart() {
 	a := &s.state.Ledger.Queue
-	s.nextStart = max(s.rateOpens(), budget(s.def.Limits.CostRate).opens(a), a.Snoozed)
+	s.nextStart = max(s.nextStartByRate(), budget(s.def.Limits.CostRate).nextStartAt(a), a.Snoozed)
 }
 
-// rateOpens returns from when on the queue's rate allows a start.
-func (s *accounts) rateOpens() journal.Instant {
-	return max(s.pace.opens(&s.state.Ledger.Queue), s.ceiling.opens(s.state.Ledger.Starts))
+// nextStartByRate returns the earliest time at which the queue's rate limit allows a job to start.
+func (s *accounts) nextStartByRate() journal.Instant {
+	return max(s.bucket.nextStartAt(&s.state.Ledger.Queue), s.ceiling.nextStartAt(s.state.Ledger.Starts))
 }
 
-// followLimits applies the definition's limits to what the queue has spent.
-func (s *accounts) followLimits() {
-	s.pace, s.ceiling = limitsOf(&s.def.Limits)
-	if s.pace.follow(&s.state.Ledger.Queue, s.clock.at) {
+// applyLimits rebuilds the queue's rate limiters from its definition, and adapts the queue's account to the new limits.
+func (s *accounts) applyLimits() {
+	s.bucket, s.ceiling = newQueueLimiters(&s.def.Limits)
+	if s.bucket.adapt(&s.state.Ledger.Queue, s.clock.at) {
 		s.queueChanged = true
 	}
-	if budget(s.def.Limits.CostRate).follow(&s.state.Ledger.Queue, s.clock.at) {
+	if budget(s.def.Limits.CostRate).adapt(&s.state.Ledger.Queue, s.clock.at) {
 		s.queueChanged = true
 	}
 	s.updateQueueStart()
 }
 
-// followPlan applies a tenant's plan to what it has spent.
-func (s *accounts) followPlan(t *tenant) {
-	t.pace = paceOf(t.plan.Rate, t.plan.Burst)
-	a := s.of(t.key)
-	paceChanged := t.pace.follow(&a, s.clock.at)
-	budgetChanged := budget(t.plan.CostRate).follow(&a, s.clock.at)
-	if paceChanged || budgetChanged {
+// applyPlan rebuilds the tenant's token bucket from its plan, and adapts its account to the plan's rate and cost
+// budget.
+func (s *accounts) applyPlan(t *tenant) {
+	t.bucket = newTokenBucket(t.plan.Rate, t.plan.Burst)
+	a := s.get(t.key)
+	bucketChanged := t.bucket.adapt(&a, s.clock.at)
+	budgetChanged := budget(t.plan.CostRate).adapt(&a, s.clock.at)
+	if bucketChanged || budgetChanged {
 		s.save(t, t.key, a)
 	}
 	s.updateNextStart(t)
 }
 
-// snoozeKey keeps all jobs of a key from starting for a while. It never shortens a snooze.
+// snoozeKey keeps all jobs of the tenant key from starting for delay. It never shortens an existing snooze.
 func (s *accounts) snoozeKey(t *tenant, key string, delay time.Duration) {
-	a := s.of(key)
+	a := s.get(key)
 	a.Snoozed = max(a.Snoozed, s.clock.at.Add(delay))
-	s.snoozed = max(s.snoozed, a.Snoozed)
+	s.snoozedUntil = max(s.snoozedUntil, a.Snoozed)
 	s.save(t, key, a)
 	s.noteSnooze(key)
 }
 
+// noteSnooze adds key to the front of the list of recently snoozed tenants, unless it is already listed.
 func (s *accounts) noteSnooze(key string) {
 	if !slices.Contains(s.lastSnoozed, key) {
-		s.lastSnoozed = slices.Insert(s.lastSnoozed[:min(len(s.lastSnoozed), listedSnoozes-1)], 0, key)
+		s.lastSnoozed = slices.Insert(s.lastSnoozed[:min(len(s.lastSnoozed), maxListedSnoozes-1)], 0, key)
 	}
 }
 
-// snoozeQueue is snoozeKey for all tenants.
+// snoozeQueue keeps all jobs of the queue from starting for delay. It never shortens an existing snooze.
 func (s *accounts) snoozeQueue(delay time.Duration) {
 	s.setQueueSnooze(max(s.state.Ledger.Queue.Snoozed, s.clock.at.Add(delay)))
 }
@@ -216,12 +230,13 @@ func (s *accounts) setQueueSnooze(until journal.Instant) {
 	s.updateQueueStart()
 }
 
-// quarantines reports whether all jobs of an account's tenant run alone.
-func (s *accounts) quarantines(a *journal.Account) bool {
-	return a.Blame > warned && s.recent(a.Crashed)
+// isQuarantined reports whether the account's tenant has crashed workers so often that each of its jobs must run alone
+// on a worker.
+func (s *accounts) isQuarantined(a *journal.Account) bool {
+	return a.Blame > warningScore && s.isRecentCrash(a.Crashed)
 }
 
-// recent reports whether a crash still counts against its tenant.
-func (s *accounts) recent(crash journal.Instant) bool {
-	return crash != 0 && s.clock.at.Sub(crash) < crashMemory
+// isRecentCrash reports whether a crash at the given time still counts against its tenant. The time 0 means no crash.
+func (s *accounts) isRecentCrash(crash journal.Instant) bool {
+	return crash != 0 && s.clock.at.Sub(crash) < crashRetention
 }

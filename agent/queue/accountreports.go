@@ -10,49 +10,54 @@ import (
 
 // This file describes snoozes, rates and budgets for status.
 
-// snoozeHeld returns nil unless a key is snoozed.
+// snoozeHeld returns the status entry that says that the tenant key is snoozed, or nil if it is not. waiting is the
+// number of jobs to report.
 func (s *accounts) snoozeHeld(key string, waiting int) *Held {
-	until := s.of(key).Snoozed
+	until := s.get(key).Snoozed
 	if until <= s.clock.at {
 		return nil
 	}
 	return s.heldBySnooze(Held{Key: &key, Waiting: waiting}, "it is", until)
 }
 
+// heldBySnooze completes the status entry h for a snooze that ends at until. who begins the explanation, as in "the
+// queue is".
 func (s *accounts) heldBySnooze(h Held, who string, until journal.Instant) *Held {
 	h.Because, h.Until = api.HeldBySnooze, until.Time()
-	return say(h, who+" snoozed for another "+max(until.Sub(s.clock.at).Round(time.Second), time.Second).String())
+	return explain(h, who+" snoozed for another "+max(until.Sub(s.clock.at).Round(time.Second), time.Second).String())
 }
 
-// rateOf adds a plan's rate to a profile, and returns the hold that follows from it; nil if there is none.
-func (s *accounts) rateOf(p *Profile, plan *config.Plan, a journal.Account) *Held {
-	bucket := paceOf(plan.Rate, plan.Burst)
-	if bucket.every == 0 {
+// describeRate adds the plan's rate limit and its remaining tokens to p.Budgets. If the limit keeps the tenant's jobs
+// from starting now, it returns a status entry that says so; otherwise it returns nil.
+func (s *accounts) describeRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
+	bucket := newTokenBucket(plan.Rate, plan.Burst)
+	if bucket.tokenInterval == 0 {
 		return nil
 	}
-	bucket.follow(&a, s.clock.at)
+	bucket.adapt(&a, s.clock.at)
 	p.Budgets = append(p.Budgets, api.Budget{
 		Name: api.HeldByRate, Limit: int64(plan.Rate.Starts), Per: plan.Rate.Unit(),
-		Most: int64(bucket.burst / bucket.every), Left: bucket.left(&a, s.clock.at), FullAt: s.clock.ifAhead(a.Full),
+		Most: int64(bucket.fillTime / bucket.tokenInterval), Left: bucket.tokensLeft(&a, s.clock.at), FullAt: s.clock.timeIfFuture(a.Full),
 	})
-	if bucket.opens(&a) <= s.clock.at {
+	if bucket.nextStartAt(&a) <= s.clock.at {
 		return nil
 	}
-	return heldByRate(Held{Key: &p.Key, Waiting: p.Waiting}, plan.Rate, bucket.opens(&a))
+	return heldByRate(Held{Key: &p.Key, Waiting: p.Waiting}, plan.Rate, bucket.nextStartAt(&a))
 }
 
-// costRateOf is rateOf for the cost rate.
-func (s *accounts) costRateOf(p *Profile, plan *config.Plan, a journal.Account) *Held {
+// describeCostRate adds the plan's cost budget and its remaining amount to p.Budgets. If the budget is spent, it
+// returns a status entry that says so; otherwise it returns nil.
+func (s *accounts) describeCostRate(p *Profile, plan *config.Plan, a journal.Account) *Held {
 	b := budget(plan.CostRate)
 	if b.Cost == 0 {
 		return nil
 	}
-	b.follow(&a, s.clock.at)
+	b.adapt(&a, s.clock.at)
 	p.Budgets = append(p.Budgets, api.Budget{
-		Name: api.HeldByCostRate, Limit: b.Cost, Per: unitOf(b.Per), Most: b.Cost, Left: b.left(a, s.clock.at), FullAt: s.clock.ifAhead(b.refills(&a, a.Spent)),
+		Name: api.HeldByCostRate, Limit: b.Cost, Per: unitOf(b.Per), Most: b.Cost, Left: b.remaining(a, s.clock.at), FullAt: s.clock.timeIfFuture(b.refilledAt(&a, a.Spent)),
 	})
-	if b.opens(&a) <= s.clock.at {
+	if b.nextStartAt(&a) <= s.clock.at {
 		return nil
 	}
-	return heldByCost(Held{Key: &p.Key, Waiting: p.Waiting}, plan.CostRate, b.opens(&a))
+	return heldByCost(Held{Key: &p.Key, Waiting: p.Waiting}, plan.CostRate, b.nextStartAt(&a))
 }

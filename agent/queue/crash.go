@@ -6,40 +6,45 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// This file decides which attempts are excused and which jobs are isolated, blame.go what follows for their tenants, and isolation.go when
-// they run. DESIGN.md has the reasons.
+// This file decides which attempts are excused, that is, exempt from max_attempts, and which jobs are isolated after
+// worker crashes. quarantine.go handles the consequences for their tenants, and isolation.go decides when isolated jobs
+// run. DESIGN.md has the reasons.
 const (
-	// A job is a suspect after so many losses, and runs alone after so many.
+	// A job becomes a suspect after suspectLosses deliveries were lost in worker crashes, and runs alone after
+	// aloneLosses.
 	suspectLosses = 2
 	aloneLosses   = 4
-	// A job is held against its tenant after so many losses, if one was its own crash.
-	guiltyLosses = 3
-	// After so many crashes of its own, its other losses count too. One may be bad luck.
+	// culpritLosses is the number of lost deliveries after which a job counts against its tenant, provided that it
+	// crashed a worker at least once while running alone.
+	culpritLosses = 3
+	// provenCrashes is the number of crashes while running alone after which a job's other losses count towards
+	// max_attempts too. A single crash may be bad luck.
 	provenCrashes = 2
-	// protectedAttempts is the least max_attempts under which a worker's crash or stop is excused.
+	// protectedAttempts is the lowest max_attempts at which an attempt is excused when its worker crashes or stops.
 	protectedAttempts = 3
-	mostExcuses       = 20
+	maxExcuses        = 20
 )
 
-// Stop says who cut a lost delivery off on purpose.
+// Stop says whether a delivery was lost because its worker or its agent shut down on purpose.
 type Stop uint8
 
-// The zero value is a delivery that nobody stopped.
+// The zero Stop means that no shutdown caused the loss.
 const (
-	WorkerStop Stop = iota + 1 // its worker had announced that it stops
-	AgentStop                  // its agent's drain ended
+	WorkerStop Stop = iota + 1 // the worker had announced that it was stopping
+	AgentStop                  // the agent's time for draining ran out
 )
 
-// Witness is what an agent knows of the other jobs in a process that crashed.
+// Witness is an agent's report on whether other jobs were running in a worker process when it crashed.
 type Witness uint8
 
-// The zero value knows nothing: the agent is an older one, or has died too.
+// The zero Witness means that there is no report, because the agent is an older version or has died too.
 const (
 	SawNobody Witness = iota + 1
 	SawOthers
 )
 
-// AttemptLimit returns the attempt after whose failure a job is given up; 0 is never.
+// AttemptLimit returns the number of a job's last allowed attempt: maxAttempts plus the attempts that were excused. It
+// returns 0, for no limit, if maxAttempts is 0.
 func AttemptLimit(maxAttempts, excused int) int {
 	if maxAttempts == 0 {
 		return 0
@@ -47,47 +52,54 @@ func AttemptLimit(maxAttempts, excused int) int {
 	return maxAttempts + excused
 }
 
-// judge notes in r what the end of its delivery says about a job, and reports whether the attempt is excused.
-func (q *Queue) judge(s *share, r *journal.Running, how *Settlement) bool {
+// recordOutcome updates the crash counters of the job r and of its tenant after a delivery has ended. It reports
+// whether the attempt is excused, that is, exempt from max_attempts.
+//
+// A crash loses all jobs of a worker, so it is proof only against a job that ran by itself. A job is excused at most
+// maxExcuses times, so it still reaches max_attempts in the end.
+func (q *Queue) recordOutcome(s *share, r *journal.Running, how *Settlement) bool {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
-	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.retry.protects(), how.Result != Unused && how.Result != Lost
+	excused, settled := how.Stop == AgentStop || how.Stop == WorkerStop && q.retry.excusesLosses(), how.Result != Unused && how.Result != Lost
 	if how.Crashed || settled {
-		s.tenant.odds.note(how.Crashed, tenantMemory)
-		q.isolation.odds.note(how.Crashed, queueMemory)
+		s.tenant.crashStats.record(how.Crashed, tenantStatsWindow)
+		q.isolation.crashStats.record(how.Crashed, queueStatsWindow)
 	}
 	switch {
 	case how.Crashed && (how.Witness == SawNobody || isolated && how.Witness != SawOthers):
-		q.crashedAlone(s, r)
+		q.recordSoloCrash(s, r)
 	case how.Crashed:
-		count(&past.Losses)
-		excused = q.retry.protects()
-		if key := q.keyOf(s, r.Line); q.accounts.recent(q.accounts.of(key).Crashed) && q.standsOut(s, past) {
-			q.blame(s, key, true)
+		saturatingIncrement(&past.Losses)
+		excused = q.retry.excusesLosses()
+		if key := q.keyOf(s, r.Line); q.accounts.isRecentCrash(q.accounts.get(key).Crashed) && q.isCrashOutlier(s, past) {
+			q.raiseCrashScore(s, key, true)
 		}
 	case isolated && settled:
-		q.survived(s, q.keyOf(s, r.Line))
+		q.lowerCrashScore(s, q.keyOf(s, r.Line))
 	}
-	if !excused || past.Excused >= mostExcuses {
+	if !excused || past.Excused >= maxExcuses {
 		return false
 	}
 	past.Excused++
 	return true
 }
 
-// crashedAlone counts a loss that no other job can have caused.
-func (q *Queue) crashedAlone(s *share, r *journal.Running) {
+// recordSoloCrash counts a worker crash during which r was the only running job, so that no other job can have caused
+// it. After provenCrashes such crashes, the job's earlier losses are no longer excused.
+func (q *Queue) recordSoloCrash(s *share, r *journal.Running) {
 	past, isolated := &r.Past, r.Past.Isolation == journal.Alone
-	known := guilty(past)
-	count(&past.Losses)
-	if count(&past.Crashes); past.Crashes == provenCrashes {
+	wasCulprit := isCulprit(past)
+	saturatingIncrement(&past.Losses)
+	if saturatingIncrement(&past.Crashes); past.Crashes == provenCrashes {
 		past.Excused -= min(past.Excused, past.Losses-past.Crashes)
 	}
 	if isolated {
-		q.isolation.down = q.at
+		q.isolation.crashedAt = q.at
 	}
-	q.blame(s, q.keyOf(s, r.Line), !known && (guilty(past) || isolated && q.retry.final(r.Attempt, *past) != ""))
+	q.raiseCrashScore(s, q.keyOf(s, r.Line), !wasCulprit && (isCulprit(past) || isolated && q.retry.finalReason(r.Attempt, *past) != ""))
 }
 
-func guilty(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= guiltyLosses }
+// isCulprit reports whether a job has crashed a worker while running alone, and has lost enough deliveries to count
+// against its tenant.
+func isCulprit(past *journal.Past) bool { return past.Crashes > 0 && past.Losses >= culpritLosses }
 
-func count(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }
+func saturatingIncrement(n *uint8) { *n = min(*n, math.MaxUint8-1) + 1 }

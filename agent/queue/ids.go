@@ -8,20 +8,23 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// The types of package ids, under the names that callers outside of the agent's folder can import.
+// These aliases expose types of the internal package ids to callers outside agent/. A Replacement is a version of a job
+// that replaces waiting jobs with its id. A Holder is a message that was stored under an id. A Standing is an id's
+// status: whether its holder still has it.
 type (
 	Replacement = ids.Replacement
 	Holder      = ids.Holder
 	Standing    = ids.Standing
 )
 
-// IDs returns the registry of the queue's ids, with its clock set. Its decisions are among the queue's [Effects].
+// IDs advances the queue's clock to now, and returns the registry of job ids. The registry's decisions appear in the
+// queue's [Effects].
 func (q *Queue) IDs(now time.Time) *ids.Registry {
 	q.advance(now)
 	return q.ids
 }
 
-// job describes a message for the registry.
+// job converts the message to the form that the id registry uses.
 func (m *Message) job() *ids.Job {
 	published := m.Stored
 	if m.Delayed != "" {
@@ -31,23 +34,25 @@ func (m *Message) job() *ids.Job {
 	return &ids.Job{Job: job, Seq: m.Seq, Retried: m.Retried, Version: m.Replaces}
 }
 
-// registrar is the queue as its registry and its table of delayed jobs see it.
-type registrar struct{ *Queue }
+// idHost adapts the Queue to the callback interfaces of the id registry and the table of delayed jobs.
+type idHost struct{ *Queue }
 
-func (h registrar) Now() journal.Instant       { return h.wall() }
-func (h registrar) Decide(op journal.Op)       { h.decide(op) }
-func (h registrar) DedupWindow() time.Duration { return h.def.DedupWindow }
+func (h idHost) Now() journal.Instant       { return h.wall() }
+func (h idHost) Decide(op journal.Op)       { h.decide(op) }
+func (h idHost) DedupWindow() time.Duration { return h.def.DedupWindow }
 
-func (h registrar) Pending(seq uint64) bool {
+// Pending reports whether job seq is waiting to start, either in the backlog or for another attempt.
+func (h idHost) Pending(seq uint64) bool {
 	b, back := h.state.Back[seq]
 	return h.Waits(seq) || back && b.Final == ""
 }
 
-func (h registrar) Replace(seq uint64, line, id string) {
-	h.Remove(&Message{Seq: seq, Line: line, ID: id}, journal.Replaced)
+func (h idHost) Replace(seq uint64, subject, id string) {
+	h.Remove(&Message{Seq: seq, Line: subject, ID: id}, journal.Replaced)
 }
 
-// freeID tells the registry of a message that has ended without an ack.
+// freeID tells the id registry that m has ended without an ack, if m is a retried dead letter. The journal's Done
+// operation is enough for other messages.
 func (q *Queue) freeID(m *Message, why string) {
 	if m.Retried {
 		q.ids.Finished(m.job(), why)

@@ -5,26 +5,27 @@ import (
 	"slices"
 )
 
-// standing is a tenant's place in a ranking.
-type standing struct {
-	score int64 // 0: it is not ranked
+// rank is a tenant's score and heap index in one ranking.
+type rank struct {
+	score int64 // 0 means that the tenant is not in the ranking
 	index int
 }
 
-// ranked is a tenant, or what is counted of one.
+// ranked is an element of a ranking: a *tenant or a *countedKey. Each element stores its own rank for every ranking.
 type ranked interface {
 	name() string
-	standingIn(which int) *standing
+	rankIn(which int) *rank
 }
 
-// ranking is a heap of tenants: the highest score first, then by key.
+// ranking is a heap of tenants, ordered by descending score and then by key.
 type ranking[T ranked] struct {
 	which   int
 	tenants []T
 }
 
+// set changes the score of t, and adds or moves t accordingly. A score of 0 removes t from the ranking.
 func (r *ranking[T]) set(t T, score int64) {
-	s := t.standingIn(r.which)
+	s := t.rankIn(r.which)
 	was := s.score
 	s.score = score
 	switch {
@@ -38,7 +39,7 @@ func (r *ranking[T]) set(t T, score int64) {
 	}
 }
 
-// top returns the first n tenants in order.
+// top returns the n tenants with the highest scores, in order. They stay in the ranking.
 func (r *ranking[T]) top(n int) (list []T) {
 	for len(list) < n && r.Len() > 0 {
 		list = append(list, heap.Pop(r).(T))
@@ -53,7 +54,7 @@ func (r *ranking[T]) Len() int { return len(r.tenants) }
 
 func (r *ranking[T]) Less(i, j int) bool {
 	a, b := r.tenants[i], r.tenants[j]
-	if x, y := a.standingIn(r.which).score, b.standingIn(r.which).score; x != y {
+	if x, y := a.rankIn(r.which).score, b.rankIn(r.which).score; x != y {
 		return x > y
 	}
 	return a.name() < b.name()
@@ -61,13 +62,13 @@ func (r *ranking[T]) Less(i, j int) bool {
 
 func (r *ranking[T]) Swap(i, j int) {
 	r.tenants[i], r.tenants[j] = r.tenants[j], r.tenants[i]
-	r.tenants[i].standingIn(r.which).index = i
-	r.tenants[j].standingIn(r.which).index = j
+	r.tenants[i].rankIn(r.which).index = i
+	r.tenants[j].rankIn(r.which).index = j
 }
 
 func (r *ranking[T]) Push(x any) {
 	t := x.(T)
-	t.standingIn(r.which).index = len(r.tenants)
+	t.rankIn(r.which).index = len(r.tenants)
 	r.tenants = append(r.tenants, t)
 }
 

@@ -1,0 +1,196 @@
+package queue
+
+import (
+	"cmp"
+	"math"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const (
+	// maxSurveyed limits how many finished messages one cleaning step examines, starting with the oldest.
+	maxSurveyed = 1 << 16
+	// minPurgeCount is the number of single deletes that cost about as much as purging one subject.
+	minPurgeCount = 32
+	// maxSurveyedSubjects limits how many subjects one survey tracks. A survey cannot find more subjects than this that
+	// are worth a purge.
+	maxSurveyedSubjects = maxSurveyed / minPurgeCount
+)
+
+// purgeRange describes finished messages that one purge can remove, because they precede all messages that must stay.
+// It covers either one subject, or a class: the filter for all subjects of a level.
+type purgeRange struct {
+	filter      string
+	below       uint64 // no message below this sequence has to stay
+	first, last uint64
+	count       int
+
+	begin      uint64      // for a class: the result of cleaner.waitingBound
+	oldestJobs *oldestJobs // for a class, if tenants are not tracked separately
+	class      *purgeRange // for a subject: the range of its class
+}
+
+// add extends the range with the finished message seq, or ends the range there if that message stays. Call it in
+// ascending order of seq.
+func (w *purgeRange) add(seq uint64, stays bool) {
+	switch {
+	case seq >= w.below:
+	case stays:
+		w.below = seq
+	default:
+		if w.count == 0 {
+			w.first = seq
+		}
+		w.last = seq
+		w.count++
+	}
+}
+
+func (w *purgeRange) purge() journal.Op {
+	return journal.Op{Kind: journal.Clean, Seq: w.last + 1, Line: w.filter}
+}
+
+// survey is the result of one scan of the oldest finished messages: the candidates for purges and for single deletes.
+type survey struct {
+	classes, subjects []*purgeRange // ordered by their first messages
+	singles           []uint64      // the oldest messages that may be deleted
+	scattered         int           // how many finished messages follow a waiting job of their class
+}
+
+// survey scans up to maxSurveyed finished messages, the oldest first. It returns the ranges that can be purged, and up
+// to batch messages that can be deleted singly.
+func (c *cleaner) survey(kept keepRule, batch int) (v survey) {
+	classes, subjects, seen := map[string]*purgeRange{}, map[string]*purgeRange{}, 0
+	classFor := func(subject string) *purgeRange {
+		filter := classOf(c.def, subject)
+		if classes[filter] == nil {
+			class := c.backlog.Class(filter)
+			classes[filter] = &purgeRange{filter: filter, begin: c.waitingBound(class), below: min(c.unfinishedBound(class), c.backlog.Cleared(class))}
+			v.classes = append(v.classes, classes[filter])
+		}
+		return classes[filter]
+	}
+	for seq, m := range c.state.Remains.All() {
+		w := subjects[m.Line]
+		if w == nil && len(subjects) < maxSurveyedSubjects {
+			w = &purgeRange{filter: m.Line, class: classFor(m.Line)}
+			w.below = c.finishedBelow(w)
+			subjects[m.Line] = w
+			v.subjects = append(v.subjects, w)
+		}
+		var class *purgeRange
+		stays := kept(seq, m)
+		if w == nil {
+			class = classFor(m.Line)
+		} else {
+			class = w.class
+			w.add(seq, stays)
+		}
+		class.add(seq, stays)
+		if seq >= class.begin {
+			v.scattered++
+		}
+		if !stays && len(v.singles) < batch {
+			v.singles = append(v.singles, seq)
+		}
+		if seen++; seen == maxSurveyed {
+			break
+		}
+	}
+	return v
+}
+
+// finishedBelow returns a sequence below which every message on the subject w.filter is finished. It returns 0 if the
+// subject cannot be purged safely.
+func (c *cleaner) finishedBelow(w *purgeRange) uint64 {
+	subject := w.filter
+	if !isPurgeable(subject) {
+		return 0
+	}
+	l := c.backlog.Line(lineName(c.def, c.keyed, subject))
+	below := min(c.backlog.LineCleared(l), c.state.Seen.Seq+1)
+	if l == nil {
+		return below
+	}
+	if c.keyed {
+		return min(below, c.findOldestJobs(shareOfLine(l), 0).rest)
+	}
+	if w.class.oldestJobs == nil { // one share has all subjects, and one tenant's long job must not block purges for the others
+		w.class.oldestJobs = c.findOldestJobs(shareOfLine(l), maxPerStep)
+	}
+	return min(below, w.class.oldestJobs.rest, cmp.Or(w.class.oldestJobs.bySubject[subject], below))
+}
+
+// oldestJobs holds the sequences of a share's oldest unfinished jobs in the job table. A purge must stop before them.
+type oldestJobs struct {
+	bySubject map[string]uint64 // the oldest job on each subject, among the jobs that were examined
+	rest      uint64            // the oldest job that was not examined, on any subject
+}
+
+// findOldestJobs returns the sequence of the share's oldest unfinished job on each subject. It examines at most limit
+// jobs in each state, and reports the oldest unexamined job as a bound for all subjects.
+func (c *cleaner) findOldestJobs(s *share, limit int) *oldestJobs {
+	h := &oldestJobs{bySubject: map[string]uint64{}, rest: math.MaxUint64}
+	for state := range jobs.Fresh {
+		left := limit
+		for seq := range s.jobs.Ascend(state, 0) {
+			if left == 0 {
+				h.rest = min(h.rest, seq)
+				break
+			}
+			left--
+			subject := c.jobs.Get(seq).Subject
+			h.bySubject[subject] = min(seq, cmp.Or(h.bySubject[subject], seq))
+		}
+	}
+	return h
+}
+
+// isPurgeable reports whether subject matches only itself when it is used as a purge filter. A plain NATS publisher can
+// write subjects with wildcards, and purging those would remove other jobs.
+func isPurgeable(subject string) bool {
+	return subject != "" && !strings.ContainsAny(subject, "*>?") && utf8.ValidString(subject)
+}
+
+// chooseGarbage returns the next removal of finished messages that lie among unfinished ones. It uses the cheapest
+// method that applies: purging a level's filter, then purging subjects, then deleting single messages. A purge reaches
+// only as far as the stream's leader has confirmed the backlog's reads, so it cannot remove a job that a read missed.
+func (c *cleaner) chooseGarbage(kept keepRule, all bool, garbage Litter, batch int) (op journal.Op, more bool) {
+	if len(c.purges) > 0 { // an earlier choice is still safe: a finished message stays finished
+		op, c.purges = c.purges[0], c.purges[1:]
+		return op, true
+	}
+	n := c.state.Remains.Len()
+	next := n + max(n/8, garbage.Some)
+	c.nextSurvey = min(c.nextSurvey, next)
+	if n < min(c.nextSurvey, garbage.Most) && !all {
+		return op, false
+	}
+	v := c.survey(kept, batch)
+	grown := c.stored() > c.peak+garbage.threshold(c.peak) // a backlog that is worked off level by level needs no more space than before
+	for _, w := range v.classes {
+		if w.count > batch && c.backlog.Known()-w.first <= maxPurgeDistance && (all || grown) {
+			c.peak = 0
+			return w.purge(), all || n > maxSurveyed
+		}
+	}
+	if len(v.singles) == 0 || !all && n <= garbage.Most && v.scattered <= garbage.threshold(c.stored()) {
+		c.nextSurvey = next
+		return op, false
+	}
+	for _, w := range v.subjects {
+		// A purge far from the stream's end stalls publishers, so it waits until single deletes have fallen behind.
+		affordable := c.backlog.Known()-w.first <= maxPurgeDistance || n > garbage.Most/2
+		blocked := w.last >= w.class.below // otherwise one purge could cover the whole class, which the loop above declined
+		if w.count >= minPurgeCount && blocked && affordable {
+			c.purges = append(c.purges, w.purge())
+		}
+	}
+	if len(c.purges) > 0 {
+		return c.chooseGarbage(kept, all, garbage, batch)
+	}
+	return journal.Op{Kind: journal.Clean, Seqs: v.singles}, len(v.singles) == batch
+}

@@ -1,0 +1,107 @@
+package queue
+
+import (
+	"math"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/agent/internal/jobs"
+)
+
+// tenantTotals keeps sums and rankings over all tenants, for status reports. A change only marks its tenant as dirty,
+// and the next query recounts the dirty tenants. The cost of a query is therefore proportional to the changes since the
+// last query, however many tenants there are.
+type tenantTotals struct {
+	dirty    []*tenant
+	runnable []int            // by level: jobs that no tenant limit holds back
+	bySize   ranking[*tenant] // tenants that have jobs, by number of jobs
+	byHeld   ranking[*tenant] // tenants that a limit holds back, by number of waiting jobs
+	byAge    ranking[*tenant] // tenants that have runnable jobs, by age of the oldest job
+	unkeyed  keyCount
+}
+
+// These constants index tenant.ranks, which holds the tenant's position in each ranking.
+const (
+	sizeRanking = iota
+	heldRanking
+	ageRanking
+	numRankings
+)
+
+func newTenantTotals(levels int) tenantTotals {
+	return tenantTotals{
+		runnable: make([]int, levels),
+		bySize:   ranking[*tenant]{which: sizeRanking},
+		byHeld:   ranking[*tenant]{which: heldRanking},
+		byAge:    ranking[*tenant]{which: ageRanking},
+		unkeyed:  keyCount{byKey: map[string]*countedKey{}},
+	}
+}
+
+// markDirty queues the tenant for the next recount, because its jobs or limits may have changed.
+func (c *tenantTotals) markDirty(t *tenant) {
+	if !t.dirty {
+		t.dirty = true
+		c.dirty = append(c.dirty, t)
+	}
+}
+
+// recount brings the totals and rankings up to date by recounting every tenant that is marked as dirty.
+func (q *Queue) recount() {
+	q.refreshLockOffers()
+	for _, t := range q.totals.dirty {
+		t.dirty = false
+		q.recountTenant(t)
+	}
+	q.totals.dirty = nil
+}
+
+// recountTenant recomputes how many of the tenant's jobs could start in each level, and updates the tenant's scores in
+// the three rankings.
+func (q *Queue) recountTenant(t *tenant) {
+	c := &q.totals
+	capacity := t.bucket.capToBurst(math.MaxInt)
+	if t.maxInFlight > 0 {
+		capacity = max(min(capacity, t.maxInFlight-t.inFlight()), 0)
+	}
+	if t.quarantined {
+		capacity = min(capacity, 1)
+	}
+	var size, held, age int64
+	for _, s := range t.shares {
+		waiting, runnable := s.waiting(), 0
+		size += int64(waiting + s.jobs.Len() - s.jobs.Count(jobs.Ready))
+		held += int64(waiting)
+		if first := s.firstRunnable(); first != 0 && waiting > 0 {
+			runnable = min(max(waiting-s.locks.Blocked(), 0), capacity)
+			capacity -= runnable
+			age = max(age, math.MaxInt64-int64(first))
+		}
+		c.runnable[s.level] += runnable - s.runnable
+		s.runnable = runnable
+	}
+	switch q.tenantLimit(t) {
+	case "":
+		held = 0
+	case api.HeldByLock:
+		held = int64(t.blocked())
+	case api.HeldBySnooze: // the job that asked for the snooze may be the tenant's only job
+		held += int64(t.sum(countLater))
+	}
+	c.bySize.set(t, size)
+	c.byHeld.set(t, held)
+	c.byAge.set(t, age)
+}
+
+// firstRunnable returns the sequence of the share's oldest job that could start, or a lower bound if that job has not
+// been read. It returns 0 if there is no such job.
+func (s *share) firstRunnable() (seq uint64) {
+	if s.awake {
+		seq = s.order
+	}
+	for _, degree := range isolationDegrees {
+		if first := s.jobs.NextReady(degree, 0); s.inLane[degree] && (seq == 0 || first < seq) {
+			seq = first
+		}
+	}
+	return seq
+}
