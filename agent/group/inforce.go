@@ -1,14 +1,19 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/fairlead/fairlead/agent/broker/bucket"
 	"github.com/fairlead/fairlead/agent/loop"
 	"github.com/fairlead/fairlead/config"
 )
+
+// replacementsAtOnce bounds the definitions that are written together. A server may sync them one by one, and the last must not time out.
+const replacementsAtOnce = 8
 
 // ownQueue is a queue as this agent's file has it.
 type ownQueue struct {
@@ -68,10 +73,8 @@ func (g *Group) review(ctx context.Context, began time.Time, edition int) error 
 		g.answerStart()
 	}
 	g.mu.Unlock()
-	for _, r := range replacements {
-		if err := g.replace(ctx, r); err != nil {
-			return err
-		}
+	if err := g.replaceAll(ctx, replacements); err != nil {
+		return err
 	}
 	if len(replacements) > 0 {
 		return g.review(ctx, began, edition)
@@ -111,6 +114,31 @@ func (g *Group) replacementsLocked() (list []replacement) {
 // the definition would change twice.
 func replaces(own stamp, d *definition, carried, outranked bool) bool {
 	return !d.same(own) && !outranked && (!carried || own.Revision > d.stamp.Revision)
+}
+
+// replaceAll puts definitions in force, several at a time, because each has a record of its own. It stops after a batch with an error,
+// and returns the first error in the order of the list.
+func (g *Group) replaceAll(ctx context.Context, list []replacement) error {
+	for len(list) > 0 {
+		// A batch is no larger than a part, so that heartbeats do not wait long behind it. A large definition goes alone.
+		n, size := 1, len(list[0].queue.record())
+		for ; n < min(replacementsAtOnce, len(list)); n++ {
+			if size += len(list[n].queue.record()); size > partBytes {
+				break
+			}
+		}
+		errs := make([]error, n)
+		var writes sync.WaitGroup
+		for i, r := range list[:n] {
+			writes.Go(func() { errs[i] = g.replace(ctx, r) })
+		}
+		writes.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+		list = list[n:]
+	}
+	return nil
 }
 
 // replace puts a definition in force, if the record is still the one that was decided on. Whatever comes of it, the next look shows
