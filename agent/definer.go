@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/fairlead/fairlead/agent/broker/streams"
 	"github.com/fairlead/fairlead/agent/group"
 	"github.com/fairlead/fairlead/agent/internal/adhoc"
@@ -136,23 +138,18 @@ func (d *definer) join(ctx context.Context) error {
 // define puts definitions into effect that are not: first the stream, then the capsules. What fails stays to be done.
 func (d *definer) define(ctx context.Context) error {
 	defs := d.a.group.Definitions()
-	if err := d.prepare(ctx, defs); err != nil {
+	due, hashes := d.notInEffect(defs)
+	survey := d.a.client.Streams.Survey(ctx, due)
+	defer survey.Close()
+	if err := d.prepare(ctx, survey, defs); err != nil {
 		return err
 	}
 	errs := []error{d.ensureEvents(ctx)} // queues that do not subscribe work without it
-	for _, def := range defs {
-		written := 0
-		for cc := range d.a.readers(def.Name) {
-			if !adhoc.Is(cc.Name) { // an ad hoc one takes what is in effect when it is made
-				written++
-			}
-		}
-		hash := fmt.Sprint(def.Hash(), " ", written) // those are only ever added
-		if d.effective[def.Name] == hash {
-			continue
-		}
-		delete(d.effective, def.Name) // a stream that could not be changed may have been
-		err := d.a.client.Streams.Ensure(ctx, def)
+	var inspections errgroup.Group
+	inspections.SetLimit(auditsAtOnce)
+	ensure := func(def config.Queue) error { return survey.Ensure(ctx, def) }
+	survey.Each(ctx, due, ensure, func(def config.Queue, err error) {
+		delete(d.effective, def.Name)                            // a stream that could not be changed may have been
 		if err == nil || errors.Is(err, streams.ErrNotChanged) { // a stream with old settings can be led too
 			d.takeover.Guard(def.Name)
 			d.a.seat(def.Name).Post(func(m *leader.Member) {
@@ -161,17 +158,39 @@ func (d *definer) define(ctx context.Context) error {
 				}
 				m.Hold(starting, "")
 			})
-			d.a.storage.Inspect(ctx, def.Name)
+			inspections.Go(func() error {
+				d.a.storage.Inspect(ctx, def.Name)
+				return nil
+			})
 		}
 		if err != nil {
 			errs = append(errs, err)
-			continue
+			return
 		}
 		d.a.defineReaders(def)
-		d.effective[def.Name] = hash
-	}
-	d.a.reviewBackOff() // a queue may have got a lease, or have none any more
+		d.effective[def.Name] = hashes[def.Name]
+	})
+	_ = inspections.Wait() // lookAtStreams repeats an inspection that failed
+	d.a.reviewBackOff()    // a queue may have got a lease, or have none any more
 	return errors.Join(errs...)
+}
+
+// notInEffect returns the definitions that are not in effect, and by queue the value that d.effective gets once they are.
+func (d *definer) notInEffect(defs []config.Queue) (due []config.Queue, hashes map[string]string) {
+	hashes = map[string]string{}
+	for _, def := range defs {
+		written := 0
+		for cc := range d.a.readers(def.Name) {
+			if !adhoc.Is(cc.Name) { // an ad hoc one takes what is in effect when it is made
+				written++
+			}
+		}
+		hashes[def.Name] = fmt.Sprint(def.Hash(), " ", written) // those are only ever added
+		if d.effective[def.Name] != hashes[def.Name] {
+			due = append(due, def)
+		}
+	}
+	return due, hashes
 }
 
 // defineReaders has the capsules of a queue follow a definition. None comes or goes meanwhile.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -48,7 +49,14 @@ func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues 
 	}
 	defer client.Close()
 	client.Streams.Recreate = queues
-	if err := client.Streams.CheckDomains(ctx, cfg.Queues); err != nil {
+	return setUp(ctx, client, cfg, log)
+}
+
+// setUp does the work of [Setup] on a connection.
+func setUp(ctx context.Context, client *broker.Client, cfg *config.Config, log hclog.Logger) error {
+	survey := client.Streams.Survey(ctx, cfg.Queues)
+	defer survey.Close()
+	if err := survey.CheckDomains(ctx, cfg.Queues); err != nil {
 		return fmt.Errorf("%w: %w", ErrBroker, err)
 	}
 	if err := client.Streams.EnsureBucket(ctx, cfg.Coordination); err != nil {
@@ -58,13 +66,21 @@ func Recreate(ctx context.Context, cfg *config.Config, log hclog.Logger, queues 
 	if cfg.Events != nil {
 		errs = append(errs, client.Streams.EnsureEvents(ctx))
 	}
-	for _, q := range cfg.Queues {
-		if err := client.Streams.Ensure(ctx, q); err != nil {
-			errs = append(errs, err)
-		} else if err := client.Streams.AllowGroups(ctx, q.Name); err != nil { // agents do it when it pays, unless they may not
-			log.Warn("publishes will not be able to share the server's syncs", "queue", q.Name, "error", err)
+	var ungrouped sync.Map // queue name -> why its stream takes no atomic batches
+	survey.Each(ctx, cfg.Queues, func(q config.Queue) error {
+		if err := survey.Ensure(ctx, q); err != nil {
+			return err
 		}
-	}
+		if err := survey.AllowGroups(ctx, q); err != nil { // agents do it when it pays, unless they may not
+			ungrouped.Store(q.Name, err)
+		}
+		return nil
+	}, func(q config.Queue, err error) {
+		errs = append(errs, err)
+		if why, ok := ungrouped.Load(q.Name); ok {
+			log.Warn("publishes will not be able to share the server's syncs", "queue", q.Name, "error", why)
+		}
+	})
 	if errors.Join(errs...) == nil { // last, because the queues need the account's streams and bytes more
 		errs = append(errs, client.Streams.SetUpSchedules(ctx, cfg.Queues))
 	}

@@ -151,14 +151,14 @@ func (d *definer) ensureBucket(ctx context.Context) error {
 }
 
 // prepare does what must precede the streams of new definitions. An agent whose prefix another domain uses does not start.
-func (d *definer) prepare(ctx context.Context, defs []config.Queue) error {
+func (d *definer) prepare(ctx context.Context, survey *streams.Survey, defs []config.Queue) error {
 	var added []config.Queue
 	for _, def := range defs {
 		if _, known := d.a.applied.Load(def.Name); !known {
 			added = append(added, def)
 		}
 	}
-	if err := d.a.client.Streams.CheckDomains(ctx, added); err != nil {
+	if err := survey.CheckDomains(ctx, added); err != nil {
 		if !closed(d.ready) {
 			d.a.die(fmt.Errorf("%w: %w", ErrBroker, err))
 		}

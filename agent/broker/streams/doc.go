@@ -25,6 +25,7 @@
 //   - No change of a definition drops messages that were accepted.
 //   - A new subscription starts with the next event. A changed one continues with the first event that it has not copied.
 //   - [Streams.Check] makes, changes and stores nothing.
+//   - A [Survey] reads many streams at once. Sizes, errors and their order are those of setting up one queue after the other.
 //   - Any number of agents can do this at once with the same definition.
 //
 // # Non-guarantees

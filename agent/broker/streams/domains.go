@@ -24,15 +24,22 @@ const echoWait = 300 * time.Millisecond
 // CheckDomains returns an error that wraps [ErrSharedPrefix] if another domain has one of the queues. It is for the start, and takes
 // no time on a server without a domain that has the queues already.
 func (s *Streams) CheckDomains(ctx context.Context, queues []config.Queue) error {
+	v := s.survey(ctx, queues, nil)
+	defer v.Close()
+	return v.CheckDomains(ctx, queues)
+}
+
+// CheckDomains is [Streams.CheckDomains] for queues of the survey.
+func (v *Survey) CheckDomains(ctx context.Context, queues []config.Queue) error {
+	s := v.s
 	inDomain := s.wire.NC.Domain() != "" || s.wire.NC.Current().ConnectedDomain() != ""
 	errs := make([]error, len(queues))
 	var all sync.WaitGroup
 	for i, q := range queues {
-		all.Go(func() {
-			if inDomain || s.lacksJournal(ctx, q.Name) {
-				errs[i] = s.CheckDomain(ctx, q.Name)
-			}
-		})
+		// The probes need no bound. They do not go to the JetStream API, and they spend their time waiting for an echo.
+		if journal := v.stream(s.names.Journal(q.Name)); inDomain || journal.missing {
+			all.Go(func() { errs[i] = s.checkDomain(ctx, q.Name, journal.info != nil) })
+		}
 	}
 	all.Wait()
 	return errors.Join(errs...)
@@ -40,11 +47,16 @@ func (s *Streams) CheckDomains(ctx context.Context, queues []config.Queue) error
 
 // CheckDomain returns an error that wraps [ErrSharedPrefix] if more journals answer on a queue's subject than this domain has.
 func (s *Streams) CheckDomain(ctx context.Context, queue string) error {
+	return s.checkDomain(ctx, queue, false)
+}
+
+// checkDomain is CheckDomain with one request less if the caller has just seen the journal in this domain.
+func (s *Streams) checkDomain(ctx context.Context, queue string, hasJournal bool) error {
 	if s.Fixed && s.Follows {
 		return nil // it has no right to that subject
 	}
 	for range 2 { // an old and a new stream leader can both answer once
-		if n := s.journalsAnswering(ctx, queue); n == 0 || n == 1 && !s.lacksJournal(ctx, queue) {
+		if n := s.journalsAnswering(ctx, queue); n == 0 || n == 1 && (hasJournal || !s.lacksJournal(ctx, queue)) {
 			return nil
 		}
 	}

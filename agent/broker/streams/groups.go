@@ -22,6 +22,9 @@ type Groups struct {
 	PerKey  bool // it limits the messages of a subject
 }
 
+// lacking reports whether atomic batches would help, and are not allowed yet.
+func (g Groups) lacking() bool { return g.Help && !g.Allowed }
+
 // Groups describes the stream of a queue.
 func (s *Streams) Groups(ctx context.Context, queue string) (Groups, error) {
 	stream, err := s.wire.Stream(ctx, s.names.Stream(queue))
@@ -45,7 +48,7 @@ func (s *Streams) AllowGroups(ctx context.Context, queue string) error {
 		return err
 	}
 	c := stream.CachedInfo().Config
-	if g := groupsOf(c); !g.Help || g.Allowed {
+	if !groupsOf(c).lacking() {
 		return nil
 	}
 	if s.Fixed {

@@ -44,15 +44,33 @@ func (s *Streams) EnsureSchedules(ctx context.Context, q config.Queue) error {
 // SetUpSchedules creates the schedule streams for agents that may not. A queue without limits.max_schedules_per_key may never use its
 // stream, so it gets one only if this identity may create it and the account does not ration streams.
 func (s *Streams) SetUpSchedules(ctx context.Context, queues []config.Queue) error {
-	var errs []error
-	a, err := s.account(ctx)
+	var streams []string
 	for _, q := range queues {
-		if q.Limits.MaxSchedulesPerKey > 0 {
-			errs = append(errs, s.EnsureSchedules(ctx, q))
-		} else {
-			s.offerSchedules(ctx, q, err == nil && !a.allowance(s.schedules(q).fresh()).rationed())
-		}
+		streams = append(streams, s.names.ScheduleStream(q.Name))
 	}
+	v := s.survey(ctx, nil, streams)
+	defer v.Close()
+	a, err := s.account(ctx)
+	create := func(q config.Queue) bool { return err == nil && !a.allowance(s.schedules(q).fresh()).rationed() }
+	independent := func(q config.Queue) bool { return v.newAndUnsized(s.schedules(q)) }
+	var errs []error
+	s.inBatches(ctx, queues, independent, func(q config.Queue) error {
+		switch p := s.schedules(q); {
+		case v.matches(p):
+			return nil
+		case q.Limits.MaxSchedulesPerKey > 0:
+			return s.EnsureSchedules(ctx, q)
+		case v.stream(p.name).missing && !create(q):
+			return nil
+		}
+		return s.offerSchedules(ctx, q, create(q))
+	}, func(q config.Queue, err error) {
+		if q.Limits.MaxSchedulesPerKey > 0 {
+			errs = append(errs, err)
+		} else if err != nil {
+			s.log.Warn("the stream for schedules could not be set up; the queue works without it", "queue", q.Name, "error", err)
+		}
+	})
 	return errors.Join(errs...)
 }
 
@@ -62,15 +80,13 @@ func (a allowance) rationed() bool {
 }
 
 // offerSchedules updates a schedule stream that the queue can do without, and creates it if create is true.
-func (s *Streams) offerSchedules(ctx context.Context, q config.Queue, create bool) {
+func (s *Streams) offerSchedules(ctx context.Context, q config.Queue, create bool) error {
 	name := s.names.ScheduleStream(q.Name)
 	done := s.wire.Optional(rights.Publish, "$JS.API.STREAM.INFO."+name)
 	_, err := s.wire.Stream(ctx, name)
 	done()
 	if missing := errors.Is(err, jetstream.ErrStreamNotFound); errors.Is(err, nats.ErrPermissionViolation) || missing && !create {
-		return
+		return nil
 	}
-	if err := s.EnsureSchedules(ctx, q); err != nil {
-		s.log.Warn("the stream for schedules could not be set up; the queue works without it", "queue", q.Name, "error", err)
-	}
+	return s.EnsureSchedules(ctx, q)
 }

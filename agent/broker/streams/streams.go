@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -53,10 +54,7 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 	if s.Fixed {
 		return s.look(ctx, q)
 	}
-	for _, p := range s.plans(q) {
-		if p.name == s.names.ScheduleStream(q.Name) {
-			continue // the queue works without it; see EnsureSchedules
-		}
+	for _, p := range s.requiredPlans(q) {
 		if p.name == s.names.Stream(q.Name) && len(q.Subscribe) > 0 {
 			next, err := s.nextEvent(ctx)
 			if err != nil {
@@ -72,6 +70,11 @@ func (s *Streams) Ensure(ctx context.Context, q config.Queue) error {
 		}
 	}
 	return nil
+}
+
+// requiredPlans lists the streams of a queue without that of its schedules. The queue works without it; see EnsureSchedules.
+func (s *Streams) requiredPlans(q config.Queue) []plan {
+	return slices.DeleteFunc(s.plans(q), func(p plan) bool { return p.name == s.names.ScheduleStream(q.Name) })
 }
 
 // look returns an error unless the queue has its stream and its journal, and notes whether its stream is what the definition says.
@@ -119,7 +122,8 @@ type plan struct {
 	name string
 	set  func(*jetstream.StreamConfig) // sets what Fairlead decides
 	size size
-	// adjust, unless nil, can change what an existing stream becomes, in view of its state.
+	// adjust, unless nil, can change what an existing stream becomes, in view of its state. If it can change a stream that already has
+	// the planned configuration, Survey.upToDate must know when.
 	adjust func(ctx context.Context, have *jetstream.StreamInfo, want *jetstream.StreamConfig) error
 	// witness, unless nil, can refuse the creation of the stream. It returns the first_seq setting of an earlier one, or 0.
 	witness func(ctx context.Context) (origin uint64, err error)

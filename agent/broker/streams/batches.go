@@ -1,0 +1,95 @@
+package streams
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fairlead/fairlead/agent/broker/rights"
+	"github.com/fairlead/fairlead/agent/broker/wire"
+	"github.com/fairlead/fairlead/config"
+)
+
+// Streams are changed for one queue after the other, in the order of the configuration, wherever that order can matter:
+//
+//   - A default size is a share of what the earlier streams have left.
+//   - When bytes or streams run out, the later queues must be the ones that fail.
+//   - A single server checks its limits before it registers a stream, so concurrent requests could exceed them together.
+//   - A source can be the stream of an earlier queue, and all subscriptions share the event stream.
+//
+// None of this applies to new streams without sizes or sources, in an account without such limits. Those are created in batches.
+
+const (
+	// largestBatch bounds the queues that are created together. A server has at most 16 workers for its JetStream API.
+	largestBatch = 16
+	// batchTime is how long a batch should take. The server may create one stream at a time, so that a request waits for the whole
+	// batch. That must stay well within the shortest timeout.
+	batchTime = wire.AnswerWait / 2
+)
+
+// Each calls setUp for each queue, and then report with its result. It calls report in the order of the queues, on the caller's
+// goroutine. Calls of setUp overlap only for new queues whose order cannot matter.
+func (v *Survey) Each(ctx context.Context, queues []config.Queue, setUp func(config.Queue) error, report func(config.Queue, error)) {
+	independent := func(q config.Queue) bool {
+		return !v.s.Fixed && len(q.Sources) == 0 && len(q.Subscribe) == 0 && v.newAndUnsized(v.s.requiredPlans(q)...)
+	}
+	v.s.inBatches(ctx, queues, independent, setUp, report)
+}
+
+// newAndUnsized reports whether all of some streams are missing, and will reserve no bytes.
+func (v *Survey) newAndUnsized(plans ...plan) bool {
+	return !slices.ContainsFunc(plans, func(p plan) bool { return p.size.configured > 0 || !v.stream(p.name).missing })
+}
+
+// inBatches calls setUp concurrently for neighbouring independent queues, and alone for any other. The first batch has one queue, and
+// the time of each batch decides the size of the next. A failure starts again with one queue.
+func (s *Streams) inBatches(ctx context.Context, queues []config.Queue, independent func(config.Queue) bool, setUp func(config.Queue) error, report func(config.Queue, error)) {
+	limits := sync.OnceValues(func() (account, error) {
+		defer s.wire.Optional(rights.Publish, "$JS.API.INFO")()
+		return s.account(ctx)
+	})
+	joins := func(q config.Queue) bool {
+		if !independent(q) {
+			return false
+		}
+		a, err := limits()
+		return err == nil && a.allowance(s.queue(q).fresh()).unlimited()
+	}
+	for most := 1; len(queues) > 0; {
+		n := 1
+		for n < min(most, len(queues)) && joins(queues[n-1]) && joins(queues[n]) {
+			n++
+		}
+		measured := independent(queues[0]) // other queues may need no write, so their time says nothing about the disk
+		errs, began := make([]error, n), time.Now()
+		var batch errgroup.Group
+		for i, q := range queues[:n] {
+			batch.Go(func() error {
+				errs[i] = setUp(q)
+				return errs[i]
+			})
+		}
+		if batch.Wait() != nil {
+			most = 1
+		} else if measured {
+			most = nextBatch(n, time.Since(began))
+		}
+		for i, q := range queues[:n] {
+			report(q, errs[i])
+		}
+		queues = queues[n:]
+	}
+}
+
+// nextBatch returns how many queues fit into batchTime, if n queues took some time and none of their work overlapped.
+func nextBatch(n int, took time.Duration) int {
+	fitting := time.Duration(n) * batchTime / max(took, 1)
+	return int(min(max(fitting, 1), largestBatch))
+}
+
+// unlimited reports whether the account limits neither the number of these streams nor their bytes.
+func (a allowance) unlimited() bool { return a.allowed && !a.rationed() && a.free == math.MaxInt64 }
