@@ -7,8 +7,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// member follows names with dots between through objects.
-func member(value gjson.Result, path string) gjson.Result {
+// findByNames follows names with dots between through objects.
+func findByNames(value gjson.Result, path string) gjson.Result {
 	for name := range strings.SplitSeq(path, ".") {
 		if !value.IsObject() {
 			return gjson.Result{}
@@ -20,8 +20,8 @@ func member(value gjson.Result, path string) gjson.Result {
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
-// element follows a path as other tools write it: $.a[0]['b'], .a[0].b, a.0.b or /a/0/b.
-func element(value gjson.Result, path string) gjson.Result {
+// findByPath follows a path as other tools write it: $.a[0]['b'], .a[0].b, a.0.b or /a/0/b.
+func findByPath(value gjson.Result, path string) gjson.Result {
 	var steps []string
 	if pointer, ok := strings.CutPrefix(path, "/"); ok {
 		for step := range strings.SplitSeq(pointer, "/") {

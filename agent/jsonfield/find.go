@@ -15,7 +15,7 @@ var ErrTooLong = errors.New("the value is too long")
 // Find returns the string, number or boolean at a path, as text: a string without its quotes and escapes, a number as it is
 // written. It is "" when there is no such field, or when that is null, an object, an array or the empty string, and when
 // the text is no JSON object. The error is ErrTooLong for a value of more than most bytes, and ErrTooDeep.
-func Find(text []byte, path string, most int) (string, error) {
+func Find(text []byte, path string, maxBytes int) (string, error) {
 	if Deeper(text, MaxDepth) { // first, because validation recurses
 		return "", ErrTooDeep
 	}
@@ -26,9 +26,9 @@ func Find(text []byte, path string, most int) (string, error) {
 		}
 	}
 	root := gjson.ParseBytes(text)
-	value := member(root, path)
+	value := findByNames(root, path)
 	if !value.Exists() { // literal names come first: one may well begin with $
-		value = element(root, path)
+		value = findByPath(root, path)
 	}
 	if value.Type == gjson.Null || value.Type == gjson.JSON {
 		return "", nil
@@ -37,7 +37,7 @@ func Find(text []byte, path string, most int) (string, error) {
 	if value.Type == gjson.Number {
 		found = value.Raw
 	}
-	if len(found) > most {
+	if len(found) > maxBytes {
 		return "", ErrTooLong
 	}
 	return found, nil

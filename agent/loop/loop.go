@@ -9,13 +9,13 @@ import (
 // Loop runs functions one after the other on a goroutine of its own. Its methods are safe for several
 // goroutines.
 type Loop struct {
-	mu     sync.Mutex
-	mail   []func()
-	woken  bool // a signal was sent for the mail
-	closed bool
-	wake   chan struct{} // written by Post, read by run
-	soon   []func()      // owned by run
-	done   chan struct{}
+	mu      sync.Mutex
+	pending []func()
+	woken   bool // a signal was sent for the mail
+	closed  bool
+	wake    chan struct{} // written by Post, read by run
+	soon    []func()      // owned by run
+	done    chan struct{}
 }
 
 // New starts a loop. Close ends it.
@@ -37,7 +37,7 @@ func (l *Loop) post(f func(), wake bool) bool {
 		l.mu.Unlock()
 		return false
 	}
-	l.mail = append(l.mail, f)
+	l.pending = append(l.pending, f)
 	wake = wake && !l.woken
 	l.woken = l.woken || wake
 	l.mu.Unlock()
@@ -74,27 +74,27 @@ func (l *Loop) Done() <-chan struct{} { return l.done }
 
 func (l *Loop) run() {
 	defer close(l.done)
-	var spare []func()
+	var reusable []func()
 	for range l.wake {
 		for late := false; ; {
 			l.mu.Lock()
-			mail, closed := l.mail, l.closed
-			if len(mail) > 0 {
-				l.mail, l.woken = spare[:0], false
+			batch, closed := l.pending, l.closed
+			if len(batch) > 0 {
+				l.pending, l.woken = reusable[:0], false
 			}
 			l.mu.Unlock()
-			if len(mail) == 0 && len(l.soon) == 0 {
+			if len(batch) == 0 && len(l.soon) == 0 {
 				if closed {
 					return
 				}
 				break
 			}
-			if len(mail) > 0 {
-				for i, f := range mail {
+			if len(batch) > 0 {
+				for i, f := range batch {
 					f()
-					mail[i] = nil
+					batch[i] = nil
 				}
-				spare = mail
+				reusable = batch
 				if late = !late; late {
 					continue // what came meanwhile goes first, once: more may come for ever
 				}

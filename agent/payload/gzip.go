@@ -29,11 +29,11 @@ var writers = sync.Pool{New: func() any {
 
 // Compress returns data compressed, in memory of its own; false when that would save less than overhead bytes.
 func Compress(data []byte, overhead int) ([]byte, bool) {
-	most := len(data) - overhead
-	if most <= 0 {
+	limit := len(data) - overhead
+	if limit <= 0 {
 		return nil, false
 	}
-	out := &bounded{most: most, buf: make([]byte, 0, min(most, 512+len(data)/4))}
+	out := &boundedBuffer{limit: limit, buf: make([]byte, 0, min(limit, 512+len(data)/4))}
 	w, _ := writers.Get().(*gzip.Writer)
 	defer func() {
 		w.Reset(io.Discard) // a pooled writer must not keep the payload alive
@@ -48,28 +48,28 @@ func Compress(data []byte, overhead int) ([]byte, bool) {
 
 var errFull = errors.New("compression does not make the payload smaller")
 
-// bounded is a buffer that refuses writes beyond a limit.
-type bounded struct {
-	buf  []byte
-	most int
+// boundedBuffer is a buffer that refuses writes beyond a limit.
+type boundedBuffer struct {
+	buf   []byte
+	limit int
 }
 
 // Write implements io.Writer.
-func (b *bounded) Write(p []byte) (int, error) {
-	if len(b.buf)+len(p) >= b.most {
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if len(b.buf)+len(p) >= b.limit {
 		return 0, errFull
 	}
 	b.buf = append(b.buf, p...)
 	return len(p), nil
 }
 
-// source is a reader of compressed payloads, to be used again.
-type source struct {
+// decompressor is a reader of compressed payloads, to be used again.
+type decompressor struct {
 	in bytes.Reader
 	gz gzip.Reader
 }
 
-var sources = sync.Pool{New: func() any { return new(source) }}
+var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
 
 // Expand returns the decompressed data, in memory of its own. limit is how many bytes that may have; a limit of 0 or
 // less, and one above [Most], is Most. Errors wrap [ErrDamaged] or [ErrTooLarge].
@@ -77,16 +77,16 @@ func Expand(data []byte, limit int64) ([]byte, error) {
 	if limit <= 0 || limit > Most {
 		limit = Most
 	}
-	s, _ := sources.Get().(*source)
+	s, _ := decompressors.Get().(*decompressor)
 	defer func() {
 		s.in.Reset(nil)
-		sources.Put(s)
+		decompressors.Put(s)
 	}()
 	s.in.Reset(data)
 	if err := s.gz.Reset(&s.in); err != nil {
-		return nil, damaged(err)
+		return nil, wrapDamaged(err)
 	}
-	out := make([]byte, 0, firstSize(data, limit))
+	out := make([]byte, 0, initialCapacity(data, limit))
 	for {
 		n, err := s.gz.Read(out[len(out):cap(out)])
 		out = out[:len(out)+n]
@@ -96,29 +96,29 @@ func Expand(data []byte, limit int64) ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return out, nil
 		case err != nil:
-			return nil, damaged(err)
+			return nil, wrapDamaged(err)
 		case len(out) == cap(out):
 			out = grow(out, limit)
 		}
 	}
 }
 
-func damaged(err error) error {
+func wrapDamaged(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF // nothing at all is not whole either
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// firstSize is how much room to make at first: what the payload's end says that it needs, as far as that is believable
+// initialCapacity is how much room to make at first: what the payload's end says that it needs, as far as that is believable
 // before anything was read. One byte more, because only reading on shows the end.
-func firstSize(data []byte, limit int64) int64 {
-	const tail, few, ratio = 4, 4 << 10, 16
+func initialCapacity(data []byte, limit int64) int64 {
+	const tail, minCapacity, ratio = 4, 4 << 10, 16
 	if len(data) < tail {
-		return few
+		return minCapacity
 	}
-	said := int64(binary.LittleEndian.Uint32(data[len(data)-tail:]))
-	return min(said, limit, few+ratio*int64(len(data))) + 1
+	declared := int64(binary.LittleEndian.Uint32(data[len(data)-tail:]))
+	return min(declared, limit, minCapacity+ratio*int64(len(data))) + 1
 }
 
 // grow makes room for as much again, but for no more than a byte over the limit, which shows that it is passed.

@@ -14,17 +14,17 @@ type Setting struct {
 }
 
 // Listen opens the address, host:port. Errors say what to do; one that wraps [ErrInUse] means that another process has it.
-func Listen(address string, of Setting) (net.Listener, error) {
+func Listen(address string, setting Setting) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	switch {
 	case err == nil:
 		return l, nil
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf(`%w: %s. Another agent may be running on this host. Set %s to another address, or to "" to run without %s`, ErrInUse, address, of.Name, of.Without)
+		return nil, fmt.Errorf(`%w: %s. Another agent may be running on this host. Set %s to another address, or to "" to run without %s`, ErrInUse, address, setting.Name, setting.Without)
 	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("ports below 1024 need extra privileges (%w): set %s to another address", err, of.Name)
+		return nil, fmt.Errorf("ports below 1024 need extra privileges (%w): set %s to another address", err, setting.Name)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return nil, fmt.Errorf("the agent cannot listen on an IP address that does not belong to this machine (%w). To listen on all interfaces, set %s to :PORT", err, of.Name)
+		return nil, fmt.Errorf("the agent cannot listen on an IP address that does not belong to this machine (%w). To listen on all interfaces, set %s to :PORT", err, setting.Name)
 	}
-	return nil, fmt.Errorf("the agent cannot listen on the address in %s: %w", of.Name, err)
+	return nil, fmt.Errorf("the agent cannot listen on the address in %s: %w", setting.Name, err)
 }

@@ -30,7 +30,7 @@ type Server struct {
 }
 
 // Serve starts to answer requests on l, until Stop closes it. If l fails before, the log says lost.
-func Serve(l net.Listener, h http.Handler, b Bounds, logger hclog.Logger, lost string) *Server {
+func Serve(l net.Listener, h http.Handler, b Bounds, logger hclog.Logger, failureMessage string) *Server {
 	s := &Server{listener: l}
 	var open atomic.Int64
 	s.http = &http.Server{
@@ -53,7 +53,7 @@ func Serve(l net.Listener, h http.Handler, b Bounds, logger hclog.Logger, lost s
 	}
 	s.work.Go(func() {
 		if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
-			logger.Error(lost, "address", l.Addr().String(), "error", err)
+			logger.Error(failureMessage, "address", l.Addr().String(), "error", err)
 		}
 	})
 	return s

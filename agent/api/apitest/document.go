@@ -17,8 +17,8 @@ import (
 
 type object = map[string]any
 
-// place is where the compiler finds the file's schemas.
-const place = "openapi.json"
+// resourceName is where the compiler finds the file's schemas.
+const resourceName = "openapi.json"
 
 // A Document is the file. It is safe for several goroutines.
 type Document struct {
@@ -102,7 +102,7 @@ func resolve(node any, components object) (err error) {
 func (d *Document) read(root object) error {
 	for name, s := range d.Schemas {
 		if name != "ErrorBody" {
-			tighten(s)
+			forbidUnknownFields(s)
 		}
 	}
 	text, err := json.Marshal(root)
@@ -122,7 +122,7 @@ func (d *Document) read(root object) error {
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft2020)
 	c.AssertFormat()
-	if err := c.AddResource(place, doc); err != nil {
+	if err := c.AddResource(resourceName, doc); err != nil {
 		return err
 	}
 	var pointers []string
@@ -139,28 +139,28 @@ func (d *Document) read(root object) error {
 			d.Operations = append(d.Operations, op)
 			for status, a := range op.Answers {
 				for kind := range a.Content {
-					pointers = append(pointers, op.body(status, kind))
+					pointers = append(pointers, op.schemaPointer(status, kind))
 				}
 			}
 		}
 	}
 	for _, p := range pointers {
-		if d.compiled[p], err = c.Compile(place + strings.NewReplacer("{", "%7B", "}", "%7D").Replace(p)); err != nil {
+		if d.compiled[p], err = c.Compile(resourceName + strings.NewReplacer("{", "%7B", "}", "%7D").Replace(p)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// tighten has a schema refuse members that it does not have, but for those of errors, to which a call may add some.
-func tighten(node any) {
+// forbidUnknownFields has a schema refuse members that it does not have, but for those of errors, to which a call may add some.
+func forbidUnknownFields(node any) {
 	o, ok := node.(object)
 	if !ok {
 		return
 	}
 	for key, inner := range o {
 		if key != "error" {
-			tighten(inner)
+			forbidUnknownFields(inner)
 		}
 	}
 	if o["properties"] != nil && o["type"] == "object" && o["additionalProperties"] == nil {
@@ -168,8 +168,8 @@ func tighten(node any) {
 	}
 }
 
-// body points to the schema of an answer's body.
-func (o Operation) body(status, kind string) string {
+// schemaPointer points to the schema of an answer's body.
+func (o Operation) schemaPointer(status, kind string) string {
 	escape := strings.NewReplacer("~", "~0", "/", "~1").Replace
 	return fmt.Sprintf("#/paths/%s/%s/responses/%s/content/%s/schema", escape(o.Path), strings.ToLower(o.Method), status, escape(kind))
 }
@@ -210,11 +210,11 @@ func (d *Document) Check(method, path string, status int, contentType string, bo
 	if !ok {
 		return fmt.Errorf("apitest: there is no %s %s", method, path)
 	}
-	where, said := fmt.Sprintf("apitest: %s %s, status %d", method, path, status), strconv.Itoa(status)
-	if _, ok := op.Answers[said]; !ok && status >= 400 {
-		said = "default"
+	where, response := fmt.Sprintf("apitest: %s %s, status %d", method, path, status), strconv.Itoa(status)
+	if _, ok := op.Answers[response]; !ok && status >= 400 {
+		response = "default"
 	}
-	a, ok := op.Answers[said]
+	a, ok := op.Answers[response]
 	kind, _, _ := strings.Cut(contentType, ";")
 	_, anything := a.Content["*/*"]
 	_, listed := a.Content[kind]
@@ -231,7 +231,7 @@ func (d *Document) Check(method, path string, status int, contentType string, bo
 	case !lines && kind != "application/json":
 		return nil
 	}
-	if err := d.Validate(op.body(said, kind), lines, body); err != nil {
+	if err := d.Validate(op.schemaPointer(response, kind), lines, body); err != nil {
 		return fmt.Errorf("%s: %w\n%s", where, err, body)
 	}
 	return nil

@@ -33,18 +33,18 @@ func Queues(name string) ([]string, error) {
 }
 
 // Replaces reports whether a capsule of the file has exactly these queues, and so serves in place of an ad hoc one.
-func Replaces(written *config.Capsule, queues []string) bool {
-	return len(written.Queues) == len(queues) && !slices.ContainsFunc(queues, func(queue string) bool { return !slices.Contains(written.Queues, queue) })
+func Replaces(configured *config.Capsule, queues []string) bool {
+	return len(configured.Queues) == len(queues) && !slices.ContainsFunc(queues, func(queue string) bool { return !slices.Contains(configured.Queues, queue) })
 }
 
 // Capsule returns the settings of the capsule for a result of [Queues]. [Parts] has its consumer priorities.
-func Capsule(written []config.Capsule, queues []string) config.Capsule {
+func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	c := config.NewCapsule(api.QueuesPrefix+strings.Join(queues, ","), queues...)
 	c.Order = config.OrderTurns
 	var longest time.Duration
-	for i := range written {
-		if slices.ContainsFunc(written[i].Queues, func(queue string) bool { return slices.Contains(queues, queue) }) {
-			longest = max(longest, written[i].Lease)
+	for i := range configured {
+		if slices.ContainsFunc(configured[i].Queues, func(queue string) bool { return slices.Contains(queues, queue) }) {
+			longest = max(longest, configured[i].Lease)
 		}
 	}
 	if longest > 0 {
@@ -55,9 +55,9 @@ func Capsule(written []config.Capsule, queues []string) config.Capsule {
 
 // Parts splits a capsule by consumer priority, into capsules of the same name. For each queue, it has the lowest priority that the file
 // gives to a capsule of that queue: an agent that stands by for one queue need not do so for the next.
-func Parts(written []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
+func Parts(configured []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
 	for _, queue := range whole.Queues {
-		priority := lowestPriority(written, queue)
+		priority := lowestPriority(configured, queue)
 		i := slices.IndexFunc(parts, func(part config.Capsule) bool { return part.ConsumerPriority == priority })
 		if i < 0 {
 			i, parts = len(parts), append(parts, whole)
@@ -68,11 +68,11 @@ func Parts(written []config.Capsule, whole config.Capsule) (parts []config.Capsu
 	return parts
 }
 
-func lowestPriority(written []config.Capsule, queue string) int {
+func lowestPriority(configured []config.Capsule, queue string) int {
 	lowest := math.MaxInt
-	for i := range written {
-		if slices.Contains(written[i].Queues, queue) {
-			lowest = min(lowest, written[i].ConsumerPriority)
+	for i := range configured {
+		if slices.Contains(configured[i].Queues, queue) {
+			lowest = min(lowest, configured[i].ConsumerPriority)
 		}
 	}
 	if lowest == math.MaxInt {

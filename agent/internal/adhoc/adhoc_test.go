@@ -9,7 +9,7 @@ import (
 )
 
 func TestACapsuleTakesAfterThoseOfTheFile(t *testing.T) {
-	written := []config.Capsule{
+	configured := []config.Capsule{
 		{Name: "fast", Queues: []string{"a", "c"}, ConsumerPriority: 10, Lease: time.Second},
 		{Name: "spare", Queues: []string{"a", "b"}, ConsumerPriority: -1, Lease: 5 * time.Second},
 		{Name: "other", Queues: []string{"d"}, Lease: time.Hour},
@@ -18,12 +18,12 @@ func TestACapsuleTakesAfterThoseOfTheFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole := Capsule(written, queues)
+	whole := Capsule(configured, queues)
 	if whole.Name != "queues:a,b,c" || whole.Lease != 5*time.Second || whole.Order != config.OrderTurns || !whole.FollowsSlots {
 		t.Errorf("the capsule is %+v", whole)
 	}
 	got := ""
-	for _, part := range Parts(written, whole) {
+	for _, part := range Parts(configured, whole) {
 		got += fmt.Sprintln(part.Name, part.Queues, part.ConsumerPriority)
 	}
 	if want := "queues:a,b,c [a b] -1\nqueues:a,b,c [c] 10\n"; got != want {

@@ -5,13 +5,13 @@ import "cmp"
 // checkpoint is a line's own ledger, which costs no memory per message. When as many messages up to a sequence have left as were
 // counted there, none can have been skipped.
 type checkpoint struct {
-	cleared uint64 // no message of the line waits below it
-	upTo    uint64
-	owed    int // messages up to upTo that still wait
+	cleared   uint64 // no message of the line waits below it
+	upTo      uint64
+	remaining int // messages up to upTo that still wait
 }
 
 // Cleared returns the sequence below which the reads and the stream's leader agree that no message of a class waits.
-func (b *Backlog) Cleared(c *Class) uint64 { return c.ledger.cleared(b.Begin(c)) }
+func (b *Backlog) Cleared(c *Class) uint64 { return c.expected.clearedBelow(b.Begin(c)) }
 
 // LineCleared is like [Backlog.Cleared] for one line. nil is a line that was dropped, which takes the same agreement.
 func (b *Backlog) LineCleared(l *Line) uint64 {
@@ -20,7 +20,7 @@ func (b *Backlog) LineCleared(l *Line) uint64 {
 		return below
 	}
 	if l.waiting != 0 {
-		below = l.due.cleared
+		below = l.checkpoint.cleared
 	}
 	if bound, ok := l.Bound(); ok {
 		below = min(below, bound)
@@ -32,7 +32,7 @@ func (b *Backlog) LineCleared(l *Line) uint64 {
 func (b *Backlog) Audit(floor uint64) {
 	b.floor = floor
 	for _, c := range b.classes {
-		if begin := b.Begin(c); b.listed && c.ledger.disputes(begin) {
+		if begin := b.Begin(c); b.listed && c.expected.contradicts(begin) {
 			c.disputed = max(c.disputed, begin)
 		}
 	}
@@ -45,13 +45,13 @@ func (b *Backlog) TakeWriteOff() bool {
 	return wroteOff
 }
 
-// search adds the next read of a class's disputed range.
-func (b *Backlog) search(reads []Read, c *Class) []Read {
+// appendSearchRead adds the next read of a class's disputed range.
+func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
 	if c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
 		return reads
 	}
-	from := b.nextWaiting(max(c.ledger.cleared(c.disputed), b.floor, 1), c.disputed)
-	c.ledger.search(min(from, c.disputed))
+	from := b.nextWaiting(max(c.expected.clearedBelow(c.disputed), b.floor, 1), c.disputed)
+	c.expected.markSearched(min(from, c.disputed))
 	if from >= c.disputed {
 		b.wroteOff = b.wroteOff || !c.recovered
 		c.disputed, c.recovered = 0, false
@@ -61,19 +61,19 @@ func (b *Backlog) search(reads []Read, c *Class) []Read {
 	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Last: c.disputed - 1, Sure: true, upTo: c.disputed - 1, class: c})
 }
 
-// gotSearch takes the answer of the stream's leader, and puts a skipped message in its place in the window.
-func (b *Backlog) gotSearch(r *Read, items []Item, complete bool) {
+// handleSearchRead takes the answer of the stream's leader, and puts a skipped message in its place in the window.
+func (b *Backlog) handleSearchRead(r *Read, items []Item, complete bool) {
 	c := r.class
 	c.searching = false
 	switch {
-	case len(items) == 0 && !complete, c.ledger.searched < r.From: // failed, or a listing has started the ledger anew
+	case len(items) == 0 && !complete, c.expected.searched < r.From: // failed, or a listing has started the ledger anew
 		return
 	case len(items) == 0 || items[0].Seq > r.upTo:
-		c.ledger.search(r.upTo + 1)
+		c.expected.markSearched(r.upTo + 1)
 		return
 	}
 	m := items[0]
-	c.ledger.search(m.Seq + 1)
+	c.expected.markSearched(m.Seq + 1)
 	if !b.host.Waits(m.Seq) {
 		return
 	}
@@ -81,6 +81,6 @@ func (b *Backlog) gotSearch(r *Read, items []Item, complete bool) {
 	l := b.host.LineOf(m.Subject)
 	l.found = max(l.found, m.Seq)
 	if at, there := l.position(m.Seq); !there {
-		b.keep(l, at, m)
+		b.insert(l, at, m)
 	}
 }

@@ -32,12 +32,12 @@ type Host interface {
 
 // Backlog is the waiting messages of one queue. Make one with [New].
 type Backlog struct {
-	host  Host
-	keyed bool // a class has a line for each subject
+	host       Host
+	perSubject bool // a class has a line for each subject
 
-	classes []*Class // in the order in which they were first seen
-	byClass map[string]*Class
-	lines   map[string]*Line
+	classes  []*Class // in the order in which they were first seen
+	byClass  map[string]*Class
+	subjects map[string]*Line
 
 	known    uint64            // the newest message that is known to be stored
 	listedTo uint64            // the end of the stream in the last listing
@@ -45,24 +45,24 @@ type Backlog struct {
 	floor    uint64            // nothing below it waits
 	begins   map[string]uint64 // see Open
 
-	limit    int // in bytes
-	buffered int // messages in memory
-	bytes    int // their size
-	reserved int // bytes that the reads under way are expected to bring
-	usual    int // the size of a message, as a moving average
+	limit       int // in bytes
+	buffered    int // messages in memory
+	bytes       int // their size
+	reserved    int // bytes that the reads under way are expected to bring
+	averageSize int // the size of a message, as a moving average
 
-	recent    list.List // lines with messages in memory, least recently used first
-	hungry    list.List // lines to be read by themselves when there is room
-	needed    []*Line   // lines to be read now
-	lineReads int       // under way
-	pinned    pin
-	more      bool // the last call of Reads ran out of steps
-	wroteOff  bool // see TakeWriteOff
+	lru          list.List // lines with messages in memory, least recently used first
+	refillQueue  list.List // lines to be read by themselves when there is room
+	needed       []*Line   // lines to be read now
+	subjectReads int       // under way
+	pinned       pin
+	more         bool // the last call of Reads ran out of steps
+	wroteOff     bool // see TakeWriteOff
 }
 
 // New returns a backlog that knows of no messages until its first listing.
-func New(host Host, keyed bool, known uint64) *Backlog {
-	return &Backlog{host: host, keyed: keyed, known: known, limit: DefaultLimit, byClass: map[string]*Class{}, lines: map[string]*Line{}}
+func New(host Host, perSubject bool, known uint64) *Backlog {
+	return &Backlog{host: host, perSubject: perSubject, known: known, limit: DefaultLimit, byClass: map[string]*Class{}, subjects: map[string]*Line{}}
 }
 
 // Known returns the newest sequence that is known to be stored.
@@ -75,13 +75,13 @@ func (b *Backlog) Classes() []*Class { return b.classes }
 func (b *Backlog) Class(filter string) *Class { return b.byClass[filter] }
 
 // Line returns the line of a name, or nil.
-func (b *Backlog) Line(name string) *Line { return b.lines[name] }
+func (b *Backlog) Line(name string) *Line { return b.subjects[name] }
 
 // Lines returns the number of lines.
-func (b *Backlog) Lines() int { return len(b.lines) }
+func (b *Backlog) Lines() int { return len(b.subjects) }
 
 // Names walks through the names of the lines.
-func (b *Backlog) Names() *mapcursor.Cursor[string] { return mapcursor.Over(b.lines) }
+func (b *Backlog) Names() *mapcursor.Cursor[string] { return mapcursor.Over(b.subjects) }
 
 // Bytes returns the size of the messages in memory.
 func (b *Backlog) Bytes() int { return b.bytes }
@@ -98,26 +98,26 @@ func (b *Backlog) Waiting() (n int) {
 func (b *Backlog) Add(name, filter string, level int, owner any) *Line {
 	c := b.byClass[filter]
 	if c == nil {
-		c = &Class{Filter: filter, Level: level, pos: 1, batch: firstRead}
+		c = &Class{Filter: filter, Level: level, pos: 1, batch: firstReadSize}
 		b.byClass[filter] = c
 		b.classes = append(b.classes, c)
 	}
 	l := &Line{Name: name, Class: c, Owner: owner}
-	b.lines[name] = l
-	c.lines++
+	b.subjects[name] = l
+	c.subjects++
 	return l
 }
 
 // Drop forgets a line that is [Line.Idle].
 func (b *Backlog) Drop(l *Line) {
-	if b.lines[l.Name] != l {
+	if b.subjects[l.Name] != l {
 		return
 	}
-	delete(b.lines, l.Name)
-	l.Class.lines--
+	delete(b.subjects, l.Name)
+	l.Class.subjects--
 	l.Class.waiting -= l.waiting
-	l.index()
-	b.unwant(l)
+	l.reindex()
+	b.cancelRefill(l)
 }
 
 // Stored notes a new message of a line, behind [Backlog.Known].
@@ -133,13 +133,13 @@ func (b *Backlog) Stored(l *Line, seq uint64) {
 	b.known = seq
 	l.last = max(l.last, seq)
 	c.last = seq
-	l.index()
+	l.reindex()
 	if !b.host.Waits(seq) { // a read was faster than the notice
 		return
 	}
-	c.ledger.announce(seq)
+	c.expected.add(seq)
 	if l.waiting == 0 {
-		l.due = checkpoint{cleared: seq, upTo: seq, owed: 1}
+		l.checkpoint = checkpoint{cleared: seq, upTo: seq, remaining: 1}
 	}
 	l.waiting++
 	c.waiting++
@@ -153,12 +153,12 @@ func (b *Backlog) Left(l *Line, seq uint64) {
 	}
 	l.waiting--
 	l.Class.waiting--
-	l.Class.ledger.left(seq)
-	if seq > l.due.upTo {
+	l.Class.expected.remove(seq)
+	if seq > l.checkpoint.upTo {
 		return
 	}
-	l.due.owed--
-	if l.due.owed == 0 {
-		l.due = checkpoint{cleared: l.due.upTo + 1, upTo: b.known, owed: l.waiting}
+	l.checkpoint.remaining--
+	if l.checkpoint.remaining == 0 {
+		l.checkpoint = checkpoint{cleared: l.checkpoint.upTo + 1, upTo: b.known, remaining: l.waiting}
 	}
 }

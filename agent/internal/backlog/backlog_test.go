@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/scaletest"
 )
 
-// rig is a stream and a host. The message with sequence n is stored[n-1]; subjects are "LEVEL.TENANT".
-type rig struct {
+// fixture is a stream and a host. The message with sequence n is stored[n-1]; subjects are "LEVEL.TENANT".
+type fixture struct {
 	*Backlog
 	stored []Item
 	gone   map[uint64]bool
@@ -21,42 +21,42 @@ type rig struct {
 	asked  int // calls of Waits
 }
 
-func newRig() *rig {
-	r := &rig{gone: map[uint64]bool{}, skips: func() bool { return false }}
+func newFixture() *fixture {
+	r := &fixture{gone: map[uint64]bool{}, skips: func() bool { return false }}
 	r.Backlog = New(r, true, 0)
 	return r
 }
 
-func (r *rig) LineOf(subject string) *Line {
+func (r *fixture) LineOf(subject string) *Line {
 	if l := r.Line(subject); l != nil {
 		return l
 	}
 	return r.Add(subject, subject[:2], int(subject[0]-'0'), nil)
 }
 
-func (r *rig) Waits(seq uint64) bool {
+func (r *fixture) Waits(seq uint64) bool {
 	r.asked++
 	return !r.gone[seq]
 }
 
-func (r *rig) Changed(l *Line) {
+func (r *fixture) Changed(l *Line) {
 	if l.Idle() {
 		r.Drop(l)
 	}
 }
 
-func (r *rig) store(subject string, size int) {
+func (r *fixture) store(subject string, size int) {
 	r.stored = append(r.stored, Item{Seq: uint64(len(r.stored) + 1), Subject: subject, Size: size})
 }
 
 // notice delivers the next notice.
-func (r *rig) notice() {
+func (r *fixture) notice() {
 	if int(r.known) < len(r.stored) {
 		r.Stored(r.LineOf(r.stored[r.known].Subject), r.known+1)
 	}
 }
 
-func (r *rig) list() {
+func (r *fixture) list() {
 	waiting := map[string]int{}
 	for _, m := range r.stored {
 		if !r.gone[m.Seq] {
@@ -71,7 +71,7 @@ func (r *rig) list() {
 	r.Commit()
 }
 
-func (r *rig) answer(i int) {
+func (r *fixture) answer(i int) {
 	read := r.open[i]
 	r.open = slices.Delete(r.open, i, i+1)
 	var items []Item
@@ -91,7 +91,7 @@ func (r *rig) answer(i int) {
 	r.Got(&read, items, complete)
 }
 
-func (r *rig) fill() {
+func (r *fixture) fill() {
 	for {
 		r.open = append(r.open, r.Reads(2)...)
 		if len(r.open) > 0 {
@@ -103,7 +103,7 @@ func (r *rig) fill() {
 }
 
 // take pops a line's first message, or asks for it and returns 0.
-func (r *rig) take(subject string) uint64 {
+func (r *fixture) take(subject string) uint64 {
 	l := r.LineOf(subject)
 	if l.Buffered() == 0 {
 		r.Need(l)
@@ -118,7 +118,7 @@ func (r *rig) take(subject string) uint64 {
 }
 
 // oldest walks over the n oldest messages of a level.
-func (r *rig) oldest(level, n int) (seqs []uint64) {
+func (r *fixture) oldest(level, n int) (seqs []uint64) {
 	defer r.Unpin()
 	for w := r.Walk(level, nil); len(seqs) < n; {
 		m, seq, ok := w.Peek()
@@ -148,7 +148,7 @@ func simulate(t *testing.T, seed uint64) {
 	const all, largest = 250, 100_000
 	chance, honest := rand.New(rand.NewPCG(seed, 1)), seed%2 == 0
 	subject := func() string { return fmt.Sprint(chance.IntN(2), ".", max(chance.IntN(8)-4, 0)) }
-	r, newest := newRig(), map[string]uint64{}
+	r, newest := newFixture(), map[string]uint64{}
 	r.skips = func() bool { return !honest && chance.IntN(20) == 0 }
 	r.SetLimit(largest << (seed / 2 % 6) / 2)
 	r.list()
@@ -187,7 +187,7 @@ func simulate(t *testing.T, seed uint64) {
 	}
 }
 
-func (r *rig) checkCleared(t *testing.T) {
+func (r *fixture) checkCleared(t *testing.T) {
 	for _, m := range r.stored[:r.known] {
 		if !r.gone[m.Seq] && m.Seq < max(r.Cleared(r.Class(m.Subject[:2])), r.LineCleared(r.Line(m.Subject))) {
 			t.Fatalf("message %d waits, and could be purged", m.Seq)
@@ -196,7 +196,7 @@ func (r *rig) checkCleared(t *testing.T) {
 }
 
 func TestEvictionDoesNotDependOnTheNumberOfTenants(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	for i := range scaletest.Size(100_000) {
 		r.store(fmt.Sprint("1.", i), 600)
 	}
@@ -212,7 +212,7 @@ func TestEvictionDoesNotDependOnTheNumberOfTenants(t *testing.T) {
 }
 
 func TestAWalkCanExceedTheWindow(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	for i := range 200 {
 		r.store(fmt.Sprint("1.", i%7), 1<<20)
 	}
@@ -223,15 +223,15 @@ func TestAWalkCanExceedTheWindow(t *testing.T) {
 }
 
 func TestSettledMessagesAreNotRead(t *testing.T) {
-	const settled = 5 * stepSequences
-	r := newRig()
+	const settled = 5 * maxSequencesPerStep
+	r := newFixture()
 	for seq := range uint64(settled + 1) {
 		r.store("0.a", 600)
 		r.gone[seq] = true
 	}
 	r.list()
 	r.take("0.a")
-	if reads := r.Reads(2); len(reads) > 0 || r.asked > stepSequences {
+	if reads := r.Reads(2); len(reads) > 0 || r.asked > maxSequencesPerStep {
 		t.Errorf("one step looks at %d sequences, and reads %+v", r.asked, reads)
 	}
 	r.fill()
@@ -241,7 +241,7 @@ func TestSettledMessagesAreNotRead(t *testing.T) {
 }
 
 func TestALineThatNeverEmptiesDoesNotGrow(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	r.list()
 	r.store("0.paused", 1)
 	r.store("0.a", 1)
@@ -253,7 +253,7 @@ func TestALineThatNeverEmptiesDoesNotGrow(t *testing.T) {
 		r.fill()
 		r.take("0.a")
 	}
-	if l := r.Line("0.a"); cap(l.items) > 8 || len(l.Class.ledger.words) > leastCompacted+1 {
-		t.Errorf("room for %d items, and %d words", cap(l.items), len(l.Class.ledger.words))
+	if l := r.Line("0.a"); cap(l.items) > 8 || len(l.Class.expected.words) > minWordsToCompact+1 {
+		t.Errorf("room for %d items, and %d words", cap(l.items), len(l.Class.expected.words))
 	}
 }

@@ -13,27 +13,27 @@ func (b *Backlog) Open(floor, last uint64, begins map[string]uint64) {
 // the line, finished ones included: those are read whatever the count is.
 func (b *Backlog) Recount(l *Line, change int, stored bool) {
 	c := l.Class
-	b.passFloor(c)
+	b.advanceToFloor(c)
 	if stored {
 		l.last, c.last = max(l.last, b.listedTo), max(c.last, b.listedTo)
 	}
 	l.waiting += change
 	c.waiting += change
-	l.due = checkpoint{upTo: b.known, owed: l.waiting}
+	l.checkpoint = checkpoint{upTo: b.known, remaining: l.waiting}
 	if len(l.items) > 0 && (change < 0 || l.items[0].Seq < b.floor || l.waiting <= 0 && !l.Unread()) {
-		b.shed(l, 0) // somebody else may have removed what is in memory
+		b.evict(l, 0) // somebody else may have removed what is in memory
 	}
-	l.index()
-	b.changed(l)
+	l.reindex()
+	b.notifyChanged(l)
 }
 
-func (b *Backlog) passFloor(c *Class) { c.pos = max(c.pos, b.floor, b.begins[c.Filter]) }
+func (b *Backlog) advanceToFloor(c *Class) { c.pos = max(c.pos, b.floor, b.begins[c.Filter]) }
 
 // Commit completes a listing.
 func (b *Backlog) Commit() {
 	for _, c := range b.classes {
-		b.passFloor(c)
-		c.ledger = ledger{listed: c.waiting, listedTo: b.known}
+		b.advanceToFloor(c)
+		c.expected = sequenceSet{listed: c.waiting, listedTo: b.known}
 	}
 	b.listed, b.begins = true, nil
 }
@@ -44,9 +44,9 @@ func (b *Backlog) Listed() bool { return b.listed }
 // ListedTo returns the end of the stream in the last listing. Each later message up to [Backlog.Known] had its notice, in order.
 func (b *Backlog) ListedTo() uint64 { return b.listedTo }
 
-// changed tells the host about a line that it has not dropped.
-func (b *Backlog) changed(l *Line) {
-	if b.lines[l.Name] == l {
+// notifyChanged tells the host about a line that it has not dropped.
+func (b *Backlog) notifyChanged(l *Line) {
+	if b.subjects[l.Name] == l {
 		b.host.Changed(l)
 	}
 }

@@ -20,10 +20,10 @@ func (l *Line) Bound() (seq uint64, ok bool) {
 func (c *Class) firstFollower() *Line {
 	for steps := 0; c.pos <= c.last && len(c.followers) > 0; steps++ {
 		l := c.followers[0]
-		if l.Unread() || steps == stepLines {
+		if l.Unread() || steps == maxSubjectsPerStep {
 			return l
 		}
-		l.index()
+		l.reindex()
 	}
 	return nil
 }
@@ -62,8 +62,8 @@ type Walk struct {
 	next   frontier
 }
 
-// stop is a place that a walk has yet to visit.
-type stop struct {
+// walkStep is a place that a walk has yet to visit.
+type walkStep struct {
 	seq    uint64
 	line   *Line
 	offset int  // in the line's items; past them, the message is unread
@@ -74,7 +74,7 @@ type stop struct {
 func (b *Backlog) Walk(level int, only *Line) *Walk {
 	w := &Walk{b: b, level: level, single: only != nil}
 	if only != nil {
-		w.add(stop{line: only})
+		w.add(walkStep{line: only})
 		return w
 	}
 	for _, c := range b.classes {
@@ -82,16 +82,16 @@ func (b *Backlog) Walk(level int, only *Line) *Walk {
 			continue
 		}
 		if l := c.firstFollower(); l != nil {
-			heap.Push(&w.next, stop{seq: l.Seen() + 1, line: l})
+			heap.Push(&w.next, walkStep{seq: l.Seen() + 1, line: l})
 		}
 		if len(c.anchored) > 0 {
-			w.add(stop{line: c.anchored[0], parent: true})
+			w.add(walkStep{line: c.anchored[0], parent: true})
 		}
 	}
 	return w
 }
 
-func (w *Walk) add(s stop) {
+func (w *Walk) add(s walkStep) {
 	switch {
 	case s.offset < len(s.line.items):
 		s.seq = s.line.items[s.offset].Seq
@@ -120,12 +120,12 @@ func (w *Walk) Peek() (m *Item, seq uint64, ok bool) {
 
 // Next passes the message that Peek has returned.
 func (w *Walk) Next() {
-	s := heap.Pop(&w.next).(stop)
+	s := heap.Pop(&w.next).(walkStep)
 	w.b.pinned = pin{w.level, max(w.b.pinned.upTo, s.seq)}
-	w.add(stop{line: s.line, offset: s.offset + 1})
+	w.add(walkStep{line: s.line, offset: s.offset + 1})
 	lines := s.line.Class.anchored
-	for i := 2*s.line.place + 1; s.parent && i < min(2*s.line.place+3, len(lines)); i++ {
-		w.add(stop{line: lines[i], parent: true})
+	for i := 2*s.line.heapIndex + 1; s.parent && i < min(2*s.line.heapIndex+3, len(lines)); i++ {
+		w.add(walkStep{line: lines[i], parent: true})
 	}
 }
 
@@ -133,7 +133,7 @@ func (w *Walk) Next() {
 func (w *Walk) Fetch() {
 	s := w.next[0]
 	w.b.pinned = pin{w.level, max(w.b.pinned.upTo, s.seq)}
-	if c := s.line.Class; !w.single && !s.line.behind() && s.seq == c.pos {
+	if c := s.line.Class; !w.single && !s.line.isBehind() && s.seq == c.pos {
 		c.urgent = true // any follower may have the oldest message
 		return
 	}
@@ -143,12 +143,12 @@ func (w *Walk) Fetch() {
 // Unpin releases the messages that walks have passed.
 func (b *Backlog) Unpin() { b.pinned = pin{} }
 
-type frontier []stop
+type frontier []walkStep
 
 func (f frontier) Len() int           { return len(f) }
 func (f frontier) Less(i, j int) bool { return f[i].seq < f[j].seq }
 func (f frontier) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
-func (f *frontier) Push(x any)        { *f = append(*f, x.(stop)) }
+func (f *frontier) Push(x any)        { *f = append(*f, x.(walkStep)) }
 
 func (f *frontier) Pop() any {
 	last := len(*f) - 1

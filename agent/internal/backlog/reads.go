@@ -3,17 +3,17 @@ package backlog
 import "slices"
 
 const (
-	// firstRead is how many messages the first read of a class asks for. Each further one doubles, up to largestRead.
-	firstRead   = 64
-	largestRead = 1024
-	// mostLineReads bounds how many lines are read in advance at a time.
-	mostLineReads = 32
+	// firstReadSize is how many messages the first read of a class asks for. Each further one doubles, up to maxReadSize.
+	firstReadSize = 64
+	maxReadSize   = 1024
+	// maxSubjectReads bounds how many lines are read in advance at a time.
+	maxSubjectReads = 32
 	// A read of a class may bring half of the limit, and a read of a line an eighth.
-	classPart = 2
-	linePart  = 8
-	// stepLines and stepSequences bound how many lines and how many sequences one call looks at.
-	stepLines     = 4096
-	stepSequences = 1 << 14
+	classReadDivisor   = 2
+	subjectReadDivisor = 8
+	// maxSubjectsPerStep and maxSequencesPerStep bound how many lines and how many sequences one call looks at.
+	maxSubjectsPerStep  = 4096
+	maxSequencesPerStep = 1 << 14
 )
 
 // Read asks for the messages that a filter covers, in order, from a sequence on.
@@ -38,16 +38,16 @@ func (b *Backlog) Need(l *Line) {
 	}
 }
 
-func (b *Backlog) want(l *Line) {
-	if l.hungry == nil {
-		l.hungry = b.hungry.PushBack(l)
+func (b *Backlog) queueRefill(l *Line) {
+	if l.refill == nil {
+		l.refill = b.refillQueue.PushBack(l)
 	}
 }
 
-func (b *Backlog) unwant(l *Line) {
-	if l.hungry != nil {
-		b.hungry.Remove(l.hungry)
-		l.hungry = nil
+func (b *Backlog) cancelRefill(l *Line) {
+	if l.refill != nil {
+		b.refillQueue.Remove(l.refill)
+		l.refill = nil
 	}
 }
 
@@ -63,7 +63,7 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 	for _, l := range b.needed {
 		// A class with little in memory is read on, whatever fills the window: that serves all of its tenants at once.
 		c := l.Class
-		if l.Seen()+1 == c.pos && !l.behind() && !c.wasteful && c.buffered < Window/4 && c.bytes < b.limit/4 {
+		if l.Seen()+1 == c.pos && !l.isBehind() && !c.wasteful && c.buffered < Window/4 && c.bytes < b.limit/4 {
 			c.urgent = true
 		}
 	}
@@ -72,7 +72,7 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 		waiting := 0
 		for _, c := range b.classes {
 			if c.Level == level {
-				reads = b.search(b.readClass(reads, c, wanted), c)
+				reads = b.appendSearchRead(b.readClass(reads, c, wanted), c)
 				waiting += c.waiting
 			}
 		}
@@ -81,7 +81,7 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 	if b.more { // the lines would read what their class is skipping
 		return reads
 	}
-	return b.readLines(reads)
+	return b.readSubjects(reads)
 }
 
 // readClass reads on in arrival order.
@@ -91,40 +91,40 @@ func (b *Backlog) readClass(reads []Read, c *Class, wanted int) []Read {
 	if c.reading || c.last < c.pos {
 		return reads
 	}
-	if !urgent && (!b.worthReading(c, wanted) || c.wasteful && !b.skipAhead(c)) {
+	if !urgent && (!b.shouldPrefetch(c, wanted) || c.wasteful && !b.skipAhead(c)) {
 		return reads
 	}
 	if b.skipSettled(c) {
 		b.more = true
 		return reads
 	}
-	free := max(Window-b.buffered, largestRead/2) // small reads cost more than a window that is a little too full
-	r := Read{Filter: c.Filter, From: c.pos, Max: min(c.batch, max(wanted, firstRead), free), Last: c.last, class: c}
-	r.Bytes = min(max(b.room(), b.limit/linePart), b.limit/classPart)
+	free := max(Window-b.buffered, maxReadSize/2) // small reads cost more than a window that is a little too full
+	r := Read{Filter: c.Filter, From: c.pos, Max: min(c.batch, max(wanted, firstReadSize), free), Last: c.last, class: c}
+	r.Bytes = min(max(b.freeBytes(), b.limit/subjectReadDivisor), b.limit/classReadDivisor)
 	switch {
 	case c.pos == c.last:
 		r.Max = 1
 	case c.waste > 0: // little of it is kept, whatever room there is
 		r.Max = Window
 	}
-	c.batch = min(2*c.batch, largestRead)
+	c.batch = min(2*c.batch, maxReadSize)
 	c.reading = true
 	return append(reads, b.reserve(r))
 }
 
-// worthReading reports whether a class should be read in advance.
-func (b *Backlog) worthReading(c *Class, wanted int) bool {
-	if wanted <= 0 || b.buffered >= Window || b.room() < b.limit/linePart {
+// shouldPrefetch reports whether a class should be read in advance.
+func (b *Backlog) shouldPrefetch(c *Class, wanted int) bool {
+	if wanted <= 0 || b.buffered >= Window || b.freeBytes() < b.limit/subjectReadDivisor {
 		return false
 	}
-	return b.buffered <= Window/2 || slices.ContainsFunc(b.needed, func(l *Line) bool { return l.Class == c && !l.behind() })
+	return b.buffered <= Window/2 || slices.ContainsFunc(b.needed, func(l *Line) bool { return l.Class == c && !l.isBehind() })
 }
 
 // skipSettled moves a class past messages that were handed out or are finished, so that a new leader does not read their
 // payloads. Short runs are read through, which keeps one read adjacent to the next.
 func (b *Backlog) skipSettled(c *Class) bool {
 	next := b.nextWaiting(c.pos, c.last+1)
-	if next-c.pos < firstRead && next <= c.last {
+	if next-c.pos < firstReadSize && next <= c.last {
 		return false
 	}
 	c.pos = next
@@ -133,7 +133,7 @@ func (b *Backlog) skipSettled(c *Class) bool {
 
 // nextWaiting advances over sequences that do not wait, as far as end or one step allows.
 func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
-	end = min(end, seq+stepSequences)
+	end = min(end, seq+maxSequencesPerStep)
 	for seq < end && !b.host.Waits(seq) {
 		seq++
 	}
@@ -143,18 +143,18 @@ func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
 // skipAhead moves a wasteful class to the first message of a line that needs one, and reports whether there was anything to skip.
 // Each call earns some credit, which spreads the cost of visiting all of its lines.
 func (b *Backlog) skipAhead(c *Class) bool {
-	if c.lines > stepLines {
+	if c.subjects > maxSubjectsPerStep {
 		c.waste, c.wasteful = 0, false
 		return true
 	}
-	c.credit += firstRead
-	if c.credit < c.lines {
+	c.credit += firstReadSize
+	if c.credit < c.subjects {
 		return false
 	}
 	c.credit = 0
 	next, lines := c.last+1, slices.Concat(c.anchored, c.followers)
 	for _, l := range lines {
-		if !l.behind() && l.hungry == nil && !l.reading && !b.enough(l) && l.Unread() {
+		if !l.isBehind() && l.refill == nil && !l.reading && !b.hasEnoughBuffered(l) && l.Unread() {
 			next = min(next, l.Seen()+1)
 		}
 	}
@@ -163,47 +163,47 @@ func (b *Backlog) skipAhead(c *Class) bool {
 	}
 	for _, l := range lines {
 		if l.Unread() && l.Seen()+1 < next {
-			l.cursor, l.dropped = l.Seen(), max(l.dropped, min(next-1, l.last))
-			l.index()
+			l.cursor, l.skippedTo = l.Seen(), max(l.skippedTo, min(next-1, l.last))
+			l.reindex()
 		}
 	}
 	c.pos, c.waste, c.wasteful = next, 0, false
 	return true
 }
 
-// readLines adds reads of single lines: the needed ones, and then hungry ones in turn while there is room.
-func (b *Backlog) readLines(reads []Read) []Read {
+// readSubjects adds reads of single lines: the needed ones, and then hungry ones in turn while there is room.
+func (b *Backlog) readSubjects(reads []Read) []Read {
 	for _, l := range b.needed {
 		c := l.Class
-		coming := !l.behind() && c.reading && (c.waste == 0 || b.lineReads > 0) // with the read of its class
+		coming := !l.isBehind() && c.reading && (c.waste == 0 || b.subjectReads > 0) // with the read of its class
 		if !l.reading && !coming && l.Unread() {
-			reads = append(reads, b.readLine(l))
+			reads = append(reads, b.readSubject(l))
 		}
 	}
 	clear(b.needed)
 	b.needed = b.needed[:0]
-	for range min(b.hungry.Len(), stepLines) {
-		if b.lineReads >= mostLineReads || b.room() <= 0 || b.buffered >= 2*Window {
+	for range min(b.refillQueue.Len(), maxSubjectsPerStep) {
+		if b.subjectReads >= maxSubjectReads || b.freeBytes() <= 0 || b.buffered >= 2*Window {
 			break
 		}
-		l := b.hungry.Front().Value.(*Line)
-		b.unwant(l)
-		if !l.reading && b.low(l) && (l.behind() || l.Class.wasteful) {
-			reads = append(reads, b.readLine(l))
+		l := b.refillQueue.Front().Value.(*Line)
+		b.cancelRefill(l)
+		if !l.reading && b.needsRefill(l) && (l.isBehind() || l.Class.wasteful) {
+			reads = append(reads, b.readSubject(l))
 		}
 	}
 	return reads
 }
 
-func (b *Backlog) readLine(l *Line) Read {
+func (b *Backlog) readSubject(l *Line) Read {
 	c := l.Class
-	b.unwant(l)
-	b.lineReads++
+	b.cancelRefill(l)
+	b.subjectReads++
 	l.reading = true
-	messages, bytes := b.portion()
-	r := Read{Filter: l.Name, From: l.Seen() + 1, Bytes: min(bytes, b.limit/linePart), Last: l.last, class: c, line: l}
-	r.Max = min(messages, largestRead, max(r.Bytes/max(b.usual, 1), 1))
-	if c.waste > 0 && !c.wasteful && !l.behind() {
+	messages, bytes := b.sharePerSubject()
+	r := Read{Filter: l.Name, From: l.Seen() + 1, Bytes: min(bytes, b.limit/subjectReadDivisor), Last: l.last, class: c, line: l}
+	r.Max = min(messages, maxReadSize, max(r.Bytes/max(b.averageSize, 1), 1))
+	if c.waste > 0 && !c.wasteful && !l.isBehind() {
 		r.Max = 1 // the others come with their class
 	}
 	return b.reserve(r)
@@ -212,21 +212,21 @@ func (b *Backlog) readLine(l *Line) Read {
 // reserve counts a read against the limit until it is answered. It brings at least one message, however large.
 func (b *Backlog) reserve(r Read) Read {
 	r.upTo, r.reserved = b.known, r.Bytes
-	if b.usual > 0 {
-		r.reserved = max(min(r.Bytes, r.Max*b.usual), b.usual)
+	if b.averageSize > 0 {
+		r.reserved = max(min(r.Bytes, r.Max*b.averageSize), b.averageSize)
 	}
 	b.reserved += r.reserved
 	return r
 }
 
-// portion is each line's share of the window.
-func (b *Backlog) portion() (messages, bytes int) {
-	lines := max(len(b.lines), 1)
+// sharePerSubject is each line's share of the window.
+func (b *Backlog) sharePerSubject() (messages, bytes int) {
+	lines := max(len(b.subjects), 1)
 	return max(Window/lines, 1), max(b.limit/lines, 1)
 }
 
-// low reports whether a line has unread messages and at most half of its portion in memory.
-func (b *Backlog) low(l *Line) bool {
-	messages, bytes := b.portion()
+// needsRefill reports whether a line has unread messages and at most half of its portion in memory.
+func (b *Backlog) needsRefill(l *Line) bool {
+	messages, bytes := b.sharePerSubject()
 	return l.Unread() && len(l.items) <= messages/2 && l.bytes <= bytes/2
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// sparedLines bounds how many lines one trim passes because they must keep their messages.
-const sparedLines = 256
+// maxKeptPerTrim bounds how many lines one trim passes because they must keep their messages.
+const maxKeptPerTrim = 256
 
 // Limit returns how many bytes may be read ahead.
 func (b *Backlog) Limit() int { return b.limit }
@@ -19,39 +19,39 @@ func (b *Backlog) SetLimit(bytes int) {
 	}
 }
 
-// room is how many more bytes may be asked for in advance.
-func (b *Backlog) room() int { return b.limit - b.bytes - b.reserved }
+// freeBytes is how many more bytes may be asked for in advance.
+func (b *Backlog) freeBytes() int { return b.limit - b.bytes - b.reserved }
 
-// keep puts a message at a position among those of its line.
-func (b *Backlog) keep(l *Line, at int, m Item) {
+// insert puts a message at a position among those of its line.
+func (b *Backlog) insert(l *Line, at int, m Item) {
 	l.cursor = max(l.cursor, m.Seq)
 	if l.IsAside(m.Seq) { // the line is being read again from before it
-		l.index()
+		l.reindex()
 		return
 	}
 	l.items = slices.Insert(l.items, at, m)
-	b.charge(l, 1, m.Size)
-	if l.recent == nil {
-		l.recent = b.recent.PushBack(l)
+	b.addUsage(l, 1, m.Size)
+	if l.lru == nil {
+		l.lru = b.lru.PushBack(l)
 	}
 	if at == 0 {
-		l.index()
-		b.changed(l)
+		l.reindex()
+		b.notifyChanged(l)
 	}
 }
 
 // Pop takes the first message of a line out of the window.
 func (b *Backlog) Pop(l *Line) {
-	b.charge(l, -1, -l.items[0].Size)
+	b.addUsage(l, -1, -l.items[0].Size)
 	l.items[0] = Item{}
 	l.items = l.items[1:] // the next growth leaves the used part of the array behind
-	b.used(l)
-	if (l.behind() || l.Class.wasteful) && b.low(l) {
-		b.want(l) // its class does not bring more
+	b.touch(l)
+	if (l.isBehind() || l.Class.wasteful) && b.needsRefill(l) {
+		b.queueRefill(l) // its class does not bring more
 	}
 }
 
-func (b *Backlog) charge(l *Line, messages, bytes int) {
+func (b *Backlog) addUsage(l *Line, messages, bytes int) {
 	b.buffered += messages
 	l.Class.buffered += messages
 	b.bytes += bytes
@@ -59,50 +59,50 @@ func (b *Backlog) charge(l *Line, messages, bytes int) {
 	l.bytes += bytes
 }
 
-// used updates the indexes after messages have left a line's memory.
-func (b *Backlog) used(l *Line) {
+// touch updates the indexes after messages have left a line's memory.
+func (b *Backlog) touch(l *Line) {
 	if len(l.items) == 0 {
-		b.recent.Remove(l.recent)
-		l.items, l.recent = nil, nil
+		b.lru.Remove(l.lru)
+		l.items, l.lru = nil, nil
 	} else {
-		b.recent.MoveToBack(l.recent)
+		b.lru.MoveToBack(l.lru)
 	}
-	l.index()
+	l.reindex()
 }
 
-// shed lets go of a line's messages from a position on. The line is behind afterwards, and its bound does not change.
-func (b *Backlog) shed(l *Line, from int) {
+// evict lets go of a line's messages from a position on. The line is behind afterwards, and its bound does not change.
+func (b *Backlog) evict(l *Line, from int) {
 	if from >= len(l.items) {
 		return
 	}
 	newest := l.items[len(l.items)-1].Seq
 	l.cursor = l.items[from].Seq - 1
-	l.dropped = max(l.dropped, newest)
+	l.skippedTo = max(l.skippedTo, newest)
 	l.last = max(l.last, newest)
 	for _, m := range l.items[from:] {
-		b.charge(l, -1, -m.Size)
+		b.addUsage(l, -1, -m.Size)
 	}
 	l.items = slices.Delete(l.items, from, len(l.items))
-	b.used(l)
+	b.touch(l)
 }
 
 // trim sheds the least recently used lines while the window is over its limit by more than half. The line that was just read
 // keeps its first message, so that a message of any size gets delivered.
 func (b *Backlog) trim(read *Line) {
-	for spared := 0; b.bytes > b.limit+b.limit/2 && spared < min(sparedLines, b.recent.Len()); {
-		l := b.recent.Front().Value.(*Line)
-		stays := l.found // a second read could skip it again, and the ledger has been satisfied
+	for kept := 0; b.bytes > b.limit+b.limit/2 && kept < min(maxKeptPerTrim, b.lru.Len()); {
+		l := b.lru.Front().Value.(*Line)
+		keepUpTo := l.found // a second read could skip it again, and the ledger has been satisfied
 		if l.Class.Level >= b.pinned.level {
-			stays = max(stays, b.pinned.upTo)
+			keepUpTo = max(keepUpTo, b.pinned.upTo)
 		}
 		if l == read {
-			stays = max(stays, l.items[0].Seq)
+			keepUpTo = max(keepUpTo, l.items[0].Seq)
 		}
-		from, _ := l.position(stays + 1)
-		b.recent.MoveToBack(l.recent)
-		b.shed(l, from)
+		from, _ := l.position(keepUpTo + 1)
+		b.lru.MoveToBack(l.lru)
+		b.evict(l, from)
 		if from > 0 {
-			spared++
+			kept++
 		}
 	}
 }

@@ -7,7 +7,9 @@ import (
 )
 
 // Key joins a job's tenant and its id. It is also the id that JetStream suppresses.
-func Key(line, id string) string { return line[strings.LastIndexByte(line, '.')+1:] + ":" + id }
+func Key(subject, id string) string {
+	return subject[strings.LastIndexByte(subject, '.')+1:] + ":" + id
+}
 
 // Holder returns the latest delayed job that holds a [Key], or did until it was withdrawn. The handle is "" if none is known.
 func (t *Table) Holder(key string) (handle string, d journal.Delayed) {
@@ -27,8 +29,8 @@ func (t *Table) holdsUntil(published journal.Instant) journal.Instant {
 	return 0
 }
 
-// vacant reports whether a job has an id that no entry holds.
-func (t *Table) vacant(job *Job) bool {
+// hasFreeID reports whether a job has an id that no entry holds.
+func (t *Table) hasFreeID(job *Job) bool {
 	holder, _ := t.Holder(Key(job.Line, job.ID))
 	return job.ID != "" && !job.Loose && holder == ""
 }
@@ -37,7 +39,7 @@ func (t *Table) vacant(job *Job) bool {
 // duplicate. So if the job enters first, its entry must stay to show that it is too late for that.
 func (t *Table) mayBeClaimedLate(job *Job) bool {
 	inWindow := job.ID != "" && !job.Loose && t.holdsUntil(journal.InstantOf(job.Published)) != 0
-	return inWindow && t.Get(job.Handle).Line == "" && !t.vacant(job)
+	return inWindow && t.Get(job.Handle).Line == "" && !t.hasFreeID(job)
 }
 
 // Hold passes an id to a job that was just published. The window counts from the id's first publish.
@@ -53,7 +55,7 @@ func (t *Table) Hold(job *Job) {
 		return
 	}
 	t.set(job.Handle, d)
-	t.spare.Add(d.Holds.Time(), job.Handle)
+	t.retained.Add(d.Holds.Time(), job.Handle)
 }
 
 // Prolong has a holder keep its id for a whole window from now on: JetStream does, because it has stored a duplicate.

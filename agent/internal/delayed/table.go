@@ -56,7 +56,7 @@ type Table struct {
 	memory
 	// copying has the jobs whose copies are expected, copied those that a mover is to report as removed, and spare those that are kept
 	// for an id or a doubt.
-	copying, copied, spare timers.Heap[string]
+	copying, copied, retained timers.Heap[string]
 }
 
 // New returns a table over a state, and resumes what the previous leader has left undone.
@@ -66,20 +66,20 @@ func New(state *journal.State, owner Owner) *Table {
 		d := state.Delayed[handle]
 		t.index(handle, &d)
 		switch {
-		case d.Removed || !decided(&d) && !d.Entering:
-			t.spare.Add(keptUntil(&d).Time(), handle)
-		case decided(&d):
+		case d.Removed || !isDecided(&d) && !d.Entering:
+			t.retained.Add(retainUntil(&d).Time(), handle)
+		case isDecided(&d):
 			t.removals = append(t.removals, Removal{handle, d})
 		default:
 			t.inherited[handle] = true
-			t.spare.Add(owner.Now().Add(longestEntry).Time(), handle)
+			t.retained.Add(owner.Now().Add(maxEnteringTime).Time(), handle)
 		}
 	}
 	return t
 }
 
-// decided reports whether the original has no more use.
-func decided(d *journal.Delayed) bool { return d.Why != "" || d.Seq != 0 }
+// isDecided reports whether the original has no more use.
+func isDecided(d *journal.Delayed) bool { return d.Why != "" || d.Seq != 0 }
 
 // Get returns what is known of a job; the zero value if nothing is. A job that was removed is known for [Memory] at least.
 func (t *Table) Get(handle string) journal.Delayed {
@@ -101,7 +101,7 @@ func (t *Table) entryOf(job *Job) journal.Delayed {
 		return d
 	}
 	d.Line = job.Line
-	if until := t.holdsUntil(journal.InstantOf(job.Published)); until != 0 && t.vacant(job) {
+	if until := t.holdsUntil(journal.InstantOf(job.Published)); until != 0 && t.hasFreeID(job) {
 		d.ID, d.Holds = job.ID, until
 	}
 	return d
@@ -110,7 +110,7 @@ func (t *Table) entryOf(job *Job) journal.Delayed {
 // Enter reports whether a job that is due is to be copied into the queue. If not, the leader removes it.
 func (t *Table) Enter(job *Job) bool {
 	before := t.Get(job.Handle)
-	if decided(&before) {
+	if isDecided(&before) {
 		if before.Removed { // JetStream has stored it again, or has lost the deletion
 			t.removals = append(t.removals, Removal{job.Handle, before})
 		}
@@ -122,22 +122,22 @@ func (t *Table) Enter(job *Job) bool {
 	delete(t.inherited, job.Handle)
 	if d != before {
 		t.set(job.Handle, d)
-		t.copying.Add(t.owner.Now().Add(reportWithin).Time(), job.Handle)
+		t.copying.Add(t.owner.Now().Add(moverTimeout).Time(), job.Handle)
 	}
 	return true
 }
 
 // Refuses reports whether a message of the queue is a copy that does not count. Its handle is input: it speaks only of its own subject.
-func (t *Table) Refuses(handle, line string, seq uint64) bool {
+func (t *Table) Refuses(handle, subject string, seq uint64) bool {
 	d := t.Get(handle)
-	return d.Line == line && decided(&d) && d.Seq != seq
+	return d.Line == subject && isDecided(&d) && d.Seq != seq
 }
 
 // Admit decides about a message of the queue that has a handle, and reports whether it is a job.
-func (t *Table) Admit(handle, line string, seq uint64) bool {
+func (t *Table) Admit(handle, subject string, seq uint64) bool {
 	d := t.Get(handle)
-	if d.Line != line || decided(&d) || !d.Entering {
-		return !t.Refuses(handle, line, seq)
+	if d.Line != subject || isDecided(&d) || !d.Entering {
+		return !t.Refuses(handle, subject, seq)
 	}
 	d.Seq = seq
 	if _, kept := t.state.Delayed[handle]; !kept {
@@ -146,7 +146,7 @@ func (t *Table) Admit(handle, line string, seq uint64) bool {
 	}
 	t.set(handle, d)
 	if !d.Removed {
-		t.copied.Add(t.owner.Now().Add(reportWithin).Time(), handle)
+		t.copied.Add(t.owner.Now().Add(moverTimeout).Time(), handle)
 	}
 	return true
 }
@@ -154,18 +154,18 @@ func (t *Table) Admit(handle, line string, seq uint64) bool {
 // End ends a job that is delayed. It returns false if that has ended before, or has entered the queue.
 func (t *Table) End(job *Job, why string) bool {
 	d := t.entryOf(job)
-	if decided(&d) {
+	if isDecided(&d) {
 		return false
 	}
 	due, _ := names.ParseHandle(job.Handle)
 	d.At, d.Rank = t.owner.Now(), t.owner.Known()
-	d.Doubt = d.Doubt || d.Entering || !job.Due && journal.InstantOf(due) < d.At.Add(nearlyDue)
+	d.Doubt = d.Doubt || d.Entering || !job.Due && journal.InstantOf(due) < d.At.Add(dueMargin)
 	d.Why, d.Removed, d.ID, d.Kind, d.Published = why, false, job.ID, job.Kind, journal.InstantOf(job.Published)
 	d.Lock, d.LockLimit, d.Overwrite = job.Lock, job.LockLimit, job.Overwrite
 	switch {
 	case why == journal.Superfluous:
 		d.Holds = 0
-	case job.Published.IsZero() && journal.Withdraws(why) && t.vacant(job): // JetStream may still suppress its id
+	case job.Published.IsZero() && journal.Withdraws(why) && t.hasFreeID(job): // JetStream may still suppress its id
 		d.Holds = t.holdsUntil(d.At)
 	}
 	t.set(job.Handle, d)
@@ -197,9 +197,9 @@ func (t *Table) Removed(handle string) {
 	if d.Doubt {
 		d.At, d.Rank = t.owner.Now(), t.owner.Known()
 	}
-	if until := keptUntil(&d); until > t.owner.Now() {
+	if until := retainUntil(&d); until > t.owner.Now() {
 		t.set(handle, d)
-		t.spare.Add(until.Time(), handle)
+		t.retained.Add(until.Time(), handle)
 		return
 	}
 	t.forget(handle, d)

@@ -12,28 +12,28 @@ import (
 
 const window = 2 * time.Minute
 
-// rig is a table and its owner.
-type rig struct {
+// fixture is a table and its owner.
+type fixture struct {
 	*Table
 	now time.Time
 }
 
-func newRig() *rig {
-	r := &rig{now: time.Unix(1_797_500_000, 0)}
+func newFixture() *fixture {
+	r := &fixture{now: time.Unix(1_797_500_000, 0)}
 	r.Table = New(journal.NewState(), r)
 	return r
 }
 
-func (r *rig) Decide(op journal.Op)       { r.state.Apply(&op) }
-func (r *rig) Now() journal.Instant       { return journal.InstantOf(r.now) }
-func (r *rig) Known() uint64              { return 0 }
-func (r *rig) DedupWindow() time.Duration { return window }
+func (r *fixture) Decide(op journal.Op)       { r.state.Apply(&op) }
+func (r *fixture) Now() journal.Instant       { return journal.InstantOf(r.now) }
+func (r *fixture) Known() uint64              { return 0 }
+func (r *fixture) DedupWindow() time.Duration { return window }
 
-func (r *rig) job(id string, delay time.Duration) *Job {
+func (r *fixture) job(id string, delay time.Duration) *Job {
 	return &Job{Handle: names.NewHandle(r.now.Add(delay)), Line: "p0.a", ID: id, Published: r.now, Due: delay == 0}
 }
 
-func (r *rig) failover(t *testing.T) {
+func (r *fixture) failover(t *testing.T) {
 	state, err := journal.DecodeState(r.state.Encode())
 	if err != nil {
 		t.Fatal(err)
@@ -41,14 +41,14 @@ func (r *rig) failover(t *testing.T) {
 	r.Table = New(state, r)
 }
 
-func (r *rig) pass(d time.Duration) {
+func (r *fixture) pass(d time.Duration) {
 	r.now = r.now.Add(d)
 	for !r.Upkeep(1024) {
 	}
 }
 
 func TestAJobThatEntersLeavesNoEntry(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	job := r.job("", 0)
 	if !r.Enter(job) || !r.Admit(job.Handle, job.Line, 7) || r.Admit(job.Handle, job.Line, 8) {
 		t.Fatal("it does not enter exactly once")
@@ -63,7 +63,7 @@ func TestAJobThatEntersLeavesNoEntry(t *testing.T) {
 }
 
 func TestOnlyAJobThatMayBeClaimedLateKeepsItsEntryForThat(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	old := r.job("x", 0)
 	r.pass(window)
 	holder, unclaimed, loose := r.job("x", 0), r.job("x", 0), r.job("x", 0)
@@ -80,12 +80,12 @@ func TestOnlyAJobThatMayBeClaimedLateKeepsItsEntryForThat(t *testing.T) {
 }
 
 func TestAnOriginalIsRemovedUnderAnyLeader(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	cancelled, entered := r.job("", time.Hour), r.job("", 0)
 	r.End(cancelled, journal.Cancelled)
 	r.Enter(entered)
 	r.Admit(entered.Handle, entered.Line, 7)
-	if r.pass(reportWithin); len(r.Removals()) != 2 {
+	if r.pass(moverTimeout); len(r.Removals()) != 2 {
 		t.Error("a mover's silence leaves an original")
 	}
 	r.failover(t)
@@ -99,7 +99,7 @@ func TestAnOriginalIsRemovedUnderAnyLeader(t *testing.T) {
 }
 
 func TestAHandleSpeaksOnlyOfItsOwnSubject(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	job := r.job("", 0)
 	r.Enter(job)
 	if !r.Admit(job.Handle, "p0.other", 7) || !r.Admit(job.Handle, job.Line, 8) {
@@ -108,7 +108,7 @@ func TestAHandleSpeaksOnlyOfItsOwnSubject(t *testing.T) {
 }
 
 func TestAnIDIsHeldForItsWindow(t *testing.T) {
-	r := newRig()
+	r := newFixture()
 	soon, late := r.job("soon", time.Second), r.job("late", time.Hour)
 	r.Hold(soon)
 	r.Hold(late)
@@ -129,13 +129,13 @@ func TestAnIDIsHeldForItsWindow(t *testing.T) {
 
 func TestSpareEntriesAreBounded(t *testing.T) {
 	longtest.Only(t)
-	r := newRig()
-	for i := range mostSpare + 100 {
+	r := newFixture()
+	for i := range maxRetained + 100 {
 		job := r.job(fmt.Sprint(i), time.Hour)
 		r.End(job, journal.Cancelled)
 		r.Removed(job.Handle)
 	}
-	if r.pass(time.Second); len(r.state.Delayed) != mostSpare {
+	if r.pass(time.Second); len(r.state.Delayed) != maxRetained {
 		t.Errorf("%d entries", len(r.state.Delayed))
 	}
 	if r.pass(window); len(r.state.Delayed) != 0 {

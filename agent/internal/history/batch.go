@@ -16,14 +16,14 @@ import (
 const Header = "Fairlead-Jobs"
 
 const (
-	// placeBits is how many bits of a position say where in its batch an entry is.
-	placeBits = 10
+	// indexBits is how many bits of a position say where in its batch an entry is.
+	indexBits = 10
 	// batchBytes is the size at which a batch is closed. A lookup reads a whole batch.
 	batchBytes = 96 << 10
 	// summaryBytes bounds the summaries of a batch before encoding: JetStream takes 64 KiB of headers.
 	summaryBytes = 24 << 10
-	// shortError is what is left of each error when an entry does not fit.
-	shortError = 200
+	// shortErrorBytes is what is left of each error when an entry does not fit.
+	shortErrorBytes = 200
 )
 
 // ErrDamaged says that a message in the history's stream is not a batch that this version can read.
@@ -53,15 +53,15 @@ type Batch struct {
 }
 
 // Pack encodes as many of the entries as fit into one batch with a body of at most room bytes, and at least one.
-func Pack(term int64, entries []Entry, room int) Batch {
+func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	const usualEntry = 256
 	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes))}
 	summarized := 0
-	for i := range entries[:min(len(entries), 1<<placeBits)] {
-		body := appendFitted(b.Body, &entries[i].Job, room)
+	for i := range entries[:min(len(entries), 1<<indexBits)] {
+		body := appendFitted(b.Body, &entries[i].Job, maxBytes)
 		s := summarize(&entries[i])
 		summarized += s.size()
-		if i > 0 && (len(body) > min(room, batchBytes) || summarized > min(room/4, summaryBytes)) {
+		if i > 0 && (len(body) > min(maxBytes, batchBytes) || summarized > min(maxBytes/4, summaryBytes)) {
 			break
 		}
 		b.Body = body
@@ -71,17 +71,17 @@ func Pack(term int64, entries []Entry, room int) Batch {
 }
 
 // appendFitted appends a job in at most room bytes. It gives up long errors first, and then the output.
-func appendFitted(b []byte, job *api.Job, room int) []byte {
-	if whole := appendJob(b, job); len(whole)-len(b) <= room {
+func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
+	if whole := appendJob(b, job); len(whole)-len(b) <= maxBytes {
 		return whole
 	}
-	less := Shortened(*job)
-	if short := appendJob(b, &less); len(short)-len(b) <= room {
+	shortened := Shortened(*job)
+	if short := appendJob(b, &shortened); len(short)-len(b) <= maxBytes {
 		return short
 	}
-	less.OutputDropped = less.OutputDropped || less.Output != nil
-	less.Output = nil
-	return appendJob(b, &less)
+	shortened.OutputDropped = shortened.OutputDropped || shortened.Output != nil
+	shortened.Output = nil
+	return appendJob(b, &shortened)
 }
 
 // Shortened returns a job with only the beginning of each error, and of an overlong id.
@@ -89,29 +89,29 @@ func Shortened(job api.Job) api.Job {
 	job.ID = Clip(job.ID, jobindex.IDBytes)
 	job.Attempts = slices.Clone(job.Attempts)
 	for i := range job.Attempts {
-		job.Attempts[i].Error = Clip(job.Attempts[i].Error, shortError)
+		job.Attempts[i].Error = Clip(job.Attempts[i].Error, shortErrorBytes)
 	}
 	return job
 }
 
 // Clip cuts a text to at most so many bytes, between characters.
-func Clip(text string, most int) string {
-	if len(text) <= most {
+func Clip(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
 		return text
 	}
-	return strings.Clone(strings.ToValidUTF8(text[:most], ""))
+	return strings.Clone(strings.ToValidUTF8(text[:maxBytes], ""))
 }
 
 // Position returns the position of an entry: positions grow with the sequence of its batch, and its place in that.
-func Position(batch uint64, place int) uint64 { return batch<<placeBits | uint64(place) }
+func Position(batch uint64, index int) uint64 { return batch<<indexBits | uint64(index) }
 
 // BatchOf returns the sequence of the batch that holds a position.
-func BatchOf(pos uint64) uint64 { return pos >> placeBits }
+func BatchOf(pos uint64) uint64 { return pos >> indexBits }
 
 // Unpack returns the entry at a position from the body of its batch. Errors wrap [ErrDamaged].
 func Unpack(body []byte, pos uint64) (*api.Job, error) {
 	var line []byte
-	for range pos%(1<<placeBits) + 1 {
+	for range pos%(1<<indexBits) + 1 {
 		line, body, _ = bytes.Cut(body, []byte{'\n'})
 	}
 	job := new(api.Job)

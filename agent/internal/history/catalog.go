@@ -33,34 +33,36 @@ func endOf(r jobindex.Row[uint64]) End {
 
 // Catalog finds entries by sequence, id, tenant and state. The zero value is empty.
 type Catalog struct {
-	ends  jobindex.Index[uint64]   // by id, and by tenant and state; the value is the sequence
-	bySeq jobindex.Index[ending]   // the same ends, grouped by sequence
-	steps jobindex.Index[struct{}] // grouped by sequence
-	term  int64                    // the newest that has written
+	ends  jobindex.Index[uint64]      // by id, and by tenant and state; the value is the sequence
+	bySeq jobindex.Index[endIdentity] // the same ends, grouped by sequence
+	steps jobindex.Index[struct{}]    // grouped by sequence
+	term  int64                       // the newest that has written
 }
 
-// ending tells the ends of one sequence apart. A stream that was restored, or has lost its end, gives a sequence to two jobs.
-type ending struct {
+// endIdentity tells the ends of one sequence apart. A stream that was restored, or has lost its end, gives a sequence to two jobs.
+type endIdentity struct {
 	owner jobindex.ID // of the tenant and the id; 0 if the entry has neither
 	state uint8
 }
 
-func endingOf(s Summary) ending {
-	e := ending{state: uint8(codeOf(s.End))}
+func identityOf(s Summary) endIdentity {
+	e := endIdentity{state: uint8(codeOf(s.End))}
 	if s.Key != "" || s.ID != "" {
 		e.owner = jobindex.IDOf(s.Key + "\x00" + s.ID)
 	}
 	return e
 }
 
-func (e ending) sameJob(o ending) bool { return e.owner == o.owner || e.owner == 0 || o.owner == 0 }
+func (e endIdentity) sameJob(o endIdentity) bool {
+	return e.owner == o.owner || e.owner == 0 || o.owner == 0
+}
 
 // Add adds a batch. Batches are added in the order of their sequences.
 func (c *Catalog) Add(batch uint64, contents Contents) {
 	deposed := contents.Term < c.term
 	c.term = max(c.term, contents.Term)
-	for place, s := range contents.Summaries {
-		pos, class := Position(batch, place), codeOf(s.End)
+	for index, s := range contents.Summaries {
+		pos, class := Position(batch, index), codeOf(s.End)
 		switch {
 		case s.End == "":
 			if !deposed {
@@ -72,7 +74,7 @@ func (c *Catalog) Add(batch uint64, contents Contents) {
 		case deposed && len(c.Ends(s.Seq)) > 0:
 			continue
 		default:
-			c.bySeq.Add(jobindex.Row[ending]{Pos: pos, Group: jobindex.Group(s.Seq), Value: endingOf(s)})
+			c.bySeq.Add(jobindex.Row[endIdentity]{Pos: pos, Group: jobindex.Group(s.Seq), Value: identityOf(s)})
 		}
 		c.ends.Add(jobindex.Row[uint64]{Pos: pos, Group: jobindex.GroupOf(s.Key, class), ID: jobindex.IDOf(s.ID), Value: s.Seq})
 	}
@@ -84,7 +86,7 @@ func (c *Catalog) Ends(seq uint64) []uint64 { return c.EndsWith(seq, math.MaxUin
 
 // EndsWith is Ends for the job that has an end at a position.
 func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
-	var wanted, newest ending
+	var wanted, newest endIdentity
 	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
 		if r.Pos <= pos {
 			wanted = r.Value

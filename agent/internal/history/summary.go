@@ -77,7 +77,7 @@ func ParseContents(header string) (Contents, error) {
 	for last := uint64(0); len(r.rest) > 0; {
 		last += uint64(r.number())
 		kind := r.number()
-		if kind < 0 || kind/2 >= int64(len(stateCodes)) || len(c.Summaries) == 1<<placeBits {
+		if kind < 0 || kind/2 >= int64(len(stateCodes)) || len(c.Summaries) == 1<<indexBits {
 			return Contents{}, ErrDamaged
 		}
 		s := Summary{Seq: last, Delayed: kind%2 == 1, End: stateCodes[kind/2]}
@@ -87,7 +87,7 @@ func ParseContents(header string) (Contents, error) {
 		}
 		c.Summaries = append(c.Summaries, s)
 	}
-	if r.short {
+	if r.truncated {
 		return Contents{}, ErrDamaged
 	}
 	return c, nil
@@ -95,14 +95,14 @@ func ParseContents(header string) (Contents, error) {
 
 // reader reads the fields of a header. Past the end it returns zeros, and sets short.
 type reader struct {
-	rest  []byte
-	short bool
+	rest      []byte
+	truncated bool
 }
 
 func (r *reader) number() int64 {
 	n, size := binary.Varint(r.rest)
 	if size <= 0 {
-		*r = reader{short: true}
+		*r = reader{truncated: true}
 		return 0
 	}
 	r.rest = r.rest[size:]
@@ -112,7 +112,7 @@ func (r *reader) number() int64 {
 func (r *reader) text() string {
 	n := r.number()
 	if n < 0 || n > int64(len(r.rest)) {
-		*r = reader{short: true}
+		*r = reader{truncated: true}
 		return ""
 	}
 	text := string(r.rest[:n])

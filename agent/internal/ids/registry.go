@@ -46,5 +46,5 @@ func (r *Registry) set(key string, n journal.Newest) {
 	r.owner.Decide(journal.Op{Kind: journal.Replace, Line: key, Newest: &n})
 }
 
-// turnAt is the least turn of a version that is published at a time. So turns grow even when the journal has forgotten an id.
-func turnAt(now journal.Instant) uint64 { return uint64(now / journal.Instant(time.Microsecond)) }
+// minTurnAt is the least turn of a version that is published at a time. So turns grow even when the journal has forgotten an id.
+func minTurnAt(now journal.Instant) uint64 { return uint64(now / journal.Instant(time.Microsecond)) }

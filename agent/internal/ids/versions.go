@@ -14,13 +14,13 @@ import (
 const (
 	// SweepPatience is how long the publisher of a version waits for its sweep.
 	SweepPatience = time.Second
-	// concurrent is how long after a version a job still counts as older. Its publisher cannot have been answered before the sweep ended,
+	// concurrencyMargin is how long after a version a job still counts as older. Its publisher cannot have been answered before the sweep ended,
 	// so either order is right, and the margin on both sides is for clocks that differ.
-	concurrent = SweepPatience / 2
-	// turnsAhead is by how much an earlier leader's clock may have been ahead. No agent has written a later turn.
-	turnsAhead = 365 * 24 * time.Hour
-	// mostKeptBefore bounds [journal.Newest.KeptBefore].
-	mostKeptBefore = 8
+	concurrencyMargin = SweepPatience / 2
+	// maxClockLead is by how much an earlier leader's clock may have been ahead. No agent has written a later turn.
+	maxClockLead = 365 * 24 * time.Hour
+	// maxKeptBefore bounds [journal.Newest.KeptBefore].
+	maxKeptBefore = 8
 )
 
 // Replacement is a version: a message that is to replace the jobs of its id that wait.
@@ -35,10 +35,10 @@ type Replacement struct {
 // Newest returns the newest version of an id. The next one's turn is Turn plus one. Since is zero when it does not wait.
 func (r *Registry) Newest(key string) journal.Newest {
 	n := r.state.Newest[key]
-	if !r.pending(&n) {
+	if !r.isPending(&n) {
 		n.Since = time.Time{}
 	}
-	n.Turn, n.Sweep = max(n.Turn, turnAt(r.owner.Now())), nil
+	n.Turn, n.Sweep = max(n.Turn, minTurnAt(r.owner.Now())), nil
 	return n
 }
 
@@ -47,10 +47,10 @@ func (r *Registry) Published(v *Replacement) {
 	_, id, _ := strings.Cut(v.ID, ":")
 	job := jobOf(&v.Newest, id)
 	job.Published, job.Version = v.Since, v
-	if r.ended(job) {
+	if r.hasEnded(job) {
 		return
 	}
-	r.version(job, cmp.Or(v.Seq, r.owner.Known()+1))
+	r.applyVersion(job, cmp.Or(v.Seq, r.owner.Known()+1))
 	if job.Seq == 0 {
 		r.delayed.Hold(&job.Job)
 	}
@@ -59,25 +59,25 @@ func (r *Registry) Published(v *Replacement) {
 // Judge holds a job against the newest version of its id. It may replace the job, or others. It can be called any number of times.
 func (r *Registry) Judge(job *Job) {
 	switch {
-	case job.ID == "" || r.ended(job) || r.state.Stale[job.Seq]:
-	case job.Version == nil || job.Version.ID != job.key() || job.Version.Turn > turnAt(r.owner.Now().Add(turnsAhead)):
-		r.sweep(job)
+	case job.ID == "" || r.hasEnded(job) || r.state.Stale[job.Seq]:
+	case job.Version == nil || job.Version.ID != job.key() || job.Version.Turn > minTurnAt(r.owner.Now().Add(maxClockLead)):
+		r.replaceIfOlder(job)
 	case job.Handle != "": // its sequence says nothing of when it was published
-		r.version(job, 0)
+		r.applyVersion(job, 0)
 	default:
-		r.version(job, job.Seq)
+		r.applyVersion(job, job.Seq)
 	}
 }
 
-func (r *Registry) ended(job *Job) bool {
+func (r *Registry) hasEnded(job *Job) bool {
 	if job.Seq == 0 {
 		return r.delayed.Get(job.Handle).Why != ""
 	}
 	return r.state.Finished.Has(job.Seq)
 }
 
-// version makes a job the newest of its id, or replaces it when a newer one is known. Jobs in the queue below a sequence are older.
-func (r *Registry) version(job *Job, below uint64) {
+// applyVersion makes a job the newest of its id, or replaces it when a newer one is known. Jobs in the queue below a sequence are older.
+func (r *Registry) applyVersion(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
 	if m.Seq == 0 {
@@ -107,9 +107,9 @@ func (r *Registry) version(job *Job, below uint64) {
 	}
 	old := jobOf(&had, job.ID)
 	switch {
-	case !r.pending(&had):
+	case !r.isPending(&had):
 		r.markStale(had.Seq)
-	case spared(old, had.Since, v.Since, v.Within):
+	case mustKeep(old, had.Since, v.Since, v.Within):
 		m.Kept, m.KeptBefore = had.Name(), r.keptBefore(&had, v.Since)
 		r.markStale(had.Seq)
 	default:
@@ -126,13 +126,13 @@ func (r *Registry) keptBefore(n *journal.Newest, now time.Time) string {
 		due, wasDelayed := names.ParseHandle(handle)
 		return !wasDelayed || now.Sub(due) > delayed.Memory
 	})
-	if len(handles) > mostKeptBefore { // those that are about to enter must stay, or none would ever make it
+	if len(handles) > maxKeptBefore { // those that are about to enter must stay, or none would ever make it
 		over := slices.IndexFunc(handles, func(handle string) bool {
 			d := r.delayed.Get(handle)
 			return d.Seq != 0 || d.Why != ""
 		})
 		if over < 0 {
-			over = mostKeptBefore
+			over = maxKeptBefore
 		}
 		handles = slices.Delete(handles, over, over+1)
 	}
@@ -152,32 +152,32 @@ func jobOf(n *journal.Newest, id string) *Job {
 // job's wait was over already, the version begins a new one, as its publisher has assumed. With the old time, no later version would
 // ever be due in time to be spared.
 func waitingSince(version *journal.Newest, since time.Time, within time.Duration) time.Time {
-	if since.IsZero() || !since.Before(version.Since) || overdue(since, version.Published.Time(), within) {
+	if since.IsZero() || !since.Before(version.Since) || isOverdue(since, version.Published.Time(), within) {
 		return version.Since
 	}
 	return since
 }
 
-// overdue reports whether the longest wait is over for a job that has waited since a time. A wait of 0 never is.
-func overdue(since, now time.Time, within time.Duration) bool {
+// isOverdue reports whether the longest wait is over for a job that has waited since a time. A wait of 0 never is.
+func isOverdue(since, now time.Time, within time.Duration) bool {
 	return within > 0 && !since.IsZero() && now.Sub(since) >= within
 }
 
-// spared reports whether a job has waited so long when a version comes that it must run all the same. One that is not due would only
+// mustKeep reports whether a job has waited so long when a version comes that it must run all the same. One that is not due would only
 // run after the version.
-func spared(old *Job, since, now time.Time, within time.Duration) bool {
+func mustKeep(old *Job, since, now time.Time, within time.Duration) bool {
 	due, _ := names.ParseHandle(old.Handle)
-	return overdue(since, now, within) && due.Before(now.Add(time.Microsecond)) // a handle rounds its time up
+	return isOverdue(since, now, within) && due.Before(now.Add(time.Microsecond)) // a handle rounds its time up
 }
 
-// sweep replaces a job that is no version, if a sweep is under way and the job is older than its version.
-func (r *Registry) sweep(job *Job) {
+// replaceIfOlder replaces a job that is no version, if a sweep is under way and the job is older than its version.
+func (r *Registry) replaceIfOlder(job *Job) {
 	key := job.key()
 	n := r.state.Newest[key]
-	if n.Sweep == nil || !older(job, &n) {
+	if n.Sweep == nil || !isOlder(job, &n) {
 		return
 	}
-	if spared(job, job.Published, n.Published.Time(), n.Sweep.Within) {
+	if mustKeep(job, job.Published, n.Published.Time(), n.Sweep.Within) {
 		r.markStale(job.Seq)
 		return
 	}
@@ -188,15 +188,15 @@ func (r *Registry) sweep(job *Job) {
 	r.replace(job)
 }
 
-// older reports whether a job was published before a version. Sequences say so where both went straight into the queue.
-func older(job *Job, n *journal.Newest) bool {
+// isOlder reports whether a job was published before a version. Sequences say so where both went straight into the queue.
+func isOlder(job *Job, n *journal.Newest) bool {
 	switch {
 	case job.Seq > 0 && job.Seq < n.Sweep.Below:
 		return true
 	case job.Handle == "" && n.Handle == "":
 		return false
 	}
-	return journal.InstantOf(job.Published) <= n.Published.Add(concurrent)
+	return journal.InstantOf(job.Published) <= n.Published.Add(concurrencyMargin)
 }
 
 // Sweeping reports whether the newest version of an id has yet to replace older jobs, and returns its turn.
@@ -213,8 +213,8 @@ func (r *Registry) Swept(key string, turn uint64) {
 	}
 }
 
-// pending reports whether nobody has had a version yet, or it came back.
-func (r *Registry) pending(n *journal.Newest) bool {
+// isPending reports whether nobody has had a version yet, or it came back.
+func (r *Registry) isPending(n *journal.Newest) bool {
 	if n.Seq == 0 {
 		return n.Handle != "" && n.Freed == 0
 	}

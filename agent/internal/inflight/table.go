@@ -74,7 +74,7 @@ func (t *Table) Settled(seq uint64, token journal.Delivery) {
 }
 
 // Revoke applies a leader's revocations, and returns those that are news. A job whose handler has yet to stop keeps its slot.
-func (t *Table) Revoke(list []queue.Holding) (news []queue.Holding) {
+func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 	for _, h := range list {
 		j := t.jobs[h.Seq]
 		if j == nil || j.take != h.Take || j.settling {
@@ -87,9 +87,9 @@ func (t *Table) Revoke(list []queue.Holding) (news []queue.Holding) {
 		} else if known {
 			continue
 		}
-		news = append(news, h)
+		revoked = append(revoked, h)
 	}
-	return news
+	return revoked
 }
 
 // KeepsSlot reports whether a revoked job occupies its slot at the agent until it is settled.
@@ -97,9 +97,9 @@ func KeepsSlot(h queue.Holding) bool { return h.Keep || h.Cancelled }
 
 // Holdings returns up to most jobs for a heartbeat, and whether that is all of them. The order is random, so that each of very many jobs
 // is named sooner or later.
-func (t *Table) Holdings(most int) (list []queue.Holding, all bool) {
+func (t *Table) Holdings(limit int) (list []queue.Holding, all bool) {
 	for seq, j := range t.jobs {
-		if len(list) == most {
+		if len(list) == limit {
 			return list, false
 		}
 		if !j.local {

@@ -17,10 +17,10 @@ func (l *Load) Jobs() int { return int(l.jobs.Load()) }
 // Worker is the load of one process, over all its sessions: the jobs that a crash would take down together. The zero value is idle. A nil
 // Worker stands for an app without a session, which cannot be isolated and accepts everything.
 type Worker struct {
-	mu      sync.Mutex
-	company queue.Company
-	holder  any // see Reserve
-	until   time.Time
+	mu        sync.Mutex
+	occupancy queue.Company
+	holder    any // see Reserve
+	until     time.Time
 }
 
 // Occupancy describes a worker at one moment.
@@ -37,17 +37,17 @@ func (w *Worker) Occupancy() Occupancy {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return Occupancy{Jobs: w.company.Jobs, Accepts: w.company.Accepts(), Exclusive: w.company.Exclusive()}
+	return Occupancy{Jobs: w.occupancy.Jobs, Accepts: w.occupancy.Accepts(), Exclusive: w.occupancy.Exclusive()}
 }
 
 // HasRoom notes that the worker asks for n jobs beside those that it holds, and may hold most.
-func (w *Worker) HasRoom(n, most int) {
+func (w *Worker) HasRoom(n, limit int) {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.company.Slots = max(w.company.Slots, min(w.company.Jobs+n, most))
+	w.occupancy.Slots = max(w.occupancy.Slots, min(w.occupancy.Jobs+n, limit))
 }
 
 // Reserve keeps others than holder from giving the worker jobs until a time, so that it becomes empty. It does nothing while another
@@ -64,13 +64,13 @@ func (w *Worker) Reserve(holder any, now, until time.Time) {
 }
 
 // ClosedTo reports whether the worker runs a job alone, or somebody else has reserved it.
-func (w *Worker) ClosedTo(asker any, now time.Time) bool {
+func (w *Worker) ClosedTo(caller any, now time.Time) bool {
 	if w == nil {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.company.Exclusive() || w.holder != asker && now.Before(w.until)
+	return w.occupancy.Exclusive() || w.holder != caller && now.Before(w.until)
 }
 
 // admit checks and counts in one step, because the members of several queues may offer jobs at the same time.
@@ -80,7 +80,7 @@ func (w *Worker) admit(r queue.Risk) bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.company.Join(r)
+	return w.occupancy.Join(r)
 }
 
 func (w *Worker) release(r queue.Risk) {
@@ -89,5 +89,5 @@ func (w *Worker) release(r queue.Risk) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.company.Leave(r)
+	w.occupancy.Leave(r)
 }

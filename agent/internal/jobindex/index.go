@@ -65,8 +65,8 @@ func (x *Index[T]) Add(r Row[T]) {
 
 // Has reports whether there is a row at a position.
 func (x *Index[T]) Has(pos uint64) bool {
-	i, place := x.find(pos)
-	return i < len(x.segments) && x.segments[i].rows[place].Pos == pos
+	i, offset := x.find(pos)
+	return i < len(x.segments) && x.segments[i].rows[offset].Pos == pos
 }
 
 // From yields the rows at or above a position, oldest first.
@@ -103,7 +103,7 @@ func (x *Index[T]) Below(pos uint64) iter.Seq[Row[T]] {
 }
 
 // find returns the segment and the place of the first row at or above a position; the number of segments if there is none.
-func (x *Index[T]) find(pos uint64) (segment, place int) {
+func (x *Index[T]) find(pos uint64) (segment, offset int) {
 	segment = sort.Search(len(x.segments), func(i int) bool {
 		rows := x.segments[i].rows
 		return rows[len(rows)-1].Pos >= pos
@@ -152,7 +152,7 @@ func (x *Index[T]) Delete(pos uint64) {
 
 // Sweep removes the rows that are gone from one segment. Each call takes the next segment. It reports whether any is left in this
 // round; after the last one, it starts over.
-func (x *Index[T]) Sweep(gone func(Row[T]) bool) (more bool) {
+func (x *Index[T]) Sweep(shouldRemove func(Row[T]) bool) (more bool) {
 	i, _ := x.find(x.swept)
 	if i == len(x.segments) {
 		x.swept = 0
@@ -160,14 +160,14 @@ func (x *Index[T]) Sweep(gone func(Row[T]) bool) (more bool) {
 	}
 	rows := x.segments[i].rows
 	x.swept = rows[len(rows)-1].Pos + 1
-	x.filter(i, gone)
+	x.filter(i, shouldRemove)
 	return true
 }
 
 // filter removes rows from a segment. What is left joins the segment before it if it fits there, so segments stay half full on average.
-func (x *Index[T]) filter(i int, gone func(Row[T]) bool) {
+func (x *Index[T]) filter(i int, shouldRemove func(Row[T]) bool) {
 	s := x.segments[i]
-	left := slices.DeleteFunc(s.rows, gone)
+	left := slices.DeleteFunc(s.rows, shouldRemove)
 	x.rows -= len(s.rows) - len(left)
 	switch {
 	case len(left) == 0:

@@ -67,9 +67,9 @@ func remove(x *Index[struct{}], m model, pos uint64, way int) func(row) bool {
 	case 1:
 		x.KeepNewest(len(m.newestFirst(func(r row) bool { return r.Pos >= pos })))
 	case 2:
-		gone := func(r row) bool { return (r.Pos+pos)%3 > 0 }
-		sweepAll(x, gone)
-		return gone
+		shouldRemove := func(r row) bool { return (r.Pos+pos)%3 > 0 }
+		sweepAll(x, shouldRemove)
+		return shouldRemove
 	default:
 		x.Delete(pos)
 		return func(r row) bool { return r.Pos == pos }
@@ -77,9 +77,9 @@ func remove(x *Index[struct{}], m model, pos uint64, way int) func(row) bool {
 	return func(r row) bool { return r.Pos < pos }
 }
 
-func sweepAll(x *Index[struct{}], gone func(row) bool) {
+func sweepAll(x *Index[struct{}], shouldRemove func(row) bool) {
 	for more := true; more; {
-		more = x.Sweep(gone)
+		more = x.Sweep(shouldRemove)
 	}
 }
 

@@ -52,8 +52,8 @@ func (x *Index[T]) StepByGroup(g Group, w *Walk) iter.Seq[Row[T]] {
 
 // step searches whole segments until one more could exceed StepRows. An empty bucket counts as one row.
 func (x *Index[T]) step(w *Walk, search func(*segment[T]) (looked int, more bool)) {
-	i, place := x.find(w.Below)
-	if place == 0 {
+	i, offset := x.find(w.Below)
+	if offset == 0 {
 		i--
 	}
 	for spent := 0; i >= 0 && !w.Done(); i-- {

@@ -46,14 +46,14 @@ func TestAStepCountsRowsThatOnlyShareItsBucket(t *testing.T) {
 
 func TestAWalkSurvivesTheJoiningOfSegments(t *testing.T) {
 	x := flood(5 * StepRows)
-	gone := func(pos uint64) bool { return pos%7 > 0 }
+	shouldRemove := func(pos uint64) bool { return pos%7 > 0 }
 	var got []uint64
 	for w := (Walk{From: 70, Below: 4 * StepRows}); !w.Done(); {
 		got = append(got, positions(x.StepByID(1, &w))...)
-		sweepAll(x, func(r row) bool { return gone(r.Pos) })
+		sweepAll(x, func(r row) bool { return shouldRemove(r.Pos) })
 	}
 	want := slices.DeleteFunc(positions(x.Below(4*StepRows)), func(pos uint64) bool { return pos < 70 })
-	if got = slices.DeleteFunc(got, gone); !slices.Equal(got, want) {
+	if got = slices.DeleteFunc(got, shouldRemove); !slices.Equal(got, want) {
 		t.Errorf("%d rows, want each of %d once, newest first", len(got), len(want))
 	}
 }

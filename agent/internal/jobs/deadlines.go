@@ -5,8 +5,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// mostDeadlines bounds the jobs that a Deadlines keeps.
-const mostDeadlines = 1 << 14
+// maxDeadlines bounds the jobs that a Deadlines keeps.
+const maxDeadlines = 1 << 14
 
 // Deadlines keeps a value for each of the fresh jobs that expire first. A job beyond the bound is left out: it is offered again when it
 // is read. The zero value is empty.
@@ -23,7 +23,7 @@ type deadline[T any] struct {
 // Wants reports whether [Deadlines.Add] would keep a job.
 func (d *Deadlines[T]) Wants(seq uint64, at journal.Instant) bool {
 	_, has := d.bySeq[seq]
-	return !has && (d.byDue.Len() < mostDeadlines || int64(at) < d.byDue.Last().Tag)
+	return !has && (d.byDue.Len() < maxDeadlines || int64(at) < d.byDue.Last().Tag)
 }
 
 // Add keeps a job that is wanted. It may displace the one that expires last.
@@ -31,7 +31,7 @@ func (d *Deadlines[T]) Add(seq uint64, at journal.Instant, value T) {
 	if d.bySeq == nil {
 		d.bySeq = map[uint64]deadline[T]{}
 	}
-	if d.byDue.Len() == mostDeadlines {
+	if d.byDue.Len() == maxDeadlines {
 		d.Remove(d.byDue.Last().Seq)
 	}
 	d.bySeq[seq] = deadline[T]{at, value}

@@ -13,8 +13,8 @@ type loader struct {
 	pending [][]ordered.Entry
 }
 
-// everyJob lists the jobs of a state, ascending.
-func everyJob(state *journal.State) []ordered.Entry {
+// listJobs lists the jobs of a state, ascending.
+func listJobs(state *journal.State) []ordered.Entry {
 	seqs := slices.Collect(maps.Keys(state.Out))
 	seqs = slices.AppendSeq(seqs, maps.Keys(state.Back))
 	seqs = slices.AppendSeq(seqs, maps.Keys(state.Ledger.Revoked))
@@ -40,14 +40,14 @@ func (t *Table) Reset(levels int) {
 func (t *Table) Loading() bool { return len(t.loader.pending) > 0 }
 
 // Load adds up to so many of the missing jobs.
-func (t *Table) Load(most int) {
-	for l := &t.loader; most > 0 && t.Loading(); {
+func (t *Table) Load(limit int) {
+	for l := &t.loader; limit > 0 && t.Loading(); {
 		page := l.pending[0]
-		n := min(most, len(page))
+		n := min(limit, len(page))
 		for _, e := range page[:n] {
 			t.Get(e.Seq)
 		}
-		most -= n
+		limit -= n
 		l.pending[0] = page[n:]
 		if n == len(page) {
 			l.pending[0], l.pending = nil, l.pending[1:]

@@ -47,15 +47,15 @@ type Table struct {
 
 // holder is a run of an agent, and the jobs that it has.
 type holder struct {
-	boot string
-	jobs ordered.Set
+	incarnation string
+	jobs        ordered.Set
 }
 
 func ageTag(level int, s State) int64 { return int64(level*states + int(s)) }
 
 // New returns a table over a state.
 func New(state *journal.State, owner Owner) *Table {
-	return &Table{state: state, owner: owner, loader: loader{pending: [][]ordered.Entry{everyJob(state)}}}
+	return &Table{state: state, owner: owner, loader: loader{pending: [][]ordered.Entry{listJobs(state)}}}
 }
 
 // Apply carries out an operation on the state and the table. If it concerns a job, it returns the job before and its state after;
@@ -100,17 +100,17 @@ func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 
 // facts is what the journal and the time say about a job.
 type facts struct {
-	state      State
-	isolation  journal.Isolation
-	cancelled  bool
-	line, boot string
-	since, due journal.Instant
-	expires    journal.Instant
+	state                State
+	isolation            journal.Isolation
+	cancelled            bool
+	subject, incarnation string
+	since, due           journal.Instant
+	expires              journal.Instant
 }
 
 func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 	if r, ok := t.state.Out[seq]; ok {
-		f := facts{state: Running, isolation: r.Past.Isolation, line: r.Line, boot: r.Boot, since: r.Terms.Started}
+		f := facts{state: Running, isolation: r.Past.Isolation, subject: r.Line, incarnation: r.Boot, since: r.Terms.Started}
 		if r.Terms.Timeout > 0 {
 			if f.due = f.since.Add(r.Terms.Timeout).Add(Grace); f.due <= now {
 				f.state, f.due = Revoking, 0
@@ -119,7 +119,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 		return f
 	}
 	if b, ok := t.state.Back[seq]; ok {
-		f := facts{state: Ready, isolation: b.Past.Isolation, line: b.Line, since: t.owner.Instant(b.Until)}
+		f := facts{state: Ready, isolation: b.Past.Isolation, subject: b.Line, since: t.owner.Instant(b.Until)}
 		if b.Final != "" {
 			f.state = GivenUp
 			return f
@@ -132,7 +132,7 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 		return f
 	}
 	if r, ok := t.state.Ledger.Revoked[seq]; ok {
-		return facts{state: Revoking, cancelled: true, line: r.Line, boot: r.Holder.Boot, since: r.Started}
+		return facts{state: Revoking, cancelled: true, subject: r.Line, incarnation: r.Holder.Boot, since: r.Started}
 	}
 	return facts{state: Finished}
 }
@@ -155,7 +155,7 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		return was, Finished
 	}
 	if j == nil {
-		j = &Job{Seq: seq, Subject: f.line, Group: t.owner.GroupOf(f.line)}
+		j = &Job{Seq: seq, Subject: f.subject, Group: t.owner.GroupOf(f.subject)}
 		t.jobs[seq] = j
 	}
 	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise it is still the same attempt
@@ -165,10 +165,10 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		}
 	}
 	j.State, j.due, j.parked = f.state, f.due, false
-	if j.Subject == f.line { // take the state's copy: the earlier one may hold on to a message's headers
-		j.Subject = f.line
+	if j.Subject == f.subject { // take the state's copy: the earlier one may hold on to a message's headers
+		j.Subject = f.subject
 	}
-	t.link(j, f.boot)
+	t.link(j, f.incarnation)
 	t.countStored(j, !f.cancelled)
 	t.owner.Moved(j.Subject, was.State, j.State)
 	return was, j.State
@@ -193,8 +193,8 @@ func (t *Table) StoredOn(subject string) int { return t.stored[subject] }
 // Subjects walks through the subjects that have such jobs.
 func (t *Table) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(t.stored) }
 
-func (t *Table) link(j *Job, boot string) {
-	t.tally(j, 1)
+func (t *Table) link(j *Job, incarnation string) {
+	t.addCount(j, 1)
 	j.Group.jobs.Add(ordered.Entry{Tag: j.groupTag(), Seq: j.Seq})
 	t.byAge.Add(ordered.Entry{Tag: ageTag(j.Group.Level, j.State), Seq: j.Seq})
 	if j.due != 0 {
@@ -203,15 +203,15 @@ func (t *Table) link(j *Job, boot string) {
 	if !j.State.HasSlot() {
 		return
 	}
-	if j.holder = t.holders[boot]; j.holder == nil {
-		j.holder = &holder{boot: boot}
-		t.holders[boot] = j.holder
+	if j.holder = t.holders[incarnation]; j.holder == nil {
+		j.holder = &holder{incarnation: incarnation}
+		t.holders[incarnation] = j.holder
 	}
 	j.holder.jobs.Add(ordered.Entry{Seq: j.Seq})
 }
 
 func (t *Table) unlink(j *Job) {
-	t.tally(j, -1)
+	t.addCount(j, -1)
 	j.Group.jobs.Remove(ordered.Entry{Tag: j.groupTag(), Seq: j.Seq})
 	t.byAge.Remove(ordered.Entry{Tag: ageTag(j.Group.Level, j.State), Seq: j.Seq})
 	if j.due != 0 {
@@ -220,12 +220,12 @@ func (t *Table) unlink(j *Job) {
 	if h := j.holder; h != nil {
 		j.holder = nil
 		if h.jobs.Remove(ordered.Entry{Seq: j.Seq}); h.jobs.Len() == 0 {
-			delete(t.holders, h.boot)
+			delete(t.holders, h.incarnation)
 		}
 	}
 }
 
-func (t *Table) tally(j *Job, n int32) {
+func (t *Table) addCount(j *Job, n int32) {
 	t.n[j.State][j.Isolation] += n
 	t.levels[j.Group.Level].n[j.State][j.Isolation] += n
 	j.Group.n[j.State][j.Isolation] += n
@@ -257,10 +257,10 @@ func (t *Table) Ascend(s State, after uint64) iter.Seq[*Job] {
 	for level := 0; level < len(t.levels) && s < Fresh; level++ {
 		tags = append(tags, ageTag(level, s))
 	}
-	return t.tagged(after, tags)
+	return t.ascendTags(after, tags)
 }
 
-func (t *Table) tagged(after uint64, tags []int64) iter.Seq[*Job] {
+func (t *Table) ascendTags(after uint64, tags []int64) iter.Seq[*Job] {
 	return func(yield func(*Job) bool) {
 		t.byAge.Ascend(after, tags...)(func(seq uint64) bool { return yield(t.jobs[seq]) })
 	}
@@ -272,7 +272,7 @@ func (t *Table) Occupying(after uint64) iter.Seq[*Job] {
 	for level := range t.levels {
 		tags = append(tags, ageTag(level, Running), ageTag(level, Revoking))
 	}
-	return t.tagged(after, tags)
+	return t.ascendTags(after, tags)
 }
 
 // Returned yields the sequences of a level's jobs that are ready or backing off.
@@ -296,16 +296,16 @@ func (t *Table) Oldest(level int) uint64 {
 func (t *Table) Holders() int { return len(t.holders) }
 
 // Holds returns how many jobs a run of an agent has.
-func (t *Table) Holds(boot string) int {
-	if h := t.holders[boot]; h != nil {
+func (t *Table) Holds(incarnation string) int {
+	if h := t.holders[incarnation]; h != nil {
 		return h.jobs.Len()
 	}
 	return 0
 }
 
 // HeldBy yields the sequences of the jobs that a run of an agent has.
-func (t *Table) HeldBy(boot string) iter.Seq[uint64] {
-	h := t.holders[boot]
+func (t *Table) HeldBy(incarnation string) iter.Seq[uint64] {
+	h := t.holders[incarnation]
 	if h == nil {
 		h = &holder{}
 	}

@@ -8,18 +8,18 @@ import (
 
 // blockedJob is what the table knows of a blocked job. The zero value is a job that is not blocked.
 type blockedJob struct {
-	line  *line
-	limit int
+	waitList *waitList
+	limit    int
 }
 
 // blockedJobs finds blocked jobs by their sequences. A flood's jobs are alike and follow each other, so such neighbours share an entry.
 type blockedJobs struct {
-	blocks map[int64][]alike // see [ordered.BlockOf]
+	blocks map[int64][]jobBitmap // see [ordered.BlockOf]
 	size   int
 }
 
-// alike is the jobs of one block that have the same line and limit.
-type alike struct {
+// jobBitmap is the jobs of one block that have the same line and limit.
+type jobBitmap struct {
 	blockedJob
 	bits uint64
 }
@@ -39,10 +39,10 @@ func (b *blockedJobs) add(seq uint64, job blockedJob) {
 	block, bit := ordered.BlockOf(seq)
 	list := b.blocks[block]
 	b.size++
-	if i := slices.IndexFunc(list, func(jobs alike) bool { return jobs.blockedJob == job }); i >= 0 {
+	if i := slices.IndexFunc(list, func(jobs jobBitmap) bool { return jobs.blockedJob == job }); i >= 0 {
 		list[i].bits |= bit
 	} else {
-		b.blocks[block] = append(list, alike{job, bit})
+		b.blocks[block] = append(list, jobBitmap{job, bit})
 	}
 }
 
@@ -51,7 +51,7 @@ func (b *blockedJobs) remove(seq uint64) {
 	block, bit := ordered.BlockOf(seq)
 	list := b.blocks[block]
 	b.size--
-	switch i := slices.IndexFunc(list, func(jobs alike) bool { return jobs.bits&bit != 0 }); {
+	switch i := slices.IndexFunc(list, func(jobs jobBitmap) bool { return jobs.bits&bit != 0 }); {
 	case list[i].bits != bit:
 		list[i].bits &^= bit
 	case len(list) > 1:

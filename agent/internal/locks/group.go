@@ -7,9 +7,9 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/ordered"
 )
 
-// readmitted is how many offers an open group needs before its passed-over lines stop coming back. A group starts one job at a time, so
+// maxReadmittedOffers is how many offers an open group needs before its passed-over lines stop coming back. A group starts one job at a time, so
 // more offers would only have to be withdrawn when it closes again.
-const readmitted = 8
+const maxReadmittedOffers = 8
 
 // State says whether the jobs of a group can start.
 type State uint8
@@ -30,13 +30,13 @@ type Group struct {
 	blocked   int
 	offers    ordered.Seqs
 	contested list.List // its lines that have an offer of a contested lock
-	passed    list.List // its lines that were passed over while it was closed, the oldest first
+	skipped   list.List // its lines that were passed over while it was closed, the oldest first
 	state     State
 	changed   bool   // it is in Table.changed
 	starts    uint64 // of its jobs, with or without a lock
 
-	reserved      *line // nil if it has no reservation
-	reservedUntil int64 // in Table.ticks
+	reserved      *waitList // nil if it has no reservation
+	reservedUntil int64     // in Table.ticks
 
 	awaited      *list.Element // its place in round.awaited; nil unless it has contested offers
 	awaitedSince uint64        // in round.starts
@@ -67,17 +67,17 @@ func (t *Table) SetState(g *Group, state State) {
 	if g.state != state {
 		g.state = state
 		for e := g.contested.Front(); e != nil && state != Open; {
-			l := e.Value.(*line)
+			l := e.Value.(*waitList)
 			e = e.Next()
-			t.passOverIfClosed(l)
-			t.settle(l.lock)
+			t.skipIfClosed(l)
+			t.updateOffers(l.lock)
 		}
 	}
-	for state == Open && g.passed.Len() > 0 && g.offers.Len() < readmitted {
-		l := g.passed.Front().Value.(*line)
+	for state == Open && g.skipped.Len() > 0 && g.offers.Len() < maxReadmittedOffers {
+		l := g.skipped.Front().Value.(*waitList)
 		t.detach(l)
 		t.attach(l)
-		t.settle(l.lock)
+		t.updateOffers(l.lock)
 	}
 }
 
@@ -88,7 +88,7 @@ func (t *Table) Upcoming(g *Group) iter.Seq[uint64] {
 			return
 		}
 		for offer := range g.offers.All() {
-			l := t.blocked.get(offer).line
+			l := t.blocked.get(offer).waitList
 			holders := l.lock.holders
 			for seq := range l.jobs.All() {
 				if holders >= t.blocked.get(seq).limit {

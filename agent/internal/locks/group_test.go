@@ -22,18 +22,18 @@ func TestOpeningAndClosingAGroupTouchesFewLines(t *testing.T) {
 			table.Free(1+i, fmt.Sprint(i), 0)
 		}
 		for _, state := range []State{Open, Limited, Open} {
-			before := map[*line]line{}
-			for _, l := range table.lines {
+			before := map[*waitList]waitList{}
+			for _, l := range table.waitLists {
 				before[l] = *l
 			}
 			table.SetState(limited, state)
 			touched := 0
 			for l, was := range before {
-				if l.place != was.place || l.offer != was.offer || l.element != was.element {
+				if l.heapIndex != was.heapIndex || l.offer != was.offer || l.element != was.element {
 					touched++
 				}
 			}
-			if touched > readmitted || !held && touched == 0 {
+			if touched > maxReadmittedOffers || !held && touched == 0 {
 				t.Errorf("held %t, state %d: %d lines have changed", held, state, touched)
 			}
 		}

@@ -16,12 +16,12 @@ func (t *Table) promote(k *lock) {
 			return
 		}
 		l := w.levels[level].candidates[0]
-		if !k.hasRoom(level, t.limitOf(l)) || l.group.reserved != nil {
+		if !k.hasCapacity(level, t.limitOf(l)) || l.group.reserved != nil {
 			return
 		}
 		t.detach(l)
 		t.makeOffer(l)
-		t.passOverIfClosed(l)
+		t.skipIfClosed(l)
 		if l.offer != 0 {
 			w.promoted = l
 			t.reserve(l)
@@ -54,7 +54,7 @@ func (w *waiters) countHolder(level int) {
 }
 
 // countTurn resets the counts of the higher levels after a line has used its offer, or has let a reservation expire.
-func (w *waiters) countTurn(l *line) {
+func (w *waiters) countTurn(l *waitList) {
 	if w.guard != nil {
 		w.guard.Serve(l.group.Level, func(int) bool { return false })
 	}

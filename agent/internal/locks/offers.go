@@ -11,8 +11,8 @@ func (w *waiters) offersAbove(level int) (n int) {
 	return n
 }
 
-// hasRoom reports whether a job without an offer fits beside the holders and the offers that come before it.
-func (k *lock) hasRoom(level, limit int) bool {
+// hasCapacity reports whether a job without an offer fits beside the holders and the offers that come before it.
+func (k *lock) hasCapacity(level, limit int) bool {
 	return k.holders+k.waiters.offersAbove(level+1) < limit
 }
 
@@ -21,8 +21,8 @@ func (w *waiters) hasWork(level int) bool {
 	return level < len(w.levels) && w.levels[level].offers+len(w.levels[level].candidates) > 0
 }
 
-// settle makes the offers that a lock has room for, and forgets a lock that nobody uses. Every change of a lock ends with it.
-func (t *Table) settle(k *lock) {
+// updateOffers makes the offers that a lock has room for, and forgets a lock that nobody uses. Every change of a lock ends with it.
+func (t *Table) updateOffers(k *lock) {
 	if k.waiters == nil {
 		if k.holders == 0 {
 			delete(t.locks, k.name)
@@ -37,20 +37,20 @@ func (t *Table) settle(k *lock) {
 
 // offerWithin makes offers to the candidates of one level, in the order of their turns.
 func (t *Table) offerWithin(k *lock, level int) {
-	var tooLow []*line // their own limit leaves no room
+	var tooLow []*waitList // their own limit leaves no room
 	waiting := &k.waiters.levels[level]
-	for len(waiting.candidates) > 0 && k.hasRoom(level, waiting.mostLimit) {
+	for len(waiting.candidates) > 0 && k.hasCapacity(level, waiting.maxLimit) {
 		l := waiting.candidates[0]
 		t.detach(l)
-		if !k.hasRoom(level, t.limitOf(l)) {
+		if !k.hasCapacity(level, t.limitOf(l)) {
 			tooLow = append(tooLow, l)
 			continue
 		}
 		t.makeOffer(l)
-		t.passOverIfClosed(l)
+		t.skipIfClosed(l)
 	}
 	if len(waiting.candidates) == 0 { // attach finds the exact value again
-		waiting.mostLimit = 0
+		waiting.maxLimit = 0
 	}
 	for _, l := range tooLow {
 		t.attach(l)
@@ -58,18 +58,18 @@ func (t *Table) offerWithin(k *lock, level int) {
 }
 
 // makeOffer offers its lock to a detached line.
-func (t *Table) makeOffer(l *line) {
+func (t *Table) makeOffer(l *waitList) {
 	l.offer = l.first()
 	l.group.offers.Add(l.offer)
 	l.lock.waiters.levels[l.group.Level].offers++
-	if l.contested() {
+	if l.isContested() {
 		t.addContested(l)
 	}
 	t.markChanged(l.group)
 }
 
 // withdrawOffer undoes makeOffer, and ends the line's reservation.
-func (t *Table) withdrawOffer(l *line) {
+func (t *Table) withdrawOffer(l *waitList) {
 	g, w := l.group, l.lock.waiters
 	if g.reserved == l {
 		t.endReservation(g)

@@ -17,12 +17,12 @@ type Job struct {
 
 // Table is the locks of one queue. Make one with [New].
 type Table struct {
-	locks   map[string]*lock // those that have holders or lines
-	holders ordered.Set      // tagged with the id of the lock
-	lines   map[lineKey]*line
-	blocked blockedJobs
-	changed []*Group // see TakeChanged
-	serial  int64    // the latest id or turn
+	locks     map[string]*lock // those that have holders or lines
+	holders   ordered.Set      // tagged with the id of the lock
+	waitLists map[waitListKey]*waitList
+	blocked   blockedJobs
+	changed   []*Group // see TakeChanged
+	serial    int64    // the latest id or turn
 
 	guard    int                  // the queue's starvation guard; 0 is none
 	heldBack func(level int) bool // see New
@@ -44,7 +44,7 @@ type lock struct {
 // cannot start a job now, even in a turn that the guard gives it. Only a guard needs it.
 func New(levels, guard int, heldBack func(level int) bool) *Table {
 	return &Table{
-		locks: map[string]*lock{}, lines: map[lineKey]*line{}, blocked: blockedJobs{blocks: map[int64][]alike{}},
+		locks: map[string]*lock{}, waitLists: map[waitListKey]*waitList{}, blocked: blockedJobs{blocks: map[int64][]jobBitmap{}},
 		guard: guard, heldBack: heldBack, rounds: make([]round, levels),
 	}
 }
@@ -87,7 +87,7 @@ func (t *Table) Free(seq uint64, name string, level int) {
 	k.holders--
 	k.waiters.countHolder(level)
 	t.holders.Remove(ordered.Entry{Tag: k.id, Seq: seq})
-	t.settle(k)
+	t.updateOffers(k)
 }
 
 // MayStart reports whether a job may take its lock now. It changes nothing.
@@ -99,7 +99,7 @@ func (t *Table) MayStart(j Job) bool {
 	case k.waiters == nil:
 		return k.holders < j.Limit
 	}
-	own := t.lines[lineKey{k, j.Group, j.Key}]
+	own := t.waitLists[waitListKey{k, j.Group, j.Key}]
 	switch {
 	case own != nil && own.first() < j.Seq:
 		return false
@@ -108,13 +108,13 @@ func (t *Table) MayStart(j Job) bool {
 	case own != nil && own.first() == j.Seq && own.offer != 0: // the other offers of its level have left room for it
 		return k.holders+k.waiters.offersAbove(j.Group.Level) < j.Limit
 	}
-	return k.hasRoom(j.Group.Level, j.Limit)
+	return k.hasCapacity(j.Group.Level, j.Limit)
 }
 
 // Block has a job wait for its lock. A job that is blocked already loses its offer, and keeps its place.
 func (t *Table) Block(j Job) {
 	k := t.lockNamed(t.Intern(j.Lock))
-	l := t.lineOf(k, j)
+	l := t.waitListOf(k, j)
 	t.detach(l)
 	if !t.IsBlocked(j.Seq) {
 		t.blocked.add(j.Seq, blockedJob{l, j.Limit})
@@ -123,14 +123,14 @@ func (t *Table) Block(j Job) {
 		k.waiters.blocked++
 	}
 	t.attach(l)
-	t.settle(k)
+	t.updateOffers(k)
 }
 
 // Forget removes a job that no longer waits, if it is blocked.
 func (t *Table) Forget(seq uint64) { t.unblock(seq, false) }
 
 func (t *Table) unblock(seq uint64, hadTurn bool) {
-	l := t.blocked.get(seq).line
+	l := t.blocked.get(seq).waitList
 	if l == nil {
 		return
 	}
@@ -144,28 +144,28 @@ func (t *Table) unblock(seq uint64, hadTurn bool) {
 		t.takeTurn(l)
 	}
 	if l.jobs.Len() == 0 {
-		t.dropLine(l)
+		t.dropWaitList(l)
 	} else {
 		t.attach(l)
 	}
-	t.settle(l.lock)
+	t.updateOffers(l.lock)
 }
 
 // Blocked returns the number of blocked jobs, those with an offer included.
 func (t *Table) Blocked() int { return t.blocked.size }
 
 // IsBlocked reports whether a job waits for its lock, with or without an offer.
-func (t *Table) IsBlocked(seq uint64) bool { return t.blocked.get(seq).line != nil }
+func (t *Table) IsBlocked(seq uint64) bool { return t.blocked.get(seq).waitList != nil }
 
 // HasOffer reports whether a job is blocked and has an offer.
 func (t *Table) HasOffer(seq uint64) bool {
-	l := t.blocked.get(seq).line
+	l := t.blocked.get(seq).waitList
 	return l != nil && l.offer == seq
 }
 
 // GroupOf returns the group of a blocked job; nil for any other job.
 func (t *Table) GroupOf(seq uint64) *Group {
-	if l := t.blocked.get(seq).line; l != nil {
+	if l := t.blocked.get(seq).waitList; l != nil {
 		return l.group
 	}
 	return nil

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// firstReservation is how many ticks a line's first reservation lasts. The first of them can come at once.
-	firstReservation = 2
-	// mostDoublings bounds the growth of a reservation, at about a day and a half.
-	mostDoublings = 16
+	// firstReservationTicks is how many ticks a line's first reservation lasts. The first of them can come at once.
+	firstReservationTicks = 2
+	// maxDoublings bounds the growth of a reservation, at about a day and a half.
+	maxDoublings = 16
 )
 
 // round tracks how long the groups of one level leave contested locks unused.
@@ -20,7 +20,7 @@ type round struct {
 }
 
 // addContested records that a line has an offer which other lines may want.
-func (t *Table) addContested(l *line) {
+func (t *Table) addContested(l *waitList) {
 	g := l.group
 	l.element = g.contested.PushBack(l)
 	if r := &t.rounds[g.Level]; g.awaited == nil {
@@ -28,7 +28,7 @@ func (t *Table) addContested(l *line) {
 	}
 }
 
-func (t *Table) removeContested(l *line) {
+func (t *Table) removeContested(l *waitList) {
 	g := l.group
 	g.contested.Remove(l.element)
 	l.element = nil
@@ -64,36 +64,36 @@ func (t *Table) Started(g *Group, level, turns int) {
 		return
 	}
 	r.restart(slowest)
-	for range min(slowest.contested.Len(), readmitted) { // a bounded step; the others follow in later rounds
-		if e := slowest.contested.Front(); e != nil && t.keepsOffer(e.Value.(*line)) {
+	for range min(slowest.contested.Len(), maxReadmittedOffers) { // a bounded step; the others follow in later rounds
+		if e := slowest.contested.Front(); e != nil && t.tryKeepOffer(e.Value.(*waitList)) {
 			slowest.contested.MoveToBack(e)
 		} else if e != nil {
-			t.sendToBack(e.Value.(*line))
+			t.sendToBack(e.Value.(*waitList))
 		}
 	}
 }
 
-// passOverIfClosed takes an offer from a closed group, unless nobody else wants the lock or it is reserved. The line keeps its turn.
-func (t *Table) passOverIfClosed(l *line) {
-	if l.group.state == Open || !l.contested() || t.keepsOffer(l) {
+// skipIfClosed takes an offer from a closed group, unless nobody else wants the lock or it is reserved. The line keeps its turn.
+func (t *Table) skipIfClosed(l *waitList) {
+	if l.group.state == Open || !l.isContested() || t.tryKeepOffer(l) {
 		return
 	}
 	t.withdrawOffer(l)
-	l.element = l.group.passed.PushBack(l)
+	l.element = l.group.skipped.PushBack(l)
 	l.missTurn()
 }
 
 // sendToBack takes an offer back, and puts its line behind the others of its level.
-func (t *Table) sendToBack(l *line) {
+func (t *Table) sendToBack(l *waitList) {
 	t.withdrawOffer(l)
 	l.turn = t.nextSerial()
 	l.missTurn()
 	t.attach(l)
-	t.settle(l.lock)
+	t.updateOffers(l.lock)
 }
 
 // missTurn makes the line owed from its group's next start, unless an earlier turn has done that.
-func (l *line) missTurn() {
+func (l *waitList) missTurn() {
 	if l.owedFrom == 0 {
 		l.owedFrom = l.group.starts + 1
 	}
@@ -101,14 +101,14 @@ func (l *line) missTurn() {
 
 // takeTurn puts a line behind the others after its first job has taken the lock. That start is yet to be counted, and is not one of
 // another job.
-func (t *Table) takeTurn(l *line) {
+func (t *Table) takeTurn(l *waitList) {
 	l.turn, l.owedFrom, l.expired = t.nextSerial(), l.group.starts+2, 0
 	l.lock.waiters.countTurn(l)
 }
 
-// keepsOffer reports whether a line keeps its offer although its group cannot use it now. It reserves the lock for a line that is owed
+// tryKeepOffer reports whether a line keeps its offer although its group cannot use it now. It reserves the lock for a line that is owed
 // a turn. A group has only one reservation, because it may be able to start only one job.
-func (t *Table) keepsOffer(l *line) bool {
+func (t *Table) tryKeepOffer(l *waitList) bool {
 	g := l.group
 	if g.state == Paused {
 		return false
@@ -120,9 +120,9 @@ func (t *Table) keepsOffer(l *line) bool {
 }
 
 // reserve turns a line's offer into a reservation, unless its group has one.
-func (t *Table) reserve(l *line) {
+func (t *Table) reserve(l *waitList) {
 	if g := l.group; g.reserved == nil {
-		g.reserved, g.reservedUntil = l, t.ticks+firstReservation<<l.expired
+		g.reserved, g.reservedUntil = l, t.ticks+firstReservationTicks<<l.expired
 		t.reservations.Add(ordered.Entry{Tag: g.reservedUntil, Seq: l.offer})
 	}
 }
@@ -140,8 +140,8 @@ func (t *Table) Tick() {
 		if !ok || next.Tag > t.ticks {
 			return
 		}
-		l := t.blocked.get(next.Seq).line
-		l.owedFrom, l.expired = 0, min(l.expired+1, mostDoublings) // its group has to start another job before the lock waits again
+		l := t.blocked.get(next.Seq).waitList
+		l.owedFrom, l.expired = 0, min(l.expired+1, maxDoublings) // its group has to start another job before the lock waits again
 		l.lock.waiters.countTurn(l)
 		t.sendToBack(l)
 	}

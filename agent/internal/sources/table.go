@@ -9,15 +9,15 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// mostPositions bounds the table. A definition has at most half as many sources, but servers before 2.15 let any publisher name one.
-const mostPositions = 200
+// maxPositions bounds the table. A definition has at most half as many sources, but servers before 2.15 let any publisher name one.
+const maxPositions = 200
 
 const (
-	// leastRestart is a pause between two copies in which the source's server may have restarted. JetStream waits for longer than this
+	// minRestartPause is a pause between two copies in which the source's server may have restarted. JetStream waits for longer than this
 	// before it reads a source again.
-	leastRestart = 100 * time.Millisecond
-	// mostPauses bounds the positions that wait for [Table.TakePauses].
-	mostPauses = 256
+	minRestartPause = 100 * time.Millisecond
+	// maxPauses bounds the positions that wait for [Table.TakePauses].
+	maxPauses = 256
 )
 
 // Origin says where a copy came from. The zero value belongs to a message that no source has brought.
@@ -183,7 +183,7 @@ func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 	var key string
 	if origin.Seq > 0 {
 		key = origin.key()
-		if _, known := t.state.Sources.Positions[key]; known || len(t.state.Sources.Positions) < mostPositions {
+		if _, known := t.state.Sources.Positions[key]; known || len(t.state.Sources.Positions) < maxPositions {
 			p = t.positionOf(key)
 		} else {
 			origin = new(Origin)
@@ -193,7 +193,7 @@ func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 		return
 	}
 	if m.Seq > p.Copy.Seq && origin.Seq > p.Seq {
-		if origin.Event && p.Seq > 0 && m.At.Sub(p.Copy.At).Abs() >= leastRestart && len(t.pauses) < mostPauses {
+		if origin.Event && p.Seq > 0 && m.At.Sub(p.Copy.At).Abs() >= minRestartPause && len(t.pauses) < maxPauses {
 			t.pauses = append(t.pauses, p)
 		}
 		p.Seq, p.Copy, p.Identity, p.EventID = origin.Seq, m, origin.Identity, origin.EventID

@@ -3,12 +3,12 @@ package timetable
 import "time"
 
 const (
-	// failover is the longest gap that counts as a change of leader, and not as an outage. It covers an election among NATS servers.
-	failover = 15 * time.Second
-	// restart is how long before an agent's start the gap may have begun. After a longer time no agent was standing by.
-	restart = 2 * time.Second
-	// skew is how far the clocks of two agents may differ before one counts as wrong.
-	skew = time.Minute
+	// maxFailoverGap is the longest gap that counts as a change of leader, and not as an outage. It covers an election among NATS servers.
+	maxFailoverGap = 15 * time.Second
+	// maxRestartGap is how long before an agent's start the gap may have begun. After a longer time no agent was standing by.
+	maxRestartGap = 2 * time.Second
+	// maxClockSkew is how far the clocks of two agents may differ before one counts as wrong.
+	maxClockSkew = time.Minute
 )
 
 // Progress says how far a schedule has come.
@@ -26,15 +26,15 @@ type Progress struct {
 // Horizon returns the time before which a missed tick means an outage, for an agent that has been running since started.
 // A tick is repeated only while the queue remembers its id, so the horizon stays within half the dedup window.
 func Horizon(now, started time.Time, dedupWindow time.Duration) time.Time {
-	horizon := now.Add(-min(failover, dedupWindow/2))
-	if earliest := started.Add(-restart); earliest.After(horizon) {
+	horizon := now.Add(-min(maxFailoverGap, dedupWindow/2))
+	if earliest := started.Add(-maxRestartGap); earliest.After(horizon) {
 		return earliest
 	}
 	return horizon
 }
 
 // Ahead reports whether a time was written by a clock that ran ahead of now.
-func Ahead(t, now time.Time) bool { return t.After(now.Add(skew)) }
+func Ahead(t, now time.Time) bool { return t.After(now.Add(maxClockSkew)) }
 
 // Due returns the tick to publish now, or the zero time if there is none.
 func (p Progress) Due(times Times, now, horizon time.Time) time.Time {

@@ -10,12 +10,12 @@ const (
 	MaxRunning = 128
 	// maxRunningPerTenant leaves room for others beside a tenant whose publishes are slow.
 	maxRunningPerTenant = MaxRunning / 4
-	// maxTurns bounds the tenants that wait for their turn, and with them the memory of a burst. Further due schedules stay asleep.
-	maxTurns = 8192
+	// maxWaitingTenants bounds the tenants that wait for their turn, and with them the memory of a burst. Further due schedules stay asleep.
+	maxWaitingTenants = 8192
 
-	// The pause before a failed schedule runs again doubles from firstRetry to lastRetry.
+	// The pause before a failed schedule runs again doubles from firstRetry to maxRetry.
 	firstRetry = 500 * time.Millisecond
-	lastRetry  = time.Minute
+	maxRetry   = time.Minute
 	// unreadableRetry is the pause for a schedule that could not be read, and unreadablePause that for all others. Without the latter,
 	// all due schedules would fail in a busy loop while NATS is away.
 	unreadableRetry = 2 * time.Second
@@ -45,8 +45,8 @@ type Outcome struct {
 	Unsaved    *Progress // progress that could not be stored; nil if all is stored
 }
 
-// lane holds the schedules of one tenant that are ready or running.
-type lane struct {
+// tenantQueue holds the schedules of one tenant that are ready or running.
+type tenantQueue struct {
 	ready   []*entry
 	running int
 	queued  bool // it is in Table.turns
@@ -54,13 +54,13 @@ type lane struct {
 
 // Table orders the schedules of a queue by when they must be looked at. The zero value is empty. It is not safe for several goroutines.
 type Table struct {
-	entries map[string]*entry // by id
-	alarms  alarms            // the sleeping entries that have a time
-	lanes   map[string]*lane  // by tenant
-	turns   []*lane           // those that can start a run, in the order of their turns
-	running int
-	failing int
-	paused  time.Time // nothing starts before
+	entries     map[string]*entry       // by id
+	alarms      alarms                  // the sleeping entries that have a time
+	tenants     map[string]*tenantQueue // by tenant
+	turns       []*tenantQueue          // those that can start a run, in the order of their turns
+	running     int
+	failing     int
+	pausedUntil time.Time // nothing starts before
 }
 
 // Len returns the number of schedules, including deleted ones that have not run since.
@@ -79,7 +79,7 @@ func (t *Table) Wake(ref Ref, at time.Time, failing bool) {
 	e := t.entries[id]
 	if e == nil {
 		if t.entries == nil {
-			t.entries, t.lanes = map[string]*entry{}, map[string]*lane{}
+			t.entries, t.tenants = map[string]*entry{}, map[string]*tenantQueue{}
 		}
 		e = &entry{id: id}
 		t.entries[id] = e
@@ -95,10 +95,10 @@ func (t *Table) Wake(ref Ref, at time.Time, failing bool) {
 
 // Take returns a schedule to run now, if there is one. Call Done for it.
 func (t *Table) Take(now time.Time) (Run, bool) {
-	for t.alarms.Len() > 0 && t.alarms.next() <= instantOf(now) && len(t.turns) < maxTurns {
+	for t.alarms.Len() > 0 && t.alarms.next() <= instantOf(now) && len(t.turns) < maxWaitingTenants {
 		t.makeReady(heap.Pop(&t.alarms).(*entry))
 	}
-	if len(t.turns) == 0 || t.running >= MaxRunning || now.Before(t.paused) {
+	if len(t.turns) == 0 || t.running >= MaxRunning || now.Before(t.pausedUntil) {
 		return Run{}, false
 	}
 	l := t.turns[0]
@@ -113,23 +113,23 @@ func (t *Table) Take(now time.Time) (Run, bool) {
 
 // Done ends a run.
 func (t *Table) Done(o Outcome, now time.Time) {
-	e, l := t.entries[idOf(o.Ref)], t.lanes[o.Key]
+	e, l := t.entries[idOf(o.Ref)], t.tenants[o.Key]
 	t.running--
 	l.running--
 	t.enqueue(l)
 	if l.running == 0 && len(l.ready) == 0 {
-		delete(t.lanes, o.Key)
+		delete(t.tenants, o.Key)
 	}
 	next := earlier(e.due, instantOf(o.Next))
 	switch {
 	case o.Unreadable:
-		t.paused = now.Add(unreadablePause)
+		t.pausedUntil = now.Add(unreadablePause)
 		t.sleep(e, earlier(next, instantOf(now.Add(unreadableRetry))))
 		return
 	case o.Gone && next == never: // otherwise it was set again during the run
 		delete(t.entries, e.id)
 	case o.Retry:
-		next = earlier(next, instantOf(now.Add(min(firstRetry<<e.failures, lastRetry))))
+		next = earlier(next, instantOf(now.Add(min(firstRetry<<e.failures, maxRetry))))
 		e.failures = min(e.failures+1, 8)
 	default:
 		e.failures = 0
@@ -143,8 +143,8 @@ func (t *Table) Done(o Outcome, now time.Time) {
 func (t *Table) Next() time.Time {
 	switch {
 	case len(t.turns) > 0 && t.running < MaxRunning:
-		return t.paused
-	case len(t.turns) >= maxTurns:
+		return t.pausedUntil
+	case len(t.turns) >= maxWaitingTenants:
 		return time.Time{}
 	}
 	return t.alarms.next().time()
@@ -180,10 +180,10 @@ func (t *Table) sleep(e *entry, until instant) {
 
 func (t *Table) makeReady(e *entry) {
 	key := e.ref().Key
-	l := t.lanes[key]
+	l := t.tenants[key]
 	if l == nil {
-		l = &lane{}
-		t.lanes[key] = l
+		l = &tenantQueue{}
+		t.tenants[key] = l
 	}
 	e.state = ready
 	l.ready = append(l.ready, e)
@@ -191,7 +191,7 @@ func (t *Table) makeReady(e *entry) {
 }
 
 // enqueue gives a lane a turn if it can start a run.
-func (t *Table) enqueue(l *lane) {
+func (t *Table) enqueue(l *tenantQueue) {
 	if !l.queued && len(l.ready) > 0 && l.running < maxRunningPerTenant {
 		l.queued = true
 		t.turns = append(t.turns, l)

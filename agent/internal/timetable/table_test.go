@@ -135,7 +135,7 @@ func TestIntervalsAreSpreadOverTenants(t *testing.T) {
 
 func TestABurstOfManyTenantsRunsInOrderWithinBounds(t *testing.T) {
 	var table Table
-	due, n := time.Unix(1_797_500_000, 0), 2*maxTurns
+	due, n := time.Unix(1_797_500_000, 0), 2*maxWaitingTenants
 	for i := range n {
 		table.Wake(Ref{Key: fmt.Sprint("a\n", i), Name: "report"}, due.Add(time.Hour), false)
 		table.Wake(Ref{Key: fmt.Sprint("a\n", i), Name: "report"}, due, false)
@@ -145,8 +145,8 @@ func TestABurstOfManyTenantsRunsInOrderWithinBounds(t *testing.T) {
 		for run, ok := table.Take(due); ok; run, ok = table.Take(due) {
 			runs = append(runs, run)
 		}
-		if len(runs) != MaxRunning || !table.Next().IsZero() || len(table.lanes) > maxTurns+MaxRunning {
-			t.Fatalf("after %d: %d runs, %d lanes, and the next alarm at %v", done, len(runs), len(table.lanes), table.Next())
+		if len(runs) != MaxRunning || !table.Next().IsZero() || len(table.tenants) > maxWaitingTenants+MaxRunning {
+			t.Fatalf("after %d: %d runs, %d lanes, and the next alarm at %v", done, len(runs), len(table.tenants), table.Next())
 		}
 		for _, run := range runs {
 			if want := (Ref{Key: fmt.Sprint("a\n", done), Name: "report"}); run.Ref != want {

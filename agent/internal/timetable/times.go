@@ -66,14 +66,14 @@ func (s Times) walk(t time.Time, step func(cron.ScheduleWithPrev, time.Time) tim
 	}
 	const everyHour = 1<<24 - 1
 	t = step(times, t.In(times.Location))
-	for times.Hour&everyHour != everyHour && shownBefore(t) {
+	for times.Hour&everyHour != everyHour && isRepeatedLocalTime(t) {
 		t = step(times, t)
 	}
 	return t.UTC()
 }
 
-// shownBefore reports whether the clocks at t's place have shown its time of day before, because they were put back since.
-func shownBefore(t time.Time) bool {
+// isRepeatedLocalTime reports whether the clocks at t's place have shown its time of day before, because they were put back since.
+func isRepeatedLocalTime(t time.Time) bool {
 	changed, _ := t.ZoneBounds()
 	if changed.IsZero() {
 		return false

@@ -52,7 +52,7 @@ func NameIn(table, name string) Name {
 // Covers reports whether a record says that a message of this name was deleted.
 func (n Name) Covers(record []byte, m Mark) bool {
 	for tombstone := range slices.Chunk(record, tombstoneBytes) {
-		if n.owns(tombstone) {
+		if n.matches(tombstone) {
 			mark := tombstone[hashBytes:]
 			return m.Seq <= binary.BigEndian.Uint64(mark) && m.nanoseconds() <= binary.BigEndian.Uint64(mark[8:])
 		}
@@ -60,7 +60,7 @@ func (n Name) Covers(record []byte, m Mark) bool {
 	return false
 }
 
-func (n Name) owns(tombstone []byte) bool {
+func (n Name) matches(tombstone []byte) bool {
 	return len(tombstone) == tombstoneBytes && bytes.Equal(tombstone[:hashBytes], n.hash[:])
 }
 
@@ -69,15 +69,15 @@ func (n Name) owns(tombstone []byte) bool {
 func (n Name) Add(record []byte, upTo Mark, grow bool) []byte {
 	var next []byte
 	for tombstone := range slices.Chunk(record, tombstoneBytes) {
-		if len(tombstone) == tombstoneBytes && !n.owns(tombstone) {
+		if len(tombstone) == tombstoneBytes && !n.matches(tombstone) {
 			next = append(next, tombstone...)
 		}
 	}
 	next = append(next, n.hash[:]...)
 	next = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(next, upTo.Seq), upTo.nanoseconds())
-	most := tombstonesPerRecord
+	limit := tombstonesPerRecord
 	if !grow {
-		most = min(most, len(record)/tombstoneBytes)
+		limit = min(limit, len(record)/tombstoneBytes)
 	}
-	return next[max(len(next)-most*tombstoneBytes, 0):]
+	return next[max(len(next)-limit*tombstoneBytes, 0):]
 }

@@ -35,7 +35,7 @@ const (
 	checking         // the journal's last record
 	unresolved       // a pause, before resolving again
 	resending        // a pause, before the same record is sent again
-	resting          // a pause, before a new record is made
+	backingOff       // a pause, before a new record is made
 	trimming         // a trim for room, before either of those
 	spilling         // the removal of finished messages
 	salvaging        // a candidate's recovery
@@ -60,13 +60,13 @@ type Log struct {
 	stored   Ticket
 	released Ticket
 
-	last   uint64    // the last record that is known to be this leader's, or that it follows
-	author author    // of that record
-	proven time.Time // when that was sent
-	doubt  bool      // see [Log.Doubt]
-	flight flight
-	base   base
-	room   room
+	last       uint64    // the last record that is known to be this leader's, or that it follows
+	author     author    // of that record
+	proven     time.Time // when that was sent
+	mustVerify bool      // see [Log.Doubt]
+	inFlight   inFlightRecord
+	snapshot   snapshotState
+	space      spaceState
 }
 
 // author tells records with the same sequence apart. A journal that has lost its end gives sequences again.
@@ -75,8 +75,8 @@ type author struct {
 	journal.Writing
 }
 
-// flight is the record under way.
-type flight struct {
+// inFlightRecord is the record under way.
+type inFlightRecord struct {
 	journal.Record
 	upTo Ticket // the operations that it stores
 	text []byte
@@ -86,8 +86,8 @@ type flight struct {
 // New returns the log of a candidate that follows a head.
 func New(c Config, h Head) *Log {
 	l := &Log{config: c, last: h.Last, author: author{h.Term, h.Writing}, features: h.Features}
-	l.base = base{from: h.From, every: c.Snapshot, since: c.Snapshot / 2} // a snapshot before long keeps the next recovery short
-	l.room.budget = budgetFor(c.MaxPayload)
+	l.snapshot = snapshotState{from: h.From, intervalBytes: c.Snapshot, bytesSince: c.Snapshot / 2} // a snapshot before long keeps the next recovery short
+	l.space.budget = budgetFor(c.MaxPayload)
 	return l
 }
 
@@ -95,7 +95,7 @@ func New(c Config, h Head) *Log {
 func (l *Log) Lead(now time.Time, agent string) {
 	l.now = now
 	l.newRecord()
-	l.flight.Lead, l.flight.Agent = true, agent
+	l.inFlight.Lead, l.inFlight.Agent = true, agent
 	l.send()
 }
 
@@ -142,7 +142,7 @@ func (l *Log) Use(f journal.Features) {
 
 // Due reports whether [Log.Flush] would begin a record.
 func (l *Log) Due() bool {
-	return l.phase == idle && l.state != nil && (len(l.pending) > 0 || l.base.encoder != nil || l.base.wanted && l.maySnapshot())
+	return l.phase == idle && l.state != nil && (len(l.pending) > 0 || l.snapshot.encoder != nil || l.snapshot.wanted && l.maySnapshot())
 }
 
 // Flush begins a record with as many pending operations as fit, unless one is under way.
@@ -152,7 +152,7 @@ func (l *Log) Flush(now time.Time) {
 		return
 	}
 	l.newRecord()
-	f, size := &l.flight, 0
+	f, size := &l.inFlight, 0
 	f.Seen, f.Stream = l.state.Seen, l.state.Stream
 	for i := range l.pending {
 		if op := &l.pending[i]; op.Kind != 0 {
@@ -169,35 +169,35 @@ func (l *Log) Flush(now time.Time) {
 }
 
 func (l *Log) newRecord() {
-	f := &l.flight
+	f := &l.inFlight
 	f.upTo = l.stored
 	f.Record = journal.Record{
-		Writing: journal.Writing{By: l.config.Boot, N: f.N + 1}, Term: l.config.Term, From: l.base.from, Features: l.features, Ops: f.Ops[:0],
+		Writing: journal.Writing{By: l.config.Boot, N: f.N + 1}, Term: l.config.Term, From: l.snapshot.from, Features: l.features, Ops: f.Ops[:0],
 	}
 }
 
 func (l *Log) send() {
-	f := &l.flight
+	f := &l.inFlight
 	f.text, f.sent = f.Encode(f.text[:0]), l.now
 	l.await(appending, Effect{Kind: Append, Seq: l.last, Data: f.text})
 }
 
 // Doubt says that the server may have restarted unnoticed. JetStream compares only sequences, so the log reads the journal's last record
 // before it writes again.
-func (l *Log) Doubt() { l.doubt = true }
+func (l *Log) Doubt() { l.mustVerify = true }
 
 // Tick stops waiting for an answer that is older than patience, and looks for the record instead.
-func (l *Log) Tick(now time.Time, patience time.Duration) {
+func (l *Log) Tick(now time.Time, timeout time.Duration) {
 	l.now = now
-	if l.phase == appending && now.Sub(l.flight.sent) >= patience {
-		l.appended(Result{Err: errSilent})
+	if l.phase == appending && now.Sub(l.inFlight.sent) >= timeout {
+		l.handleAppend(Result{Err: errSilent})
 	}
 }
 
 // Step takes the result of an effect.
 func (l *Log) Step(now time.Time, r Result) {
 	if r.ID == scrubID {
-		l.scrubbed(r)
+		l.handleScrub(r)
 	}
 	if r.ID != l.awaited {
 		return
@@ -205,32 +205,32 @@ func (l *Log) Step(now time.Time, r Result) {
 	l.now = now
 	switch l.phase {
 	case gated, resending:
-		l.verify()
+		l.verifyAndSend()
 	case verifying:
-		l.verified(r)
+		l.handleVerify(r)
 	case appending:
-		l.appended(r)
+		l.handleAppend(r)
 	case unresolved:
 		l.resolve()
 	case resolving:
-		l.resolved(r)
+		l.handleResolve(r)
 	case checking:
-		l.checked(r)
+		l.handleCheck(r)
 	case trimming:
-		l.trimmedFor(r)
+		l.handleTrim(r)
 	case spilling:
-		l.spilled(r)
+		l.handleSpill(r)
 	case salvaging:
-		l.salvaged()
+		l.handleSalvage()
 	case creating:
-		l.created(r)
-	case resting:
+		l.handleCreate(r)
+	case backingOff:
 		l.advance()
 	case idle, closed:
 	}
 }
 
-func (l *Log) appended(r Result) {
+func (l *Log) handleAppend(r Result) {
 	l.failure = r.Err
 	switch {
 	case r.Err == nil:
@@ -238,7 +238,7 @@ func (l *Log) appended(r Result) {
 	case errors.Is(r.Err, ErrBusy):
 		l.pause(resending)
 	case errors.Is(r.Err, ErrNoRoom), errors.Is(r.Err, ErrAtLimit), errors.Is(r.Err, ErrTooLarge):
-		l.makeRoom()
+		l.freeSpace()
 	case errors.Is(r.Err, ErrNoStream):
 		l.recreate()
 	case errors.Is(r.Err, ErrForbidden), l.config.Broken.Resolve:
@@ -248,25 +248,25 @@ func (l *Log) appended(r Result) {
 	}
 }
 
-// keptOps is the capacity of an empty list of pending operations that is worth keeping.
-const keptOps = 4096
+// maxReusedOps is the capacity of an empty list of pending operations that is worth keeping.
+const maxReusedOps = 4096
 
 // confirm notes that the record under way is stored.
 func (l *Log) confirm(seq uint64) {
-	f := &l.flight
+	f := &l.inFlight
 	l.last, l.author, l.proven, l.failure = seq, author{f.Term, f.Writing}, f.sent, nil
 	done := int(f.upTo - l.stored)
 	switch rest := l.pending[done:]; {
-	case len(rest) > keptOps: // copying a flood after each record would be quadratic
+	case len(rest) > maxReusedOps: // copying a flood after each record would be quadratic
 		l.pending = rest
-	case cap(l.pending) > keptOps:
+	case cap(l.pending) > maxReusedOps:
 		l.pending = append([]journal.Op(nil), rest...)
 	default:
 		l.pending = append(l.pending[:0], rest...)
 	}
 	l.stored, l.released = f.upTo, max(l.released, f.upTo)
-	l.room.refusals = 0
-	l.recordStored()
+	l.space.refusals = 0
+	l.trackSnapshotProgress()
 	l.advance()
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// rig is a log and a journal's stream that answers at once.
-type rig struct {
+// fixture is a log and a journal's stream that answers at once.
+type fixture struct {
 	*Log
 	t       *testing.T
 	random  *rand.Rand
@@ -30,14 +30,14 @@ type rig struct {
 	closed  error
 }
 
-func newRig(t *testing.T, seed int64, maxPayload int) *rig {
-	r := &rig{t: t, random: rand.New(rand.NewSource(seed)), clock: time.Unix(1, 0), live: journal.NewState()}
+func newFixture(t *testing.T, seed int64, maxPayload int) *fixture {
+	r := &fixture{t: t, random: rand.New(rand.NewSource(seed)), clock: time.Unix(1, 0), live: journal.NewState()}
 	r.store(journal.Beginning(1))
 	r.elect(maxPayload)
 	return r
 }
 
-func (r *rig) elect(maxPayload int) {
+func (r *fixture) elect(maxPayload int) {
 	h := r.head()
 	r.Log = New(Config{Boot: "b", Term: h.Term + 1, Snapshot: 4 << 20, Sync: time.Minute, MaxPayload: maxPayload}, h)
 	r.Lead(r.clock, "a")
@@ -45,14 +45,14 @@ func (r *rig) elect(maxPayload int) {
 	r.Open(r.live)
 }
 
-func (r *rig) newest() Result {
+func (r *fixture) newest() Result {
 	if len(r.records) == 0 {
 		return Result{}
 	}
 	return r.records[len(r.records)-1]
 }
 
-func (r *rig) head() Head {
+func (r *fixture) head() Head {
 	h, err := ReadHead(r.newest().Seq, r.newest().Data)
 	if err != nil {
 		r.t.Fatal(err)
@@ -60,20 +60,20 @@ func (r *rig) head() Head {
 	return h
 }
 
-func (r *rig) size() (n int) {
+func (r *fixture) size() (n int) {
 	for _, x := range r.records {
 		n += len(x.Data)
 	}
 	return n
 }
 
-func (r *rig) store(data []byte) {
+func (r *fixture) store(data []byte) {
 	r.seq++
 	r.records = append(r.records, Result{Seq: r.seq, Data: bytes.Clone(data)})
 	r.largest = max(r.largest, len(data))
 }
 
-func (r *rig) write(e Effect) Result {
+func (r *fixture) write(e Effect) Result {
 	switch {
 	case r.random.Float64() < r.unsure:
 		return Result{Err: errSilent}
@@ -92,7 +92,7 @@ func (r *rig) write(e Effect) Result {
 }
 
 // run carries out effects until the log rests.
-func (r *rig) run() {
+func (r *fixture) run() {
 	r.t.Helper()
 	for range 100_000 {
 		r.Flush(r.clock)
@@ -127,19 +127,19 @@ func (r *rig) run() {
 	r.t.Fatalf("the log does not come to rest: %v", r.Failure())
 }
 
-func (r *rig) decide(op journal.Op) {
+func (r *fixture) decide(op journal.Op) {
 	r.live.Apply(&op)
 	r.Add(op)
 }
 
 // retry has n messages out of a number fail.
-func (r *rig) retry(n, of int, why string) {
+func (r *fixture) retry(n, of int, why string) {
 	for range n {
 		r.decide(journal.Op{Kind: journal.Back, Seq: uint64(1 + r.random.Intn(of)), Line: "p0.a", Attempt: r.random.Intn(9), Why: why})
 	}
 }
 
-func (r *rig) recovery() *Recovery {
+func (r *fixture) recovery() *Recovery {
 	rec := Recover(r.head().From)
 	for _, x := range r.records {
 		if x.Seq < rec.Next() {
@@ -153,7 +153,7 @@ func (r *rig) recovery() *Recovery {
 }
 
 // verify checks that everything is stored, and that a successor would recover the leader's state.
-func (r *rig) verify() {
+func (r *fixture) verify() {
 	r.t.Helper()
 	r.run()
 	rec := r.recovery()
@@ -164,7 +164,7 @@ func (r *rig) verify() {
 
 func TestJournalSurvivesItsOperators(t *testing.T) {
 	for seed := range int64(10) {
-		r := newRig(t, seed, 16<<10)
+		r := newFixture(t, seed, 16<<10)
 		r.unsure = 0.1
 		for range 40 {
 			r.retry(1+r.random.Intn(60), 60, "failed")
@@ -187,7 +187,7 @@ func TestJournalSurvivesItsOperators(t *testing.T) {
 
 func TestRecordsFitTheServer(t *testing.T) {
 	for _, limit := range []int{32 << 10, 256 << 10, 1 << 20} {
-		r := newRig(t, 1, limit)
+		r := newFixture(t, 1, limit)
 		r.retry(limit/2000, 5000, strings.Repeat("<\"\n", 300))
 		r.RequestSnapshot()
 		r.verify()
@@ -205,7 +205,7 @@ func TestRecordsFitTheServer(t *testing.T) {
 }
 
 func TestJournalSmallerThanTheState(t *testing.T) {
-	r := newRig(t, 1, 16<<10)
+	r := newFixture(t, 1, 16<<10)
 	r.limit = 20 << 10
 	r.retry(2000, 2000, "failed")
 	r.run()
@@ -221,12 +221,12 @@ func TestJournalSmallerThanTheState(t *testing.T) {
 
 // A journal at its limit gives up its snapshot only if removing what precedes that has not helped.
 func TestAFailedTrimCostsNoSnapshot(t *testing.T) {
-	for name, write := range map[string]func(*rig){
-		"a leader":    func(r *rig) { r.Force(); r.run() },
-		"a candidate": func(r *rig) { r.elect(16 << 10) },
+	for name, write := range map[string]func(*fixture){
+		"a leader":    func(r *fixture) { r.Force(); r.run() },
+		"a candidate": func(r *fixture) { r.elect(16 << 10) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 1, 16<<10)
+			r := newFixture(t, 1, 16<<10)
 			r.retry(500, 20, "failed")
 			r.RequestSnapshot()
 			r.run()
@@ -244,10 +244,10 @@ func TestAFailedTrimCostsNoSnapshot(t *testing.T) {
 }
 
 func TestAFailedTrimDoesNotMakeAJournalTooSmall(t *testing.T) {
-	r := newRig(t, 1, 16<<10)
+	r := newFixture(t, 1, 16<<10)
 	r.retry(500, 20, "failed")
 	r.run()
-	r.limit, r.room.trimmed, r.lapses = r.size(), r.Anchor(), 1 // only emptying it is left
+	r.limit, r.space.trimmed, r.lapses = r.size(), r.Anchor(), 1 // only emptying it is left
 	r.Force()
 	r.verify()
 	if r.TooSmall() || r.lapses > 0 {
@@ -256,7 +256,7 @@ func TestAFailedTrimDoesNotMakeAJournalTooSmall(t *testing.T) {
 }
 
 func TestCandidateAtAFullJournal(t *testing.T) {
-	r := newRig(t, 1, 16<<10)
+	r := newFixture(t, 1, 16<<10)
 	r.retry(500, 20, "failed")
 	r.run()
 	r.limit = r.size()
@@ -266,7 +266,7 @@ func TestCandidateAtAFullJournal(t *testing.T) {
 
 // In a full store an ack makes room, however much waits to be written before it.
 func TestAnAckMakesRoom(t *testing.T) {
-	r := newRig(t, 1, 16<<10)
+	r := newFixture(t, 1, 16<<10)
 	r.full = true
 	r.retry(500, 500, "failed")
 	r.decide(journal.Op{Kind: journal.Done, Seq: 501, Line: "p0.a", Why: journal.Dead})
@@ -274,11 +274,11 @@ func TestAnAckMakesRoom(t *testing.T) {
 }
 
 func TestTheTermEnds(t *testing.T) {
-	for want, fault := range map[error]func(*rig){
-		ErrLostEnd: func(r *rig) { r.records = r.records[:len(r.records)-1] },
-		ErrDeposed: func(r *rig) { r.store((&journal.Record{Term: 9, Lead: true}).Encode(nil)) },
+	for want, fault := range map[error]func(*fixture){
+		ErrLostEnd: func(r *fixture) { r.records = r.records[:len(r.records)-1] },
+		ErrDeposed: func(r *fixture) { r.store((&journal.Record{Term: 9, Lead: true}).Encode(nil)) },
 	} {
-		r := newRig(t, 1, 1<<20)
+		r := newFixture(t, 1, 1<<20)
 		r.Force()
 		r.run()
 		fault(r)
@@ -292,7 +292,7 @@ func TestTheTermEnds(t *testing.T) {
 
 // The snapshot before the newest one on the server's disk stays, as a reserve for a full store.
 func TestOneSnapshotMoreIsKept(t *testing.T) {
-	r := newRig(t, 1, 1<<20)
+	r := newFixture(t, 1, 1<<20)
 	var anchors []uint64
 	for range 4 {
 		r.clock = r.clock.Add(time.Hour)
@@ -306,7 +306,7 @@ func TestOneSnapshotMoreIsKept(t *testing.T) {
 }
 
 func TestAScrubWaitsUntilItsSnapshotIsOnDisk(t *testing.T) {
-	r := newRig(t, 1, 1<<20)
+	r := newFixture(t, 1, 1<<20)
 	r.config.Sync = time.Minute
 	r.retry(5, 5, "a secret")
 	r.run()
@@ -325,7 +325,7 @@ func TestAScrubWaitsUntilItsSnapshotIsOnDisk(t *testing.T) {
 }
 
 func TestAScrubIsRepeatedUntilItsTrimSucceeds(t *testing.T) {
-	r := newRig(t, 1, 1<<20)
+	r := newFixture(t, 1, 1<<20)
 	r.retry(5, 5, "a secret")
 	r.run()
 	r.Scrub()
@@ -347,7 +347,7 @@ func TestAScrubIsRepeatedUntilItsTrimSucceeds(t *testing.T) {
 }
 
 func TestAScrubIsRepeatedOnlyAfterAnotherRecord(t *testing.T) {
-	r := newRig(t, 1, 1<<20)
+	r := newFixture(t, 1, 1<<20)
 	r.Scrub()
 	r.run()
 	r.clock = r.clock.Add(3 * time.Minute)
@@ -362,7 +362,7 @@ func TestAScrubIsRepeatedOnlyAfterAnotherRecord(t *testing.T) {
 
 // Without the records of the jobs that back off, the reader must not skip them.
 func TestRecoveryFromTheLastRecordAlone(t *testing.T) {
-	r := newRig(t, 1, 1<<20)
+	r := newFixture(t, 1, 1<<20)
 	r.retry(5, 5, "failed")
 	r.run()
 	r.decide(journal.Op{Kind: journal.Begin, Seq: 7, Line: "p0.>"})
@@ -377,9 +377,9 @@ func TestRecoveryFromTheLastRecordAlone(t *testing.T) {
 
 // JetStream compares only sequences, and a journal that has lost its end gives them again.
 func TestALogDoesNotWriteBehindAnotherRecordWithItsSequence(t *testing.T) {
-	for name, notice := range map[string]func(*rig){
-		"the owner is in doubt": func(r *rig) { r.Doubt() },
-		"a write goes unanswered": func(r *rig) {
+	for name, notice := range map[string]func(*fixture){
+		"the owner is in doubt": func(r *fixture) { r.Doubt() },
+		"a write goes unanswered": func(r *fixture) {
 			r.Flush(r.clock)
 			gate, _ := r.Next()
 			r.Step(r.clock, Result{ID: gate.ID})
@@ -388,7 +388,7 @@ func TestALogDoesNotWriteBehindAnotherRecordWithItsSequence(t *testing.T) {
 		},
 	} {
 		for _, replaced := range []bool{false, true} {
-			r := newRig(t, 1, 1<<20)
+			r := newFixture(t, 1, 1<<20)
 			if replaced {
 				r.records[len(r.records)-1].Data = (&journal.Record{Writing: journal.Writing{By: "c", N: 1}, Term: 9, Lead: true}).Encode(nil)
 			}

@@ -7,26 +7,26 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// verify sends the record under way, unless its predecessor has to be read first.
-func (l *Log) verify() {
-	if !l.doubt {
+// verifyAndSend sends the record under way, unless its predecessor has to be read first.
+func (l *Log) verifyAndSend() {
+	if !l.mustVerify {
 		l.send()
 		return
 	}
-	l.doubt = false
+	l.mustVerify = false
 	l.await(verifying, Effect{Kind: ReadLast})
 }
 
-func (l *Log) verified(r Result) {
-	if r.Err == nil && l.follows(r) {
+func (l *Log) handleVerify(r Result) {
+	if r.Err == nil && l.isPredecessor(r) {
 		l.send()
 	} else {
 		l.resolve()
 	}
 }
 
-// follows reports whether a record is the one that the log is to write behind.
-func (l *Log) follows(r Result) bool { return r.Seq == l.last && authorOf(r) == l.author }
+// isPredecessor reports whether a record is the one that the log is to write behind.
+func (l *Log) isPredecessor(r Result) bool { return r.Seq == l.last && authorOf(r) == l.author }
 
 // authorOf returns the zero author if there is no record.
 func authorOf(r Result) author {
@@ -41,32 +41,32 @@ func authorOf(r Result) author {
 // stored before.
 func (l *Log) resolve() { l.await(resolving, Effect{Kind: ReadNext, Seq: l.last}) }
 
-func (l *Log) resolved(r Result) {
-	if l.readFailed(r.Err) {
+func (l *Log) handleResolve(r Result) {
+	if l.handleReadError(r.Err) {
 		return
 	}
 	found, err := journal.Decode(r.Data)
 	switch {
 	case r.Data == nil, err == nil && found.Term == 0 && l.state != nil:
 		l.await(checking, Effect{Kind: ReadLast, Err: l.failure})
-	case err == nil && found.Writing == l.flight.Writing && found.Term == l.config.Term:
+	case err == nil && found.Writing == l.inFlight.Writing && found.Term == l.config.Term:
 		l.confirm(r.Seq)
 	default:
 		l.close(ErrDeposed)
 	}
 }
 
-// checked decides what to do about a record that did not arrive.
-func (l *Log) checked(r Result) {
-	if l.readFailed(r.Err) {
+// handleCheck decides what to do about a record that did not arrive.
+func (l *Log) handleCheck(r Result) {
+	if l.handleReadError(r.Err) {
 		return
 	}
 	found, err := journal.Decode(r.Data)
-	unled := r.Data == nil || err == nil && found.Term == 0 // an agent that starts writes such records into an empty journal
+	leaderless := r.Data == nil || err == nil && found.Term == 0 // an agent that starts writes such records into an empty journal
 	switch {
-	case l.follows(r):
+	case l.isPredecessor(r):
 		l.pause(resending)
-	case unled && l.state != nil:
+	case leaderless && l.state != nil:
 		l.emit(Effect{Kind: Warn, Err: errPurged})
 		l.rewrite(r)
 	case r.Seq <= l.last:
@@ -78,7 +78,7 @@ func (l *Log) checked(r Result) {
 	}
 }
 
-func (l *Log) readFailed(err error) bool {
+func (l *Log) handleReadError(err error) bool {
 	switch {
 	case err == nil:
 		return false
@@ -103,7 +103,7 @@ func (l *Log) recreate() {
 	l.await(creating, Effect{Kind: Create})
 }
 
-func (l *Log) created(r Result) {
+func (l *Log) handleCreate(r Result) {
 	if r.Err != nil {
 		l.close(fmt.Errorf("the journal was deleted, and cannot be recreated: %w", r.Err))
 		return
@@ -113,8 +113,8 @@ func (l *Log) created(r Result) {
 
 // rewrite begins again behind a record, with the whole state. The operations of the abandoned record are still pending.
 func (l *Log) rewrite(last Result) {
-	l.last, l.author, l.room.trimmed = last.Seq, authorOf(last), 0
-	l.loseBase()
+	l.last, l.author, l.space.trimmed = last.Seq, authorOf(last), 0
+	l.markSnapshotLost()
 	l.Force()
 	l.advance()
 }
@@ -122,17 +122,17 @@ func (l *Log) rewrite(last Result) {
 // Anchor returns the oldest record that a recovery needs, or 0 while that is not known. A purge that spares the last record refuses
 // no write, and an idle leader attempts none, so the owner looks for the anchor now and then and calls [Log.Missing].
 func (l *Log) Anchor() uint64 {
-	if l.base.lost {
+	if l.snapshot.lost {
 		return 0
 	}
-	return l.base.from
+	return l.snapshot.from
 }
 
 // Missing reports that the journal no longer has an anchor.
 func (l *Log) Missing(anchor uint64) {
 	if anchor == l.Anchor() {
 		l.emit(Effect{Kind: Warn, Err: errPurged})
-		l.base.lost = true
+		l.snapshot.lost = true
 		l.RequestSnapshot()
 	}
 }

@@ -36,9 +36,9 @@ type Standing struct {
 func (r *Registry) StandingOf(h Holder) Standing {
 	state := r.state
 	newest := state.Newest[h.ID]
-	s := Standing{Turn: newest.Turn, Superseded: follows(&newest, h.Seq) || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
+	s := Standing{Turn: newest.Turn, Superseded: publishedAfter(&newest, h.Seq) || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
 	switch last := max(h.Seq, newest.Seq); {
-	case r.erased(h.ID, h.Seq): // first, because the answer must not change when later jobs of the id get versions
+	case r.isErased(h.ID, h.Seq): // first, because the answer must not change when later jobs of the id get versions
 		s.Withdrawn = h.Seq
 	case state.IDs.Withdrawn.Has(last):
 		s.Withdrawn = last
@@ -47,16 +47,16 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	case newest.Handle != "" && state.IDs.Withdrawn.Has(h.Seq): // the id has passed to a delayed version, which Delayed names
 		s.Withdrawn = h.Seq
 	}
-	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.free(h.ID, handle, &d) {
+	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.isFreed(h.ID, handle, &d) {
 		s.Delayed = takenBy(handle, &d)
 	}
 	s.Expected = s.Withdrawn > 0 && !s.Delayed.Taken && r.expects(h.ID)
 	return s
 }
 
-// follows reports whether the sequences show that a version was published after a message. A delayed version gets its sequence only
+// publishedAfter reports whether the sequences show that a version was published after a message. A delayed version gets its sequence only
 // when it falls due. So once its sweep has marked the older messages, only those marks count.
-func follows(version *journal.Newest, seq uint64) bool {
+func publishedAfter(version *journal.Newest, seq uint64) bool {
 	switch {
 	case version.Handle == "", version.Published == 0: // a leader that did not note the time did not sweep either
 		return version.Seq > seq
@@ -94,31 +94,31 @@ func (r *Registry) ClaimOn(key, first string) Claim {
 		return takenBy(first, &d)
 	}
 	handle, d := r.delayed.Holder(key)
-	if r.free(key, handle, &d) {
+	if r.isFreed(key, handle, &d) {
 		return Claim{}
 	}
 	return takenBy(handle, &d)
 }
 
-// free reports whether the delayed holder of an id was withdrawn, or the version that replaced it. Without a holder, the job has run or
+// isFreed reports whether the delayed holder of an id was withdrawn, or the version that replaced it. Without a holder, the job has run or
 // goes on: its publisher has looked for a mark.
-func (r *Registry) free(key, handle string, d *journal.Delayed) bool {
+func (r *Registry) isFreed(key, handle string, d *journal.Delayed) bool {
 	n := r.state.Newest[key]
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
-		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0 || r.erased(key, n.Seq)
+		return r.state.IDs.Withdrawn.Has(n.Seq) || n.Seq == 0 && n.Freed > 0 || r.isErased(key, n.Seq)
 	}
-	return r.delayed.Withdrawn(d) || r.erased(key, d.Seq)
+	return r.delayed.Withdrawn(d) || r.isErased(key, d.Seq)
 }
 
-// erased reports whether a message of an id has ended, and its tenant was erased since it was stored. 0 is no message.
-func (r *Registry) erased(key string, seq uint64) bool {
+// isErased reports whether a message of an id has ended, and its tenant was erased since it was stored. 0 is no message.
+func (r *Registry) isErased(key string, seq uint64) bool {
 	return seq != 0 && seq <= r.erasedTo(key) && r.state.Finished.Has(seq)
 }
 
 // Claim has a delayed job that JetStream has stored hold its id. If another one does, which JetStream has forgotten, the job ends.
 // gone is the handle of a job that a mark calls withdrawn, which an older agent may not have told the journal; "" is none.
 // It can be called any number of times.
-func (r *Registry) Claim(job *delayed.Job, gone string) Claim {
+func (r *Registry) Claim(job *delayed.Job, withdrawn string) Claim {
 	key := delayed.Key(job.Line, job.ID)
 	delete(r.expected, key)
 	handle, d := r.delayed.Holder(key)
@@ -126,7 +126,7 @@ func (r *Registry) Claim(job *delayed.Job, gone string) Claim {
 	case own.Why == journal.Superfluous:
 	case own.Line != "" || job.ID == "" || job.Loose:
 		return Claim{}
-	case handle == "" || handle == gone || r.free(key, handle, &d):
+	case handle == "" || handle == withdrawn || r.isFreed(key, handle, &d):
 		r.delayed.Hold(job)
 		return Claim{}
 	default:
@@ -150,8 +150,8 @@ func (r *Registry) EndDelayed(job *delayed.Job, why string) bool {
 	return true
 }
 
-// mostFreed keeps a purge of retried dead letters from pushing the versions of other ids out of the journal.
-const mostFreed = 1 << 16
+// maxFreed keeps a purge of retried dead letters from pushing the versions of other ids out of the journal.
+const maxFreed = 1 << 16
 
 // Finished frees the id of a dead letter whose retried copy ends for a reason that withdraws it. An id with versions follows its
 // newest version instead.
@@ -159,7 +159,7 @@ func (r *Registry) Finished(job *Job, why string) {
 	if !job.Retried || job.ID == "" || !journal.Withdraws(why) || r.owner.Now().Sub(journal.InstantOf(job.Published)) > r.owner.DedupWindow() {
 		return
 	}
-	if n := r.state.Newest[job.key()]; n.Turn == 0 && n.Freed < job.Seq && len(r.state.Newest) < mostFreed {
+	if n := r.state.Newest[job.key()]; n.Turn == 0 && n.Freed < job.Seq && len(r.state.Newest) < maxFreed {
 		r.set(job.key(), journal.Newest{Since: job.Published, Freed: job.Seq})
 	}
 }

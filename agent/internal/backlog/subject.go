@@ -12,7 +12,7 @@ type Class struct {
 	Filter string
 	Level  int
 
-	lines    int
+	subjects int
 	waiting  int
 	buffered int
 	bytes    int
@@ -28,10 +28,10 @@ type Class struct {
 
 	// A line with messages is in one of two heaps. The key of an anchored line, which has messages in memory or is behind, is
 	// its bound. The bound of a follower is the greater of its key and pos, so advancing pos touches no line.
-	anchored, followers lineHeap
+	anchored, followers subjectHeap
 	aside               ordered.Seqs // the messages of all its lines that are set aside
 
-	ledger    ledger
+	expected  sequenceSet
 	disputed  uint64 // a read may have skipped messages below it; 0: none
 	recovered bool   // the search of that range has found a message
 	searching bool
@@ -46,21 +46,21 @@ type Line struct {
 	Class *Class
 	Owner any // the host's
 
-	items   []Item        // in memory, ascending
-	aside   *ordered.Seqs // see SetAside; nil if there are none
-	bytes   int
-	cursor  uint64 // every message up to it was read
-	dropped uint64 // messages after cursor and up to it were passed over
-	last    uint64 // there may be messages up to it
-	found   uint64 // the newest message that a search has recovered
-	waiting int
-	due     checkpoint
-	reading bool
+	items      []Item        // in memory, ascending
+	aside      *ordered.Seqs // see SetAside; nil if there are none
+	bytes      int
+	cursor     uint64 // every message up to it was read
+	skippedTo  uint64 // messages after cursor and up to it were passed over
+	last       uint64 // there may be messages up to it
+	found      uint64 // the newest message that a search has recovered
+	waiting    int
+	checkpoint checkpoint
+	reading    bool
 
-	recent, hungry *list.Element // its places in the backlog's lists, or nil
-	heap           *lineHeap     // nil: in none
-	place          int           // in heap
-	key            uint64
+	lru, refill *list.Element // its places in the backlog's lists, or nil
+	heap        *subjectHeap  // nil: in none
+	heapIndex   int           // in heap
+	key         uint64
 }
 
 // Waiting returns the number of the line's waiting messages, read or not.
@@ -74,7 +74,7 @@ func (l *Line) Head() *Item { return &l.items[0] }
 
 // Seen returns the sequence up to which every message of the line was read.
 func (l *Line) Seen() uint64 {
-	if l.behind() {
+	if l.isBehind() {
 		return l.cursor
 	}
 	return max(l.cursor, l.Class.pos-1)
@@ -88,17 +88,17 @@ func (l *Line) Idle() bool {
 	return l.waiting <= 0 && len(l.items) == 0 && l.aside == nil && !l.Unread() && !l.reading
 }
 
-func (l *Line) behind() bool { return l.dropped > l.cursor }
+func (l *Line) isBehind() bool { return l.skippedTo > l.cursor }
 
-// index moves the line to its place in its class's heaps. Call it after each change of its first item, cursor, dropped or last.
-func (l *Line) index() {
-	var in *lineHeap
+// reindex moves the line to its place in its class's heaps. Call it after each change of its first item, cursor, dropped or last.
+func (l *Line) reindex() {
+	var in *subjectHeap
 	key := l.cursor + 1
 	switch {
 	case len(l.items) > 0:
 		in, key = &l.Class.anchored, l.items[0].Seq
 	case !l.Unread():
-	case l.behind():
+	case l.isBehind():
 		in = &l.Class.anchored
 	default:
 		in = &l.Class.followers
@@ -106,12 +106,12 @@ func (l *Line) index() {
 	if in == l.heap {
 		if in != nil && key != l.key {
 			l.key = key
-			heap.Fix(in, l.place)
+			heap.Fix(in, l.heapIndex)
 		}
 		return
 	}
 	if l.heap != nil {
-		heap.Remove(l.heap, l.place)
+		heap.Remove(l.heap, l.heapIndex)
 	}
 	l.heap, l.key = in, key
 	if in != nil {
@@ -119,24 +119,24 @@ func (l *Line) index() {
 	}
 }
 
-// lineHeap orders lines by key.
-type lineHeap []*Line
+// subjectHeap orders lines by key.
+type subjectHeap []*Line
 
-func (h lineHeap) Len() int           { return len(h) }
-func (h lineHeap) Less(i, j int) bool { return h[i].key < h[j].key }
+func (h subjectHeap) Len() int           { return len(h) }
+func (h subjectHeap) Less(i, j int) bool { return h[i].key < h[j].key }
 
-func (h lineHeap) Swap(i, j int) {
+func (h subjectHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].place, h[j].place = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
-func (h *lineHeap) Push(x any) {
+func (h *subjectHeap) Push(x any) {
 	l := x.(*Line)
-	l.place = len(*h)
+	l.heapIndex = len(*h)
 	*h = append(*h, l)
 }
 
-func (h *lineHeap) Pop() any {
+func (h *subjectHeap) Pop() any {
 	last := len(*h) - 1
 	l := (*h)[last]
 	(*h)[last] = nil
