@@ -11,13 +11,16 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// MaxName bounds a name, in bytes. Every heartbeat of the agent carries it.
+// MaxName limits the length of an ad hoc capsule's name, in bytes, because every heartbeat of the agent carries the
+// name.
 const MaxName = 2048
 
-// Is reports whether a capsule's name lists queues. No name in a file does.
+// Is reports whether name is the name of an ad hoc capsule, such as "queues:mail,reports". A configured capsule never
+// has such a name.
 func Is(name string) bool { return strings.HasPrefix(name, api.QueuesPrefix) }
 
-// Queues returns the queues of such a name, sorted, and each once. It does not check that they exist.
+// Queues parses an ad hoc capsule's name, and returns its queues sorted and without duplicates. It does not check that
+// the queues exist.
 func Queues(name string) ([]string, error) {
 	if len(name) > MaxName {
 		return nil, fmt.Errorf(`the list of queues has %d bytes, but the limit is %d. Define a capsule for these queues in the configuration, with "order: turns"`, len(name), MaxName)
@@ -32,12 +35,14 @@ func Queues(name string) ([]string, error) {
 	return slices.Compact(queues), nil
 }
 
-// Replaces reports whether a capsule of the file has exactly these queues, and so serves in place of an ad hoc one.
+// Replaces reports whether a configured capsule has exactly the given queues. If so, it is used instead of an ad hoc
+// capsule.
 func Replaces(configured *config.Capsule, queues []string) bool {
 	return len(configured.Queues) == len(queues) && !slices.ContainsFunc(queues, func(queue string) bool { return !slices.Contains(configured.Queues, queue) })
 }
 
-// Capsule returns the settings of the capsule for a result of [Queues]. [Parts] has its consumer priorities.
+// Capsule returns the settings of the ad hoc capsule for queues, which must be a result of [Queues]. Its lease is the
+// longest among the configured capsules that share a queue with it. [Parts] assigns its consumer priorities.
 func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	c := config.NewCapsule(api.QueuesPrefix+strings.Join(queues, ","), queues...)
 	c.Order = config.OrderTurns
@@ -53,8 +58,9 @@ func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	return c
 }
 
-// Parts splits a capsule by consumer priority, into capsules of the same name. For each queue, it has the lowest priority that the file
-// gives to a capsule of that queue: an agent that stands by for one queue need not do so for the next.
+// Parts splits the ad hoc capsule whole into capsules of the same name, one for each consumer priority. Each queue gets
+// the lowest priority of any configured capsule that serves it. The split is needed because an agent can be a standby
+// for one queue and not for another.
 func Parts(configured []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
 	for _, queue := range whole.Queues {
 		priority := lowestPriority(configured, queue)

@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// Balance spreads leadership over a fleet. The members of one agent share one. It is safe for several goroutines, and a nil Balance
-// never hands a queue over.
+// Balance counts the queues that an agent leads, in order to spread leadership evenly over all agents. The queues of
+// one agent share one Balance. It is safe for concurrent use. A nil Balance never hands a queue over.
 type Balance struct {
 	mu   sync.Mutex
 	led  int
-	next time.Time // no hand-over before
+	next time.Time // the earliest time of the next hand-over
 }
 
-// Imbalance is how many more queues an agent must lead than a peer to give it one. A hand-over narrows the gap by two; the rest
-// absorbs hand-overs that the peer's count does not include yet, so that none comes back.
+// Imbalance is how many more queues than a peer an agent must lead before it hands a queue to that peer. A hand-over
+// narrows the gap by two. The remainder allows for hand-overs that the peer's count does not include yet, so that no
+// queue is handed back.
 const Imbalance = 4
 
-// Add changes the number of queues that the agent leads, and returns it.
+// Add adds n to the number of queues that the agent leads, and returns the new number.
 func (b *Balance) Add(n int) int {
 	if b == nil {
 		return 0
@@ -28,7 +29,8 @@ func (b *Balance) Add(n int) int {
 	return b.led
 }
 
-// Yield reports whether to give a queue to a peer that leads a number of them, and if so allows no other for a pause.
+// Yield reports whether the agent should hand a queue to another agent that currently leads peer queues. After it has
+// returned true, it returns false for the duration of pause.
 func (b *Balance) Yield(peer int, now time.Time, pause time.Duration) bool {
 	if b == nil {
 		return false

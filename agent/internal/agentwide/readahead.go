@@ -9,14 +9,15 @@ import (
 // ReadAheadBytes is how many bytes all queues of an agent may read ahead together.
 const ReadAheadBytes = 32 << 20
 
-// ReadAhead divides an agent's memory for reading ahead evenly among the queues that it leads and that have a backlog. The zero
-// value is ready to use, and safe for several goroutines.
+// ReadAhead divides an agent's read-ahead memory evenly among the queues that it leads and that have a backlog. The
+// zero value is ready to use. It is safe for concurrent use.
 type ReadAhead struct{ queues atomic.Int64 }
 
-// ReadShare is one leader's claim on it.
+// ReadShare records whether one queue's leader has claimed a share of the agent's [ReadAhead] memory.
 type ReadShare struct{ claimed bool }
 
-// Update claims or releases a share, and returns its size in bytes. A nil pool has no limit of its own.
+// Update claims a share of pool if claim is true, and releases it otherwise. It returns the current size of a share in
+// bytes. If pool is nil, it returns the default limit for one queue.
 func (s *ReadShare) Update(pool *ReadAhead, claim bool) int {
 	switch {
 	case pool == nil:

@@ -2,10 +2,12 @@ package backlog
 
 import "github.com/fairlead/fairlead/agent/internal/ordered"
 
-// A message that cannot start for a reason of its own is set aside, so that the messages behind it can go ahead. Only its sequence
-// stays in memory. It still counts as waiting, and it still bounds what may be removed from the stream.
+// A message that cannot start, for example because its lock is taken, is set aside so that later messages can go ahead.
+// Only its sequence stays in memory. It still counts as waiting, and it still limits what may be removed from the
+// stream.
 
-// SetAside takes the first message of a line out of the window, although it still waits. The host has to read it again by itself.
+// SetAside removes the subject's first message from memory and keeps only its sequence, so that later messages can go
+// ahead. The message still counts as waiting. The host must read it again to deliver it.
 func (b *Backlog) SetAside(l *Line) {
 	seq := l.Head().Seq
 	if l.aside == nil {
@@ -16,13 +18,13 @@ func (b *Backlog) SetAside(l *Line) {
 	b.Pop(l)
 }
 
-// IsAside reports whether a message of the line is set aside.
+// IsAside reports whether [Backlog.SetAside] has set aside the message seq of this subject.
 func (l *Line) IsAside(seq uint64) bool {
 	return l.aside != nil && l.aside.Has(seq)
 }
 
-// DropAside forgets a message if it is set aside. [Backlog.Left] does that too. Call it for a message that the stream has lost: the next
-// listing corrects the counts.
+// DropAside removes seq from the messages that are set aside, if it is among them. [Backlog.Left] does this too. Call
+// DropAside directly for a message that the stream has lost; the next listing corrects the counts.
 func (l *Line) DropAside(seq uint64) {
 	if !l.IsAside(seq) {
 		return
@@ -33,7 +35,8 @@ func (l *Line) DropAside(seq uint64) {
 	}
 }
 
-// NextAside returns the line's oldest message above a sequence that is set aside; 0 if there is none.
+// NextAside returns the lowest sequence greater than after among the subject's set-aside messages, or 0 if there is
+// none.
 func (l *Line) NextAside(after uint64) uint64 {
 	if l.aside == nil {
 		return 0
@@ -41,7 +44,8 @@ func (l *Line) NextAside(after uint64) uint64 {
 	return l.aside.Next(after)
 }
 
-// NextAside is [Line.NextAside] for all lines of a level.
+// NextAside returns the lowest sequence greater than after among all set-aside messages of a priority level, or 0 if
+// there is none.
 func (b *Backlog) NextAside(level int, after uint64) (first uint64) {
 	for _, c := range b.classes {
 		if seq := c.aside.Next(after); c.Level == level && seq != 0 && (first == 0 || seq < first) {

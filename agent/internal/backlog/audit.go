@@ -2,18 +2,21 @@ package backlog
 
 import "cmp"
 
-// checkpoint is a line's own ledger, which costs no memory per message. When as many messages up to a sequence have left as were
-// counted there, none can have been skipped.
+// checkpoint proves that reads have skipped no message of a subject, without using memory for each message. It records
+// how many messages were waiting up to the sequence upTo. Once that many have stopped waiting, none can have been
+// skipped.
 type checkpoint struct {
-	cleared   uint64 // no message of the line waits below it
+	cleared   uint64 // no message of the subject waits below this sequence
 	upTo      uint64
-	remaining int // messages up to upTo that still wait
+	remaining int // the number of messages up to upTo that still wait
 }
 
-// Cleared returns the sequence below which the reads and the stream's leader agree that no message of a class waits.
+// Cleared returns a sequence below which no message of the class is waiting. The reads and the stream's leader must
+// both confirm this, which makes it safe to purge that range.
 func (b *Backlog) Cleared(c *Class) uint64 { return c.expected.clearedBelow(b.Begin(c)) }
 
-// LineCleared is like [Backlog.Cleared] for one line. nil is a line that was dropped, which takes the same agreement.
+// LineCleared returns a sequence below which no message of the subject is waiting. The reads and the subject's message
+// count must both confirm this. l is nil for a subject that was dropped, which required the same confirmation.
 func (b *Backlog) LineCleared(l *Line) uint64 {
 	below := b.known + 1
 	if l == nil {
@@ -28,7 +31,8 @@ func (b *Backlog) LineCleared(l *Line) uint64 {
 	return min(below, cmp.Or(l.NextAside(0), below))
 }
 
-// Audit compares the reads with the ledgers. Where they differ, [Backlog.Reads] searches the range. Nothing below floor waits.
+// Audit checks whether the reads of any class have passed a message that the stream's leader says is still waiting. If
+// so, [Backlog.Reads] will search that range. The caller guarantees that no message waits below floor.
 func (b *Backlog) Audit(floor uint64) {
 	b.floor = floor
 	for _, c := range b.classes {
@@ -38,14 +42,16 @@ func (b *Backlog) Audit(floor uint64) {
 	}
 }
 
-// TakeWriteOff reports whether a search has ended since the last call without finding what the ledger expected.
+// TakeWriteOff reports whether, since the last call, a search for skipped messages has ended without finding any. It
+// resets the flag.
 func (b *Backlog) TakeWriteOff() bool {
 	wroteOff := b.wroteOff
 	b.wroteOff = false
 	return wroteOff
 }
 
-// appendSearchRead adds the next read of a class's disputed range.
+// appendSearchRead appends the next read of a search for messages that the class's reads may have skipped. It appends
+// nothing if no search is needed, a search read is in flight, or the class uses too much memory.
 func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
 	if c.disputed == 0 || c.searching || c.bytes >= 2*b.limit {
 		return reads
@@ -61,12 +67,14 @@ func (b *Backlog) appendSearchRead(reads []Read, c *Class) []Read {
 	return append(reads, Read{Filter: c.Filter, From: from, Max: 1, Last: c.disputed - 1, Sure: true, upTo: c.disputed - 1, class: c})
 }
 
-// handleSearchRead takes the answer of the stream's leader, and puts a skipped message in its place in the window.
+// handleSearchRead processes the result of a search at the stream's leader. If the search found a waiting message that
+// earlier reads skipped, it inserts the message into its subject's buffer, in sequence order.
 func (b *Backlog) handleSearchRead(r *Read, items []Item, complete bool) {
 	c := r.class
 	c.searching = false
 	switch {
-	case len(items) == 0 && !complete, c.expected.searched < r.From: // failed, or a listing has started the ledger anew
+	// The read failed, or a listing has reset the sequence set.
+	case len(items) == 0 && !complete, c.expected.searched < r.From:
 		return
 	case len(items) == 0 || items[0].Seq > r.upTo:
 		c.expected.markSearched(r.upTo + 1)

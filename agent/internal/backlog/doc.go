@@ -1,30 +1,37 @@
-// Package backlog tracks the messages of a queue that are stored and were never handed out, and reads a window of them ahead.
+// Package backlog tracks the stored messages of a queue that have never been delivered, and reads a window of them into
+// memory ahead of time.
 //
-// A [Line] is the messages of one subject, in order; where tenants are not told apart, it is a whole class. A [Class] is all lines
-// that name their level the same way. A listing of the stream and a notice for each later message say which lines have messages.
-// [Backlog.Reads] says what to read next, and [Backlog.Got] takes the answers.
+// A [Line] holds the waiting messages of one subject, in order, and these comments call it a subject. If the queue does
+// not schedule tenants separately, a single wildcard subject covers a whole class. A [Class] is the set of subjects
+// that name their priority level in the same way, so that one filter matches them all. The backlog learns which
+// subjects have messages from a listing of the stream, and from a notification for each later message. [Backlog.Reads]
+// returns the reads to start, and [Backlog.Got] processes their results.
 //
-// A class is read in arrival order, which is cheap. A line that has enough in memory is passed over. It is then behind, and is
-// read by itself until it has caught up. The line whose turn it is gets read even when the window is full, and the lines that
-// were used longest ago give up their payloads for it.
+// A class is read in arrival order, which is cheap. That read skips the messages of a subject that already has enough
+// in memory. The subject is then behind its class, and is read separately until it has caught up. The subject whose
+// turn it is gets read even when the window is full. The least recently used subjects then lose their payloads to make
+// space.
 //
-// A message that has to wait for a lock is set aside: only its sequence is kept, and its line goes on behind it.
+// A message that has to wait for a lock is set aside: only its sequence is kept, and later messages of its subject go
+// ahead.
 //
-// Reads are not trusted with deletion. A ledger, fed only by the stream's leader, records what must still be waiting. Where the
-// two disagree, the range is searched at the stream's leader.
+// A read can skip a message, so reads alone never justify a deletion. A sequence set, which only the stream's leader
+// feeds, records which messages must still be waiting. Where the set and the reads disagree, the backlog searches the
+// range at the stream's leader.
 //
 // # Guarantees
 //
-//   - Reading ahead stops at the byte limit, reads under way included. The window exceeds the limit by at most half, plus the
-//     next message, the victims of one eviction, and messages recovered by a search.
+//   - Reading ahead stops at the byte limit, which includes the reads in flight. The window exceeds the limit by at
+//     most half, plus the next message, the victims of one eviction, and messages recovered by a search.
 //   - A message that a read skips is offered late. [Backlog.Cleared] and [Backlog.LineCleared] never pass it.
-//   - Lines and read positions survive a listing. Nothing is read ahead while one is taken in.
-//   - No call visits every line: each does a bounded number of logarithmic steps per message.
+//   - Subjects and read positions survive a listing. Nothing is read ahead while a listing is being applied.
+//   - No call visits every subject: each does a bounded number of logarithmic steps per message.
 //   - The same calls give the same results: there is no clock, random number or lock.
 //
 // # Non-guarantees
 //
-//   - A Backlog is not safe for several goroutines.
-//   - A skipped message loses its place in the order. It is found only once the older messages of its class have left.
-//   - Counts are off when somebody else removes messages from the stream, until the next listing.
+//   - A Backlog is not safe for concurrent use.
+//   - A skipped message loses its place in the order. It is found only after the older messages of its class have
+//     stopped waiting.
+//   - If another client removes messages from the stream, the counts are wrong until the next listing.
 package backlog

@@ -1,16 +1,18 @@
 package backlog
 
-// Open begins to take in a listing that reaches up to last. Nothing below floor waits. begins says, by filter, where an earlier
-// leader believed the waiting messages of a class to begin; the ledger checks that like any read.
+// Open starts to apply a listing, which gives the stream's message count for each subject up to the sequence last. No
+// message waits below floor. begins maps each class's filter to the sequence at which an earlier leader believed its
+// waiting messages to start. [Backlog.Audit] checks that belief as it checks any read.
 //
-// Call [Backlog.Recount] for every line, and then [Backlog.Commit]. Messages may leave in between, but notices have to wait.
+// Next, call [Backlog.Recount] for every subject, and then [Backlog.Commit]. [Backlog.Left] may be called in between,
+// but [Backlog.Stored] may not.
 func (b *Backlog) Open(floor, last uint64, begins map[string]uint64) {
 	b.known = max(b.known, last)
 	b.listed, b.listedTo, b.floor, b.begins = false, b.known, floor, begins
 }
 
-// Recount changes the number of a line's waiting messages to what the listing says. stored is true if the stream has any messages of
-// the line, finished ones included: those are read whatever the count is.
+// Recount adds change to a subject's count of waiting messages, so that the count matches the listing. stored is true
+// if the stream has any message on the subject, even a finished one. Such a subject is read regardless of its count.
 func (b *Backlog) Recount(l *Line, change int, stored bool) {
 	c := l.Class
 	b.advanceToFloor(c)
@@ -21,7 +23,7 @@ func (b *Backlog) Recount(l *Line, change int, stored bool) {
 	c.waiting += change
 	l.checkpoint = checkpoint{upTo: b.known, remaining: l.waiting}
 	if len(l.items) > 0 && (change < 0 || l.items[0].Seq < b.floor || l.waiting <= 0 && !l.Unread()) {
-		b.evict(l, 0) // somebody else may have removed what is in memory
+		b.evict(l, 0) // another client may have deleted the buffered messages
 	}
 	l.reindex()
 	b.notifyChanged(l)
@@ -29,7 +31,7 @@ func (b *Backlog) Recount(l *Line, change int, stored bool) {
 
 func (b *Backlog) advanceToFloor(c *Class) { c.pos = max(c.pos, b.floor, b.begins[c.Filter]) }
 
-// Commit completes a listing.
+// Commit completes the listing that [Backlog.Open] started, and lets reading ahead resume.
 func (b *Backlog) Commit() {
 	for _, c := range b.classes {
 		b.advanceToFloor(c)
@@ -38,13 +40,14 @@ func (b *Backlog) Commit() {
 	b.listed, b.begins = true, nil
 }
 
-// Listed reports whether there is a complete listing, and no other one is being taken in.
+// Listed reports whether a listing of the stream has been applied completely, and no newer listing is in progress.
 func (b *Backlog) Listed() bool { return b.listed }
 
-// ListedTo returns the end of the stream in the last listing. Each later message up to [Backlog.Known] had its notice, in order.
+// ListedTo returns the stream's last sequence at the time of the latest listing. Every later message up to
+// [Backlog.Known] was reported by a notification, in order.
 func (b *Backlog) ListedTo() uint64 { return b.listedTo }
 
-// notifyChanged tells the host about a line that it has not dropped.
+// notifyChanged tells the host that a subject has changed, unless the host has already dropped the subject.
 func (b *Backlog) notifyChanged(l *Line) {
 	if b.subjects[l.Name] == l {
 		b.host.Changed(l)

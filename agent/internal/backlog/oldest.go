@@ -6,8 +6,9 @@ import (
 	"math"
 )
 
-// Bound returns the sequence of a line's first message or, if that is unread, the lowest that it can be. ok is false for a line
-// without messages. Messages that are set aside do not count.
+// Bound returns the sequence of the subject's first waiting message. If that message has not been read yet, it returns
+// the lowest sequence that the message can have. ok is false if the subject has no messages. Set-aside messages are
+// ignored.
 func (l *Line) Bound() (seq uint64, ok bool) {
 	if len(l.items) > 0 {
 		return l.items[0].Seq, true
@@ -15,8 +16,11 @@ func (l *Line) Bound() (seq uint64, ok bool) {
 	return l.Seen() + 1, l.Unread()
 }
 
-// firstFollower returns the follower with the lowest bound, or nil. A follower runs out of messages when its class passes them,
-// and leaves the heap only here. If there are too many of those for one step, it returns one of them: its bound is still a lower one.
+// firstFollower returns the subject with the lowest possible first sequence among those that depend on the next class
+// read, or nil if there is none.
+//
+// On the way, it removes subjects without unread messages from the heap. If there are too many for one call, it returns
+// one of them. That is safe, because its bound is still a lower bound for the others.
 func (c *Class) firstFollower() *Line {
 	for steps := 0; c.pos <= c.last && len(c.followers) > 0; steps++ {
 		l := c.followers[0]
@@ -28,7 +32,8 @@ func (c *Class) firstFollower() *Line {
 	return nil
 }
 
-// First returns the line of a class with the lowest bound, and that bound; nil if no line has messages.
+// First returns the subject that may hold the class's oldest waiting message, and the lowest sequence that this message
+// can have. The subject is nil if the class has no messages.
 func (c *Class) First() (*Line, uint64) {
 	l, bound := c.firstFollower(), uint64(math.MaxUint64)
 	if l != nil {
@@ -40,37 +45,39 @@ func (c *Class) First() (*Line, uint64) {
 	return l, bound
 }
 
-// Begin returns where the waiting messages of a class begin at the earliest, according to the reads.
+// Begin returns the lowest sequence at which a message of the class may be waiting. It relies on the reads alone; use
+// [Backlog.Cleared] before deleting anything.
 func (b *Backlog) Begin(c *Class) uint64 {
 	_, bound := c.First()
 	return min(bound, b.known+1, cmp.Or(c.aside.Next(0), bound))
 }
 
-// pin keeps the messages that a walk has passed in memory while it waits for a read: those of a level and all lower ones, up
-// to a sequence.
+// pin protects messages from eviction while a [Walk] waits for a read. It covers the sequences up to upTo, in the given
+// level and in all levels of lower priority.
 type pin struct {
 	level int
 	upTo  uint64
 }
 
-// Walk visits the waiting messages of a level, oldest first, without changing them. k steps cost O(k log k), however many
-// lines there are. It is valid until the backlog changes.
+// Walk iterates over the waiting messages of a priority level, oldest first, without removing them. k steps cost O(k
+// log k), regardless of the number of subjects. A Walk is valid until the backlog changes.
 type Walk struct {
 	b      *Backlog
 	level  int
-	single bool // through one line
+	single bool // the walk covers only one subject
 	next   frontier
 }
 
-// walkStep is a place that a walk has yet to visit.
+// walkStep is a position in a subject that a [Walk] has yet to visit.
 type walkStep struct {
 	seq    uint64
 	line   *Line
-	offset int  // in the line's items; past them, the message is unread
-	parent bool // its children in the class's heap come after it
+	offset int  // an index into the subject's items; beyond them, the message is unread
+	parent bool // visiting it adds the subject's children in the class's heap
 }
 
-// Walk starts a walk through a level, or through one of its lines if only is not nil.
+// Walk returns an iterator over the waiting messages of a priority level. If only is not nil, the iterator covers just
+// that subject.
 func (b *Backlog) Walk(level int, only *Line) *Walk {
 	w := &Walk{b: b, level: level, single: only != nil}
 	if only != nil {
@@ -103,7 +110,8 @@ func (w *Walk) add(s walkStep) {
 	heap.Push(&w.next, s)
 }
 
-// Peek returns the next message. If that is unread, m is nil and seq is the lowest that it can be. ok is false at the end.
+// Peek returns the next message without advancing. If that message has not been read yet, m is nil and seq is the
+// lowest sequence that it can have. ok is false at the end of the walk.
 func (w *Walk) Peek() (m *Item, seq uint64, ok bool) {
 	for len(w.next) > 0 {
 		s := w.next[0]
@@ -118,7 +126,7 @@ func (w *Walk) Peek() (m *Item, seq uint64, ok bool) {
 	return nil, 0, false
 }
 
-// Next passes the message that Peek has returned.
+// Next advances past the message that Peek returned.
 func (w *Walk) Next() {
 	s := heap.Pop(&w.next).(walkStep)
 	w.b.pinned = pin{w.level, max(w.b.pinned.upTo, s.seq)}
@@ -129,20 +137,22 @@ func (w *Walk) Next() {
 	}
 }
 
-// Fetch has the unread message read at which Peek has stopped. The messages before it stay in memory until [Backlog.Unpin].
+// Fetch requests a read of the unread message at which Peek stopped. The messages that the walk has already visited
+// stay in memory until [Backlog.Unpin] is called.
 func (w *Walk) Fetch() {
 	s := w.next[0]
 	w.b.pinned = pin{w.level, max(w.b.pinned.upTo, s.seq)}
 	if c := s.line.Class; !w.single && !s.line.isBehind() && s.seq == c.pos {
-		c.urgent = true // any follower may have the oldest message
+		c.urgent = true // any subject that follows the class may have the oldest message
 		return
 	}
 	w.b.Need(s.line)
 }
 
-// Unpin releases the messages that walks have passed.
+// Unpin allows the messages that a [Walk] has visited to be evicted from memory again.
 func (b *Backlog) Unpin() { b.pinned = pin{} }
 
+// frontier is a min-heap of the positions that a [Walk] can visit next, ordered by sequence.
 type frontier []walkStep
 
 func (f frontier) Len() int           { return len(f) }

@@ -3,35 +3,36 @@ package backlog
 import "slices"
 
 const (
-	// firstReadSize is how many messages the first read of a class asks for. Each further one doubles, up to maxReadSize.
+	// firstReadSize is the number of messages that the first read of a class requests. Each later read requests twice
+	// as many, up to maxReadSize.
 	firstReadSize = 64
 	maxReadSize   = 1024
-	// maxSubjectReads bounds how many lines are read in advance at a time.
+	// maxSubjectReads limits the number of subjects that are prefetched concurrently.
 	maxSubjectReads = 32
-	// A read of a class may bring half of the limit, and a read of a line an eighth.
+	// A class read may return up to half of the byte limit, and a subject read up to an eighth.
 	classReadDivisor   = 2
 	subjectReadDivisor = 8
-	// maxSubjectsPerStep and maxSequencesPerStep bound how many lines and how many sequences one call looks at.
+	// maxSubjectsPerStep and maxSequencesPerStep limit how many subjects and sequences one call examines.
 	maxSubjectsPerStep  = 4096
 	maxSequencesPerStep = 1 << 14
 )
 
-// Read asks for the messages that a filter covers, in order, from a sequence on.
+// Read is a request to read, in order, up to Max messages that match Filter, starting at the sequence From.
 type Read struct {
 	Filter string
 	From   uint64
 	Max    int
-	Bytes  int    // no further message is wanted once so many bytes have come
-	Last   uint64 // no later message is known; who has read it need not ask whether there are more
+	Bytes  int    // the read should stop once it has returned this many bytes
+	Last   uint64 // the newest known sequence; the read can stop there
 	Sure   bool   // only the stream's leader may answer
 
-	upTo     uint64 // what a complete answer covers
+	upTo     uint64 // a complete result covers all sequences up to this one
 	reserved int
 	class    *Class
-	line     *Line // nil: the whole class
+	line     *Line // nil for a read of the whole class
 }
 
-// Need has a line's next message read now, even if the window is full.
+// Need requests an immediate read of the subject's next message, even if the read-ahead window is full.
 func (b *Backlog) Need(l *Line) {
 	if !slices.Contains(b.needed, l) {
 		b.needed = append(b.needed, l)
@@ -51,23 +52,27 @@ func (b *Backlog) cancelRefill(l *Line) {
 	}
 }
 
-// More reports whether the last call of [Backlog.Reads] ran out of steps, and should be repeated soon.
+// More reports whether the last call of [Backlog.Reads] stopped at its work limit. If so, call Reads again soon.
 func (b *Backlog) More() bool { return b.more }
 
-// Reads returns the reads to start now, for a queue with so many levels. Answer each with [Backlog.Got].
+// Reads returns the stream reads that the caller should start now. levels is the queue's number of priority levels.
+// Pass the result of each read to [Backlog.Got].
 func (b *Backlog) Reads(levels int) (reads []Read) {
 	b.more = false
 	if !b.listed {
 		return nil
 	}
 	for _, l := range b.needed {
-		// A class with little in memory is read on, whatever fills the window: that serves all of its tenants at once.
+		// If the class has little in memory, read the whole class even though the window may be full. One such read
+		// serves all of its tenants.
 		c := l.Class
 		if l.Seen()+1 == c.pos && !l.isBehind() && !c.wasteful && c.buffered < Window/4 && c.bytes < b.limit/4 {
 			c.urgent = true
 		}
 	}
-	wanted := Window // a level behind so many messages will not have its turn soon
+	// A level with a full window of higher-priority messages ahead of it will not be served soon, so it is not
+	// prefetched.
+	wanted := Window
 	for level := range levels {
 		waiting := 0
 		for _, c := range b.classes {
@@ -78,13 +83,15 @@ func (b *Backlog) Reads(levels int) (reads []Read) {
 		}
 		wanted -= waiting
 	}
-	if b.more { // the lines would read what their class is skipping
+	// Subject reads would fetch the messages that their class is still skipping.
+	if b.more {
 		return reads
 	}
 	return b.readSubjects(reads)
 }
 
-// readClass reads on in arrival order.
+// readClass appends a read of the class's next messages in arrival order, if such a read is urgent or worthwhile.
+// wanted is the number of messages that are worth prefetching at the class's level.
 func (b *Backlog) readClass(reads []Read, c *Class, wanted int) []Read {
 	urgent := c.urgent
 	c.urgent = false
@@ -98,13 +105,14 @@ func (b *Backlog) readClass(reads []Read, c *Class, wanted int) []Read {
 		b.more = true
 		return reads
 	}
-	free := max(Window-b.buffered, maxReadSize/2) // small reads cost more than a window that is a little too full
+	// Small reads cost more than a window that is slightly too full.
+	free := max(Window-b.buffered, maxReadSize/2)
 	r := Read{Filter: c.Filter, From: c.pos, Max: min(c.batch, max(wanted, firstReadSize), free), Last: c.last, class: c}
 	r.Bytes = min(max(b.freeBytes(), b.limit/subjectReadDivisor), b.limit/classReadDivisor)
 	switch {
 	case c.pos == c.last:
 		r.Max = 1
-	case c.waste > 0: // little of it is kept, whatever room there is
+	case c.waste > 0: // most of the result is skipped, so free space does not matter
 		r.Max = Window
 	}
 	c.batch = min(2*c.batch, maxReadSize)
@@ -112,7 +120,8 @@ func (b *Backlog) readClass(reads []Read, c *Class, wanted int) []Read {
 	return append(reads, b.reserve(r))
 }
 
-// shouldPrefetch reports whether a class should be read in advance.
+// shouldPrefetch reports whether to read more messages of the class before they are needed. That requires free space in
+// the window, and either a window that is at most half full or a subject that waits for the class's next read.
 func (b *Backlog) shouldPrefetch(c *Class, wanted int) bool {
 	if wanted <= 0 || b.buffered >= Window || b.freeBytes() < b.limit/subjectReadDivisor {
 		return false
@@ -120,8 +129,9 @@ func (b *Backlog) shouldPrefetch(c *Class, wanted int) bool {
 	return b.buffered <= Window/2 || slices.ContainsFunc(b.needed, func(l *Line) bool { return l.Class == c && !l.isBehind() })
 }
 
-// skipSettled moves a class past messages that were handed out or are finished, so that a new leader does not read their
-// payloads. Short runs are read through, which keeps one read adjacent to the next.
+// skipSettled advances the class's read position past messages that were already delivered or finished, so that a new
+// leader does not read their payloads. It reports whether it moved the position. It does not skip short runs, which
+// keeps consecutive reads adjacent.
 func (b *Backlog) skipSettled(c *Class) bool {
 	next := b.nextWaiting(c.pos, c.last+1)
 	if next-c.pos < firstReadSize && next <= c.last {
@@ -131,7 +141,8 @@ func (b *Backlog) skipSettled(c *Class) bool {
 	return true
 }
 
-// nextWaiting advances over sequences that do not wait, as far as end or one step allows.
+// nextWaiting returns the first sequence from seq on whose message is waiting. It stops early at end, or after
+// maxSequencesPerStep sequences, and then returns the sequence that it has reached.
 func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
 	end = min(end, seq+maxSequencesPerStep)
 	for seq < end && !b.host.Waits(seq) {
@@ -140,8 +151,9 @@ func (b *Backlog) nextWaiting(seq, end uint64) uint64 {
 	return seq
 }
 
-// skipAhead moves a wasteful class to the first message of a line that needs one, and reports whether there was anything to skip.
-// Each call earns some credit, which spreads the cost of visiting all of its lines.
+// skipAhead handles a class whose reads are mostly discarded. It advances the class's read position to the first
+// message that a subject needs, and reports whether class reads may resume. This visits every subject of the class, so
+// each call earns credit, and the visit happens only once there is enough.
 func (b *Backlog) skipAhead(c *Class) bool {
 	if c.subjects > maxSubjectsPerStep {
 		c.waste, c.wasteful = 0, false
@@ -171,11 +183,13 @@ func (b *Backlog) skipAhead(c *Class) bool {
 	return true
 }
 
-// readSubjects adds reads of single lines: the needed ones, and then hungry ones in turn while there is room.
+// readSubjects appends reads of single subjects. The subjects that are needed now come first. The subjects in the
+// refill queue follow in turn, while the window has space.
 func (b *Backlog) readSubjects(reads []Read) []Read {
 	for _, l := range b.needed {
 		c := l.Class
-		coming := !l.isBehind() && c.reading && (c.waste == 0 || b.subjectReads > 0) // with the read of its class
+		// The class read in flight will return the subject's next message.
+		coming := !l.isBehind() && c.reading && (c.waste == 0 || b.subjectReads > 0)
 		if !l.reading && !coming && l.Unread() {
 			reads = append(reads, b.readSubject(l))
 		}
@@ -195,6 +209,8 @@ func (b *Backlog) readSubjects(reads []Read) []Read {
 	return reads
 }
 
+// readSubject returns a read of the subject's next messages, sized to its share of the window, and marks it as in
+// flight.
 func (b *Backlog) readSubject(l *Line) Read {
 	c := l.Class
 	b.cancelRefill(l)
@@ -204,12 +220,13 @@ func (b *Backlog) readSubject(l *Line) Read {
 	r := Read{Filter: l.Name, From: l.Seen() + 1, Bytes: min(bytes, b.limit/subjectReadDivisor), Last: l.last, class: c, line: l}
 	r.Max = min(messages, maxReadSize, max(r.Bytes/max(b.averageSize, 1), 1))
 	if c.waste > 0 && !c.wasteful && !l.isBehind() {
-		r.Max = 1 // the others come with their class
+		r.Max = 1 // the class read will return the others
 	}
 	return b.reserve(r)
 }
 
-// reserve counts a read against the limit until it is answered. It brings at least one message, however large.
+// reserve counts the expected size of r against the byte limit until its result arrives, and returns the updated read.
+// It reserves at least one average message, because a read returns one message however large that is.
 func (b *Backlog) reserve(r Read) Read {
 	r.upTo, r.reserved = b.known, r.Bytes
 	if b.averageSize > 0 {
@@ -219,13 +236,14 @@ func (b *Backlog) reserve(r Read) Read {
 	return r
 }
 
-// sharePerSubject is each line's share of the window.
+// sharePerSubject returns each subject's equal share of the read-ahead window, in messages and in bytes.
 func (b *Backlog) sharePerSubject() (messages, bytes int) {
 	lines := max(len(b.subjects), 1)
 	return max(Window/lines, 1), max(b.limit/lines, 1)
 }
 
-// needsRefill reports whether a line has unread messages and at most half of its portion in memory.
+// needsRefill reports whether a subject has unread messages, and uses at most half of its share of the read-ahead
+// window.
 func (b *Backlog) needsRefill(l *Line) bool {
 	messages, bytes := b.sharePerSubject()
 	return l.Unread() && len(l.items) <= messages/2 && l.bytes <= bytes/2

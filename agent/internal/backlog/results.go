@@ -1,22 +1,23 @@
 package backlog
 
 const (
-	// minKeptDivisor is the part of a read, one in so many, that has to be kept, or the read counts as waste.
+	// minKeptDivisor defines a wasteful read: a class read counts as waste if less than 1/minKeptDivisor of it is kept.
 	minKeptDivisor = 4
-	// subjectReadCost is how many small messages the server reads in order in the time that it needs to find those of one line. A class
-	// is read on through waste until it would be cheaper to read each line that needs messages by itself.
+	// subjectReadCost is the cost of reading one subject separately, expressed as the number of small messages that the
+	// server reads sequentially in the same time. Wasteful class reads continue until separate reads of the subjects
+	// would be cheaper.
 	subjectReadCost = 256
-	// smallMessage is the size, in bytes, that costs as much to read as one more message.
+	// smallMessage is the number of payload bytes that cost as much to read as one additional message.
 	smallMessage = 2 << 10
-	// sizeAverageWindow is over about how many messages the usual size is averaged.
+	// sizeAverageWindow is roughly the number of messages that the moving average of the message size covers.
 	sizeAverageWindow = 8
 )
 
-// Got takes the answer to a read. complete is true when the stream had nothing more for it. A failed read is answered without
-// messages and as incomplete, and is asked for again.
+// Got processes the result of the read r. complete is true if the stream had no further messages for r. Report a failed
+// read with no items and complete set to false; [Backlog.Reads] then requests it again.
 func (b *Backlog) Got(r *Read, items []Item, complete bool) {
 	if b.byClass[r.class.Filter] != r.class {
-		return // a read of an earlier backlog
+		return // an earlier backlog started this read
 	}
 	b.reserved -= r.reserved
 	for _, m := range items {
@@ -33,6 +34,8 @@ func (b *Backlog) Got(r *Read, items []Item, complete bool) {
 	b.trim(r.line)
 }
 
+// handleClassRead distributes the messages of a class read to their subjects, and advances the class's read position.
+// If successive reads are mostly discarded, it marks the class as wasteful and queues its subjects for separate reads.
 func (b *Backlog) handleClassRead(r *Read, items []Item, complete bool) {
 	c := r.class
 	c.reading = false
@@ -61,7 +64,8 @@ func (b *Backlog) handleClassRead(r *Read, items []Item, complete bool) {
 	}
 }
 
-// bufferOrSkip gives a message from the read of a class to its line. It returns false if the message is passed over.
+// bufferOrSkip adds a message from a class read to its subject's buffer. It returns false if it skips the message,
+// because the subject is behind or has enough in memory. A skipped message is read again later.
 func (b *Backlog) bufferOrSkip(m Item) bool {
 	l := b.host.LineOf(m.Subject)
 	l.last = max(l.last, m.Seq)
@@ -80,16 +84,19 @@ func (b *Backlog) bufferOrSkip(m Item) bool {
 	return false
 }
 
-// hasEnoughBuffered reports whether the read of a class should pass a line over. The threshold is more than a line ever has that waits like
-// all others, because what is passed over has to be read again.
+// hasEnoughBuffered reports whether a subject has so much in memory that a class read should skip its messages. The
+// threshold is twice an equal share of the window, which an ordinary subject never reaches, because skipped messages
+// must be read again.
 func (b *Backlog) hasEnoughBuffered(l *Line) bool {
 	lines := max(l.Class.subjects, 1)
 	return len(l.items) >= max(2*Window/lines, firstReadSize) || l.bytes >= max(2*b.limit/lines, firstReadSize*smallMessage)
 }
 
+// handleSubjectRead buffers the messages that a read of a single subject returned, and advances the subject's cursor.
 func (b *Backlog) handleSubjectRead(r *Read, items []Item, complete bool) {
 	l := r.line
-	if r.From <= l.Seen()+1 { // else the line was shed meanwhile, and these would leave a gap
+	// If the subject was evicted during the read, these messages would leave a gap, so they are discarded.
+	if r.From <= l.Seen()+1 {
 		for _, m := range items {
 			if m.Seq > l.cursor && b.host.Waits(m.Seq) {
 				b.insert(l, len(l.items), m)
@@ -101,7 +108,7 @@ func (b *Backlog) handleSubjectRead(r *Read, items []Item, complete bool) {
 		}
 	}
 	b.subjectReads--
-	l.reading = false // only now may the host drop it
+	l.reading = false // the host may drop the subject only from here on
 	l.reindex()
 	b.notifyChanged(l)
 }

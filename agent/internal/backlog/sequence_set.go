@@ -7,27 +7,27 @@ import (
 
 const (
 	wordBits = 64
-	// minWordsToCompact is the number of words below which a ledger is not worth compacting.
+	// minWordsToCompact is the bitmap size, in words, below which a sequenceSet is not worth compacting.
 	minWordsToCompact = 1024
 )
 
-// sequenceSet records which messages of one class the stream's leader says it holds. It is independent of reading ahead, so it can
-// tell when a read has skipped a message. The zero value is empty.
+// sequenceSet records which messages of one class are waiting, according to the stream's leader. It is independent of
+// reading ahead, so it can detect that a read has skipped a message. The zero value is empty.
 //
-// It has three sources, none of which a mirror or a lagging replica can answer for: the count in the listing, the notice of each
-// message stored since, and searches at the stream's leader.
+// It has three sources: the count in the listing, the notification for each message stored since, and searches at the
+// stream's leader. None of these can come from a mirror or a lagging replica.
 type sequenceSet struct {
-	listed    int    // messages up to listedTo that still wait; their sequences are unknown
-	listedTo  uint64 // the end of the stream in the listing
-	searched  uint64 // every waiting message below it has been found
-	words     []word // announced sequences, ascending
-	compactAt int    // the length of words at which settled ones are dropped
+	listed    int    // how many messages up to listedTo still wait; their sequences are unknown
+	listedTo  uint64 // the stream's last sequence in the listing
+	searched  uint64 // every waiting message below this sequence has been found
+	words     []word // a bitmap of the sequences stored since the listing, ascending
+	compactAt int    // the length of words at which empty words are removed
 }
 
-// word has a bit for each of 64 sequences from base on.
+// word is one word of a bitmap. It has a bit for each of the 64 sequences that start at base.
 type word struct{ base, bits uint64 }
 
-// add records a message that was stored after the listing and after all others.
+// add records a message that was stored after the listing. seq must be greater than all sequences added before.
 func (g *sequenceSet) add(seq uint64) {
 	base := seq - seq%wordBits
 	if n := len(g.words); n == 0 || g.words[n-1].base != base {
@@ -36,7 +36,7 @@ func (g *sequenceSet) add(seq uint64) {
 	g.words[len(g.words)-1].bits |= 1 << (seq % wordBits)
 }
 
-// remove records that a message stopped waiting. Call it once for each.
+// remove records that the message seq has stopped waiting. Call it exactly once for each message.
 func (g *sequenceSet) remove(seq uint64) {
 	if seq <= g.listedTo {
 		g.listed--
@@ -46,16 +46,19 @@ func (g *sequenceSet) remove(seq uint64) {
 	if found {
 		g.words[i].bits &^= 1 << (seq % wordBits)
 	}
-	if len(g.words) > max(g.compactAt, minWordsToCompact) { // a message that stays at the front must not pin the words behind it
+	// Compact the bitmap, because one old message that keeps waiting would otherwise retain all the empty words after
+	// it.
+	if len(g.words) > max(g.compactAt, minWordsToCompact) {
 		g.words = slices.DeleteFunc(g.words, func(w word) bool { return w.bits == 0 })
 		g.compactAt = 2 * len(g.words)
 	}
 }
 
-// markSearched records that the stream's leader has shown every waiting message below a sequence.
+// markSearched records that a search at the stream's leader has found every waiting message below the given sequence.
 func (g *sequenceSet) markSearched(below uint64) { g.searched = max(g.searched, below) }
 
-// clearedBelow returns the sequence, at most limit, below which the ledger accounts for every message.
+// clearedBelow returns a sequence, at most limit, below which every message has either stopped waiting or been covered
+// by a search.
 func (g *sequenceSet) clearedBelow(limit uint64) uint64 {
 	if g.listed != 0 && g.searched <= g.listedTo {
 		return min(g.searched, limit)
@@ -63,7 +66,7 @@ func (g *sequenceSet) clearedBelow(limit uint64) uint64 {
 	for len(g.words) > 0 {
 		w := &g.words[0]
 		if g.searched > w.base {
-			w.bits &^= 1<<(g.searched-w.base) - 1 // a shift by 64 or more clears all
+			w.bits &^= 1<<(g.searched-w.base) - 1 // a shift by 64 or more clears all bits
 		}
 		if w.bits != 0 {
 			return min(w.base+uint64(bits.TrailingZeros64(w.bits)), limit)
@@ -73,8 +76,9 @@ func (g *sequenceSet) clearedBelow(limit uint64) uint64 {
 	return limit
 }
 
-// contradicts reports whether the ledger contradicts a reader that believes that nothing waits below a sequence. A count cannot
-// contradict it before it has passed the whole listing.
+// contradicts reports whether the set still expects a message below the given sequence, although the reads say that
+// none waits there. For listed messages the set has only a count, so it returns false until the reads have passed the
+// end of the listing.
 func (g *sequenceSet) contradicts(below uint64) bool {
 	return below > g.listedTo && g.clearedBelow(below) < below
 }

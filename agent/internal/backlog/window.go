@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// maxKeptPerTrim bounds how many lines one trim passes because they must keep their messages.
+// maxKeptPerTrim limits how many subjects with unevictable messages one call of trim visits.
 const maxKeptPerTrim = 256
 
 // Limit returns how many bytes may be read ahead.
 func (b *Backlog) Limit() int { return b.limit }
 
-// SetLimit changes how many bytes may be read ahead, and lets go of what is too much.
+// SetLimit changes how many bytes may be read ahead. It evicts buffered messages if they exceed the new limit by more
+// than half.
 func (b *Backlog) SetLimit(bytes int) {
 	if bytes != b.limit {
 		b.limit = bytes
@@ -19,13 +20,14 @@ func (b *Backlog) SetLimit(bytes int) {
 	}
 }
 
-// freeBytes is how many more bytes may be asked for in advance.
+// freeBytes returns how many more bytes may be prefetched, after the buffered messages and the reads in flight.
 func (b *Backlog) freeBytes() int { return b.limit - b.bytes - b.reserved }
 
-// insert puts a message at a position among those of its line.
+// insert adds m to the subject's buffer at the index at, and advances the subject's cursor. A message that is set aside
+// is not buffered.
 func (b *Backlog) insert(l *Line, at int, m Item) {
 	l.cursor = max(l.cursor, m.Seq)
-	if l.IsAside(m.Seq) { // the line is being read again from before it
+	if l.IsAside(m.Seq) { // the subject is being read again from an earlier sequence
 		l.reindex()
 		return
 	}
@@ -40,14 +42,15 @@ func (b *Backlog) insert(l *Line, at int, m Item) {
 	}
 }
 
-// Pop takes the first message of a line out of the window.
+// Pop removes the subject's first message from memory. It queues the subject for a separate read if the buffer runs low
+// and class reads will not refill it.
 func (b *Backlog) Pop(l *Line) {
 	b.addUsage(l, -1, -l.items[0].Size)
 	l.items[0] = Item{}
-	l.items = l.items[1:] // the next growth leaves the used part of the array behind
+	l.items = l.items[1:] // the next reallocation frees the consumed part of the array
 	b.touch(l)
 	if (l.isBehind() || l.Class.wasteful) && b.needsRefill(l) {
-		b.queueRefill(l) // its class does not bring more
+		b.queueRefill(l) // class reads will not refill this subject
 	}
 }
 
@@ -59,7 +62,8 @@ func (b *Backlog) addUsage(l *Line, messages, bytes int) {
 	l.bytes += bytes
 }
 
-// touch updates the indexes after messages have left a line's memory.
+// touch updates the subject's position in the LRU list and in its class's heaps, after messages were removed from its
+// buffer.
 func (b *Backlog) touch(l *Line) {
 	if len(l.items) == 0 {
 		b.lru.Remove(l.lru)
@@ -70,7 +74,8 @@ func (b *Backlog) touch(l *Line) {
 	l.reindex()
 }
 
-// evict lets go of a line's messages from a position on. The line is behind afterwards, and its bound does not change.
+// evict drops the subject's buffered messages from the index from on, and rewinds its cursor so that they are read
+// again. The result of [Line.Bound] does not change, so the tenant keeps its place.
 func (b *Backlog) evict(l *Line, from int) {
 	if from >= len(l.items) {
 		return
@@ -86,12 +91,15 @@ func (b *Backlog) evict(l *Line, from int) {
 	b.touch(l)
 }
 
-// trim sheds the least recently used lines while the window is over its limit by more than half. The line that was just read
-// keeps its first message, so that a message of any size gets delivered.
+// trim evicts the messages of the least recently used subjects while the window exceeds its limit by more than half.
+// read is the subject that was just read, or nil. It keeps its first message, so that a message of any size can be
+// delivered.
 func (b *Backlog) trim(read *Line) {
 	for kept := 0; b.bytes > b.limit+b.limit/2 && kept < min(maxKeptPerTrim, b.lru.Len()); {
 		l := b.lru.Front().Value.(*Line)
-		keepUpTo := l.found // a second read could skip it again, and the ledger has been satisfied
+		// Keep the messages that a search recovered. A second read could skip them again, and the sequence set no
+		// longer expects them.
+		keepUpTo := l.found
 		if l.Class.Level >= b.pinned.level {
 			keepUpTo = max(keepUpTo, b.pinned.upTo)
 		}
@@ -107,7 +115,8 @@ func (b *Backlog) trim(read *Line) {
 	}
 }
 
-// position returns where a sequence is, or belongs, among the line's messages in memory.
+// position returns the index of seq in the subject's buffer, and whether it is there. If it is not, the index is where
+// it would be inserted.
 func (l *Line) position(seq uint64) (at int, there bool) {
 	return slices.BinarySearchFunc(l.items, seq, func(m Item, seq uint64) int { return cmp.Compare(m.Seq, seq) })
 }

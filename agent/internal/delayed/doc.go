@@ -1,28 +1,31 @@
-// Package delayed decides, at a queue's leader, what becomes of jobs that were published for later.
+// Package delayed decides, at a queue's leader, what happens to jobs that were published with a delay.
 //
-// Such a job is stored in a stream of its own, and is copied into the queue when it is due. Those are two streams, and nothing changes
-// both at once. So the leader decides first, in the journal, and the copying and deleting follow:
+// A delayed job is stored in a separate stream, where a handle identifies it. This message is the original. When the
+// job is due, the mover copies it into the queue's stream and deletes the original. No operation changes both streams
+// atomically. So the leader first records its decision in the journal, and the copying and deleting follow:
 //
 //	stored ──Enter──> entering ──Admit──> entered: the copy is the job
 //	   │                 │
 //	   └──────End────────┴──> ended: cancelled, replaced or expired
 //
-// A copy only carries the job. It counts when [Table.Admit] says so, which is asked before every first delivery. It therefore does no
-// harm that a copy is made twice, or while its job is being cancelled.
+// A copy counts as a job only if [Table.Admit] accepts it, and the leader calls Admit before every first delivery. It
+// is therefore harmless if a job is copied twice, or is copied while it is being cancelled.
 //
-// The [Table] also knows which delayed job holds an id, because JetStream forgets that at a restart once the job has fallen due, and
-// because the publishers of jobs without a delay must know.
+// The [Table] also tracks which delayed job holds each deduplication id. JetStream forgets the id of a job that has
+// fallen due when it restarts, and publishers of jobs without a delay need the answer too.
 //
 // # Guarantees
 //
-//   - A job either ends while it is delayed, or one copy of it is admitted.
-//   - The original of such a job is named by [Table.Removals] until [Table.Removed] is called, under this leader or the next.
-//   - A job that is merely stored has no entry, once its id's window is over. Entries that only hold an id or a doubt are bounded in number.
+//   - Either a job ends while it is delayed, or exactly one copy of it is admitted.
+//   - [Table.Removals] reports the original of such a job until [Table.Removed] is called, under this leader or the
+//     next.
+//   - A job that is merely stored has no entry once its dedup window is over. The number of entries that only hold an
+//     id or guard against a late copy is bounded.
 //   - There is no clock, lock or I/O, and no result depends on the order of a map.
 //
 // # Non-guarantees
 //
-//   - A Table is not safe for several goroutines.
-//   - An entry goes when its original is removed and no other copy is expected. JetStream's window of ids then has to refuse the copy of a
-//     mover that has stood still.
+//   - A Table is not safe for concurrent use.
+//   - An entry is dropped when its original is removed and no other copy is expected. If a stalled mover stores a copy
+//     after that, only JetStream's deduplication can refuse it.
 package delayed

@@ -7,21 +7,27 @@ import (
 )
 
 const (
-	// Memory is for how long a job is known after its original was removed. A decision must not rest on an older read of an original.
+	// Memory is how long the table remembers a job after its deletion from the stream of delayed jobs. Callers must not
+	// base a decision on a read of that stream that is older than this.
 	Memory = 5 * time.Second
-	// moverTimeout is how long the leader leaves it to the mover to remove the original of a job that has entered.
+	// moverTimeout is how long the leader waits for the mover to delete a delayed job that has entered the queue. After
+	// that, the leader deletes the job itself.
 	moverTimeout = 10 * time.Second
-	// dueMargin is how long before its time JetStream may have loaded a job, by the leader's clock, to store it again as due.
+	// dueMargin is how long before a job's due time, on the leader's clock, JetStream may already have loaded the job
+	// in order to store it again as due.
 	dueMargin = 10 * time.Second
-	// uncertaintyPeriod is how long a copy or a second original may take to turn up.
+	// uncertaintyPeriod is how long a late copy of a delayed job, or a second original, may take to appear.
 	uncertaintyPeriod = 10 * time.Minute
-	// maxEnteringTime is how long a job may stay entering. After that it has to ask again: somebody may have deleted it by hand.
+	// maxEnteringTime is how long a job's permission to enter the queue lasts. After that, the mover must ask again.
+	// Without this limit, a job that was deleted by hand would keep its entry forever.
 	maxEnteringTime = 24 * time.Hour
-	// maxRetained bounds the entries that only hold an id or a doubt. Those that would go first make way.
+	// maxRetained limits the entries that are kept only to hold an id or to refuse a late copy. Beyond the limit, the
+	// entries that would expire first are dropped.
 	maxRetained = 1 << 16
 )
 
-// memory has the jobs that have just left the table, in two generations. The journal does not: a read never outlasts its term.
+// memory caches the entries that recently left the table, in two generations. They need not be in the journal, because
+// they only guard against stale reads, and no read outlasts its leader's term.
 type memory struct {
 	recent, older map[string]journal.Delayed
 	rotatedAt     journal.Instant
@@ -47,7 +53,8 @@ func (m *memory) rotate(now journal.Instant) {
 	}
 }
 
-// retainUntil returns how long an entry is of use when no work on it is left.
+// retainUntil returns the time until which a completed entry must be kept: the end of its dedup window or, if later,
+// the last time at which a late copy may appear.
 func retainUntil(d *journal.Delayed) journal.Instant {
 	if d.Doubt {
 		return max(d.Holds, d.At.Add(uncertaintyPeriod))
@@ -55,6 +62,8 @@ func retainUntil(d *journal.Delayed) journal.Instant {
 	return d.Holds
 }
 
+// forget removes a job's entry from the journal's state. If the job was deleted from its stream, the entry stays cached
+// for [Memory].
 func (t *Table) forget(handle string, d journal.Delayed) {
 	t.unindex(handle, &d)
 	delete(t.inherited, handle)
@@ -65,7 +74,8 @@ func (t *Table) forget(handle string, d journal.Delayed) {
 	}
 }
 
-// Upkeep looks at so many entries whose time has come, and reports whether those were all.
+// Upkeep handles up to steps timers that are due, which expires old entries and retries deletions. It reports whether
+// it has handled all of them.
 func (t *Table) Upkeep(steps int) (done bool) {
 	now := t.owner.Now()
 	t.rotate(now)
@@ -88,34 +98,40 @@ func (t *Table) Upkeep(steps int) (done bool) {
 	return false
 }
 
-// handleCopyTimeout limits how long a job stays entering that waits for room.
+// handleCopyTimeout handles a job that was allowed to enter the queue but has not been copied yet, for example because
+// the queue is full. It schedules the entry to expire after maxEnteringTime.
 func (t *Table) handleCopyTimeout(handle string) {
 	if d, ok := t.state.Delayed[handle]; ok && !d.Removed && !isDecided(&d) {
 		t.retained.Add(t.owner.Now().Add(maxEnteringTime).Time(), handle)
 	}
 }
 
-// handleReportTimeout removes the original of a job that has entered, unless the mover has said that it did.
+// handleReportTimeout queues the deletion of a delayed job that has entered the queue, unless the mover has reported
+// that it deleted the job.
 func (t *Table) handleReportTimeout(handle string) {
 	if d, ok := t.state.Delayed[handle]; ok && !d.Removed {
 		t.removals = append(t.removals, Removal{handle, d})
 	}
 }
 
-// expireEntry forgets an entry that is of no use after a time. A doubt lasts until the queue has finished all that it had then, since
-// any of those messages may be a copy.
+// expireEntry handles an entry's timer, which was set for the time at. It drops the entry, or sets a new timer if the
+// entry is still needed. overLimit is true if the table retains too many entries.
+//
+// An entry that guards against a late copy is kept until the queue has finished all messages that it had when the
+// original was removed, because any of them may be such a copy.
 func (t *Table) expireEntry(handle string, at journal.Instant, overLimit bool) {
 	d, ok := t.state.Delayed[handle]
 	now, unseen := t.owner.Now(), d.Doubt && d.Removed && t.state.Finished.Floor() <= d.Rank
 	switch {
-	case !ok || isDecided(&d) && !d.Removed: // Removed brings it here again
-	case d.Entering && !d.Removed && (overLimit || at <= d.Holds): // this timer was for its id
+	case !ok || isDecided(&d) && !d.Removed: // Removed will set a new timer
+	case d.Entering && !d.Removed && (overLimit || at <= d.Holds): // this timer was for the job's dedup window
 	case retainUntil(&d) > at:
 		t.retained.Add(retainUntil(&d).Time(), handle)
 	case unseen && !overLimit:
 		t.retained.Add(now.Add(uncertaintyPeriod).Time(), handle)
 	default:
-		if d.Doubt && isDecided(&d) { // JetStream may have stored it again, and the mover may not have come to it
+		// JetStream may have stored the job again, and the mover may not have reached it yet.
+		if d.Doubt && isDecided(&d) {
 			t.removals = append(t.removals, Removal{handle, d})
 		}
 		t.forget(handle, d)

@@ -6,12 +6,14 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Key joins a job's tenant and its id. It is also the id that JetStream suppresses.
+// Key returns a job's deduplication key: the tenant, which is the last token of subject, joined with the job's id.
+// JetStream deduplicates by the same key.
 func Key(subject, id string) string {
 	return subject[strings.LastIndexByte(subject, '.')+1:] + ":" + id
 }
 
-// Holder returns the latest delayed job that holds a [Key], or did until it was withdrawn. The handle is "" if none is known.
+// Holder returns the handle and entry of the latest delayed job that holds the deduplication key. The job may since
+// have been withdrawn; see [Table.Withdrawn]. The handle is "" if no such job is known.
 func (t *Table) Holder(key string) (handle string, d journal.Delayed) {
 	handle = t.holders[key]
 	if d = t.state.Delayed[handle]; d.Holds <= t.owner.Now() {
@@ -20,7 +22,8 @@ func (t *Table) Holder(key string) (handle string, d journal.Delayed) {
 	return handle, d
 }
 
-// holdsUntil returns until when a job that was published at a time can hold its id; 0 if that is over.
+// holdsUntil returns the end of the dedup window of a job that was published at the given time, or 0 if that window is
+// over.
 func (t *Table) holdsUntil(published journal.Instant) journal.Instant {
 	now := t.owner.Now()
 	if until := min(published, now).Add(t.owner.DedupWindow()); until > now {
@@ -29,20 +32,22 @@ func (t *Table) holdsUntil(published journal.Instant) journal.Instant {
 	return 0
 }
 
-// hasFreeID reports whether a job has an id that no entry holds.
+// hasFreeID reports whether the job has a deduplication id that no delayed job currently holds.
 func (t *Table) hasFreeID(job *Job) bool {
 	holder, _ := t.Holder(Key(job.Line, job.ID))
 	return job.ID != "" && !job.Loose && holder == ""
 }
 
-// mayBeClaimedLate reports whether a job's publisher may yet ask for an id that another job holds. That request would end the job as a
-// duplicate. So if the job enters first, its entry must stay to show that it is too late for that.
+// mayBeClaimedLate reports whether the job's publisher may still ask the leader for an id that another job holds. That
+// request would end the job as a duplicate. If the job enters the queue first, its entry must be kept, so that the
+// leader can see that the request is too late.
 func (t *Table) mayBeClaimedLate(job *Job) bool {
 	inWindow := job.ID != "" && !job.Loose && t.holdsUntil(journal.InstantOf(job.Published)) != 0
 	return inWindow && t.Get(job.Handle).Line == "" && !t.hasFreeID(job)
 }
 
-// Hold passes an id to a job that was just published. The window counts from the id's first publish.
+// Hold makes a newly published delayed job the holder of its deduplication id. If an earlier job holds the id, the new
+// job takes over the rest of that job's dedup window, because the window starts at the id's first publish.
 func (t *Table) Hold(job *Job) {
 	if job.ID == "" || job.Loose || t.Get(job.Handle).Line != "" {
 		return
@@ -58,14 +63,15 @@ func (t *Table) Hold(job *Job) {
 	t.retained.Add(d.Holds.Time(), job.Handle)
 }
 
-// Prolong has a holder keep its id for a whole window from now on: JetStream does, because it has stored a duplicate.
+// Prolong restarts the dedup window of the delayed job with the given handle. Call it after JetStream has stored a
+// duplicate of that job, because JetStream's own window restarts then.
 func (t *Table) Prolong(handle string) {
 	d := t.state.Delayed[handle]
 	d.Holds = t.owner.Now().Add(t.owner.DedupWindow())
 	t.set(handle, d)
 }
 
-// index keeps holders in line with an entry. Only one entry holds an id at a time.
+// index updates the holders map after the entry d has changed. Only one entry holds an id at a time.
 func (t *Table) index(handle string, d *journal.Delayed) {
 	if d.Holds > t.owner.Now() {
 		t.holders[Key(d.Line, d.ID)] = handle
@@ -83,7 +89,8 @@ func (t *Table) unindex(handle string, d *journal.Delayed) {
 	}
 }
 
-// Withdrawn reports whether a job has given its id back, before or after it entered the queue.
+// Withdrawn reports whether a delayed job was removed in a way that frees its id, such as a cancellation. That may have
+// happened before or after it entered the queue.
 func (t *Table) Withdrawn(d *journal.Delayed) bool {
 	return journal.Withdraws(d.Why) || d.Seq != 0 && t.state.IDs.Withdrawn.Has(d.Seq)
 }

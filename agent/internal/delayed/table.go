@@ -10,56 +10,61 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Job is a delayed job, as whoever has read or published it describes it.
+// Job describes a delayed job, as reported by the agent that read or published it.
 type Job struct {
 	Handle    string    `json:"handle"`
-	Line      string    `json:"line"` // its subject in the queue, behind the prefix
+	Line      string    `json:"line"` // its subject in the queue, without the prefix
 	ID        string    `json:"id,omitempty"`
 	Kind      string    `json:"kind,omitempty"`
 	Lock      string    `json:"lock,omitempty"`
 	LockLimit int       `json:"lock_limit,omitempty"` // 0 unless it is above the default of 1
-	Loose     bool      `json:"loose,omitempty"`      // its id only finds it, and is not held for a window
-	Published time.Time `json:"published,omitzero"`   // zero: an older agent has published it
-	// Due is true once JetStream has found it due. Until then, JetStream may store it again after it was deleted.
+	Loose     bool      `json:"loose,omitempty"`      // its id serves only for lookups, and has no dedup window
+	Published time.Time `json:"published,omitzero"`   // zero if an older agent published it
+	// Due is true once JetStream has marked the job as due. Until then, JetStream may store the job again after it was
+	// deleted.
 	Due bool `json:"due,omitempty"`
-	// Overwrite is for [Table.End]: the original is to be overwritten on the server's disk.
+	// Overwrite tells [Table.End] that the job's stored message must be overwritten on the server's disk.
 	Overwrite bool `json:"-"`
 }
 
-// Removal asks to delete the original of a job. If it has ended and is not Removed, tell the history first.
+// Removal is a request to delete a job from the stream of delayed jobs. If the job has ended and its Removed field is
+// false, the caller must record it in the history first.
 type Removal struct {
 	Handle string
 	journal.Delayed
 }
 
-// Owner is the queue that a table serves.
+// Owner is the interface through which a table calls the queue that owns it.
 type Owner interface {
-	// Decide applies an operation to the state, and keeps it for the journal.
+	// Decide applies an operation to the journal's state, and queues it for writing to the journal.
 	Decide(journal.Op)
-	// Now reads the owner's clock.
+	// Now returns the current time on the owner's clock.
 	Now() journal.Instant
 	// Known returns the newest sequence of the queue's stream.
 	Known() uint64
-	// DedupWindow is for how long a job holds its id.
+	// DedupWindow returns how long after its publish a job's id suppresses duplicates.
 	DedupWindow() time.Duration
 }
 
-// Table is the delayed jobs of one queue that the leader has decided about. Make one with [New].
+// Table tracks the leader's decisions about the delayed jobs of one queue. Create it with [New].
 type Table struct {
 	state *journal.State
 	owner Owner
 
-	holders  map[string]string // handles, by [Key]
-	removals []Removal         // not yet fetched by Removals
-	// inherited are the jobs that an earlier leader has let enter. Its mover may have copied them.
+	holders  map[string]string // maps a [Key] to the handle of the job that holds it
+	removals []Removal         // not yet returned by Removals
+	// inherited holds the jobs that an earlier leader allowed to enter the queue. That leader's mover may already have
+	// copied them.
 	inherited map[string]bool
 	memory
-	// copying has the jobs whose copies are expected, copied those that a mover is to report as removed, and spare those that are kept
-	// for an id or a doubt.
+	// These heaps hold timers, by handle. copying waits for a job's copy to appear in the queue. copied waits for the
+	// mover to report that it has deleted the original. retained expires the entries that are kept only to hold an id
+	// or to refuse a late copy.
 	copying, copied, retained timers.Heap[string]
 }
 
-// New returns a table over a state, and resumes what the previous leader has left undone.
+// New builds a table from the journal's state. It resumes the deletions and timers that the previous leader left
+// unfinished.
 func New(state *journal.State, owner Owner) *Table {
 	t := &Table{state: state, owner: owner, holders: map[string]string{}, inherited: map[string]bool{}}
 	for _, handle := range slices.Sorted(maps.Keys(state.Delayed)) {
@@ -78,10 +83,12 @@ func New(state *journal.State, owner Owner) *Table {
 	return t
 }
 
-// isDecided reports whether the original has no more use.
+// isDecided reports whether a delayed job has ended or has entered the queue. In both cases, its message in the stream
+// of delayed jobs is no longer needed.
 func isDecided(d *journal.Delayed) bool { return d.Why != "" || d.Seq != 0 }
 
-// Get returns what is known of a job; the zero value if nothing is. A job that was removed is known for [Memory] at least.
+// Get returns the entry of the delayed job with the given handle, or the zero value if there is none. An entry stays
+// available for at least [Memory] after the job was removed.
 func (t *Table) Get(handle string) journal.Delayed {
 	if d, ok := t.state.Delayed[handle]; ok {
 		return d
@@ -94,7 +101,8 @@ func (t *Table) set(handle string, d journal.Delayed) {
 	t.index(handle, &d)
 }
 
-// entryOf returns the entry of a job, which is a new one if it has none.
+// entryOf returns the job's entry. If there is none, it returns a new entry without storing it. The new entry holds the
+// job's id if that id is free.
 func (t *Table) entryOf(job *Job) journal.Delayed {
 	d := t.Get(job.Handle)
 	if d.Line != "" {
@@ -107,11 +115,12 @@ func (t *Table) entryOf(job *Job) journal.Delayed {
 	return d
 }
 
-// Enter reports whether a job that is due is to be copied into the queue. If not, the leader removes it.
+// Enter decides whether a job that is due may be copied into the queue, and records the decision. It returns false if
+// the job has already ended or entered the queue. The leader then deletes it from the stream of delayed jobs.
 func (t *Table) Enter(job *Job) bool {
 	before := t.Get(job.Handle)
 	if isDecided(&before) {
-		if before.Removed { // JetStream has stored it again, or has lost the deletion
+		if before.Removed { // JetStream has stored the job again, or has lost the deletion
 			t.removals = append(t.removals, Removal{job.Handle, before})
 		}
 		return false
@@ -127,13 +136,16 @@ func (t *Table) Enter(job *Job) bool {
 	return true
 }
 
-// Refuses reports whether a message of the queue is a copy that does not count. Its handle is input: it speaks only of its own subject.
+// Refuses reports whether the queue's message seq is a copy of a delayed job that must not run, because the job has
+// ended or another copy was admitted. Any publisher can forge a handle, so the handle counts only if its job has the
+// same subject.
 func (t *Table) Refuses(handle, subject string, seq uint64) bool {
 	d := t.Get(handle)
 	return d.Line == subject && isDecided(&d) && d.Seq != seq
 }
 
-// Admit decides about a message of the queue that has a handle, and reports whether it is a job.
+// Admit reports whether the queue's message seq, which carries the handle of a delayed job, may run. The first copy of
+// a job that is entering the queue is recorded as the job. All other copies are refused from then on.
 func (t *Table) Admit(handle, subject string, seq uint64) bool {
 	d := t.Get(handle)
 	if d.Line != subject || isDecided(&d) || !d.Entering {
@@ -151,7 +163,8 @@ func (t *Table) Admit(handle, subject string, seq uint64) bool {
 	return true
 }
 
-// End ends a job that is delayed. It returns false if that has ended before, or has entered the queue.
+// End records that a delayed job has ended for the reason why, and queues its deletion. It returns false if the job has
+// already ended or has entered the queue.
 func (t *Table) End(job *Job, why string) bool {
 	d := t.entryOf(job)
 	if isDecided(&d) {
@@ -173,21 +186,24 @@ func (t *Table) End(job *Job, why string) bool {
 	return true
 }
 
-// Removals returns the originals that are to be deleted since the last call. Delete them once the decisions so far are confirmed.
+// Removals returns the delayed jobs that were queued for deletion since the last call. Delete them only after the
+// journal has confirmed all decisions so far, so that the next leader knows why they are gone.
 func (t *Table) Removals() []Removal {
 	list := t.removals
 	t.removals = nil
 	return list
 }
 
-// Moved notes that a mover has stored the copy of a job and deleted its original. That settles nothing if the job has ended meanwhile.
+// Moved records that a mover has copied a delayed job into the queue and deleted the original. It does nothing if the
+// job has ended in the meantime.
 func (t *Table) Moved(handle string) {
 	if d := t.state.Delayed[handle]; d.Entering && d.Why == "" {
 		t.Removed(handle)
 	}
 }
 
-// Removed notes that a [Removal] was carried out.
+// Removed records that a job was deleted from the stream of delayed jobs. The job's entry is dropped, unless it still
+// holds an id or a late copy may appear.
 func (t *Table) Removed(handle string) {
 	d, ok := t.state.Delayed[handle]
 	if !ok || d.Removed {

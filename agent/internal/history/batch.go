@@ -12,27 +12,30 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobindex"
 )
 
-// Header is the header of a stored batch that has its summaries.
+// Header is the name of the message header that holds the summaries of a batch's entries.
 const Header = "Fairlead-Jobs"
 
 const (
-	// indexBits is how many bits of a position say where in its batch an entry is.
+	// indexBits is the number of low bits in a position that hold the entry's index within its batch.
 	indexBits = 10
-	// batchBytes is the size at which a batch is closed. A lookup reads a whole batch.
+	// batchBytes is the size at which a batch is closed. It is kept small because a lookup reads a whole batch.
 	batchBytes = 96 << 10
-	// summaryBytes bounds the summaries of a batch before encoding: JetStream takes 64 KiB of headers.
+	// summaryBytes limits the size of a batch's summaries before base64 encoding. JetStream accepts only 64 KiB of
+	// headers.
 	summaryBytes = 24 << 10
-	// shortErrorBytes is what is left of each error when an entry does not fit.
+	// shortErrorBytes is the length to which error messages are truncated when an entry is too large.
 	shortErrorBytes = 200
 )
 
-// ErrDamaged says that a message in the history's stream is not a batch that this version can read.
+// ErrDamaged means that a message in the history's stream is not a batch that this version can read.
 var ErrDamaged = errors.New("a batch of history entries cannot be read")
 
-// Entry is an end or a step.
+// Entry is one record of the history. It describes either a job's final state, or one attempt of a job that has not
+// ended.
 type Entry struct {
 	api.Job
-	// Rank orders a job that ended while it was delayed, and so has no sequence: it is the queue's newest sequence at that time.
+	// Rank is the sort position of a job that ended while it was delayed, and so has no sequence. It is the queue's
+	// newest sequence at the time when the job ended.
 	Rank uint64 `json:"-"`
 }
 
@@ -46,13 +49,14 @@ func (e *Entry) Size() int {
 	return size
 }
 
-// Batch is one message of the history.
+// Batch is a group of history entries that is stored as one message.
 type Batch struct {
 	Contents
 	Body []byte
 }
 
-// Pack encodes as many of the entries as fit into one batch with a body of at most room bytes, and at least one.
+// Pack encodes the leading entries into one batch, taking as many as fit into a body of maxBytes. It always takes at
+// least one entry. term is the term of the leader that writes the batch.
 func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	const usualEntry = 256
 	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes))}
@@ -70,7 +74,8 @@ func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	return b
 }
 
-// appendFitted appends a job in at most room bytes. It gives up long errors first, and then the output.
+// appendFitted appends a job to b as JSON, in at most maxBytes. If the job is too large, it first truncates the error
+// messages, and then drops the output.
 func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
 	if whole := appendJob(b, job); len(whole)-len(b) <= maxBytes {
 		return whole
@@ -84,7 +89,7 @@ func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
 	return appendJob(b, &shortened)
 }
 
-// Shortened returns a job with only the beginning of each error, and of an overlong id.
+// Shortened returns a copy of job in which long error messages and an overlong id are truncated.
 func Shortened(job api.Job) api.Job {
 	job.ID = Clip(job.ID, jobindex.IDBytes)
 	job.Attempts = slices.Clone(job.Attempts)
@@ -94,7 +99,7 @@ func Shortened(job api.Job) api.Job {
 	return job
 }
 
-// Clip cuts a text to at most so many bytes, between characters.
+// Clip truncates text to at most maxBytes, without splitting a UTF-8 character.
 func Clip(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text
@@ -102,13 +107,14 @@ func Clip(text string, maxBytes int) string {
 	return strings.Clone(strings.ToValidUTF8(text[:maxBytes], ""))
 }
 
-// Position returns the position of an entry: positions grow with the sequence of its batch, and its place in that.
+// Position combines a batch's stream sequence and an entry's index within that batch into one number. Positions
+// increase in the order in which entries were stored.
 func Position(batch uint64, index int) uint64 { return batch<<indexBits | uint64(index) }
 
-// BatchOf returns the sequence of the batch that holds a position.
+// BatchOf returns the stream sequence of the batch that contains the entry at pos.
 func BatchOf(pos uint64) uint64 { return pos >> indexBits }
 
-// Unpack returns the entry at a position from the body of its batch. Errors wrap [ErrDamaged].
+// Unpack decodes the entry at pos from the body of its batch. Errors wrap [ErrDamaged].
 func Unpack(body []byte, pos uint64) (*api.Job, error) {
 	var line []byte
 	for range pos%(1<<indexBits) + 1 {

@@ -9,15 +9,17 @@ import (
 )
 
 const (
-	// maxSteps bounds the steps in a catalog, since jobs can fail for ever without ending.
+	// maxSteps limits the number of attempt entries in a catalog, because jobs can keep failing without ever ending.
 	maxSteps = 1 << 19
-	// stepsPerJob is how many steps tell a job's story: the start and the end of each attempt that is shown.
+	// stepsPerJob is the number of entries needed for a job's attempt history: one for the start and one for the end of
+	// each attempt that the API shows.
 	stepsPerJob = 2 * api.MaxJobAttempts
-	// delayedClass is added to the class of an end without a sequence.
+	// delayedClass is added to the state's code in the index to mark a job that ended while it was delayed, and so has
+	// no sequence.
 	delayedClass = 128
 )
 
-// End points to the end of a job.
+// End locates and summarizes the history entry that records a job's final state.
 type End struct {
 	Pos     uint64
 	Seq     uint64 // see Summary
@@ -31,17 +33,18 @@ func endOf(r jobindex.Row[uint64]) End {
 	return End{Pos: r.Pos, Seq: r.Value, Delayed: class >= delayedClass, State: stateCodes[class%delayedClass], Tenant: r.Group}
 }
 
-// Catalog finds entries by sequence, id, tenant and state. The zero value is empty.
+// Catalog is an in-memory index that finds history entries by sequence, id, tenant and state. The zero value is empty.
 type Catalog struct {
-	ends  jobindex.Index[uint64]      // by id, and by tenant and state; the value is the sequence
-	bySeq jobindex.Index[endIdentity] // the same ends, grouped by sequence
-	steps jobindex.Index[struct{}]    // grouped by sequence
-	term  int64                       // the newest that has written
+	ends  jobindex.Index[uint64]      // end entries by id, and by tenant and state; the value is the sequence
+	bySeq jobindex.Index[endIdentity] // the same entries, grouped by sequence
+	steps jobindex.Index[struct{}]    // step entries, grouped by sequence
+	term  int64                       // the newest leadership term that has written a batch
 }
 
-// endIdentity tells the ends of one sequence apart. A stream that was restored, or has lost its end, gives a sequence to two jobs.
+// endIdentity distinguishes history entries that have the same sequence. A stream that was restored, or that lost its
+// last messages, can assign one sequence to two jobs.
 type endIdentity struct {
-	owner jobindex.ID // of the tenant and the id; 0 if the entry has neither
+	owner jobindex.ID // a hash of the tenant and the id; 0 if the entry has neither
 	state uint8
 }
 
@@ -57,7 +60,8 @@ func (e endIdentity) sameJob(o endIdentity) bool {
 	return e.owner == o.owner || e.owner == 0 || o.owner == 0
 }
 
-// Add adds a batch. Batches are added in the order of their sequences.
+// Add indexes the entries of the batch with the given stream sequence. Batches must be added in ascending order. A
+// deposed leader's batch adds no attempts, and does not override a final state that is already known.
 func (c *Catalog) Add(batch uint64, contents Contents) {
 	deposed := contents.Term < c.term
 	c.term = max(c.term, contents.Term)
@@ -80,11 +84,13 @@ func (c *Catalog) Add(batch uint64, contents Contents) {
 	}
 }
 
-// Ends returns the positions of the ends of the latest job with a sequence, newest first. There are several when a leader wrote one that
-// its journal never confirmed, or wrote it twice. The newest counts, and those with another state are left out.
+// Ends returns the positions of the entries that record the final state of the latest job with the sequence seq, newest
+// first. There are several if a leader wrote an entry twice, or wrote one that its journal never confirmed. The newest
+// entry is authoritative, and entries with a different state are omitted.
 func (c *Catalog) Ends(seq uint64) []uint64 { return c.EndsWith(seq, math.MaxUint64) }
 
-// EndsWith is Ends for the job that has an end at a position.
+// EndsWith is like [Catalog.Ends], but selects the job whose final state is recorded at pos. This matters if several
+// jobs have had the sequence seq.
 func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
 	var wanted, newest endIdentity
 	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
@@ -102,7 +108,7 @@ func (c *Catalog) EndsWith(seq, pos uint64) (list []uint64) {
 	return list
 }
 
-// HasDone reports whether a job's newest end says that it is done.
+// HasDone reports whether the newest final state that is recorded for the job seq is "done".
 func (c *Catalog) HasDone(seq uint64) bool {
 	for r := range c.bySeq.ByGroup(jobindex.Group(seq), math.MaxUint64) {
 		return stateCodes[r.Value.state] == api.JobDone
@@ -110,7 +116,8 @@ func (c *Catalog) HasDone(seq uint64) bool {
 	return false
 }
 
-// Lists reports whether an end stands for its job in lists. Exactly one end of each job does.
+// Lists reports whether e is the entry that represents its job in job lists. A job can have several end entries, and
+// exactly one of them is listed.
 func (c *Catalog) Lists(e End) bool {
 	if e.Delayed {
 		return true
@@ -119,7 +126,7 @@ func (c *Catalog) Lists(e End) bool {
 	return len(ends) > 0 && ends[len(ends)-1] == e.Pos
 }
 
-// Steps returns the positions of a job's latest steps, newest first.
+// Steps returns the positions of the latest entries about the attempts of the job seq, newest first.
 func (c *Catalog) Steps(seq uint64) (list []uint64) {
 	for r := range c.steps.ByGroup(jobindex.Group(seq), math.MaxUint64) {
 		if list = append(list, r.Pos); len(list) == stepsPerJob {
@@ -129,12 +136,13 @@ func (c *Catalog) Steps(seq uint64) (list []uint64) {
 	return list
 }
 
-// StepByID takes one step of a walk, and yields its ends that may have an id, newest first.
+// StepByID searches the next part of the range w, and yields the ended jobs there whose id has the given hash, newest
+// first. Different ids can share a hash, so the caller must confirm each match.
 func (c *Catalog) StepByID(id jobindex.ID, w *jobindex.Walk) iter.Seq[End] {
 	return asEnds(c.ends.StepByID(id, w))
 }
 
-// Below yields the ends below a position, newest first.
+// Below yields the ended jobs whose entries come before pos, newest first.
 func (c *Catalog) Below(pos uint64) iter.Seq[End] { return asEnds(c.ends.Below(pos)) }
 
 func asEnds(rows iter.Seq[jobindex.Row[uint64]]) iter.Seq[End] {
@@ -143,7 +151,7 @@ func asEnds(rows iter.Seq[jobindex.Row[uint64]]) iter.Seq[End] {
 	}
 }
 
-// DropBelow forgets the batches below a sequence.
+// DropBelow removes the entries of all batches whose stream sequence is less than batch.
 func (c *Catalog) DropBelow(batch uint64) {
 	pos := Position(batch, 0)
 	c.ends.DropBelow(pos)
@@ -151,7 +159,8 @@ func (c *Catalog) DropBelow(batch uint64) {
 	c.steps.DropBelow(pos)
 }
 
-// KeepNewest forgets all but the newest so many ends. It returns the oldest batch that is still needed, or 0 if it forgot none.
+// KeepNewest shrinks the catalog to the given number of most recently ended jobs. It returns the sequence of the oldest
+// batch that is still needed, or 0 if it removed no ended job.
 func (c *Catalog) KeepNewest(ends int) uint64 {
 	c.steps.KeepNewest(maxSteps)
 	oldest := c.ends.KeepNewest(ends)

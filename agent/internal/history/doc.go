@@ -1,20 +1,23 @@
-// Package history holds the format of a queue's history, and the index over it.
+// Package history defines the storage format of a queue's job history, and an in-memory index over it.
 //
-// An entry is a job as the API shows it. An end is an entry whose state ends the job: it has the attempts that the leader knew, and the
-// output. A step is an entry about one attempt of a job that goes on, so that the next leader can tell the whole story.
+// An entry is a job as the API shows it. There are two kinds. An end entry records the job's final state, its output,
+// and the attempts that the leader knew. A step entry records one attempt of a job that has not ended, so that the next
+// leader can report all attempts.
 //
-// Entries are stored in batches, one message each. The body has one line of JSON per entry. A header has a [Summary] of each, so that a
-// new leader builds its [Catalog] from headers and reads no output.
+// Entries are stored in batches, with one message for each batch. The body has one line of JSON per entry. A header has
+// a [Summary] of each entry, so that a new leader can build its [Catalog] from the headers without reading any outputs.
 //
 // # Guarantees
 //
-//   - A batch is never larger than the room that [Pack] is given. An output that does not fit is dropped, and its job says so.
-//   - Storing a batch twice changes no answer about a job that has entered its queue. One that ended while it was delayed has no sequence,
-//     so the catalog lists both entries; the finder merges those of one page.
-//   - A batch of a deposed leader never overrides an end that a later leader wrote.
+//   - A batch never exceeds the size limit that is passed to [Pack]. An output that does not fit is dropped, and its
+//     job is marked accordingly.
+//   - Storing a batch twice changes no answer about a job that has entered its queue. A job that ended while it was
+//     delayed has no sequence, so the catalog lists both of its entries. The finder merges them if they are on the same
+//     page.
+//   - A batch from a deposed leader never overrides an end entry that a later leader wrote.
 //
 // # Non-guarantees
 //
-//   - Entries are written ahead of the journal. An end counts only if the journal says that its job is finished.
-//   - Nothing here does I/O or reads a clock, and nothing is safe for several goroutines.
+//   - Entries are written ahead of the journal. An end entry counts only if the journal says that its job is finished.
+//   - Nothing here does I/O or reads a clock, and nothing is safe for concurrent use.
 package history

@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// appendJob appends the stored fields of a job as a line of JSON, without the empty ones. Every delivery waits for two such lines, so
-// they are written without reflection.
+// appendJob appends a job's non-empty stored fields to b as one line of JSON. It avoids reflection, because every
+// delivery waits for two such lines.
 func appendJob(b []byte, j *api.Job) []byte {
 	b = strconv.AppendUint(append(b, `{"seq":`...), j.Seq, 10)
 	b = appendText(b, `,"state":`, string(j.State))
@@ -45,7 +45,8 @@ func appendAttempt(b []byte, a *api.JobAttempt) []byte {
 	return append(b, '}')
 }
 
-// appendOutput compacts the output, because a line break in it would end the entry.
+// appendOutput appends the job's output as compact JSON, because a line break would end the entry. It marks the output
+// as dropped if it was dropped earlier or is invalid.
 func appendOutput(b []byte, j *api.Job) []byte {
 	if j.Output == nil && !j.OutputDropped {
 		return b
@@ -79,7 +80,7 @@ func appendText(b []byte, name, text string) []byte {
 	b = append(b, name...)
 	for _, c := range []byte(text) {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' {
-			quoted, _ := json.Marshal(text) // cannot fail: a string
+			quoted, _ := json.Marshal(text) // marshalling a string cannot fail
 			return append(b, quoted...)
 		}
 	}

@@ -7,15 +7,16 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Complete reports whether a job has all that the history could tell of it. One that ran under several leaders does not.
+// Complete reports whether job already has all the details that older history entries could add. A job that ran under
+// several leaders usually lacks some.
 func Complete(job *api.Job) bool {
 	unstarted := slices.ContainsFunc(job.Attempts, func(a api.JobAttempt) bool { return a.StartedAt.IsZero() || a.Agent == "" })
 	unrun := job.State == api.JobDone && job.Attempt == 0
 	return !job.EnqueuedAt.IsZero() && !unstarted && !unrun && len(job.Attempts) >= min(job.Attempt, api.MaxJobAttempts)
 }
 
-// Merge fills the gaps in a job from an older entry. It never changes the state or the output, and takes nothing from another job that
-// had the same sequence.
+// Merge fills in the missing fields and attempts of job from an older history entry. It never changes the state or the
+// output. It does nothing if the older entry belongs to a different job that had the same sequence.
 func Merge(job, older *api.Job) {
 	if !job.EnqueuedAt.IsZero() && !older.EnqueuedAt.IsZero() && !job.EnqueuedAt.Equal(older.EnqueuedAt) {
 		return
@@ -25,7 +26,7 @@ func Merge(job, older *api.Job) {
 		job.Priority, job.EnqueuedAt = older.Priority, older.EnqueuedAt
 		job.Lock, job.LockLimit = older.Lock, older.LockLimit
 	}
-	if job.State == api.JobDone && job.Attempt == 0 { // the end of a repeated ack knows only the output
+	if job.State == api.JobDone && job.Attempt == 0 { // the entry for a repeated ack has only the output
 		job.Attempt = older.Attempt
 	}
 	for _, a := range older.Attempts {
@@ -33,7 +34,8 @@ func Merge(job, older *api.Job) {
 	}
 }
 
-// MergeAttempt adds what a job lacks of an attempt. It ignores one that the job does not count, such as a delivery that never arrived.
+// MergeAttempt adds the attempt a to job, or fills in that attempt's missing fields. It ignores an attempt that is too
+// old to show, or that the job does not count, such as a delivery that never reached a worker.
 func MergeAttempt(job *api.Job, a api.JobAttempt) {
 	if a.Attempt > job.Attempt || a.Attempt <= max(job.Attempt-api.MaxJobAttempts, 0) {
 		return

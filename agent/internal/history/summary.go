@@ -9,19 +9,19 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobindex"
 )
 
-// version is the first number of the header.
+// version is the version of the header's format. It is the first number in the header.
 const version = 1
 
-// stateCodes gives each state its stored number. Only append to it.
+// stateCodes lists the final job states. A state's index is its code in stored headers, so new states must be appended.
 var stateCodes = []api.JobState{"", api.JobDone, api.JobDead, api.JobCancelled, api.JobExpired, api.JobEvicted, api.JobPurged, api.JobReplaced}
 
 func codeOf(state api.JobState) int { return max(slices.Index(stateCodes, state), 0) }
 
-// Summary is what the catalog needs to know of an entry.
+// Summary holds the fields of a history entry that the [Catalog] indexes.
 type Summary struct {
-	Seq     uint64       // the job's, or its rank if it is Delayed
-	Delayed bool         // it ended before it entered its queue
-	End     api.JobState // "" for a step, which has no key and no id here
+	Seq     uint64       // the job's sequence, or its [Entry.Rank] if Delayed is true
+	Delayed bool         // the job ended before it entered its queue
+	End     api.JobState // the final state; "" for a step entry, whose Key and ID are empty too
 	Key, ID string
 }
 
@@ -32,20 +32,24 @@ func summarize(e *Entry) Summary {
 	return Summary{Seq: max(e.Seq, e.Rank), Delayed: e.Seq == 0, End: e.State, Key: e.Key, ID: e.ID[:min(len(e.ID), jobindex.IDBytes)]}
 }
 
-// size bounds the bytes of the summary before base64.
+// size returns an upper bound on the summary's encoded size in bytes, before base64.
 func (s Summary) size() int {
 	const kindAndLengths = 5
 	return binary.MaxVarintLen64 + kindAndLengths + len(s.Key) + len(s.ID)
 }
 
-// Contents describes a batch.
+// Contents is the decoded header of a batch: a summary of each entry, and the term of the leader that wrote it.
 type Contents struct {
-	Term      int64 // of the leader that wrote it
+	Term      int64
 	Summaries []Summary
 }
 
-// String returns the value of [Header]: base64 of signed varints. Version and term come first. Each summary has the distance from the
-// sequence before it, then twice its state's code plus one if it is delayed, and for an end the key and the id, each behind its length.
+// String encodes c as the value of [Header], which is a base64 string of signed varints. The format version and the
+// term come first. Each summary then has:
+//
+//   - the difference between its sequence and the previous summary's
+//   - twice its state's code, plus one if the job was delayed
+//   - for an ended job, the key and the id, each preceded by its length
 func (c Contents) String() string {
 	b := binary.AppendVarint(nil, version)
 	b = binary.AppendVarint(b, c.Term)
@@ -66,7 +70,7 @@ func (c Contents) String() string {
 	return base64.RawStdEncoding.EncodeToString(b)
 }
 
-// ParseContents is the inverse of [Contents.String]. Its error is [ErrDamaged].
+// ParseContents decodes the output of [Contents.String]. It returns [ErrDamaged] if the header is invalid.
 func ParseContents(header string) (Contents, error) {
 	data, err := base64.RawStdEncoding.DecodeString(header)
 	r := reader{rest: data}
@@ -93,7 +97,7 @@ func ParseContents(header string) (Contents, error) {
 	return c, nil
 }
 
-// reader reads the fields of a header. Past the end it returns zeros, and sets short.
+// reader decodes the fields of a batch's header. After the end of the input, it returns zero values and sets truncated.
 type reader struct {
 	rest      []byte
 	truncated bool

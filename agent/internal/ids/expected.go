@@ -7,12 +7,13 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// ExpectedFor is how long after its stand-in a delayed job is waited for. Its publisher needs two round trips, unless it was refused or
-// has died.
+// ExpectedFor is how long the leader waits for a delayed job after it has seen the placeholder that reserves the job's
+// id. The publisher needs two round trips to store and announce the job, unless it was refused or has died.
 const ExpectedFor = time.Second
 
-// Expect notes the stand-in of a delayed job. Until the job is announced, nobody can say whether it has its id. That is kept in memory
-// only: a change of leader takes about as long.
+// Expect records that a placeholder has reserved the id key for a delayed job that is still being published. Until the
+// publisher announces the job, it is unknown whether the job holds the id. This state is not in the journal, because it
+// expires in about the time that a change of leader takes.
 func (r *Registry) Expect(key string) {
 	if r.expected == nil {
 		r.expected = map[string]journal.Instant{}

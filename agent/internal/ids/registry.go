@@ -7,36 +7,36 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Job is a job that has an id, in the queue or among the delayed ones.
+// Job describes a job that has an id. It is either in the queue or still delayed.
 type Job struct {
-	delayed.Job        // the handle is "" if it never was delayed
+	delayed.Job        // its Handle is "" if the job was never delayed
 	Seq         uint64 // 0 while it is delayed
-	Retried     bool   // it is the copy of a dead letter
-	// Version is what its header says of replacing others; nil is nothing.
+	Retried     bool   // it is a retry of a dead letter
+	// Version holds the job's request to replace older jobs of its id, or nil if it made none.
 	Version *Replacement
 }
 
 func (j *Job) key() string { return delayed.Key(j.Line, j.ID) }
 
-// Owner is the queue that a registry serves.
+// Owner is the interface through which a registry calls the queue that owns it.
 type Owner interface {
 	delayed.Owner
-	// Pending reports whether a message of the queue waits, for its first attempt or for another one.
+	// Pending reports whether the job seq is waiting, either for its first attempt or for a retry.
 	Pending(seq uint64) bool
-	// Replace finishes such a message as replaced.
+	// Replace finishes the waiting job seq with the state "replaced".
 	Replace(seq uint64, line, id string)
 }
 
-// Registry is the ids of one queue. Make one with [New].
+// Registry tracks which job holds each id in one queue. Create it with [New].
 type Registry struct {
 	state   *journal.State
 	delayed *delayed.Table
 	owner   Owner
-	// expected says by id until when a delayed job is waited for.
+	// expected maps an id to the time until which a delayed job with that id is expected; see [Registry.Expect].
 	expected map[string]journal.Instant
 }
 
-// New returns a registry over a state and its delayed jobs.
+// New returns a registry that works on the journal's state and on the queue's table of delayed jobs.
 func New(state *journal.State, table *delayed.Table, owner Owner) *Registry {
 	return &Registry{state: state, delayed: table, owner: owner}
 }
@@ -46,5 +46,6 @@ func (r *Registry) set(key string, n journal.Newest) {
 	r.owner.Decide(journal.Op{Kind: journal.Replace, Line: key, Newest: &n})
 }
 
-// minTurnAt is the least turn of a version that is published at a time. So turns grow even when the journal has forgotten an id.
+// minTurnAt returns the lowest version number (turn) for a replacing job that is published at the time now. Deriving
+// the number from the time keeps it increasing even after the journal has forgotten the id.
 func minTurnAt(now journal.Instant) uint64 { return uint64(now / journal.Instant(time.Microsecond)) }

@@ -7,28 +7,32 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// ReservedFor is how long a publisher has to store its job. Its write gives up earlier.
+// ReservedFor is how long a reservation of an id lasts. The publisher's write times out earlier, so it ends while the
+// id is still reserved.
 const ReservedFor = 20 * time.Second
 
-// Reserve lets one publish at a time look for an unfinished job of an id, and store one if there is none. It reports whether it is
-// the turn of the publish that by names. It can be called any number of times.
+// Reserve tries to reserve the id key for the publish request named by, and reports whether that request holds the
+// reservation. The reservation lets one publisher at a time check for an unfinished job with the id, and store a job if
+// there is none. Calling Reserve again renews it.
 func (r *Registry) Reserve(key, by string) bool {
 	now := r.owner.Now()
-	if had := r.state.IDs.Reserved[key]; had.By != by && had.Until > now && had.Until <= now.Add(2*ReservedFor) { // else of a clock that was ahead
+	// A reservation that ends too far in the future was made by a leader whose clock was ahead, and is ignored.
+	if had := r.state.IDs.Reserved[key]; had.By != by && had.Until > now && had.Until <= now.Add(2*ReservedFor) {
 		return false
 	}
 	r.owner.Decide(journal.Op{Kind: journal.ReserveID, Line: key, Why: by, At: now.Add(ReservedFor)})
 	return true
 }
 
-// Release ends a publish's turn.
+// Release ends the reservation of the id key, if the publish request named by holds it.
 func (r *Registry) Release(key, by string) {
 	if had, ok := r.state.IDs.Reserved[key]; ok && had.By == by {
 		r.owner.Decide(journal.Op{Kind: journal.ReserveID, Line: key})
 	}
 }
 
-// forgetReservations drops those of publishers that have died. That needs no operation: the next leader drops them too.
+// forgetReservations drops expired reservations, which publishers leave behind when they die. It writes nothing to the
+// journal, because the next leader will drop the same reservations.
 func (r *Registry) forgetReservations() {
 	now := r.owner.Now()
 	maps.DeleteFunc(r.state.IDs.Reserved, func(_ string, had journal.Reservation) bool { return had.Until <= now })

@@ -10,41 +10,48 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Holder is a message of the queue that was stored under an id.
+// Holder identifies a message that was stored in the queue under a deduplication id.
 type Holder struct {
 	Seq uint64 `json:"seq"`
-	ID  string `json:"id"` // of the tenant and of the message, as in a Replacement
+	ID  string `json:"id"` // the tenant and the job's id, as in a Replacement
 }
 
-// Standing says what has become of a holder's claim to its id.
+// Standing is the status of a deduplication id: it says whether the message that was stored under the id (the [Holder])
+// still holds it.
 type Standing struct {
-	// Withdrawn is the holder, or the version that replaced it, if that was taken out of the queue: the id is free again. Else it is 0.
+	// Withdrawn is non-zero if the id is free again. It is then the sequence of the job that was removed from the
+	// queue: the holder, or the job that replaced it.
 	Withdrawn uint64 `json:"withdrawn,omitempty"`
-	// Superseded is true if a newer version was published, so that the holder must not run again.
+	// Superseded is true if a newer job has replaced the holder, so that the holder must not run again.
 	Superseded bool `json:"superseded,omitempty"`
-	// Turn is that of the id's newest version.
+	// Turn is the version number of the newest job that was published to replace others with this id.
 	Turn uint64 `json:"turn,omitempty"`
-	// Unread is true if the leader may not have seen the holder, which may be the stand-in of a delayed job. One that it has seen is withdrawn.
+	// Unread is true if the leader may not have seen the holder yet. The holder may then be a placeholder for a delayed
+	// job. The leader withdraws a placeholder as soon as it sees one.
 	Unread bool `json:"unread,omitempty"`
-	// Delayed says whether a delayed job has the id, if the holder has not.
+	// Delayed says whether a delayed job holds the id. It matters if the holder no longer does.
 	Delayed Claim `json:"delayed,omitzero"`
-	// Expected is true if none has, but one is being published: ask again in a moment.
+	// Expected is true if no job holds the id, but a delayed job with the id is being published. The caller should ask
+	// again shortly.
 	Expected bool `json:"expected,omitempty"`
 }
 
-// StandingOf returns the standing of a message.
+// StandingOf reports whether the message h still holds its deduplication id, and if not, whether a newer or a delayed
+// job does.
 func (r *Registry) StandingOf(h Holder) Standing {
 	state := r.state
 	newest := state.Newest[h.ID]
 	s := Standing{Turn: newest.Turn, Superseded: publishedAfter(&newest, h.Seq) || state.Stale[h.Seq] || state.IDs.Superseded.Has(h.Seq)}
 	switch last := max(h.Seq, newest.Seq); {
-	case r.isErased(h.ID, h.Seq): // first, because the answer must not change when later jobs of the id get versions
+	// Check for an erasure first, because the answer must not change when the id later gets new versions.
+	case r.isErased(h.ID, h.Seq):
 		s.Withdrawn = h.Seq
 	case state.IDs.Withdrawn.Has(last):
 		s.Withdrawn = last
 	case h.Seq <= newest.Freed && state.Finished.Has(h.Seq):
 		s.Withdrawn = h.Seq
-	case newest.Handle != "" && state.IDs.Withdrawn.Has(h.Seq): // the id has passed to a delayed version, which Delayed names
+	// The id has passed to a delayed version, which s.Delayed will name.
+	case newest.Handle != "" && state.IDs.Withdrawn.Has(h.Seq):
 		s.Withdrawn = h.Seq
 	}
 	if handle, d := r.delayed.Holder(h.ID); handle != "" && !r.isFreed(h.ID, handle, &d) {
@@ -54,11 +61,13 @@ func (r *Registry) StandingOf(h Holder) Standing {
 	return s
 }
 
-// publishedAfter reports whether the sequences show that a version was published after a message. A delayed version gets its sequence only
-// when it falls due. So once its sweep has marked the older messages, only those marks count.
+// publishedAfter reports whether sequences prove that the replacing job version was published after the message seq. A
+// delayed job gets its sequence only when it is due, so that sequence proves nothing. Once its sweep has marked the
+// older messages, the function returns false, and only those marks count.
 func publishedAfter(version *journal.Newest, seq uint64) bool {
 	switch {
-	case version.Handle == "", version.Published == 0: // a leader that did not note the time did not sweep either
+	// A leader that did not record the publish time did not sweep either.
+	case version.Handle == "", version.Published == 0:
 		return version.Seq > seq
 	case version.Sweep != nil:
 		return cmp.Or(version.Sweep.Below, version.Seq) > seq
@@ -66,20 +75,21 @@ func publishedAfter(version *journal.Newest, seq uint64) bool {
 	return false
 }
 
-// erasedTo returns up to which sequence the tenant of an id was erased; 0 if it was not.
+// erasedTo returns the sequence up to which the jobs of key's tenant were erased, or 0 if the tenant was never erased.
 func (r *Registry) erasedTo(key string) uint64 {
 	token, _, _ := strings.Cut(key, ":")
 	tenant, _ := names.DecodeKey(token)
 	return r.state.Ledger.Tenants[tenant].ErasedTo
 }
 
-// Claim says who holds an id among the delayed jobs.
+// Claim says whether a delayed job holds a deduplication id, and which job that is.
 type Claim struct {
-	// Taken is true if another job does. Holder is its handle and Line its subject, if they are known.
+	// Taken is true if another job holds the id. Holder is that job's handle and Line is its subject, if they are
+	// known.
 	Taken  bool   `json:"taken,omitempty"`
 	Holder string `json:"holder,omitempty"`
 	Line   string `json:"line,omitempty"`
-	// Entered is true if that job is not delayed any more.
+	// Entered is true if the job that holds the id is no longer delayed.
 	Entered bool `json:"entered,omitempty"`
 }
 
@@ -87,8 +97,8 @@ func takenBy(handle string, d *journal.Delayed) Claim {
 	return Claim{Taken: true, Holder: handle, Line: d.Line, Entered: d.Seq != 0 || d.Removed}
 }
 
-// ClaimOn answers a publisher whose delayed job JetStream has suppressed. first is the handle of the job that JetStream named, if that
-// is still stored.
+// ClaimOn reports whether the id key is really taken, after JetStream has rejected a delayed job as a duplicate. first
+// is the handle of the earlier job that JetStream named, or "" if that job is no longer stored.
 func (r *Registry) ClaimOn(key, first string) Claim {
 	if d := r.delayed.Get(first); first != "" && d.Why == "" && d.Seq == 0 {
 		return takenBy(first, &d)
@@ -100,8 +110,9 @@ func (r *Registry) ClaimOn(key, first string) Claim {
 	return takenBy(handle, &d)
 }
 
-// isFreed reports whether the delayed holder of an id was withdrawn, or the version that replaced it. Without a holder, the job has run or
-// goes on: its publisher has looked for a mark.
+// isFreed reports whether the id key is free again, because the delayed job d that held it was withdrawn, or the job
+// that replaced d was. If handle is "" and nothing replaced the job, the id is still taken: the job has run or is still
+// going, since the publisher has already looked for a withdrawal mark.
 func (r *Registry) isFreed(key, handle string, d *journal.Delayed) bool {
 	n := r.state.Newest[key]
 	if n.Turn > 0 && n.Handle != handle && (handle == "" || d.Why == journal.Replaced || d.Seq != 0 && d.Seq < n.Seq) {
@@ -110,14 +121,18 @@ func (r *Registry) isFreed(key, handle string, d *journal.Delayed) bool {
 	return r.delayed.Withdrawn(d) || r.isErased(key, d.Seq)
 }
 
-// isErased reports whether a message of an id has ended, and its tenant was erased since it was stored. 0 is no message.
+// isErased reports whether the job seq has ended, and the tenant of key was erased after the job was stored. It is
+// false if seq is 0.
 func (r *Registry) isErased(key string, seq uint64) bool {
 	return seq != 0 && seq <= r.erasedTo(key) && r.state.Finished.Has(seq)
 }
 
-// Claim has a delayed job that JetStream has stored hold its id. If another one does, which JetStream has forgotten, the job ends.
-// gone is the handle of a job that a mark calls withdrawn, which an older agent may not have told the journal; "" is none.
-// It can be called any number of times.
+// Claim makes a delayed job that JetStream has stored the holder of its id, and returns the zero Claim. If another job
+// holds the id, which JetStream may have forgotten, Claim ends the new job as a duplicate and returns the holder. Claim
+// is idempotent.
+//
+// withdrawn is the handle of a job that has a withdrawal mark, or "". An older agent may have withdrawn that job
+// without telling the journal.
 func (r *Registry) Claim(job *delayed.Job, withdrawn string) Claim {
 	key := delayed.Key(job.Line, job.ID)
 	delete(r.expected, key)
@@ -136,8 +151,8 @@ func (r *Registry) Claim(job *delayed.Job, withdrawn string) Claim {
 	return takenBy(handle, &d)
 }
 
-// EndDelayed ends a delayed job for a reason that withdraws it; see [delayed.Table.End]. If it is the newest version of its id, the
-// jobs that it has replaced in the queue give up the id too.
+// EndDelayed ends a delayed job for a reason that frees its id, and returns the result of [delayed.Table.End]. If the
+// job is the newest version of its id, the jobs that it replaced in the queue stop holding the id too.
 func (r *Registry) EndDelayed(job *delayed.Job, why string) bool {
 	if !r.delayed.End(job, why) {
 		return false
@@ -150,11 +165,13 @@ func (r *Registry) EndDelayed(job *delayed.Job, why string) bool {
 	return true
 }
 
-// maxFreed keeps a purge of retried dead letters from pushing the versions of other ids out of the journal.
+// maxFreed limits the entries that [Registry.Finished] adds to the journal. Without it, a purge of retried dead letters
+// could push the versions of other ids out of the journal.
 const maxFreed = 1 << 16
 
-// Finished frees the id of a dead letter whose retried copy ends for a reason that withdraws it. An id with versions follows its
-// newest version instead.
+// Finished frees the id of a retried dead letter if the retry ends for a reason that frees ids, such as a cancellation.
+// It does nothing for an id that was published with the replace option, because the newest version decides whether that
+// id is free.
 func (r *Registry) Finished(job *Job, why string) {
 	if !job.Retried || job.ID == "" || !journal.Withdraws(why) || r.owner.Now().Sub(journal.InstantOf(job.Published)) > r.owner.DedupWindow() {
 		return
@@ -164,14 +181,15 @@ func (r *Registry) Finished(job *Job, why string) {
 	}
 }
 
-// Supersede notes that a newer version of a dead letter's message was published.
+// Supersede records that a newer job with the same id has replaced the dead letter seq.
 func (r *Registry) Supersede(seq uint64) {
 	if !r.state.IDs.Superseded.Has(seq) {
 		r.owner.Decide(journal.Op{Kind: journal.Stale, Seq: seq})
 	}
 }
 
-// ForgetWithdrawn forgets which messages below a sequence were withdrawn, once JetStream has forgotten their ids.
+// ForgetWithdrawn drops the records of withdrawn messages below the given sequence. Call it once JetStream has
+// forgotten their ids. It also drops expired reservations.
 func (r *Registry) ForgetWithdrawn(below uint64) {
 	r.forgetReservations()
 	r.forgetExpected()

@@ -12,27 +12,33 @@ import (
 )
 
 const (
-	// SweepPatience is how long the publisher of a version waits for its sweep.
+	// SweepPatience is how long the publisher of a replacing job waits for the leader to find and replace the older
+	// jobs of its id.
 	SweepPatience = time.Second
-	// concurrencyMargin is how long after a version a job still counts as older. Its publisher cannot have been answered before the sweep ended,
-	// so either order is right, and the margin on both sides is for clocks that differ.
+	// concurrencyMargin is how much later than a replacing job another job may have been published and still count as
+	// older. The replacing publish cannot have been answered while its sweep was still running, so the two were
+	// concurrent and either order is correct. The margin on both sides allows for clock skew.
 	concurrencyMargin = SweepPatience / 2
-	// maxClockLead is by how much an earlier leader's clock may have been ahead. No agent has written a later turn.
+	// maxClockLead is how far ahead an earlier leader's clock may have been. A version number that implies a later time
+	// was not assigned by any agent.
 	maxClockLead = 365 * 24 * time.Hour
-	// maxKeptBefore bounds [journal.Newest.KeptBefore].
+	// maxKeptBefore limits the number of handles in [journal.Newest.KeptBefore].
 	maxKeptBefore = 8
 )
 
-// Replacement is a version: a message that is to replace the jobs of its id that wait.
+// Replacement describes a job that was published to replace the waiting jobs with the same id. Such a job is called a
+// version of the id.
 type Replacement struct {
-	journal.Newest               // the message; Since is when it was published
-	ID             string        `json:"id"`               // of the tenant, and of the message
-	Within         time.Duration `json:"within,omitempty"` // the first one is not replaced after so long; 0: always
-	// First is an earlier message of the id that was published without this wish; the zero value is none. Only older leaders use it.
+	journal.Newest               // the job itself; Since is its publish time
+	ID             string        `json:"id"`               // the tenant and the job's id
+	Within         time.Duration `json:"within,omitempty"` // a job that has waited this long is not replaced; 0 means no limit
+	// First is an earlier job with the same id that was published without the replace option, or the zero value. Only
+	// older leaders use it.
 	First journal.Newest `json:"first,omitzero"`
 }
 
-// Newest returns the newest version of an id. The next one's turn is Turn plus one. Since is zero when it does not wait.
+// Newest returns the newest job that was published to replace others with the id key. The next such job must use the
+// result's Turn plus one as its version number. Since is zero if the job is no longer waiting.
 func (r *Registry) Newest(key string) journal.Newest {
 	n := r.state.Newest[key]
 	if !r.isPending(&n) {
@@ -42,7 +48,8 @@ func (r *Registry) Newest(key string) journal.Newest {
 	return n
 }
 
-// Published takes a version from its publisher, once or more. A version in the queue must be known to the leader.
+// Published records a replacing job that its publisher has announced, and replaces the previous version of its id. It
+// is idempotent. If the job is in the queue, the leader must already know its sequence.
 func (r *Registry) Published(v *Replacement) {
 	_, id, _ := strings.Cut(v.ID, ":")
 	job := jobOf(&v.Newest, id)
@@ -56,13 +63,15 @@ func (r *Registry) Published(v *Replacement) {
 	}
 }
 
-// Judge holds a job against the newest version of its id. It may replace the job, or others. It can be called any number of times.
+// Judge compares a job with the newest version of its id, and replaces whichever of the two is out of date. It is
+// idempotent.
 func (r *Registry) Judge(job *Job) {
 	switch {
 	case job.ID == "" || r.hasEnded(job) || r.state.Stale[job.Seq]:
 	case job.Version == nil || job.Version.ID != job.key() || job.Version.Turn > minTurnAt(r.owner.Now().Add(maxClockLead)):
 		r.replaceIfOlder(job)
-	case job.Handle != "": // its sequence says nothing of when it was published
+	// The job was delayed, so its sequence does not show when it was published.
+	case job.Handle != "":
 		r.applyVersion(job, 0)
 	default:
 		r.applyVersion(job, job.Seq)
@@ -76,7 +85,9 @@ func (r *Registry) hasEnded(job *Job) bool {
 	return r.state.Finished.Has(job.Seq)
 }
 
-// applyVersion makes a job the newest of its id, or replaces it when a newer one is known. Jobs in the queue below a sequence are older.
+// applyVersion makes a replacing job the newest version of its id, and replaces the previous version unless that has
+// waited too long. If a newer version is already known, it replaces job instead. The queue's jobs with a sequence less
+// than below count as older than job.
 func (r *Registry) applyVersion(job *Job, below uint64) {
 	v, key := job.Version, job.key()
 	m := journal.Newest{Turn: v.Turn, Seq: job.Seq, Line: job.Line, Handle: job.Handle, Since: v.Since, Published: journal.InstantOf(v.Since)}
@@ -89,7 +100,7 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 		r.markStale(m.Seq)
 		return
 	case m.Name() == had.Name():
-		if had.Seq == 0 && m.Seq > 0 { // its time has come
+		if had.Seq == 0 && m.Seq > 0 { // the delayed version has entered the queue
 			had.Seq, had.Line, had.Freed = m.Seq, m.Line, 0
 			r.set(key, had)
 		}
@@ -98,9 +109,10 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 		r.replace(job)
 		return
 	}
-	m.Turn, m.Kept = max(m.Turn, had.Turn+1), had.Kept // of two that were published at once, the second one is newer
+	// Of two versions that were published concurrently, the one that arrives second is newer.
+	m.Turn, m.Kept = max(m.Turn, had.Turn+1), had.Kept
 	m.KeptBefore = had.KeptBefore
-	if !job.Retried { // a dead letter is older than whatever waits
+	if !job.Retried { // a retried dead letter is older than any waiting job
 		m.Sweep = &journal.Sweep{Below: below, Within: v.Within}
 	} else if had.Sweep != nil {
 		m.Sweep, m.Published = had.Sweep, had.Published
@@ -119,14 +131,18 @@ func (r *Registry) applyVersion(job *Job, below uint64) {
 	r.set(key, m)
 }
 
-// keptBefore adds the last kept version to the earlier ones, because another one takes its place. A due job needs a quarter of a second
-// or more to enter the queue. Without the list, no version would get there if the longest wait is shorter than that.
+// keptBefore returns the new value of KeptBefore when another version takes the place of n.Kept. The value lists the
+// delayed versions that must still run because they exceeded the maximum wait.
+//
+// A due job needs at least a quarter of a second to enter the queue. Without this list, no version would ever get there
+// if the maximum wait were shorter than that.
 func (r *Registry) keptBefore(n *journal.Newest, now time.Time) string {
 	handles := slices.DeleteFunc(append(strings.Fields(n.KeptBefore), n.Kept), func(handle string) bool {
 		due, wasDelayed := names.ParseHandle(handle)
 		return !wasDelayed || now.Sub(due) > delayed.Memory
 	})
-	if len(handles) > maxKeptBefore { // those that are about to enter must stay, or none would ever make it
+	// Keep the versions that are about to enter the queue, or none would ever get there.
+	if len(handles) > maxKeptBefore {
 		over := slices.IndexFunc(handles, func(handle string) bool {
 			d := r.delayed.Get(handle)
 			return d.Seq != 0 || d.Why != ""
@@ -148,9 +164,11 @@ func jobOf(n *journal.Newest, id string) *Job {
 	return &Job{Job: job, Seq: n.Seq}
 }
 
-// waitingSince returns from when a version's longest wait counts, once it has replaced a job that has waited since a time. If that
-// job's wait was over already, the version begins a new one, as its publisher has assumed. With the old time, no later version would
-// ever be due in time to be spared.
+// waitingSince returns the time from which version's maximum wait (within) is measured, after it has replaced a job
+// that had been waiting since the given time. Normally the version inherits that time.
+//
+// If the replaced job's maximum wait was already over, the version starts a new wait, as its publisher assumed. With
+// the old time, no later version would ever be due early enough to be kept.
 func waitingSince(version *journal.Newest, since time.Time, within time.Duration) time.Time {
 	if since.IsZero() || !since.Before(version.Since) || isOverdue(since, version.Published.Time(), within) {
 		return version.Since
@@ -158,19 +176,21 @@ func waitingSince(version *journal.Newest, since time.Time, within time.Duration
 	return since
 }
 
-// isOverdue reports whether the longest wait is over for a job that has waited since a time. A wait of 0 never is.
+// isOverdue reports whether a job that has been waiting since the given time has reached the maximum wait, within. It
+// is false if within or since is zero.
 func isOverdue(since, now time.Time, within time.Duration) bool {
 	return within > 0 && !since.IsZero() && now.Sub(since) >= within
 }
 
-// mustKeep reports whether a job has waited so long when a version comes that it must run all the same. One that is not due would only
-// run after the version.
+// mustKeep reports whether the job old has reached the maximum wait, and so must run although a replacement arrives at
+// the time now. A job that is not due yet is never kept, because it would only run after its replacement.
 func mustKeep(old *Job, since, now time.Time, within time.Duration) bool {
 	due, _ := names.ParseHandle(old.Handle)
-	return isOverdue(since, now, within) && due.Before(now.Add(time.Microsecond)) // a handle rounds its time up
+	return isOverdue(since, now, within) && due.Before(now.Add(time.Microsecond)) // the time in a handle is rounded up
 }
 
-// replaceIfOlder replaces a job that is no version, if a sweep is under way and the job is older than its version.
+// replaceIfOlder replaces a job that was published without the replace option, if the newest version of its id is still
+// sweeping for older jobs and this job is one. A job that has reached the maximum wait runs once instead.
 func (r *Registry) replaceIfOlder(job *Job) {
 	key := job.key()
 	n := r.state.Newest[key]
@@ -188,7 +208,8 @@ func (r *Registry) replaceIfOlder(job *Job) {
 	r.replace(job)
 }
 
-// isOlder reports whether a job was published before a version. Sequences say so where both went straight into the queue.
+// isOlder reports whether job was published before the replacing job n. It compares sequences if neither job was
+// delayed. Otherwise it falls back to the publish times.
 func isOlder(job *Job, n *journal.Newest) bool {
 	switch {
 	case job.Seq > 0 && job.Seq < n.Sweep.Below:
@@ -199,13 +220,15 @@ func isOlder(job *Job, n *journal.Newest) bool {
 	return journal.InstantOf(job.Published) <= n.Published.Add(concurrencyMargin)
 }
 
-// Sweeping reports whether the newest version of an id has yet to replace older jobs, and returns its turn.
+// Sweeping returns the version number of the newest replacing job with the id key, and whether older jobs of that id
+// remain to be found and replaced.
 func (r *Registry) Sweeping(key string) (turn uint64, sweeping bool) {
 	n := r.state.Newest[key]
 	return n.Turn, n.Sweep != nil
 }
 
-// Swept ends the sweep of a version: every job of its id that was stored when it began has been judged.
+// Swept records that the search for jobs to replace is complete for the version turn of the id key. Call it once every
+// job of the id that was stored when the search began has been passed to [Registry.Judge].
 func (r *Registry) Swept(key string, turn uint64) {
 	if n := r.state.Newest[key]; n.Turn == turn && n.Sweep != nil {
 		n.Sweep = nil
@@ -213,7 +236,7 @@ func (r *Registry) Swept(key string, turn uint64) {
 	}
 }
 
-// isPending reports whether nobody has had a version yet, or it came back.
+// isPending reports whether the job n is delayed, or is waiting in the queue for its first attempt or a retry.
 func (r *Registry) isPending(n *journal.Newest) bool {
 	if n.Seq == 0 {
 		return n.Handle != "" && n.Freed == 0
@@ -221,7 +244,8 @@ func (r *Registry) isPending(n *journal.Newest) bool {
 	return r.owner.Pending(n.Seq)
 }
 
-// replace finishes a job that waits, now; and one that an app has, when the app does not finish it.
+// replace ends a delayed or waiting job as replaced. A running job may complete its current attempt, but is marked so
+// that it is not retried.
 func (r *Registry) replace(job *Job) {
 	seq := job.Seq
 	if seq == 0 && !r.delayed.End(&job.Job, journal.Replaced) {
@@ -234,7 +258,7 @@ func (r *Registry) replace(job *Job) {
 	r.markStale(seq)
 }
 
-// markStale prevents retries of a message: after a newer version, one would bring back what is out of date.
+// markStale prevents retries of the job seq, because a retry after a newer version has run would apply outdated data.
 func (r *Registry) markStale(seq uint64) {
 	if seq > 0 && !r.state.Finished.Has(seq) && !r.state.Stale[seq] {
 		r.owner.Decide(journal.Op{Kind: journal.Stale, Seq: seq})

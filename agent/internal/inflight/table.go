@@ -9,24 +9,26 @@ import (
 
 // Job is one delivery that occupies a slot at this agent.
 type Job struct {
-	take     uint64 // by which the leader knows that this agent has it; after an adoption it differs from the token's
+	// take is the number of the request under which the leader has assigned the job to this agent. After an adoption,
+	// it differs from the number in token.
+	take     uint64
 	token    journal.Delivery
 	risk     queue.Risk
-	settling bool // its settlement is on the way, and the answer will say what became of it
-	local    bool // only this agent keeps its slot: an older leader frees that of a cancelled job at once
+	settling bool // its settlement is in flight, and the response will give the outcome
+	local    bool // only this agent still counts its slot; an older leader frees a cancelled job's slot at once
 	revoked  atomic.Bool
 	load     *Load   // nil until it is assigned
 	worker   *Worker // nil without a session
 }
 
-// Revoked reports whether the leader has revoked the job. It is false for nil.
+// Revoked reports whether the leader has revoked the job. It returns false if j is nil.
 func (j *Job) Revoked() bool { return j != nil && j.revoked.Load() }
 
-// Isolation says which jobs may run in the same session.
+// Isolation returns the job's crash isolation mode, which restricts the other jobs that may run in the same worker.
 func (j *Job) Isolation() journal.Isolation { return j.risk.Isolation }
 
-// Assign counts the job in a load and gives it to a worker, which may be nil. It returns false, and changes nothing, if the worker must
-// not run the job now.
+// Assign gives the job to the worker w, which may be nil, and counts it in load. It returns false and changes nothing
+// if crash isolation forbids the worker to run the job now.
 func (j *Job) Assign(load *Load, w *Worker) bool {
 	if !w.admit(j.risk) {
 		return false
@@ -36,10 +38,11 @@ func (j *Job) Assign(load *Load, w *Worker) bool {
 	return true
 }
 
-// Table holds the jobs of one queue. The zero value is empty.
+// Table holds one queue's jobs that are in flight at this agent. The zero value is empty.
 type Table struct{ jobs map[uint64]*Job }
 
-// Add enters the jobs of a take, and returns them in the same order. An earlier delivery of one of them is over.
+// Add inserts the jobs that the leader delivered in one response, and returns their entries in the same order. Each
+// entry replaces any earlier delivery of the same job.
 func (t *Table) Add(token journal.Delivery, taken []queue.Taken) []Job {
 	jobs := make([]Job, len(taken))
 	for i := range taken {
@@ -50,7 +53,8 @@ func (t *Table) Add(token journal.Delivery, taken []queue.Taken) []Job {
 	return jobs
 }
 
-// Adopt enters a delivery that another run of an agent made. Of several adoptions the last one counts, as it does at the leader.
+// Adopt inserts a job that another agent process delivered, and that this agent now takes over. take is the number of
+// the adoption request. If a delivery is adopted several times, the highest number counts, as it does at the leader.
 func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
 	if j := t.find(seq, token); j != nil {
 		j.take = max(j.take, take)
@@ -59,21 +63,24 @@ func (t *Table) Adopt(seq uint64, token journal.Delivery, take uint64) {
 	t.put(seq, &Job{take: take, token: token})
 }
 
-// Settling notes that a delivery's settlement was sent.
+// Settling records that a delivery's settlement was sent to the leader. Revocations of that delivery are ignored from
+// then on.
 func (t *Table) Settling(seq uint64, token journal.Delivery) {
 	if j := t.find(seq, token); j != nil {
 		j.settling = true
 	}
 }
 
-// Settled removes a delivery whose settlement the leader has answered. A later delivery of the same job stays.
+// Settled removes a delivery after the leader has responded to its settlement. It does not affect a later delivery of
+// the same job.
 func (t *Table) Settled(seq uint64, token journal.Delivery) {
 	if t.find(seq, token) != nil {
 		t.remove(seq)
 	}
 }
 
-// Revoke applies a leader's revocations, and returns those that are news. A job whose handler has yet to stop keeps its slot.
+// Revoke marks the jobs in list as revoked by the leader, and returns the revocations that the caller has not seen
+// before. A job keeps its slot if its handler has yet to stop; see [KeepsSlot].
 func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 	for _, h := range list {
 		j := t.jobs[h.Seq]
@@ -95,8 +102,8 @@ func (t *Table) Revoke(list []queue.Holding) (revoked []queue.Holding) {
 // KeepsSlot reports whether a revoked job occupies its slot at the agent until it is settled.
 func KeepsSlot(h queue.Holding) bool { return h.Keep || h.Cancelled }
 
-// Holdings returns up to most jobs for a heartbeat, and whether that is all of them. The order is random, so that each of very many jobs
-// is named sooner or later.
+// Holdings returns up to limit jobs to report in a heartbeat, and whether the list is complete. The order is random, so
+// that every job is reported eventually even if there are more than limit.
 func (t *Table) Holdings(limit int) (list []queue.Holding, all bool) {
 	for seq, j := range t.jobs {
 		if len(list) == limit {
@@ -127,7 +134,7 @@ func (t *Table) put(seq uint64, j *Job) {
 	t.jobs[seq] = j
 }
 
-// remove is the only place that frees a slot.
+// remove deletes the job seq and subtracts it from its load and its worker. No other function frees a slot.
 func (t *Table) remove(seq uint64) {
 	j := t.jobs[seq]
 	if j == nil {

@@ -8,14 +8,16 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// Load counts the jobs that were assigned to it and are still in their table. The zero value has none.
+// Load counts the in-flight jobs that [Job.Assign] has attributed to it. A job stops counting when it leaves its
+// [Table]. The zero value is ready to use.
 type Load struct{ jobs atomic.Int64 }
 
-// Jobs returns the count.
+// Jobs returns the number of in-flight jobs that count in this load.
 func (l *Load) Jobs() int { return int(l.jobs.Load()) }
 
-// Worker is the load of one process, over all its sessions: the jobs that a crash would take down together. The zero value is idle. A nil
-// Worker stands for an app without a session, which cannot be isolated and accepts everything.
+// Worker tracks the jobs of one worker process across all its sessions. A crash would interrupt all these jobs
+// together. The zero value is an idle worker. A nil Worker represents an app without a session, which cannot be
+// isolated and accepts every job.
 type Worker struct {
 	mu        sync.Mutex
 	occupancy queue.Company
@@ -23,14 +25,14 @@ type Worker struct {
 	until     time.Time
 }
 
-// Occupancy describes a worker at one moment.
+// Occupancy is a snapshot of how many jobs a worker is running, and which jobs it can accept.
 type Occupancy struct {
 	Jobs      int
 	Accepts   queue.Accepts // which isolated jobs it can run, unless it is Exclusive
-	Exclusive bool          // it runs a job alone, and takes no other
+	Exclusive bool          // it is running a job alone, and accepts no other job
 }
 
-// Occupancy returns what the worker holds now.
+// Occupancy returns a snapshot of the worker's current jobs.
 func (w *Worker) Occupancy() Occupancy {
 	if w == nil {
 		return Occupancy{}
@@ -40,7 +42,8 @@ func (w *Worker) Occupancy() Occupancy {
 	return Occupancy{Jobs: w.occupancy.Jobs, Accepts: w.occupancy.Accepts(), Exclusive: w.occupancy.Exclusive()}
 }
 
-// HasRoom notes that the worker asks for n jobs beside those that it holds, and may hold most.
+// HasRoom records that the worker has asked for n more jobs, and raises the estimate of its slots to match. The request
+// can raise the estimate to at most limit.
 func (w *Worker) HasRoom(n, limit int) {
 	if w == nil {
 		return
@@ -50,8 +53,8 @@ func (w *Worker) HasRoom(n, limit int) {
 	w.occupancy.Slots = max(w.occupancy.Slots, min(w.occupancy.Jobs+n, limit))
 }
 
-// Reserve keeps others than holder from giving the worker jobs until a time, so that it becomes empty. It does nothing while another
-// holder's reservation lasts. The zero time ends the holder's own.
+// Reserve stops all callers except holder from giving the worker new jobs before the time until, so that the worker
+// drains. It does nothing while another holder's reservation is active. A zero until ends the holder's own reservation.
 func (w *Worker) Reserve(holder any, now, until time.Time) {
 	if w == nil {
 		return
@@ -63,7 +66,8 @@ func (w *Worker) Reserve(holder any, now, until time.Time) {
 	}
 }
 
-// ClosedTo reports whether the worker runs a job alone, or somebody else has reserved it.
+// ClosedTo reports whether caller must not give the worker a job now, because the worker is running a job alone or
+// another caller has reserved it.
 func (w *Worker) ClosedTo(caller any, now time.Time) bool {
 	if w == nil {
 		return false
@@ -73,7 +77,8 @@ func (w *Worker) ClosedTo(caller any, now time.Time) bool {
 	return w.occupancy.Exclusive() || w.holder != caller && now.Before(w.until)
 }
 
-// admit checks and counts in one step, because the members of several queues may offer jobs at the same time.
+// admit adds a job with the crash risk r to the worker, and reports whether isolation allowed that. The check and the
+// update are atomic, because several queues may offer jobs concurrently.
 func (w *Worker) admit(r queue.Risk) bool {
 	if w == nil {
 		return true

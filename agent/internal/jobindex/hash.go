@@ -7,13 +7,14 @@ import (
 
 var seed = maphash.MakeSeed()
 
-// IDBytes is how much of an id is hashed. Only a plain NATS publisher can give a longer one.
+// IDBytes is the number of leading bytes of an id that are hashed. Only a job that was published directly to NATS can
+// have a longer id.
 const IDBytes = 1024
 
-// ID is the hash of a job's id. The zero value stands for a job without one.
+// ID is the hash of a job's id. The zero value means that the job has no id.
 type ID uint32
 
-// IDOf hashes an id.
+// IDOf returns the hash of a job's id. The result is 0 only for the empty id.
 func IDOf(id string) ID {
 	if id == "" {
 		return 0
@@ -21,20 +22,23 @@ func IDOf(id string) ID {
 	return max(ID(maphash.String(seed, id[:min(len(id), IDBytes)])), 1)
 }
 
-// Group is a number that rows share. Those of [GroupOf] hold a tenant's hash and a class, such as a level or a state.
+// Group is a lookup key that many rows can share. [GroupOf] builds it from a tenant's hash and a small class number,
+// such as a priority level or a state.
 type Group uint64
 
 const classBits = 8
 
-// GroupOf returns the group of a tenant's jobs in a class from 0 to 255. The hash has 56 bits, which is enough to count by it.
+// GroupOf returns the group for the tenant key and a class from 0 to 255. The tenant's hash has 56 bits, so collisions
+// are rare enough to count jobs by group.
 func GroupOf(key string, class int) Group {
 	return Group(maphash.String(seed, key)<<classBits) | Group(uint8(class))
 }
 
-// Class returns the class that the group was made with.
+// Class returns the class that was passed to [GroupOf].
 func (g Group) Class() int { return int(uint8(g)) }
 
-// OfTenant returns a test for the groups of a tenant, in any class. With nil, every group passes.
+// OfTenant returns a predicate that matches the groups of the tenant key, in any class. If key is nil, the predicate
+// matches every group.
 func OfTenant(key *string) func(Group) bool {
 	if key == nil {
 		return func(Group) bool { return true }
@@ -47,7 +51,8 @@ func (id ID) bucket() int { return int(id % buckets) }
 
 func (g Group) bucket() int { return int((g ^ g>>classBits) % buckets) }
 
-// Fingerprint confirms a match without a read of the job. It is independent of [ID], so the two have 88 bits together.
+// Fingerprint is a second hash of a job's id, which confirms an index match without reading the job. It is independent
+// of [ID], so the two have 88 bits together.
 type Fingerprint [7]byte
 
 var fingerprintSeed = maphash.MakeSeed()

@@ -7,24 +7,25 @@ import (
 )
 
 const (
-	segmentRows = 8192 // a link has 16 bits
+	segmentRows = 8192 // must fit into a link, which has 16 bits
 	buckets     = segmentRows / 2
 )
 
-// link is one more than a row's place in its segment; 0 ends a chain.
+// link points to a row in a hash chain. It is the row's index in its segment plus one, and 0 marks the end of the
+// chain.
 type link uint16
 
 // Row is an entry of an index.
 type Row[T any] struct {
-	Value T // first, so that an empty struct takes no room
+	Value T // the first field, so that an empty struct needs no padding
 	Pos   uint64
 	Group Group
 	ID    ID
 
-	olderID, olderGroup link // the previous rows of its two buckets
+	olderID, olderGroup link // the previous rows in its two hash chains
 }
 
-// segment holds consecutive rows. It is never empty.
+// segment is a hash table over a run of consecutive rows. It is never empty.
 type segment[T any] struct {
 	rows        []Row[T]
 	ids, groups [buckets]link // the newest row of each bucket
@@ -45,13 +46,13 @@ func (s *segment[T]) add(r Row[T]) {
 type Index[T any] struct {
 	segments []*segment[T]
 	rows     int
-	swept    uint64 // where the next Sweep goes on
+	swept    uint64 // the position at which the next Sweep continues
 }
 
 // Len returns the number of rows.
 func (x *Index[T]) Len() int { return x.rows }
 
-// Add appends a row. Its position must be above all others.
+// Add appends a row. Its position must be greater than that of every existing row.
 func (x *Index[T]) Add(r Row[T]) {
 	switch n := len(x.segments); {
 	case n == 0:
@@ -102,7 +103,8 @@ func (x *Index[T]) Below(pos uint64) iter.Seq[Row[T]] {
 	}
 }
 
-// find returns the segment and the place of the first row at or above a position; the number of segments if there is none.
+// find locates the first row whose position is at least pos. It returns the index of the row's segment, and the row's
+// offset in that segment. If there is no such row, segment is the number of segments.
 func (x *Index[T]) find(pos uint64) (segment, offset int) {
 	segment = sort.Search(len(x.segments), func(i int) bool {
 		rows := x.segments[i].rows
@@ -127,8 +129,8 @@ func (x *Index[T]) DropBelow(pos uint64) {
 	}
 }
 
-// KeepNewest removes all but the newest n rows, where n is at least 1. It returns the position of the oldest that stays, or 0 if
-// there were no more than n.
+// KeepNewest removes all but the newest n rows, where n must be at least 1. It returns the position of the oldest
+// remaining row, or 0 if it removed nothing.
 func (x *Index[T]) KeepNewest(n int) uint64 {
 	extra := x.rows - n
 	if extra <= 0 {
@@ -150,8 +152,8 @@ func (x *Index[T]) Delete(pos uint64) {
 	}
 }
 
-// Sweep removes the rows that are gone from one segment. Each call takes the next segment. It reports whether any is left in this
-// round; after the last one, it starts over.
+// Sweep removes the rows for which shouldRemove is true from one segment. Each call handles the next segment. After the
+// last segment, a call returns false and resets the sweep to the first segment.
 func (x *Index[T]) Sweep(shouldRemove func(Row[T]) bool) (more bool) {
 	i, _ := x.find(x.swept)
 	if i == len(x.segments) {
@@ -164,7 +166,8 @@ func (x *Index[T]) Sweep(shouldRemove func(Row[T]) bool) (more bool) {
 	return true
 }
 
-// filter removes rows from a segment. What is left joins the segment before it if it fits there, so segments stay half full on average.
+// filter removes the rows for which shouldRemove is true from segment i. It merges the remaining rows into the previous
+// segment if they fit, so that segments stay half full on average.
 func (x *Index[T]) filter(i int, shouldRemove func(Row[T]) bool) {
 	s := x.segments[i]
 	left := slices.DeleteFunc(s.rows, shouldRemove)
@@ -178,7 +181,7 @@ func (x *Index[T]) filter(i int, shouldRemove func(Row[T]) bool) {
 	case len(left) == len(s.rows):
 		return
 	default:
-		*s = segment[T]{rows: left[:0]} // linked again in place
+		*s = segment[T]{rows: left[:0]} // rebuild the hash chains in place
 	}
 	for _, r := range left {
 		s.add(r)

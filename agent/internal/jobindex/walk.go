@@ -5,22 +5,23 @@ import (
 	"math"
 )
 
-// StepRows bounds the rows that one step of a [Walk] looks at, whether they match or not.
+// StepRows limits the number of rows that one step of a [Walk] examines, whether or not they match.
 const StepRows = 2 * segmentRows
 
-// Walk is the range of positions that a lookup has yet to search. Each step lowers Below. The index may change between steps: a row
-// that stays in it throughout is yielded exactly once. The zero value is done.
+// Walk is the cursor of an incremental lookup. It holds the range of positions that remain to be searched, and each
+// step lowers Below. The index may change between steps: a row that is present throughout is yielded exactly once. The
+// zero value is a finished walk.
 type Walk struct{ From, Below uint64 }
 
 // Everything returns a walk over all positions.
 func Everything() Walk { return Walk{Below: math.MaxUint64} }
 
-// Done reports whether the walk has reached its end, or its caller has broken off a step.
+// Done reports whether the walk has searched its whole range, or the caller has stopped iterating during a step.
 func (w *Walk) Done() bool { return w.Below <= w.From }
 
 func (w *Walk) covers(pos uint64) bool { return pos >= w.From && pos < w.Below }
 
-// StepByID takes one step of a walk, and yields its rows with an id's hash, newest first.
+// StepByID searches the next part of the range w, and yields the rows there that have the hash id, newest first.
 func (x *Index[T]) StepByID(id ID, w *Walk) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {
 		x.step(w, func(s *segment[T]) (looked int, more bool) {
@@ -35,7 +36,8 @@ func (x *Index[T]) StepByID(id ID, w *Walk) iter.Seq[Row[T]] {
 	}
 }
 
-// StepByGroup takes one step of a walk, and yields its rows of a group, newest first.
+// StepByGroup searches the next part of the range w, and yields the rows there that belong to the group g, newest
+// first.
 func (x *Index[T]) StepByGroup(g Group, w *Walk) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {
 		x.step(w, func(s *segment[T]) (looked int, more bool) {
@@ -50,7 +52,8 @@ func (x *Index[T]) StepByGroup(g Group, w *Walk) iter.Seq[Row[T]] {
 	}
 }
 
-// step searches whole segments until one more could exceed StepRows. An empty bucket counts as one row.
+// step calls search on the segments in the range w, newest first, and shrinks w accordingly. It stops when one more
+// segment could bring the number of examined rows above StepRows. An empty bucket counts as one row.
 func (x *Index[T]) step(w *Walk, search func(*segment[T]) (looked int, more bool)) {
 	i, offset := x.find(w.Below)
 	if offset == 0 {
@@ -70,7 +73,8 @@ func (x *Index[T]) step(w *Walk, search func(*segment[T]) (looked int, more bool
 	w.Below = w.From
 }
 
-// ByGroup yields all rows of a group below a position, newest first. Use it only where every group is small.
+// ByGroup yields all rows of the group g whose position is less than below, newest first. Its work is not bounded, so
+// use it only if every group is small.
 func (x *Index[T]) ByGroup(g Group, below uint64) iter.Seq[Row[T]] {
 	return func(yield func(Row[T]) bool) {
 		for w := (Walk{Below: below}); !w.Done(); {

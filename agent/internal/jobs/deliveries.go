@@ -2,7 +2,8 @@ package jobs
 
 import "github.com/fairlead/fairlead/agent/journal"
 
-// Delivery returns the attempt of a job that has a slot. That includes a cancelled job whose handler has not stopped yet.
+// Delivery returns the current attempt of a job, and whether the job occupies a slot. A cancelled job occupies its slot
+// until its handler has stopped.
 func (t *Table) Delivery(seq uint64) (journal.Running, bool) {
 	if r, out := t.state.Out[seq]; out {
 		return r, true
@@ -11,18 +12,18 @@ func (t *Table) Delivery(seq uint64) (journal.Running, bool) {
 	return journal.Running{Line: r.Line, Delivery: r.Holder, Origin: r.Token, Terms: r.Terms}, ok && t.state.Finished.Has(seq)
 }
 
-// Cancelled reports whether a job was cancelled and still has its slot.
+// Cancelled reports whether a job was cancelled while running and still occupies its slot.
 func (t *Table) Cancelled(seq uint64) bool {
 	_, revoked := t.state.Ledger.Revoked[seq]
 	return revoked && t.state.Finished.Has(seq)
 }
 
-// IsRevoking reports whether a job was cancelled or has timed out. The job must have a slot.
+// IsRevoking reports whether a running job was cancelled or has timed out. The job must occupy a slot.
 func (t *Table) IsRevoking(seq uint64) bool {
 	return (t.Count(Revoking) > 0 || t.Loading()) && t.Get(seq).State == Revoking
 }
 
-// IsReady reports whether a job came back and may start again.
+// IsReady reports whether a job has been returned to the queue and may now start again.
 func (t *Table) IsReady(seq uint64) bool {
 	j := t.Get(seq)
 	return j != nil && j.State == Ready

@@ -8,62 +8,64 @@ import (
 	"github.com/fairlead/fairlead/fairshare"
 )
 
-// State is where a job stands.
+// State is a stage in a job's life cycle.
 type State uint8
 
-// The states; see the package comment.
+// The states of a job. The package comment shows the transitions.
 const (
-	Ready      State = iota // it came back, and may start
-	Running                 // an app has it
+	Ready      State = iota // it was returned to the queue, and may start
+	Running                 // a worker is running it
 	Revoking                // it was cancelled or has timed out, and keeps its slot until its handler has stopped
-	BackingOff              // it waits for a time: a backoff or a snooze
+	BackingOff              // it waits for a backoff or a snooze to end
 	GivenUp                 // it is about to become a dead letter
 	Fresh                   // it is still in the backlog
 	Finished
 )
 
-// The numbers of states that have entries, and of degrees of isolation.
+// states is the number of states in which a job has a table entry. isolations is the number of crash isolation modes.
 const (
 	states     = int(Fresh)
 	isolations = int(journal.Alone) + 1
 )
 
-// HasSlot reports whether a job in this state counts as in flight.
+// HasSlot reports whether a job in this state occupies a slot, and so counts as in flight.
 func (s State) HasSlot() bool { return s == Running || s == Revoking }
 
-// Job is an entry of the table. The table's owner may set Told and Ticket, and nothing else.
+// Job is an entry of the table. The table's owner may modify only Told and Ticket.
 type Job struct {
 	Seq       uint64
 	State     State
 	Isolation journal.Isolation
-	Told      bool // a beat has named the running attempt, and was answered with its revocation
+	Told      bool // the reply to a heartbeat has told the agent that this attempt is revoked
 	parked    bool // see Table.Park
 	counted   bool // see Table.StoredOn
 	Subject   string
 	Group     *Group
-	Since     journal.Instant  // when it started; if it waits, from when on it may start
-	Ticket    fairshare.Ticket // of the running attempt
+	Since     journal.Instant  // when it started; for a waiting job, when it may start
+	Ticket    fairshare.Ticket // the fair-share ticket of the running attempt
 
-	holder *holder         // while it has a slot
-	due    journal.Instant // when its state changes by itself; 0: never
+	holder *holder         // the agent that runs it; nil unless it occupies a slot
+	due    journal.Instant // when its next backoff, timeout or TTL ends; 0 means never
 }
 
-// Counts are numbers of jobs.
+// Counts holds the number of jobs in each state and crash isolation mode.
 type Counts struct{ n [states][isolations]int32 }
 
-// Count returns the number of jobs in a state that has entries.
+// Count returns the number of jobs in the state s, which must not be Fresh or Finished.
 func (c *Counts) Count(s State) int {
 	n := &c.n[s]
 	return int(n[journal.Shared] + n[journal.Suspect] + n[journal.Alone])
 }
 
-// CountOf is like Count for one degree of isolation.
+// CountOf returns the number of jobs that are in the state s and have the crash isolation mode i.
 func (c *Counts) CountOf(s State, i journal.Isolation) int { return int(c.n[s][i]) }
 
-// InFlight returns the number of jobs that have a slot.
+// InFlight returns the number of jobs that occupy a slot: running jobs, and revoked jobs whose handlers have not
+// stopped.
 func (c *Counts) InFlight() int { return c.Count(Running) + c.Count(Revoking) }
 
-// Group is jobs of one level that are scheduled together, usually a tenant's. The table's owner makes groups, and the table fills them.
+// Group is a set of jobs of one priority level that are scheduled together, usually those of one tenant. The table's
+// owner creates groups, and the table adds and removes their jobs.
 type Group struct {
 	Level int
 	Owner any
@@ -73,7 +75,7 @@ type Group struct {
 
 func groupTag(s State, i journal.Isolation) int64 { return int64(int(s)*isolations + int(i)) }
 
-// parkedTag follows the tags of all states.
+// parkedTag is the tag of parked jobs in a group's index. It is greater than the tag of any state.
 const parkedTag = int64(states * isolations)
 
 func (j *Job) groupTag() int64 {
@@ -86,7 +88,8 @@ func (j *Job) groupTag() int64 {
 // Len returns the number of the group's jobs.
 func (g *Group) Len() int { return g.jobs.Len() }
 
-// NextReady returns the oldest ready job of a degree of isolation above a sequence; 0 if there is none.
+// NextReady returns the lowest sequence greater than after among the group's ready jobs with the isolation mode i, or 0
+// if there is none.
 func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
 	if g.n[Ready][i] == 0 {
 		return 0
@@ -94,7 +97,7 @@ func (g *Group) NextReady(i journal.Isolation, after uint64) uint64 {
 	return g.jobs.Next(after, groupTag(Ready, i))
 }
 
-// Ascend yields the sequences above after of the group's jobs in a state.
+// Ascend yields, in ascending order, the sequences greater than after of the group's jobs in the state s.
 func (g *Group) Ascend(s State, after uint64) iter.Seq[uint64] {
 	tags := []int64{groupTag(s, journal.Shared), groupTag(s, journal.Suspect), groupTag(s, journal.Alone)}
 	if s == Ready {

@@ -8,12 +8,12 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// loader is the jobs that the state may have and the table does not have yet.
+// loader lists the jobs that may be in the journal's state but have not been loaded into the table yet.
 type loader struct {
 	pending [][]ordered.Entry
 }
 
-// listJobs lists the jobs of a state, ascending.
+// listJobs returns all running, returned and revoked jobs of the journal's state, in ascending order of sequence.
 func listJobs(state *journal.State) []ordered.Entry {
 	seqs := slices.Collect(maps.Keys(state.Out))
 	seqs = slices.AppendSeq(seqs, maps.Keys(state.Back))
@@ -26,9 +26,11 @@ func listJobs(state *journal.State) []ordered.Entry {
 	return entries
 }
 
-// Reset empties the table, which [Table.Load] then fills from the state. The owner's groups must be new ones from now on.
+// Reset empties the table, so that [Table.Load] can rebuild it from the journal's state. From now on, the owner must
+// return new groups.
 //
-// Until it is full, [Table.Get] and [Table.Apply] load the job that they need, but counts and iterators lack the others.
+// Until loading is complete, [Table.Get] and [Table.Apply] load the job that they need on demand. Counts and iterators
+// cover only the jobs loaded so far.
 func (t *Table) Reset(levels int) {
 	t.loader = loader{pending: slices.Concat(t.byAge.Pages(), t.loader.pending)}
 	t.Counts, t.levels = Counts{}, make([]Counts, levels)
@@ -36,10 +38,10 @@ func (t *Table) Reset(levels int) {
 	t.jobs, t.holders, t.stored = map[uint64]*Job{}, map[string]*holder{}, map[string]int{}
 }
 
-// Loading reports whether jobs may still be missing.
+// Loading reports whether [Table.Load] still has jobs to add after a [Table.Reset].
 func (t *Table) Loading() bool { return len(t.loader.pending) > 0 }
 
-// Load adds up to so many of the missing jobs.
+// Load adds up to limit jobs from the journal's state that the table is still missing after a [Table.Reset].
 func (t *Table) Load(limit int) {
 	for l := &t.loader; limit > 0 && t.Loading(); {
 		page := l.pending[0]
@@ -55,7 +57,8 @@ func (t *Table) Load(limit int) {
 	}
 }
 
-// load adds a job that the table lacks. It returns nil if the state lacks it too.
+// load adds the job seq from the journal's state to the table, and returns it. It returns nil if the state has no such
+// job.
 func (t *Table) load(seq uint64) *Job {
 	t.move(t.owner.Now(), seq)
 	j := t.jobs[seq]

@@ -10,27 +10,28 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Grace is how long after its time limit a job is revoked here. The agent that holds the job enforces the limit itself, and its clock
-// starts a little later.
+// Grace is how long the leader waits after a job's timeout before it revokes the job. The agent that runs the job
+// enforces the timeout itself, and its timer starts a little later than the leader's.
 const Grace = time.Second
 
-// Owner is the queue that a table serves.
+// Owner is the interface through which a table calls the queue that owns it.
 type Owner interface {
-	// GroupOf finds or makes the group of a subject.
+	// GroupOf returns the group for a subject, and creates it if necessary.
 	GroupOf(subject string) *Group
-	// Now reads the owner's clock.
+	// Now returns the current time on the owner's clock.
 	Now() journal.Instant
 	// Instant converts a time to the owner's clock.
 	Instant(time.Time) journal.Instant
-	// Expiry converts an expiry that the journal keeps to the owner's clock. 0 is never.
+	// Expiry converts an expiry time from the journal to the owner's clock. 0 means never.
 	Expiry(journal.Instant) journal.Instant
-	// Moved is called when a job on a subject has entered the table, changed its state or left. It must not call the table.
+	// Moved is called when a job enters the table, changes its state or leaves the table. It must not call the table.
 	Moved(subject string, from, to State)
-	// Loaded is called when a job has come into the table from the state, after [Table.Reset].
+	// Loaded is called for each job that is loaded from the journal's state after [Table.Reset].
 	Loaded(*Job)
 }
 
-// Table is the jobs of one queue. Make one with [New], then call [Table.Reset].
+// Table indexes the jobs of one queue that have left the backlog and have not ended. Create it with [New], then call
+// [Table.Reset].
 type Table struct {
 	Counts
 	state  *journal.State
@@ -40,12 +41,12 @@ type Table struct {
 	jobs    map[uint64]*Job
 	levels  []Counts
 	byAge   ordered.Set   // tagged with level and state
-	byDue   []ordered.Set // by level; tagged with the time
+	byDue   []ordered.Set // one set for each level, tagged with the due time
 	holders map[string]*holder
 	stored  map[string]int // see StoredOn
 }
 
-// holder is a run of an agent, and the jobs that it has.
+// holder lists the jobs that one agent process is running. The process is identified by its incarnation id.
 type holder struct {
 	incarnation string
 	jobs        ordered.Set
@@ -53,23 +54,23 @@ type holder struct {
 
 func ageTag(level int, s State) int64 { return int64(level*states + int(s)) }
 
-// New returns a table over a state.
+// New returns a table that derives its jobs from the journal's state. Call [Table.Reset] before using it.
 func New(state *journal.State, owner Owner) *Table {
 	return &Table{state: state, owner: owner, loader: loader{pending: [][]ordered.Entry{listJobs(state)}}}
 }
 
-// Apply carries out an operation on the state and the table. If it concerns a job, it returns the job before and its state after;
-// otherwise both states are Fresh.
+// Apply applies a journal operation to the journal's state and updates the table. If op changes a single job, Apply
+// returns a copy of the job from before the change, and the job's new state. Otherwise both states are Fresh.
 func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	if t.Loading() {
-		t.Get(op.Seq) // as it is before the operation
+		t.Get(op.Seq) // load the job as it is before the operation
 	}
 	t.state.Apply(op)
 	switch op.Kind {
 	case journal.Out, journal.Back, journal.Done, journal.Release:
 		return t.move(now, op.Seq)
 	case journal.Cut:
-		for seq := range t.jobs { // each by itself
+		for seq := range t.jobs { // order does not matter: the entries are independent
 			if seq >= op.Seq {
 				t.move(now, seq)
 			}
@@ -78,14 +79,15 @@ func (t *Table) Apply(now journal.Instant, op *journal.Op) (was Job, is State) {
 	return Job{State: Fresh}, Fresh
 }
 
-// NextDue returns when the next backoff, time limit or TTL of a level ends; 0 is never.
+// NextDue returns the earliest time at which a backoff, timeout or TTL ends in a priority level, or 0 if there is none.
 func (t *Table) NextDue(level int) journal.Instant {
 	e, _ := t.byDue[level].From(ordered.Entry{})
 	return journal.Instant(e.Tag)
 }
 
-// Advance moves on one job of a level whose time has come, from BackingOff to Ready or from Running to Revoking. A job that waits and
-// has expired stays as it is, for the owner to finish. It returns nil if there is none.
+// Advance handles the level's earliest timer that is due, and returns its job, or nil if no timer is due. The job moves
+// from BackingOff to Ready, or from Running to Revoking. If a waiting job's TTL has ended, Advance leaves the job
+// unchanged and sets expired; the owner must finish it.
 func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 	e, ok := t.byDue[level].From(ordered.Entry{})
 	if !ok || journal.Instant(e.Tag) > now {
@@ -98,7 +100,7 @@ func (t *Table) Advance(now journal.Instant, level int) (j *Job, expired bool) {
 	return t.jobs[e.Seq], false
 }
 
-// facts is what the journal and the time say about a job.
+// facts describes a job as derived from the journal's state and the current time.
 type facts struct {
 	state                State
 	isolation            journal.Isolation
@@ -108,6 +110,8 @@ type facts struct {
 	expires              journal.Instant
 }
 
+// factsOf derives a job's state and timers from the journal's state and the time now. It changes nothing. A job that is
+// not running, returned or revoked is reported as Finished.
 func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 	if r, ok := t.state.Out[seq]; ok {
 		f := facts{state: Running, isolation: r.Past.Isolation, subject: r.Line, incarnation: r.Boot, since: r.Terms.Started}
@@ -137,7 +141,8 @@ func (t *Table) factsOf(now journal.Instant, seq uint64) facts {
 	return facts{state: Finished}
 }
 
-// move brings a job's entry and all indexes in line with its facts. Nothing else changes them.
+// move updates a job's entry and all indexes to match the journal's state. It returns a copy of the old entry, and the
+// new state. All state changes go through move, so the indexes cannot disagree with each other.
 func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 	f := t.factsOf(now, seq)
 	j := t.jobs[seq]
@@ -158,14 +163,16 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 		j = &Job{Seq: seq, Subject: f.subject, Group: t.owner.GroupOf(f.subject)}
 		t.jobs[seq] = j
 	}
-	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise it is still the same attempt
+	if !was.State.HasSlot() || !f.state.HasSlot() { // otherwise the same attempt continues
 		j.Isolation, j.Told = min(f.isolation, journal.Alone), false
 		if j.Since = f.since; j.Since == 0 {
 			j.Since = now
 		}
 	}
 	j.State, j.due, j.parked = f.state, f.due, false
-	if j.Subject == f.subject { // take the state's copy: the earlier one may hold on to a message's headers
+	// Use the state's copy of the string. The old copy may be a slice of a message's headers, and would keep them in
+	// memory.
+	if j.Subject == f.subject {
 		j.Subject = f.subject
 	}
 	t.link(j, f.incarnation)
@@ -174,6 +181,7 @@ func (t *Table) move(now journal.Instant, seq uint64) (was Job, is State) {
 	return was, j.State
 }
 
+// countStored includes the job in its subject's count for [Table.StoredOn], or excludes it, according to counted.
 func (t *Table) countStored(j *Job, counted bool) {
 	switch {
 	case counted == j.counted:
@@ -187,12 +195,15 @@ func (t *Table) countStored(j *Job, counted bool) {
 	j.counted = counted
 }
 
-// StoredOn returns the number of jobs on a subject. It leaves out cancelled ones, which the state counts as finished.
+// StoredOn returns the number of the table's jobs on a subject. It excludes cancelled jobs, which the journal counts as
+// finished.
 func (t *Table) StoredOn(subject string) int { return t.stored[subject] }
 
-// Subjects walks through the subjects that have such jobs.
+// Subjects returns a cursor over the subjects for which [Table.StoredOn] is not zero.
 func (t *Table) Subjects() *mapcursor.Cursor[string] { return mapcursor.Over(t.stored) }
 
+// link adds a job to all counts and indexes. incarnation identifies the agent process that runs the job, if it occupies
+// a slot.
 func (t *Table) link(j *Job, incarnation string) {
 	t.addCount(j, 1)
 	j.Group.jobs.Add(ordered.Entry{Tag: j.groupTag(), Seq: j.Seq})
@@ -210,6 +221,7 @@ func (t *Table) link(j *Job, incarnation string) {
 	j.holder.jobs.Add(ordered.Entry{Seq: j.Seq})
 }
 
+// unlink removes a job from all counts and indexes.
 func (t *Table) unlink(j *Job) {
 	t.addCount(j, -1)
 	j.Group.jobs.Remove(ordered.Entry{Tag: j.groupTag(), Seq: j.Seq})
@@ -231,7 +243,8 @@ func (t *Table) addCount(j *Job, n int32) {
 	j.Group.n[j.State][j.Isolation] += n
 }
 
-// Park hides a ready job from [Group.NextReady] until its next change. It still counts as ready. The journal does not know of this.
+// Park hides a ready job from [Group.NextReady] until the job next changes. The job still counts as ready. Parking is
+// not recorded in the journal.
 func (t *Table) Park(seq uint64) {
 	j := t.jobs[seq]
 	t.unlink(j)
@@ -239,7 +252,7 @@ func (t *Table) Park(seq uint64) {
 	t.link(j, "")
 }
 
-// Get returns a job; nil if it is fresh or finished.
+// Get returns the entry of the job seq, or nil if the job is still in the backlog or has finished.
 func (t *Table) Get(seq uint64) *Job {
 	j := t.jobs[seq]
 	if j == nil && t.Loading() {
@@ -248,10 +261,10 @@ func (t *Table) Get(seq uint64) *Job {
 	return j
 }
 
-// Level returns the counts of a level.
+// Level returns the job counts of a priority level.
 func (t *Table) Level(level int) *Counts { return &t.levels[level] }
 
-// Ascend yields the jobs in a state whose sequence is above after.
+// Ascend yields, in ascending order, the jobs in the state s whose sequence is greater than after.
 func (t *Table) Ascend(s State, after uint64) iter.Seq[*Job] {
 	var tags []int64
 	for level := 0; level < len(t.levels) && s < Fresh; level++ {
@@ -266,7 +279,7 @@ func (t *Table) ascendTags(after uint64, tags []int64) iter.Seq[*Job] {
 	}
 }
 
-// Occupying yields the jobs that have a slot and whose sequence is above after.
+// Occupying yields, in ascending order, the jobs that occupy a slot and whose sequence is greater than after.
 func (t *Table) Occupying(after uint64) iter.Seq[*Job] {
 	var tags []int64
 	for level := range t.levels {
@@ -280,10 +293,10 @@ func (t *Table) Returned(level int) iter.Seq[uint64] {
 	return t.byAge.Ascend(0, ageTag(level, Ready), ageTag(level, BackingOff))
 }
 
-// First returns the lowest sequence of a level's jobs in a state; 0 if there is none.
+// First returns the lowest sequence among a priority level's jobs in the state s, or 0 if there is none.
 func (t *Table) First(level int, s State) uint64 { return t.byAge.Next(0, ageTag(level, s)) }
 
-// Oldest returns the lowest sequence of all of a level's jobs; 0 if there is none.
+// Oldest returns the lowest sequence among a priority level's jobs in any state, or 0 if there is none.
 func (t *Table) Oldest(level int) uint64 {
 	var tags [states]int64
 	for s := range Fresh {
@@ -292,10 +305,10 @@ func (t *Table) Oldest(level int) uint64 {
 	return t.byAge.Next(0, tags[:]...)
 }
 
-// Holders returns how many runs of agents have jobs.
+// Holders returns the number of agent processes that have at least one job in flight.
 func (t *Table) Holders() int { return len(t.holders) }
 
-// Holds returns how many jobs a run of an agent has.
+// Holds returns the number of jobs in flight at the agent process with the given incarnation id.
 func (t *Table) Holds(incarnation string) int {
 	if h := t.holders[incarnation]; h != nil {
 		return h.jobs.Len()
@@ -303,7 +316,7 @@ func (t *Table) Holds(incarnation string) int {
 	return 0
 }
 
-// HeldBy yields the sequences of the jobs that a run of an agent has.
+// HeldBy yields the sequences of the jobs in flight at the agent process with the given incarnation id.
 func (t *Table) HeldBy(incarnation string) iter.Seq[uint64] {
 	h := t.holders[incarnation]
 	if h == nil {

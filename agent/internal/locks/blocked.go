@@ -6,19 +6,21 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/ordered"
 )
 
-// blockedJob is what the table knows of a blocked job. The zero value is a job that is not blocked.
+// blockedJob holds the wait list and the lock limit of a job that waits for a lock. The zero value means that the job
+// is not blocked.
 type blockedJob struct {
 	waitList *waitList
 	limit    int
 }
 
-// blockedJobs finds blocked jobs by their sequences. A flood's jobs are alike and follow each other, so such neighbours share an entry.
+// blockedJobs maps the sequences of blocked jobs to their wait lists and limits. Neighbouring jobs with the same values
+// share one entry, which saves memory when a tenant publishes many similar jobs.
 type blockedJobs struct {
 	blocks map[int64][]jobBitmap // see [ordered.BlockOf]
 	size   int
 }
 
-// jobBitmap is the jobs of one block that have the same line and limit.
+// jobBitmap marks the jobs, within one block of 64 sequences, that have the same wait list and lock limit.
 type jobBitmap struct {
 	blockedJob
 	bits uint64
@@ -34,7 +36,7 @@ func (b *blockedJobs) get(seq uint64) blockedJob {
 	return blockedJob{}
 }
 
-// add inserts a job that is not there.
+// add inserts the job seq, which must not be present yet.
 func (b *blockedJobs) add(seq uint64, job blockedJob) {
 	block, bit := ordered.BlockOf(seq)
 	list := b.blocks[block]
@@ -46,7 +48,7 @@ func (b *blockedJobs) add(seq uint64, job blockedJob) {
 	}
 }
 
-// remove deletes a job that is there.
+// remove deletes the job seq, which must be present.
 func (b *blockedJobs) remove(seq uint64) {
 	block, bit := ordered.BlockOf(seq)
 	list := b.blocks[block]

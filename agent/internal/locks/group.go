@@ -7,8 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/ordered"
 )
 
-// maxReadmittedOffers is how many offers an open group needs before its passed-over lines stop coming back. A group starts one job at a time, so
-// more offers would only have to be withdrawn when it closes again.
+// maxReadmittedOffers is the number of lock offers at which a reopened group stops getting its skipped wait lists back.
+// A group starts one job at a time, so further offers would only have to be withdrawn when it closes again.
 const maxReadmittedOffers = 8
 
 // State says whether the jobs of a group can start.
@@ -17,32 +17,32 @@ type State uint8
 // The states of a group. Limited and Paused groups are called closed.
 const (
 	Open    State = iota
-	Limited       // a limit holds it back, and will let it go on by itself
-	Paused        // only an operator lets it go on
+	Limited       // a limit holds the group back for now
+	Paused        // the group is stopped until an operator resumes it
 )
 
-// Group is jobs of one level that are scheduled together, usually a tenant's. The table's owner makes groups, and the table fills them.
-// A nil group has no blocked jobs.
+// Group is a set of jobs of one priority level that are scheduled together, usually those of one tenant. The table's
+// owner creates groups, and the table tracks their blocked jobs. A nil group has no blocked jobs.
 type Group struct {
 	Level int
 	Owner any
 
 	blocked   int
 	offers    ordered.Seqs
-	contested list.List // its lines that have an offer of a contested lock
-	skipped   list.List // its lines that were passed over while it was closed, the oldest first
+	contested list.List // its wait lists with an offer that other lists may want
+	skipped   list.List // its wait lists that were skipped while it was closed, oldest first
 	state     State
-	changed   bool   // it is in Table.changed
-	starts    uint64 // of its jobs, with or without a lock
+	changed   bool   // the group is listed in Table.changed
+	starts    uint64 // how many of its jobs have started, with or without a lock
 
-	reserved      *waitList // nil if it has no reservation
-	reservedUntil int64     // in Table.ticks
+	reserved      *waitList // the wait list that has its reservation, or nil
+	reservedUntil int64     // the value of Table.ticks at which the reservation ends
 
-	awaited      *list.Element // its place in round.awaited; nil unless it has contested offers
-	awaitedSince uint64        // in round.starts
+	awaited      *list.Element // its element in round.awaited; nil unless it has contested offers
+	awaitedSince uint64        // the value of round.starts when the wait for this group began
 }
 
-// Blocked returns the number of the group's blocked jobs that have no offer.
+// Blocked returns the number of the group's jobs that wait for a lock and have not been offered it.
 func (g *Group) Blocked() int {
 	if g == nil {
 		return 0
@@ -50,7 +50,8 @@ func (g *Group) Blocked() int {
 	return g.blocked - g.offers.Len()
 }
 
-// NextOffer returns the group's oldest job above a sequence that has an offer; 0 if there is none.
+// NextOffer returns the lowest sequence greater than after among the group's jobs that have been offered their lock, or
+// 0 if there is none.
 func (g *Group) NextOffer(after uint64) uint64 {
 	if g == nil {
 		return 0
@@ -58,8 +59,9 @@ func (g *Group) NextOffer(after uint64) uint64 {
 	return g.offers.Next(after)
 }
 
-// SetState says whether a group's jobs can start. The offers of a closed group go to other groups. Call it also when
-// [Table.TakeChanged] has returned the group, so that its passed-over lines come back as its offers are used up.
+// SetState records whether a group's jobs can start. If they cannot, the locks that were offered to the group are
+// offered to other groups. Also call SetState after [Table.TakeChanged] has returned the group, so that its skipped
+// wait lists compete again as it uses up its offers.
 func (t *Table) SetState(g *Group, state State) {
 	if g == nil {
 		return
@@ -81,7 +83,8 @@ func (t *Table) SetState(g *Group, state State) {
 	}
 }
 
-// Upcoming yields the jobs of a group that will probably start next: each one with an offer, and those behind it that fit as well.
+// Upcoming yields the group's blocked jobs that will probably start next: each job that has been offered its lock, and
+// the later jobs of the same wait list that also fit within the lock's limit.
 func (t *Table) Upcoming(g *Group) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		if g == nil {
@@ -109,7 +112,8 @@ func (t *Table) markChanged(g *Group) {
 	}
 }
 
-// TakeChanged returns a group whose offers or blocked jobs have changed since it was last returned; nil if there is none.
+// TakeChanged returns a group whose offers or blocked jobs have changed since the group was last returned, or nil if
+// there is none.
 func (t *Table) TakeChanged() *Group {
 	if len(t.changed) == 0 {
 		return nil

@@ -1,10 +1,11 @@
 package locks
 
-// The scheduler's starvation guard counts only jobs that can start, so it does not see those that wait for a lock. Each lock therefore
-// applies the same rule to its own lines.
+// The scheduler's starvation guard counts only jobs that can start, so it does not see jobs that wait for a lock. Each
+// lock therefore applies the same rule to its own wait lists.
 
-// promote offers a lock to a lower level ahead of the higher ones, if the guard says that it is that level's turn. The offer is a
-// reservation, because no worker may ask for the level's job. A level that headroom holds back keeps its turn for later.
+// promote offers a lock to a lower priority level ahead of the higher levels, if the starvation guard says that it is
+// that level's turn. The offer has a timeout, because it is possible that no worker asks for that level's job. A level
+// that is held back to keep slots free for higher levels keeps its turn for later.
 func (t *Table) promote(k *lock) {
 	w := k.waiters
 	if w.guard == nil || w.promoted != nil {
@@ -39,8 +40,8 @@ func (w *waiters) hasWorkAbove(level int) bool {
 	return false
 }
 
-// countHolder counts a job that has held the lock while a lower level waited. That is done when the job ends, because the lower level's
-// jobs may be found only while it runs.
+// countHolder tells the starvation guard that a job of the given level has held the lock, if a lower level was waiting.
+// It is called when the job ends, because the lower level's jobs may be discovered only while the job runs.
 func (w *waiters) countHolder(level int) {
 	if w == nil || w.guard == nil {
 		return
@@ -53,7 +54,8 @@ func (w *waiters) countHolder(level int) {
 	}
 }
 
-// countTurn resets the counts of the higher levels after a line has used its offer, or has let a reservation expire.
+// countTurn tells the starvation guard that the level of l has had its turn, which resets the counts of the higher
+// levels. It is called when l takes the lock or lets its reservation expire.
 func (w *waiters) countTurn(l *waitList) {
 	if w.guard != nil {
 		w.guard.Serve(l.group.Level, func(int) bool { return false })

@@ -1,6 +1,7 @@
 package locks
 
-// offersAbove counts the offers that come before those of a level.
+// offersAbove returns the number of the lock's offers that take precedence over the given priority level: those to
+// higher levels, and any that the starvation guard has promoted.
 func (w *waiters) offersAbove(level int) (n int) {
 	for i := range min(level, len(w.levels)) {
 		n += w.levels[i].offers
@@ -11,17 +12,19 @@ func (w *waiters) offersAbove(level int) (n int) {
 	return n
 }
 
-// hasCapacity reports whether a job without an offer fits beside the holders and the offers that come before it.
+// hasCapacity reports whether a job with the given priority level and lock limit could take the lock without having an
+// offer. It counts the current holders, and the outstanding offers at the same or higher priority.
 func (k *lock) hasCapacity(level, limit int) bool {
 	return k.holders+k.waiters.offersAbove(level+1) < limit
 }
 
-// hasWork reports whether any line of a level has an offer or is a candidate for one.
+// hasWork reports whether any wait list of a priority level has been offered the lock, or is a candidate for an offer.
 func (w *waiters) hasWork(level int) bool {
 	return level < len(w.levels) && w.levels[level].offers+len(w.levels[level].candidates) > 0
 }
 
-// updateOffers makes the offers that a lock has room for, and forgets a lock that nobody uses. Every change of a lock ends with it.
+// updateOffers offers a lock's free capacity to its waiting jobs, or deletes the lock if it has no holders and no
+// waiters. Every change to a lock ends with this call, so no wake-up is lost.
 func (t *Table) updateOffers(k *lock) {
 	if k.waiters == nil {
 		if k.holders == 0 {
@@ -35,9 +38,10 @@ func (t *Table) updateOffers(k *lock) {
 	}
 }
 
-// offerWithin makes offers to the candidates of one level, in the order of their turns.
+// offerWithin offers the lock to the candidate wait lists of one priority level, in turn, for as long as it has free
+// capacity.
 func (t *Table) offerWithin(k *lock, level int) {
-	var tooLow []*waitList // their own limit leaves no room
+	var tooLow []*waitList // lists whose first job's own limit is already reached
 	waiting := &k.waiters.levels[level]
 	for len(waiting.candidates) > 0 && k.hasCapacity(level, waiting.maxLimit) {
 		l := waiting.candidates[0]
@@ -49,7 +53,7 @@ func (t *Table) offerWithin(k *lock, level int) {
 		t.makeOffer(l)
 		t.skipIfClosed(l)
 	}
-	if len(waiting.candidates) == 0 { // attach finds the exact value again
+	if len(waiting.candidates) == 0 { // attach recomputes the exact value
 		waiting.maxLimit = 0
 	}
 	for _, l := range tooLow {
@@ -57,7 +61,7 @@ func (t *Table) offerWithin(k *lock, level int) {
 	}
 }
 
-// makeOffer offers its lock to a detached line.
+// makeOffer offers the lock to the first job of a detached wait list.
 func (t *Table) makeOffer(l *waitList) {
 	l.offer = l.first()
 	l.group.offers.Add(l.offer)
@@ -68,7 +72,7 @@ func (t *Table) makeOffer(l *waitList) {
 	t.markChanged(l.group)
 }
 
-// withdrawOffer undoes makeOffer, and ends the line's reservation.
+// withdrawOffer takes back the lock that was offered to a wait list, and ends the list's reservation if it has one.
 func (t *Table) withdrawOffer(l *waitList) {
 	g, w := l.group, l.lock.waiters
 	if g.reserved == l {

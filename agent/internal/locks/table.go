@@ -15,33 +15,34 @@ type Job struct {
 	Group *Group
 }
 
-// Table is the locks of one queue. Make one with [New].
+// Table tracks the holders and waiters of all job locks in one queue. Create it with [New].
 type Table struct {
-	locks     map[string]*lock // those that have holders or lines
-	holders   ordered.Set      // tagged with the id of the lock
+	locks     map[string]*lock // the locks that have holders or wait lists, by name
+	holders   ordered.Set      // the holders' sequences, tagged with the id of their lock
 	waitLists map[waitListKey]*waitList
 	blocked   blockedJobs
 	changed   []*Group // see TakeChanged
-	serial    int64    // the latest id or turn
+	serial    int64    // the last number assigned as a lock's id or a wait list's turn
 
-	guard    int                  // the queue's starvation guard; 0 is none
+	guard    int                  // the queue's starvation guard setting; 0 turns it off
 	heldBack func(level int) bool // see New
 
-	rounds       []round     // by level
+	rounds       []round     // indexed by level
 	ticks        int64       // see Tick
-	reservations ordered.Set // the offers that are reserved, tagged with the tick at which that ends
+	reservations ordered.Set // the reserved offers, tagged with the tick at which they expire
 }
 
-// lock is one name.
+// lock is the state of one named job lock.
 type lock struct {
 	name    string
 	id      int64
 	holders int
-	waiters *waiters // nil if it has no lines
+	waiters *waiters // nil if it has no wait lists
 }
 
-// New returns a table without holders, for a queue's number of levels and its starvation guard. heldBack reports whether a level
-// cannot start a job now, even in a turn that the guard gives it. Only a guard needs it.
+// New returns an empty table. levels is the queue's number of priority levels, and guard is its starvation guard
+// setting, or 0. heldBack reports whether a level is unable to start a job now, even in a turn that the guard grants.
+// It is needed only if guard is not 0.
 func New(levels, guard int, heldBack func(level int) bool) *Table {
 	return &Table{
 		locks: map[string]*lock{}, waitLists: map[waitListKey]*waitList{}, blocked: blockedJobs{blocks: map[int64][]jobBitmap{}},
@@ -54,8 +55,8 @@ func (t *Table) nextSerial() int64 {
 	return t.serial
 }
 
-// Intern returns a copy of a lock's name that is cheap to keep. The original may be a slice of a message's headers. While a lock is in
-// use, every call returns the same copy.
+// Intern returns a copy of a lock's name that is cheap to keep. The argument may be a slice of a message's headers, and
+// would keep them in memory. While a lock is in use, every call returns the same copy.
 func (t *Table) Intern(name string) string {
 	if k := t.locks[name]; k != nil {
 		return k.name
@@ -63,7 +64,7 @@ func (t *Table) Intern(name string) string {
 	return strings.Clone(name)
 }
 
-// lockNamed finds or adds a lock. It keeps the name of a new lock as it is.
+// lockNamed returns the lock with the given name, and creates it if necessary. It retains name without copying it.
 func (t *Table) lockNamed(name string) *lock {
 	k := t.locks[name]
 	if k == nil {
@@ -73,7 +74,8 @@ func (t *Table) lockNamed(name string) *lock {
 	return k
 }
 
-// Hold makes a job a holder. If the job was blocked, its tenant has had its turn. The table keeps the name; see [Table.Intern].
+// Hold records that the job seq has taken the named lock. If the job was blocked, its wait list moves behind the other
+// tenants' lists. The table retains name, so pass the result of [Table.Intern].
 func (t *Table) Hold(seq uint64, name string) {
 	k := t.lockNamed(name)
 	k.holders++
@@ -81,7 +83,8 @@ func (t *Table) Hold(seq uint64, name string) {
 	t.unblock(seq, true)
 }
 
-// Free removes a holder, which is a job of a level.
+// Free releases the named lock that the job seq holds, and offers it to waiting jobs. level is the job's priority
+// level.
 func (t *Table) Free(seq uint64, name string, level int) {
 	k := t.locks[name]
 	k.holders--
@@ -105,13 +108,15 @@ func (t *Table) MayStart(j Job) bool {
 		return false
 	case own != nil && own.first() == j.Seq && own == k.waiters.promoted:
 		return k.holders < j.Limit
-	case own != nil && own.first() == j.Seq && own.offer != 0: // the other offers of its level have left room for it
+	// The job has an offer, and the other offers of its level have left capacity for it.
+	case own != nil && own.first() == j.Seq && own.offer != 0:
 		return k.holders+k.waiters.offersAbove(j.Group.Level) < j.Limit
 	}
 	return k.hasCapacity(j.Group.Level, j.Limit)
 }
 
-// Block has a job wait for its lock. A job that is blocked already loses its offer, and keeps its place.
+// Block adds a job to the wait list of its lock. If the job is already blocked, its offer is withdrawn and it keeps its
+// place in the list.
 func (t *Table) Block(j Job) {
 	k := t.lockNamed(t.Intern(j.Lock))
 	l := t.waitListOf(k, j)
@@ -126,9 +131,12 @@ func (t *Table) Block(j Job) {
 	t.updateOffers(k)
 }
 
-// Forget removes a job that no longer waits, if it is blocked.
+// Forget removes the job seq from its lock's wait list, because it no longer needs the lock. It does nothing if the job
+// is not blocked.
 func (t *Table) Forget(seq uint64) { t.unblock(seq, false) }
 
+// unblock removes the job seq from its wait list, if it is blocked. hadTurn is true if the job has taken the lock,
+// which moves its list behind the other lists.
 func (t *Table) unblock(seq uint64, hadTurn bool) {
 	l := t.blocked.get(seq).waitList
 	if l == nil {
@@ -151,19 +159,19 @@ func (t *Table) unblock(seq uint64, hadTurn bool) {
 	t.updateOffers(l.lock)
 }
 
-// Blocked returns the number of blocked jobs, those with an offer included.
+// Blocked returns the number of jobs that wait for a lock, including jobs that have been offered their lock.
 func (t *Table) Blocked() int { return t.blocked.size }
 
-// IsBlocked reports whether a job waits for its lock, with or without an offer.
+// IsBlocked reports whether the job seq waits for its lock, even if the lock has already been offered to it.
 func (t *Table) IsBlocked(seq uint64) bool { return t.blocked.get(seq).waitList != nil }
 
-// HasOffer reports whether a job is blocked and has an offer.
+// HasOffer reports whether the job seq is blocked and has been offered its lock.
 func (t *Table) HasOffer(seq uint64) bool {
 	l := t.blocked.get(seq).waitList
 	return l != nil && l.offer == seq
 }
 
-// GroupOf returns the group of a blocked job; nil for any other job.
+// GroupOf returns the group of the job seq, or nil if the job is not blocked.
 func (t *Table) GroupOf(seq uint64) *Group {
 	if l := t.blocked.get(seq).waitList; l != nil {
 		return l.group
@@ -171,14 +179,14 @@ func (t *Table) GroupOf(seq uint64) *Group {
 	return nil
 }
 
-// Use describes one lock.
+// Use summarizes the holders and waiters of one lock.
 type Use struct {
 	Holders int
 	Oldest  uint64 // the sequence of the oldest holder; 0 if there is none
-	Blocked int    // jobs that are known to wait for it
+	Blocked int    // the number of jobs that are known to wait for the lock
 }
 
-// UseOf describes a lock, which need not be in use.
+// UseOf returns the holders and waiters of the named lock. It returns the zero value if the lock is not in use.
 func (t *Table) UseOf(name string) (u Use) {
 	k := t.locks[name]
 	if k == nil {

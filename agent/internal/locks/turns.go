@@ -7,19 +7,23 @@ import (
 )
 
 const (
-	// firstReservationTicks is how many ticks a line's first reservation lasts. The first of them can come at once.
+	// firstReservationTicks is how many calls of [Table.Tick] a wait list's first reservation lasts. The first of those
+	// ticks may come immediately.
 	firstReservationTicks = 2
-	// maxDoublings bounds the growth of a reservation, at about a day and a half.
+	// maxDoublings limits how often the length of a reservation doubles. The longest reservation lasts about a day and
+	// a half.
 	maxDoublings = 16
 )
 
-// round tracks how long the groups of one level leave contested locks unused.
+// round measures how long the groups of one priority level leave a lock unused that was offered to them and that other
+// groups want. It measures time by counting the level's job starts.
 type round struct {
-	starts  uint64    // of the level's jobs, while any group is awaited
-	awaited list.List // the groups with contested offers; the one that has gone longest without a start is first
+	starts  uint64    // the level's job starts, counted only while awaited is not empty
+	awaited list.List // the groups with contested offers, least recently started first
 }
 
-// addContested records that a line has an offer which other lines may want.
+// addContested records that l has been offered a lock that other wait lists may want. It starts to measure how long l's
+// group takes to start a job.
 func (t *Table) addContested(l *waitList) {
 	g := l.group
 	l.element = g.contested.PushBack(l)
@@ -38,15 +42,17 @@ func (t *Table) removeContested(l *waitList) {
 	}
 }
 
-// restart lets an awaited group wait for another round.
+// restart resets the wait for g, which gives the group another full scheduling round to use its lock offers.
 func (r *round) restart(g *Group) {
 	g.awaitedSince = r.starts
 	r.awaited.MoveToBack(g.awaited)
 }
 
-// Started counts the start of any job, after its [Table.Hold]. g is nil if no job of its group has needed a lock. turns is how many
-// starts of the level are a round, in which each group should have had a turn. A group that has had none is in debt, or has a small
-// weight. Its offers then go to the next lines.
+// Started records that any job of a priority level has started. Call it after [Table.Hold]. g is the job's group, or
+// nil if no job of that group has needed a lock.
+//
+// turns is the number of starts in one scheduling round, in which every group should get a turn. A group that gets none
+// is in debt or has a small weight, so its lock offers pass to the next wait lists.
 func (t *Table) Started(g *Group, level, turns int) {
 	r := &t.rounds[level]
 	if g != nil {
@@ -64,7 +70,7 @@ func (t *Table) Started(g *Group, level, turns int) {
 		return
 	}
 	r.restart(slowest)
-	for range min(slowest.contested.Len(), maxReadmittedOffers) { // a bounded step; the others follow in later rounds
+	for range min(slowest.contested.Len(), maxReadmittedOffers) { // limit the work; the other offers follow in later rounds
 		if e := slowest.contested.Front(); e != nil && t.tryKeepOffer(e.Value.(*waitList)) {
 			slowest.contested.MoveToBack(e)
 		} else if e != nil {
@@ -73,7 +79,8 @@ func (t *Table) Started(g *Group, level, turns int) {
 	}
 }
 
-// skipIfClosed takes an offer from a closed group, unless nobody else wants the lock or it is reserved. The line keeps its turn.
+// skipIfClosed withdraws the lock that was offered to l if l's group cannot start jobs. The offer stays if no other
+// list wants the lock, or if it is reserved. A skipped list keeps its place in the order of turns.
 func (t *Table) skipIfClosed(l *waitList) {
 	if l.group.state == Open || !l.isContested() || t.tryKeepOffer(l) {
 		return
@@ -83,7 +90,7 @@ func (t *Table) skipIfClosed(l *waitList) {
 	l.missTurn()
 }
 
-// sendToBack takes an offer back, and puts its line behind the others of its level.
+// sendToBack withdraws the lock that was offered to l, and moves l behind the other wait lists of its level.
 func (t *Table) sendToBack(l *waitList) {
 	t.withdrawOffer(l)
 	l.turn = t.nextSerial()
@@ -92,22 +99,24 @@ func (t *Table) sendToBack(l *waitList) {
 	t.updateOffers(l.lock)
 }
 
-// missTurn makes the line owed from its group's next start, unless an earlier turn has done that.
+// missTurn records that the wait list could not use an offer. The list becomes entitled to a reservation once its group
+// starts another job, unless an earlier turn has already set that point.
 func (l *waitList) missTurn() {
 	if l.owedFrom == 0 {
 		l.owedFrom = l.group.starts + 1
 	}
 }
 
-// takeTurn puts a line behind the others after its first job has taken the lock. That start is yet to be counted, and is not one of
-// another job.
+// takeTurn moves a wait list behind the others after its first job has taken the lock. The list becomes entitled to a
+// reservation once its group starts another job. The offset is 2 because the current start has not been counted yet.
 func (t *Table) takeTurn(l *waitList) {
 	l.turn, l.owedFrom, l.expired = t.nextSerial(), l.group.starts+2, 0
 	l.lock.waiters.countTurn(l)
 }
 
-// tryKeepOffer reports whether a line keeps its offer although its group cannot use it now. It reserves the lock for a line that is owed
-// a turn. A group has only one reservation, because it may be able to start only one job.
+// tryKeepOffer reports whether l may keep its lock offer although its group cannot use it now. That requires a
+// reservation, which this function makes if the list is owed a turn. A group gets only one reservation, because it may
+// be able to start only one job.
 func (t *Table) tryKeepOffer(l *waitList) bool {
 	g := l.group
 	if g.state == Paused {
@@ -119,7 +128,8 @@ func (t *Table) tryKeepOffer(l *waitList) bool {
 	return g.reserved == l
 }
 
-// reserve turns a line's offer into a reservation, unless its group has one.
+// reserve turns l's lock offer into a reservation, which stays in place until it times out. It does nothing if l's
+// group already has a reservation.
 func (t *Table) reserve(l *waitList) {
 	if g := l.group; g.reserved == nil {
 		g.reserved, g.reservedUntil = l, t.ticks+firstReservationTicks<<l.expired
@@ -132,7 +142,7 @@ func (t *Table) endReservation(g *Group) {
 	g.reserved = nil
 }
 
-// Tick ends the reservations whose time is up. Call it once a second.
+// Tick ends the lock reservations that have timed out. Call it once a second.
 func (t *Table) Tick() {
 	t.ticks++
 	for {
@@ -141,7 +151,8 @@ func (t *Table) Tick() {
 			return
 		}
 		l := t.blocked.get(next.Seq).waitList
-		l.owedFrom, l.expired = 0, min(l.expired+1, maxDoublings) // its group has to start another job before the lock waits again
+		// The group must start another job before the lock waits for it again.
+		l.owedFrom, l.expired = 0, min(l.expired+1, maxDoublings)
 		l.lock.waiters.countTurn(l)
 		t.sendToBack(l)
 	}

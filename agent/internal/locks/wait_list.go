@@ -15,46 +15,48 @@ type waitListKey struct {
 	key   string
 }
 
-// waitList is the blocked jobs of one lock, level and tenant. It has an offer, or is a candidate for one, or was passed over because its
-// group was closed. In the middle of a change it is none of these, and is called detached.
+// waitList holds the blocked jobs of one lock, priority level and tenant. A list is in one of three states: it has been
+// offered the lock, it is a candidate for an offer, or it was skipped because its group could not start jobs. During an
+// update it is in none of them, and is called detached.
 type waitList struct {
 	waitListKey
 	jobs      ordered.Seqs
-	turn      int64         // within a level, the lowest gets the next offer
-	offer     uint64        // the sequence of its first job while that has an offer; otherwise 0
-	heapIndex int           // among the lock's candidates; -1 if it is none
-	element   *list.Element // its place in Group.contested if it has an offer, and otherwise in Group.passed; nil if it has none
+	turn      int64         // within a level, the list with the lowest turn gets the next offer
+	offer     uint64        // the sequence of its first job while that job has an offer; otherwise 0
+	heapIndex int           // its index among the lock's candidates; -1 if it is not a candidate
+	element   *list.Element // its element in Group.contested if it has an offer, otherwise in Group.skipped; or nil
 
-	owedFrom uint64 // the value of Group.starts from which the line is owed a turn; 0 until it has had or missed one
-	expired  uint8  // reservations that have ended unused since its last turn
+	owedFrom uint64 // the value of Group.starts from which the list is owed a turn; 0 until it has had or missed one
+	expired  uint8  // how many reservations have expired unused since its last turn
 }
 
 func (l *waitList) first() uint64 { return l.jobs.Next(0) }
 
-// isContested reports whether the line's lock has had another line too.
+// isContested reports whether another wait list has also waited for this list's lock.
 func (l *waitList) isContested() bool { return l.lock.waiters.only != l }
 
-// waiters is the lines of one lock.
+// waiters holds the wait lists of one lock.
 type waiters struct {
 	waitLists int
 	blocked   int
-	only      *waitList // the first line, until there is a second one
+	only      *waitList // the lock's first wait list; nil once there has been a second one
 	levels    []levelWaiters
 	guard     *priority.Levels // nil without a starvation guard
-	promoted  *waitList        // has an offer that the guard has put before those of all levels
+	promoted  *waitList        // the list to which the starvation guard has offered the lock ahead of all levels
 }
 
-// levelWaiters is the lines of one lock and level.
+// levelWaiters holds the wait lists of one lock at one priority level.
 type levelWaiters struct {
 	offers     int
 	candidates candidates
-	maxLimit   int // no candidate's first job has a higher limit
+	maxLimit   int // an upper bound on the lock limit of each candidate's first job
 }
 
-// limitOf returns the limit of a line's first job.
+// limitOf returns the lock limit of the first job in a wait list.
 func (t *Table) limitOf(l *waitList) int { return t.blocked.get(l.first()).limit }
 
-// waitListOf finds or adds the line of a job. A new line is empty and detached.
+// waitListOf returns the wait list for the job's tenant and level at the lock k, and creates it if necessary. A new
+// list is empty, and is not yet a candidate for the lock.
 func (t *Table) waitListOf(k *lock, j Job) *waitList {
 	if l := t.waitLists[waitListKey{k, j.Group, j.Key}]; l != nil {
 		return l
@@ -82,7 +84,7 @@ func (t *Table) waitListOf(k *lock, j Job) *waitList {
 	return l
 }
 
-// dropWaitList removes a line that is empty and detached.
+// dropWaitList deletes a wait list. The list must be empty and detached.
 func (t *Table) dropWaitList(l *waitList) {
 	delete(t.waitLists, l.waitListKey)
 	l.lock.waiters.waitLists--
@@ -91,14 +93,15 @@ func (t *Table) dropWaitList(l *waitList) {
 	}
 }
 
-// attach makes a detached line a candidate.
+// attach makes a detached wait list a candidate for the next offer of its lock.
 func (t *Table) attach(l *waitList) {
 	level := &l.lock.waiters.levels[l.group.Level]
 	heap.Push(&level.candidates, l)
 	level.maxLimit = max(level.maxLimit, t.limitOf(l))
 }
 
-// detach takes a line's offer back, or removes it from the candidates or from the lines that were passed over.
+// detach takes a wait list out of the competition for its lock. Depending on the list's state, it withdraws the list's
+// offer, or removes the list from the lock's candidates or from its group's skipped lists.
 func (t *Table) detach(l *waitList) {
 	switch {
 	case l.heapIndex >= 0:
@@ -111,7 +114,7 @@ func (t *Table) detach(l *waitList) {
 	}
 }
 
-// candidates is a heap of lines, by turn.
+// candidates is a min-heap of the wait lists that compete for a lock, ordered by their turn field.
 type candidates []*waitList
 
 func (c candidates) Len() int { return len(c) }

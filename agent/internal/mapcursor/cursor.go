@@ -1,23 +1,23 @@
-// Package mapcursor walks through a map in several steps, so that a large one does not hold up a leader.
+// Package mapcursor iterates over a map in several steps, so that a large map does not block a leader's goroutine.
 package mapcursor
 
 import "reflect"
 
-// Cursor is a range loop over a map that can be left and resumed. Unlike [iter.Pull], it may simply be abandoned.
+// Cursor iterates over the keys of a map, and can be paused and resumed. Unlike [iter.Pull], it needs no cleanup.
 //
-// The map may change between calls, under the rules of a range loop: a key that is there all the time comes exactly once, and one
-// that is added meanwhile may come or not. The order is arbitrary.
+// The map may change between calls, under the rules of a range loop. A key that is present throughout is returned
+// exactly once. A key that is added in the meantime may or may not be returned. The order is arbitrary.
 type Cursor[K comparable] struct {
 	at  *reflect.MapIter // nil at the end
 	key K
 }
 
-// Over returns a cursor before the first key of a map.
+// Over returns a cursor over the keys of m, positioned before the first key.
 func Over[K comparable, V any](m map[K]V) *Cursor[K] {
 	return &Cursor[K]{at: reflect.ValueOf(m).MapRange()}
 }
 
-// Next returns the next key, or false from the end on.
+// Next returns the next key. ok is false once all keys have been returned.
 func (c *Cursor[K]) Next() (key K, ok bool) {
 	if c.at == nil || !c.at.Next() {
 		c.at = nil

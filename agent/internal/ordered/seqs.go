@@ -8,19 +8,20 @@ import (
 // blockSize is how many consecutive sequences share one word of a bitmap.
 const blockSize = 64
 
-// BlockOf returns the number of a sequence's word in a bitmap, and its bit in that word.
+// BlockOf locates seq in a bitmap. It returns the index of the 64-bit word, and a mask for the bit within that word.
 func BlockOf(seq uint64) (block int64, bit uint64) {
 	return int64(seq / blockSize), 1 << (seq % blockSize)
 }
 
-// Seqs is an ordered set of sequences without tags. Neighbours share an entry, so a long run takes less than a byte for each sequence.
-// The zero value is empty.
+// Seqs is a sorted set of sequences, stored as a sparse bitmap. A long run of consecutive sequences takes less than a
+// byte for each. The zero value is empty.
 type Seqs struct {
-	words Set // the tag is the number of the word, and the entry's Seq holds its bits
+	words Set // each entry's Tag is the index of a word, and its Seq holds the word's bits
 	size  int
 }
 
-// word returns the first word with at least a number; nil if there is none. The pointer is valid until the set changes.
+// word returns the first bitmap word whose index is at least block, or nil if there is none. The pointer is valid until
+// the set changes.
 func (x *Seqs) word(block int64) *Entry {
 	if x.size == 0 {
 		return nil
@@ -32,7 +33,7 @@ func (x *Seqs) word(block int64) *Entry {
 	return &x.words.pages[page][at]
 }
 
-// Add inserts a sequence that is not there.
+// Add inserts seq, which must not be in the set yet.
 func (x *Seqs) Add(seq uint64) {
 	block, bit := BlockOf(seq)
 	if w := x.word(block); w != nil && w.Tag == block {
@@ -43,7 +44,7 @@ func (x *Seqs) Add(seq uint64) {
 	x.size++
 }
 
-// Remove deletes a sequence that is there.
+// Remove deletes seq, which must be in the set.
 func (x *Seqs) Remove(seq uint64) {
 	block, bit := BlockOf(seq)
 	if w := x.word(block); w.Seq != bit {
@@ -54,14 +55,14 @@ func (x *Seqs) Remove(seq uint64) {
 	x.size--
 }
 
-// Has reports whether a sequence is there.
+// Has reports whether the set contains seq.
 func (x *Seqs) Has(seq uint64) bool {
 	block, bit := BlockOf(seq)
 	w := x.word(block)
 	return w != nil && w.Tag == block && w.Seq&bit != 0
 }
 
-// Next returns the lowest sequence above after; 0 if there is none.
+// Next returns the lowest sequence greater than after, or 0 if there is none.
 func (x *Seqs) Next(after uint64) uint64 {
 	block, bit := BlockOf(after)
 	if w := x.word(block); w != nil && w.Tag == block {
@@ -79,7 +80,8 @@ func lowest(block int64, word uint64) uint64 {
 	return uint64(block)*blockSize + uint64(bits.TrailingZeros64(word))
 }
 
-// All yields the sequences in order. It searches anew for each, so the set may change meanwhile.
+// All yields the sequences in ascending order. The set may be modified during the iteration, because each step searches
+// it again.
 func (x *Seqs) All() iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for seq := x.Next(0); seq != 0 && yield(seq); {

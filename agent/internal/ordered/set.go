@@ -26,13 +26,15 @@ func (e Entry) before(o Entry) bool { return e.Tag < o.Tag || e.Tag == o.Tag && 
 // pageSize bounds how many entries an insertion or removal moves.
 const pageSize = 128
 
-// Set is an ordered set, kept as sorted pages. No page is empty unless it is the only one. The zero value is empty.
+// Set is a sorted set of entries, stored in pages of bounded size. No page is empty unless it is the only one. The zero
+// value is an empty set.
 type Set struct {
 	pages [][]Entry
 	size  int
 }
 
-// find returns the position of the first entry that is not before e, or the end of the last page. There must be a page.
+// find returns the page and index of the first entry that is greater than or equal to e. If there is none, it returns
+// the end of the last page. The set must have at least one page.
 func (x *Set) find(e Entry) (page, at int) {
 	for end := len(x.pages) - 1; page < end; {
 		mid := (page + end) / 2
@@ -54,7 +56,7 @@ func (x *Set) find(e Entry) (page, at int) {
 	return page, at
 }
 
-// Add inserts an entry that is not there.
+// Add inserts e, which must not be in the set yet.
 func (x *Set) Add(e Entry) {
 	if x.pages == nil {
 		x.pages = make([][]Entry, 1)
@@ -63,13 +65,14 @@ func (x *Set) Add(e Entry) {
 	page, at := x.find(e)
 	p := slices.Insert(x.pages[page], at, e)
 	x.pages[page] = p
-	if len(p) == pageSize { // both halves are copied, so that neither keeps room that it may never use
+	// Split the page. Both halves are copied, so that neither retains capacity that it may never use.
+	if len(p) == pageSize {
 		x.pages[page] = slices.Clone(p[:pageSize/2])
 		x.pages = slices.Insert(x.pages, page+1, slices.Clone(p[pageSize/2:]))
 	}
 }
 
-// Remove deletes an entry that is there.
+// Remove deletes e, which must be in the set.
 func (x *Set) Remove(e Entry) {
 	x.size--
 	page, at := x.find(e)
@@ -79,7 +82,7 @@ func (x *Set) Remove(e Entry) {
 	}
 }
 
-// From returns the first entry that is not before e.
+// From returns the first entry that is greater than or equal to e, or false if there is none.
 func (x *Set) From(e Entry) (Entry, bool) {
 	if x.size == 0 {
 		return Entry{}, false
@@ -91,13 +94,14 @@ func (x *Set) From(e Entry) (Entry, bool) {
 	return x.pages[page][at], true
 }
 
-// Last returns the last entry. There must be one.
+// Last returns the greatest entry. The set must not be empty.
 func (x *Set) Last() Entry {
 	p := x.pages[len(x.pages)-1]
 	return p[len(p)-1]
 }
 
-// Next returns the lowest sequence above after that has one of the tags; 0 if there is none.
+// Next returns the lowest sequence greater than after among the entries with any of the given tags, or 0 if there is
+// none.
 func (x *Set) Next(after uint64, tags ...int64) (seq uint64) {
 	for _, tag := range tags {
 		e, ok := x.From(Entry{tag, after + 1})
@@ -108,7 +112,8 @@ func (x *Set) Next(after uint64, tags ...int64) (seq uint64) {
 	return seq
 }
 
-// Ascend yields the sequences above after that have one of the tags. It searches anew for each, so the set may change meanwhile.
+// Ascend yields, in ascending order, the sequences greater than after among the entries with any of the given tags. The
+// set may be modified during the iteration, because each step searches it again.
 func (x *Set) Ascend(after uint64, tags ...int64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for seq := x.Next(after, tags...); seq != 0 && yield(seq); {
@@ -120,11 +125,11 @@ func (x *Set) Ascend(after uint64, tags ...int64) iter.Seq[uint64] {
 // Len returns the number of entries.
 func (x *Set) Len() int { return x.size }
 
-// Has reports whether an entry is there.
+// Has reports whether the set contains e.
 func (x *Set) Has(e Entry) bool {
 	found, ok := x.From(e)
 	return ok && found == e
 }
 
-// Pages returns all entries in order. They are valid until the set changes.
+// Pages returns all entries in order, as the set's own pages. The slices are valid until the set changes.
 func (x *Set) Pages() [][]Entry { return x.pages }

@@ -9,27 +9,30 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// maxPositions bounds the table. A definition has at most half as many sources, but servers before 2.15 let any publisher name one.
+// maxPositions limits the number of sources that the table tracks. A queue's definition has at most half as many, but
+// NATS servers before 2.15 let any publisher name a source in a header.
 const maxPositions = 200
 
 const (
-	// minRestartPause is a pause between two copies in which the source's server may have restarted. JetStream waits for longer than this
-	// before it reads a source again.
+	// minRestartPause is the shortest gap between two copied messages during which the source's server may have
+	// restarted. After a restart, JetStream waits longer than this before it reads the source again.
 	minRestartPause = 100 * time.Millisecond
-	// maxPauses bounds the positions that wait for [Table.TakePauses].
+	// maxPauses limits the number of positions that are buffered for [Table.TakePauses].
 	maxPauses = 256
 )
 
-// Origin says where a copy came from. The zero value belongs to a message that no source has brought.
+// Origin identifies the source stream's message from which a message in the queue was copied. It is the zero value for
+// a message that was published to the queue directly.
 type Origin struct {
 	Stream, Subject string // as in the source's definition
 	Seq             uint64
 	Identity        string // see [journal.SourcePosition]
-	Event           bool   // the queue's subscription has brought it
+	Event           bool   // the message came from the queue's event subscription
 	EventID         uint64 // see [journal.SourcePosition]
 }
 
-// key names the source. A subscription has one position, whatever its patterns are.
+// key returns the key under which the source's position is stored. An event subscription has a single key, whatever its
+// topic patterns are.
 func (o *Origin) key() string {
 	if o.Event {
 		return journal.Subscription
@@ -37,58 +40,63 @@ func (o *Origin) key() string {
 	return keyOf(o.Stream, o.Subject)
 }
 
-// keyOf names a source. Its level and tenant are left out, so that changing them keeps its position.
+// keyOf returns the key under which a source's position is stored. The key omits the source's priority level and
+// tenant, so that changing them keeps the position.
 func keyOf(stream, subject string) string { return stream + " " + subject }
 
-// Verdict says what a message of the queue is.
+// Verdict says whether a message in the queue is a new job, or a repeated copy of a source's message.
 type Verdict int
 
-// The verdicts.
+// The possible results of [Table.Judge].
 const (
-	New     Verdict = iota // a job
+	New     Verdict = iota // a new job
 	Repeat                 // a second copy, which must not start
-	InDoubt                // either of them; it has to wait for [Table.Answer]
+	InDoubt                // unknown; the message must wait for [Table.Answer]
 )
 
-// Reply is what a source stream says to a [Question].
+// Reply is the result of querying a source stream as described by a [Question].
 type Reply struct {
-	// First is the first message that it has stored after the time; 0 if it has none.
+	// First is the sequence of the first message that the source stored after [Question.After], or 0 if there is none.
 	First uint64
-	// HasOlder is true if it also has a message from before, which shows that it was not created anew since.
+	// HasOlder is true if the source also has an older message, which proves that it has not been recreated since then.
 	HasOlder bool
 }
 
-// Question asks which messages a source stream has stored before and after a time.
+// Question is a query to a source stream for the messages that it stored before and after a time. The reply shows
+// whether the stream was recreated, and so whether a reused sequence is a repeat.
 type Question struct {
 	Stream string
 	After  time.Time
 
 	key          string
-	position     journal.SourcePosition // when it was asked
-	upTo         uint64                 // the newest message of the queue that was stored by then
-	sameIdentity bool                   // the copy in doubt comes from the very stream that the position is about
+	position     journal.SourcePosition // the source's position when the question was created
+	upTo         uint64                 // the queue's newest stored sequence when the question was asked
+	sameIdentity bool                   // the copy in doubt has the same stream identity as the position
 }
 
-// Table is the sources of one queue. Make one with [NewTable].
+// Table tracks how far each source of one queue has been copied. Create it with [NewTable].
 type Table struct {
 	state  *journal.State
 	record func(journal.Op)
 
-	changed map[string]bool // positions that the journal does not have yet
-	written uint64          // the value of Scanned that it has
-	// confirmed says, by source, up to which message of the queue an answer holds. It ends when the position changes.
+	changed map[string]bool // the keys of the positions that are not in the journal yet
+	written uint64          // the value of Scanned that is in the journal
+	// confirmed maps each source to the queue sequence up to which its latest reply is valid. The entry is deleted when
+	// the source's position changes.
 	confirmed map[string]uint64
-	question  *Question // the doubt that is being settled; nil if there is none
+	question  *Question // the open question, or nil
 	asked     bool
 	pauses    []journal.SourcePosition // see TakePauses
 }
 
-// NewTable returns a table over a state. record keeps an operation for the journal; the table has applied it already.
+// NewTable returns a table that keeps its positions in the journal's state. The table calls record with each operation
+// to write to the journal, after it has applied the operation to the state.
 func NewTable(state *journal.State, record func(journal.Op)) *Table {
 	return &Table{state: state, record: record, changed: map[string]bool{}, written: state.Sources.Scanned, confirmed: map[string]uint64{}}
 }
 
-// Define follows a definition. A source that it no longer has loses its position, except for what its stored copies say.
+// Define updates the tracked sources to match a queue's definition. A source that was removed from the definition loses
+// its position, although a scan can recover it from copies that are still stored.
 func (t *Table) Define(def *config.Queue) {
 	var defined []string
 	for _, s := range def.Sources {
@@ -110,7 +118,8 @@ func (t *Table) Define(def *config.Queue) {
 	}
 }
 
-// positionOf returns the position of a source. For an unknown one it restarts the scan, which may have passed its copies.
+// positionOf returns the position of the source key. For an unknown source it adds a position and restarts the scan of
+// the queue, because the scan may already have passed that source's messages.
 func (t *Table) positionOf(key string) journal.SourcePosition {
 	p, known := t.state.Sources.Positions[key]
 	if !known {
@@ -126,7 +135,8 @@ func (t *Table) set(key string, p *journal.SourcePosition) {
 	delete(t.confirmed, key)
 }
 
-// Judge returns the verdict on a message of the queue. It can be called any number of times, for messages in any order.
+// Judge reports whether the queue's message seq is new, is a repeated copy from its source, or is in doubt. For a
+// message in doubt, it opens a [Question] unless one is open. It may be called repeatedly, for messages in any order.
 func (t *Table) Judge(seq uint64, from *Origin) Verdict {
 	if from.Seq == 0 {
 		return New
@@ -145,27 +155,30 @@ func (t *Table) Judge(seq uint64, from *Origin) Verdict {
 	return InDoubt
 }
 
-// Repeats reports whether a message is already known to be a repeat. Unlike [Table.Judge], it changes nothing.
+// Repeats reports whether the queue's message seq is already known to be a repeated copy from its source. Unlike
+// [Table.Judge], it changes nothing.
 func (t *Table) Repeats(seq uint64, from *Origin) bool {
 	key := from.key()
 	p := t.state.Sources.Positions[key]
 	return from.Seq != 0 && seq > p.Copy.Seq && from.Seq <= p.Seq && seq <= t.confirmed[key]
 }
 
-// Events returns the position of the queue's subscription.
+// Events returns how far the queue's event subscription has been copied.
 func (t *Table) Events() journal.SourcePosition {
 	return t.state.Sources.Positions[journal.Subscription]
 }
 
-// TakePauses returns the positions at which the subscription has paused since the last call, the oldest first. If the event stream has
-// lost its end, the last event that was copied before is one of these, or is the present position.
+// TakePauses returns the positions at which the copying of events has paused since the last call, oldest first. The
+// event stream's server may have restarted in such a pause. If that lost the end of the stream, the last event copied
+// before the loss is at one of these positions or at the current one.
 func (t *Table) TakePauses() []journal.SourcePosition {
 	pauses := t.pauses
 	t.pauses = nil
 	return pauses
 }
 
-// Next returns the sequence of the queue from which the scan goes on. It is 0 for a queue without sources, which is not scanned.
+// Next returns the queue sequence at which the scan for copied messages continues. It returns 0 for a queue without
+// sources, which needs no scan.
 func (t *Table) Next() uint64 {
 	if len(t.state.Sources.Positions) == 0 {
 		return 0
@@ -173,11 +186,13 @@ func (t *Table) Next() uint64 {
 	return t.state.Sources.Scanned + 1
 }
 
-// Scanned reports whether a message may be removed, because the positions reflect it.
+// Scanned reports whether the source positions already account for the queue's message seq. Only then is it safe to
+// remove the message.
 func (t *Table) Scanned(seq uint64) bool { return t.Next() == 0 || seq < t.Next() }
 
-// Scan takes the first message of the queue from a sequence on. Finish it first if it is a Repeat. The scan advances only if it stands
-// within that range and the message is not in doubt.
+// Scan updates the source positions with m, which must be the queue's first message at or after the sequence from. If m
+// is a Repeat, the caller must finish it first. The scan advances only if [Table.Next] lies between from and m, and m
+// is not in doubt.
 func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 	var p journal.SourcePosition
 	var key string
@@ -200,15 +215,17 @@ func (t *Table) Scan(from uint64, m journal.Mark, origin *Origin) {
 		if origin.Event {
 			p.Copies++
 		}
-		t.set(key, new(p)) // with &p, every message of every queue would allocate a position
+		// With &p, p would escape to the heap for every message of every queue.
+		t.set(key, new(p))
 	}
 	t.state.Apply(&journal.Op{Kind: journal.Scanned, Seq: m.Seq})
 }
 
-// Skip says that the queue has no message from one sequence up to and with another.
+// Skip advances the scan over the sequences from through to, inclusive, in which the queue has no message.
 func (t *Table) Skip(from, to uint64) { t.Scan(from, journal.Mark{Seq: to}, new(Origin)) }
 
-// Ask returns the open question, once. known is the newest message of the queue that is known to be stored.
+// Ask returns the query that the caller must send to a source stream. It returns false if no query is open, or if it
+// has already returned this one. known is the queue's newest sequence that is known to be stored.
 func (t *Table) Ask(known uint64) (Question, bool) {
 	if t.question == nil || t.asked {
 		return Question{}, false
@@ -218,20 +235,22 @@ func (t *Table) Ask(known uint64) (Question, bool) {
 	return *t.question, true
 }
 
-// Waiting reports whether a question is open.
+// Waiting reports whether a query to a source stream is open, and needs a call of [Table.Answer].
 func (t *Table) Waiting() bool { return t.question != nil }
 
-// Answer settles a question. Use the zero Reply if the source could not be asked. It reports whether the source may have had other
-// messages under sequences that were copied before, as it does when it was created anew.
+// Answer closes the query q with the source's reply r. Pass the zero Reply if the source could not be queried.
+// renumbered is true if the source may have reused sequences that were already copied, for example because it was
+// recreated. The position then moves back, so that those messages count as new.
 func (t *Table) Answer(q *Question, r Reply) (renumbered bool) {
 	t.question, t.asked = nil, false
 	first := r.First
-	if !r.HasOlder && !q.sameIdentity { // a new stream may have removed its first messages already
+	if !r.HasOlder && !q.sameIdentity { // a recreated stream may already have removed its first messages
 		first = 1
 	}
 	p := t.state.Sources.Positions[q.key]
 	if p.Seq != q.position.Seq || p.Copy.Seq != q.position.Copy.Seq {
-		return false // the answer is about an earlier position, so the next verdict asks again
+		// The reply concerns an earlier position, so the next call of Judge asks again.
+		return false
 	}
 	if renumbered = first > 0 && first <= p.Seq; renumbered {
 		p.Seq, p.EventID = first-1, 0
@@ -242,10 +261,12 @@ func (t *Table) Answer(q *Question, r Reply) (renumbered bool) {
 	return renumbered
 }
 
-// Flush records the changes since the last call. Call it before messages are removed. Until then a new leader finds the same by scanning.
+// Flush records the position changes since the last call in the journal. Call it before removing messages from the
+// queue. Until then no write is needed, because a new leader would find the same positions by scanning.
 func (t *Table) Flush() {
 	now := &t.state.Sources
-	if now.Scanned < t.written { // the journal must never have a new source together with an old scan
+	// Record a restart of the scan first. The journal must never have a new source together with the old scan position.
+	if now.Scanned < t.written {
 		t.record(journal.Op{Kind: journal.Scanned, Seq: now.Scanned})
 		t.written = now.Scanned
 	}

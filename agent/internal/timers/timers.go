@@ -1,4 +1,5 @@
-// Package timers keeps values until their times. It has no clock: the caller says what time it is.
+// Package timers provides a priority queue of values that are ordered by due time. It has no clock: the caller passes
+// the current time.
 package timers
 
 import (
@@ -6,8 +7,8 @@ import (
 	"time"
 )
 
-// Heap keeps values until their times. The earliest comes first; of those for the same moment, the one that was added first. The zero
-// value is empty.
+// Heap is a priority queue of values that are ordered by due time. Values with the same due time are returned in the
+// order in which they were added. The zero value is empty.
 type Heap[T any] struct {
 	list  timerHeap[T]
 	added uint64
@@ -15,20 +16,20 @@ type Heap[T any] struct {
 
 type timer[T any] struct {
 	at    time.Time
-	n     uint64 // in the order of arrival
+	n     uint64 // the insertion number, which breaks ties
 	value T
 }
 
-// Len is the number of values.
+// Len returns the number of values.
 func (t *Heap[T]) Len() int { return len(t.list) }
 
-// Add adds a value for a time, which may be past.
+// Add inserts a value that is due at the given time, which may be in the past.
 func (t *Heap[T]) Add(at time.Time, value T) {
 	t.added++
 	heap.Push(&t.list, timer[T]{at, t.added, value})
 }
 
-// Next is when the first one is due; the zero time is never.
+// Next returns the earliest due time, or the zero time if the heap is empty.
 func (t *Heap[T]) Next() time.Time {
 	if len(t.list) == 0 {
 		return time.Time{}
@@ -36,7 +37,7 @@ func (t *Heap[T]) Next() time.Time {
 	return t.list[0].at
 }
 
-// Take takes out the first one, if it is due at now.
+// Take removes and returns the value with the earliest due time. ok is false if no value is due by now.
 func (t *Heap[T]) Take(now time.Time) (value T, ok bool) {
 	if len(t.list) == 0 || t.list[0].at.After(now) {
 		return value, false
@@ -55,7 +56,7 @@ func (h *timerHeap[T]) Push(x any)   { *h = append(*h, x.(timer[T])) }
 func (h *timerHeap[T]) Pop() any {
 	last := len(*h) - 1
 	t := (*h)[last]
-	(*h)[last] = timer[T]{} // its value can be collected
+	(*h)[last] = timer[T]{} // let the garbage collector free the value
 	*h = (*h)[:last]
 	return t
 }

@@ -1,8 +1,10 @@
-// Package timetable decides which tick of which schedule is published next. It is pure: callers pass the time.
+// Package timetable decides which tick of which schedule is published next. A tick is one scheduled time. The package
+// has no clock or I/O: callers pass the time.
 //
-// [Times] says when a schedule ticks, and [Progress] how far it has come. From these two, [Progress.Due] picks the tick to publish.
-// A [Table] orders the schedules of a queue by the time at which each must be looked at. It holds no payloads and no times, only that
-// one moment, and looking too early is harmless. So the table may lag behind the stored schedules, as long as it hears of each change.
+// [Times] says when a schedule ticks, and [Progress] says which ticks have been handled. From these two, [Progress.Due]
+// picks the tick to publish. A [Table] orders the schedules of a queue by the time at which each must next be checked.
+// It holds only that time, and no payloads or cron expressions. Checking a schedule too early is harmless, so the table
+// may lag behind the stored schedules, as long as it is told about each change.
 //
 //	      Wake                 its time comes                Take
 //	──────────> sleeping ───────────────────────> ready ───────────> running
@@ -13,9 +15,9 @@
 //
 //   - Ticks come in order, and none before its time.
 //   - After an outage or a refusal, only the latest tick is due. Ticks that a change of leader has delayed are all due.
-//   - A schedule runs once at a time. A Wake during its run is not lost.
+//   - A schedule has at most one run at a time. A Wake during its run is not lost.
 //   - Tenants with ready schedules take turns, and one tenant uses at most a quarter of the concurrent runs.
-//   - A schedule that failed is tried again with a growing pause, and at its next tick at the latest.
+//   - A schedule that failed is retried with exponential backoff, and at its next tick at the latest.
 //
 // # Non-guarantees
 //

@@ -11,7 +11,8 @@ type instant int64
 
 const never instant = 0
 
-// instantOf returns never for the zero time. Other times outside the range get its nearest end.
+// instantOf converts t to an instant. The zero time becomes never, and other times are clamped to the range of an
+// instant.
 func instantOf(t time.Time) instant {
 	if t.IsZero() {
 		return never
@@ -41,19 +42,21 @@ const (
 	running
 )
 
-// entry is all that a leader holds of a schedule, so it is kept small.
+// entry is the leader's in-memory state for one schedule. It is kept small, because the leader has one for every
+// schedule.
 type entry struct {
 	id       string
-	due      instant // sleeping: when it becomes ready; running: the earliest Wake since it was taken
+	due      instant // while sleeping, when it becomes ready; while running, the earliest Wake since Take
 	unsaved  *Progress
-	position int32  // in the alarms, counted from 1; 0 if it has no alarm
+	position int32  // its index in the alarms heap plus one; 0 if it has no alarm
 	arrival  uint32 // breaks ties between alarms; it may wrap around
 	state    state
-	failures uint8 // in a row
+	failures uint8 // the number of consecutive failed runs
 	failing  bool
 }
 
-// idOf puts the key last, because only that can contain a newline.
+// idOf returns the map key for a schedule: its name and its tenant, separated by a newline. The tenant comes last,
+// because only the tenant can contain a newline itself.
 func idOf(ref Ref) string { return ref.Name + "\n" + ref.Key }
 
 func (e *entry) ref() Ref {
@@ -61,13 +64,13 @@ func (e *entry) ref() Ref {
 	return Ref{Key: key, Name: name}
 }
 
-// alarms is a [heap.Interface] of entries, the earliest first. An entry has at most one alarm, which moves when its time changes.
+// alarms is a min-heap of entries, ordered by due time. An entry appears at most once, and moves when its time changes.
 type alarms struct {
 	list     []*entry
 	arrivals uint32
 }
 
-// set adds or moves the alarm of an entry.
+// set inserts e into the heap, or moves it to match its new due time.
 func (a *alarms) set(e *entry) {
 	a.arrivals++
 	e.arrival = a.arrivals

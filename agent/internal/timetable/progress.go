@@ -3,28 +3,34 @@ package timetable
 import "time"
 
 const (
-	// maxFailoverGap is the longest gap that counts as a change of leader, and not as an outage. It covers an election among NATS servers.
+	// maxFailoverGap is the longest gap in publishing that counts as a change of leader rather than an outage. It is
+	// long enough for an election among NATS servers.
 	maxFailoverGap = 15 * time.Second
-	// maxRestartGap is how long before an agent's start the gap may have begun. After a longer time no agent was standing by.
+	// maxRestartGap is how long before this agent's start a tick may have been missed and still count as delayed by a
+	// change of leader. A longer gap means that no agent was standing by, which is an outage.
 	maxRestartGap = 2 * time.Second
-	// maxClockSkew is how far the clocks of two agents may differ before one counts as wrong.
+	// maxClockSkew is how far the clocks of two agents may differ before one of them is considered wrong.
 	maxClockSkew = time.Minute
 )
 
-// Progress says how far a schedule has come.
+// Progress records which ticks of a schedule have been handled, and the outcome of the latest publish.
 type Progress struct {
-	// Through is the time up to which every tick is dealt with. It starts at the moment when the times were set.
+	// Through is the time up to which every tick has been handled. It starts as the time at which the schedule's times
+	// were set.
 	Through time.Time `json:"through"`
-	// Last is the latest tick that has published a job; zero if none has.
+	// Last is the latest tick that has published a job, or zero if none has.
 	Last time.Time `json:"last,omitzero"`
-	// Error says why the latest attempt to publish has failed; "" if it has not.
+	// Error says why the latest attempt to publish failed. It is "" if the attempt succeeded.
 	Error string `json:"error,omitempty"`
-	// Refused is true if that attempt was rejected, as opposed to unanswered.
+	// Refused is true if the latest attempt to publish was rejected, rather than left unanswered.
 	Refused bool `json:"refused,omitempty"`
 }
 
-// Horizon returns the time before which a missed tick means an outage, for an agent that has been running since started.
-// A tick is repeated only while the queue remembers its id, so the horizon stays within half the dedup window.
+// Horizon returns the cutoff for catching up on missed ticks. A tick that was missed before the cutoff indicates an
+// outage, after which only the latest tick is published. started is the agent's start time.
+//
+// Publishing a tick again is safe only while the queue remembers its id, so the cutoff is at most half of dedupWindow
+// before now.
 func Horizon(now, started time.Time, dedupWindow time.Duration) time.Time {
 	horizon := now.Add(-min(maxFailoverGap, dedupWindow/2))
 	if earliest := started.Add(-maxRestartGap); earliest.After(horizon) {
@@ -33,10 +39,11 @@ func Horizon(now, started time.Time, dedupWindow time.Duration) time.Time {
 	return horizon
 }
 
-// Ahead reports whether a time was written by a clock that ran ahead of now.
+// Ahead reports whether t is so far after now that the clock which produced it must have been wrong.
 func Ahead(t, now time.Time) bool { return t.After(now.Add(maxClockSkew)) }
 
-// Due returns the tick to publish now, or the zero time if there is none.
+// Due returns the tick to publish now, or the zero time if none is due. That is normally the oldest unhandled tick. If
+// that tick is before horizon, or the last publish was refused, Due skips to the latest tick.
 func (p Progress) Due(times Times, now, horizon time.Time) time.Time {
 	first := times.Next(p.Through)
 	switch {
@@ -50,8 +57,9 @@ func (p Progress) Due(times Times, now, horizon time.Time) time.Time {
 	return first
 }
 
-// Predecessors returns the ticks whose jobs may be unfinished when a tick is due. Besides the last one that is known to have
-// published, a leader that crashed may have published the one after it.
+// Predecessors returns the earlier ticks whose jobs may still be unfinished when tick is due. These are the last tick
+// that is known to have published a job, and the first unhandled tick, which a leader may have published just before it
+// crashed.
 func (p Progress) Predecessors(times Times, tick time.Time) (ticks []time.Time) {
 	if !p.Last.IsZero() {
 		ticks = append(ticks, p.Last)
@@ -62,15 +70,17 @@ func (p Progress) Predecessors(times Times, tick time.Time) (ticks []time.Time) 
 	return ticks
 }
 
-// Retimed returns the progress of a schedule that gets other times now. It begins with the next one.
+// Retimed returns the progress for a schedule whose times are changed at the time now. The schedule resumes with its
+// first new tick after now.
 func (p Progress) Retimed(now time.Time) Progress {
-	if p.Through.After(now) && !Ahead(p.Through, now) { // the leader's clock is a little ahead, and its ticks must not come again
+	// The leader's clock is slightly ahead, and the ticks that it has published must not repeat.
+	if p.Through.After(now) && !Ahead(p.Through, now) {
 		now = p.Through
 	}
 	return Progress{Through: now, Last: p.Last}
 }
 
-// Equal reports whether both say the same.
+// Equal reports whether p and other have the same times and the same error.
 func (p Progress) Equal(other Progress) bool {
 	return p.Through.Equal(other.Through) && p.Last.Equal(other.Last) && p.Error == other.Error && p.Refused == other.Refused
 }

@@ -6,18 +6,20 @@ import (
 )
 
 const (
-	// MaxRunning bounds the schedules that run at once.
+	// MaxRunning limits the number of schedules that are processed concurrently.
 	MaxRunning = 128
-	// maxRunningPerTenant leaves room for others beside a tenant whose publishes are slow.
+	// maxRunningPerTenant limits one tenant's concurrent runs, so that a tenant with slow publishes cannot block the
+	// others.
 	maxRunningPerTenant = MaxRunning / 4
-	// maxWaitingTenants bounds the tenants that wait for their turn, and with them the memory of a burst. Further due schedules stay asleep.
+	// maxWaitingTenants limits the number of tenants that wait for a turn, and so the memory that a burst of due
+	// schedules uses. Further due schedules stay in the timer heap.
 	maxWaitingTenants = 8192
 
-	// The pause before a failed schedule runs again doubles from firstRetry to maxRetry.
+	// The backoff of a failed schedule starts at firstRetry, and doubles up to maxRetry.
 	firstRetry = 500 * time.Millisecond
 	maxRetry   = time.Minute
-	// unreadableRetry is the pause for a schedule that could not be read, and unreadablePause that for all others. Without the latter,
-	// all due schedules would fail in a busy loop while NATS is away.
+	// When a schedule cannot be read, it is retried after unreadableRetry, and all other schedules pause for
+	// unreadablePause. Without that pause, all due schedules would fail in a busy loop while NATS is down.
 	unreadableRetry = 2 * time.Second
 	unreadablePause = 100 * time.Millisecond
 )
@@ -28,39 +30,40 @@ type Ref struct {
 	Name string
 }
 
-// Run is a schedule that is to be looked at now.
+// Run is a request to check a schedule now, and to publish its tick if one is due.
 type Run struct {
 	Ref
-	Unsaved *Progress // from the Outcome of the run before
+	Unsaved *Progress // progress that the previous run could not store, or nil
 }
 
-// Outcome is how a run has ended.
+// Outcome is the result of a [Run], which the caller passes to [Table.Done].
 type Outcome struct {
 	Ref
 	Gone       bool      // the schedule does not exist
-	Unreadable bool      // nothing is known about it, and only Ref is set
-	Next       time.Time // its next tick; zero is never
-	Retry      bool      // something has failed, so it should run again before Next
+	Unreadable bool      // the schedule could not be read, and only Ref is set
+	Next       time.Time // its next tick; zero means never
+	Retry      bool      // the run failed, and should be retried before Next
 	Failing    bool      // its progress has an error
 	Unsaved    *Progress // progress that could not be stored; nil if all is stored
 }
 
-// tenantQueue holds the schedules of one tenant that are ready or running.
+// tenantQueue holds one tenant's ready schedules, and counts its running ones.
 type tenantQueue struct {
 	ready   []*entry
 	running int
-	queued  bool // it is in Table.turns
+	queued  bool // the tenant is listed in Table.turns
 }
 
-// Table orders the schedules of a queue by when they must be looked at. The zero value is empty. It is not safe for several goroutines.
+// Table orders the schedules of a queue by the time at which each must next be checked. The zero value is empty. It is
+// not safe for concurrent use.
 type Table struct {
 	entries     map[string]*entry       // by id
-	alarms      alarms                  // the sleeping entries that have a time
-	tenants     map[string]*tenantQueue // by tenant
-	turns       []*tenantQueue          // those that can start a run, in the order of their turns
+	alarms      alarms                  // the sleeping entries that have a due time
+	tenants     map[string]*tenantQueue // by tenant key
+	turns       []*tenantQueue          // the tenants that can start a run, in round-robin order
 	running     int
 	failing     int
-	pausedUntil time.Time // nothing starts before
+	pausedUntil time.Time // no run starts before this time
 }
 
 // Len returns the number of schedules, including deleted ones that have not run since.
@@ -69,11 +72,12 @@ func (t *Table) Len() int { return len(t.entries) }
 // Failing returns how many schedules have an error.
 func (t *Table) Failing() int { return t.failing }
 
-// Running returns how many runs have been taken and are not done.
+// Running returns the number of runs that [Table.Take] has returned and [Table.Done] has not yet completed.
 func (t *Table) Running() int { return t.running }
 
-// Wake adds a schedule, or has it run earlier. It never postpones one, because the caller's knowledge may be older than the table's.
-// The zero time is never.
+// Wake ensures that the schedule ref is checked no later than at, and adds it to the table if necessary. A zero at sets
+// no deadline. Wake never postpones a check, because the caller's information may be older than the table's. failing
+// says whether the schedule has an error.
 func (t *Table) Wake(ref Ref, at time.Time, failing bool) {
 	id := idOf(ref)
 	e := t.entries[id]
@@ -93,7 +97,8 @@ func (t *Table) Wake(ref Ref, at time.Time, failing bool) {
 	}
 }
 
-// Take returns a schedule to run now, if there is one. Call Done for it.
+// Take returns the next schedule that is due, or false if none can run now. The caller must report the run's outcome to
+// [Table.Done].
 func (t *Table) Take(now time.Time) (Run, bool) {
 	for t.alarms.Len() > 0 && t.alarms.next() <= instantOf(now) && len(t.turns) < maxWaitingTenants {
 		t.makeReady(heap.Pop(&t.alarms).(*entry))
@@ -111,7 +116,8 @@ func (t *Table) Take(now time.Time) (Run, bool) {
 	return Run{Ref: e.ref(), Unsaved: e.unsaved}, true
 }
 
-// Done ends a run.
+// Done records the outcome of a run that [Table.Take] returned. It sets the time of the schedule's next run, with a
+// backoff after a failure, or removes a schedule that no longer exists.
 func (t *Table) Done(o Outcome, now time.Time) {
 	e, l := t.entries[idOf(o.Ref)], t.tenants[o.Key]
 	t.running--
@@ -126,7 +132,7 @@ func (t *Table) Done(o Outcome, now time.Time) {
 		t.pausedUntil = now.Add(unreadablePause)
 		t.sleep(e, earlier(next, instantOf(now.Add(unreadableRetry))))
 		return
-	case o.Gone && next == never: // otherwise it was set again during the run
+	case o.Gone && next == never: // otherwise it was recreated during the run
 		delete(t.entries, e.id)
 	case o.Retry:
 		next = earlier(next, instantOf(now.Add(min(firstRetry<<e.failures, maxRetry))))
@@ -139,7 +145,8 @@ func (t *Table) Done(o Outcome, now time.Time) {
 	t.sleep(e, next)
 }
 
-// Next returns when Take may have a run, unless a Wake or a Done comes first. Call it after Take has returned none. The zero time is never.
+// Next returns the time at which [Table.Take] should be called again, or the zero time if no timer is needed. Call it
+// after Take has returned false. A call of Wake or Done can make a run available earlier.
 func (t *Table) Next() time.Time {
 	switch {
 	case len(t.turns) > 0 && t.running < MaxRunning:
@@ -150,7 +157,8 @@ func (t *Table) Next() time.Time {
 	return t.alarms.next().time()
 }
 
-// Forget drops the sleeping schedules, except those with unsaved progress. The caller then wakes all that still exist.
+// Forget removes all schedules that are waiting for their next tick, except those with unsaved progress. The caller
+// must then call [Table.Wake] for every schedule that still exists.
 func (t *Table) Forget() {
 	before := t.entries
 	if before == nil {
@@ -190,7 +198,8 @@ func (t *Table) makeReady(e *entry) {
 	t.enqueue(l)
 }
 
-// enqueue gives a lane a turn if it can start a run.
+// enqueue appends a tenant to the round-robin order, if it has a ready schedule, is below its concurrency limit, and is
+// not queued already.
 func (t *Table) enqueue(l *tenantQueue) {
 	if !l.queued && len(l.ready) > 0 && l.running < maxRunningPerTenant {
 		l.queued = true

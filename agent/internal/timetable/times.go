@@ -11,27 +11,29 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Times says when a schedule ticks. It has either Cron or Every. The zero value never ticks.
+// Times says when a schedule publishes: either by a cron expression, or at a fixed interval. The zero value never
+// publishes.
 type Times struct {
 	Cron     string        `json:"cron,omitempty"`
-	Timezone string        `json:"timezone,omitempty"` // of Cron; "" is UTC
+	Timezone string        `json:"timezone,omitempty"` // the time zone of Cron; "" means UTC
 	Every    time.Duration `json:"every,omitempty"`
-	Offset   time.Duration `json:"offset,omitempty"` // of Every: how long after each multiple of it the tick comes
+	Offset   time.Duration `json:"offset,omitempty"` // how long after each multiple of Every the tick comes
 }
 
-// TimesOf returns the times of a schedule of the configuration file.
+// TimesOf returns the times of a schedule that is defined in the configuration file.
 func TimesOf(s config.Schedule) Times {
 	return Times{Cron: s.Cron, Timezone: s.Timezone, Every: s.Every}
 }
 
-// Spread returns times with an interval of at least a millisecond, at an offset that depends only on the schedule's tenant and name.
+// Spread returns times with the interval every, which must be at least a millisecond. The offset within the interval is
+// a hash of the schedule's tenant and name, so that schedules with the same interval do not all tick at once.
 func Spread(every time.Duration, ref Ref) Times {
 	sum := sha256.Sum256([]byte(ref.Key + "\x00" + ref.Name))
 	millis := binary.BigEndian.Uint64(sum[:]) % uint64(every.Milliseconds())
 	return Times{Every: every, Offset: time.Duration(millis) * time.Millisecond}
 }
 
-// Same reports whether both are written alike, apart from the default time zone.
+// Same reports whether s and other have identical fields, treating an empty time zone as UTC.
 func (s Times) Same(other Times) bool {
 	s.Timezone, other.Timezone = cmp.Or(s.Timezone, "UTC"), cmp.Or(other.Timezone, "UTC")
 	return s == other
@@ -42,27 +44,28 @@ func (s Times) Next(t time.Time) time.Time {
 	return s.walk(t, cron.ScheduleWithPrev.Next)
 }
 
-// previous returns the last tick before t, as Next does.
+// previous returns the last tick before t, in UTC, or the zero time if there is none within five years.
 func (s Times) previous(t time.Time) time.Time {
-	if s.Cron != "" { // the library looks only before the second that t is in
+	// Round up, because the cron library only looks before the second that contains t.
+	if s.Cron != "" {
 		t = t.Add(time.Second - 1).Truncate(time.Second)
 	}
 	return s.walk(t, cron.ScheduleWithPrev.Prev)
 }
 
-// walk goes from t to the next time in one direction.
+// walk returns the nearest tick after or before t, depending on step, and handles daylight saving time.
 //
-// When clocks are put back, they show an hour twice. A schedule that has times
-// in every hour has them in both; another one has them only in the first. (When
-// clocks are put forward, the library moves a time that no clock shows to after
-// the gap.)
+// When clocks are put back, one hour occurs twice. A schedule that ticks in every hour ticks in both occurrences. Any
+// other schedule ticks only in the first. When clocks are put forward, the cron library moves a skipped time to after
+// the gap.
 func (s Times) walk(t time.Time, step func(cron.ScheduleWithPrev, time.Time) time.Time) time.Time {
 	if s.Every > 0 {
 		return step(cron.AlignedSchedule{Interval: s.Every}, t.UTC().Add(-s.Offset)).Add(s.Offset)
 	}
 	times, err := config.Schedule{Cron: s.Cron, Timezone: s.Timezone}.Times()
 	if err != nil {
-		return time.Time{} // it was checked when it was set, perhaps with other time zones installed
+		// The schedule was validated when it was set, but that agent may have had other time zones installed.
+		return time.Time{}
 	}
 	const everyHour = 1<<24 - 1
 	t = step(times, t.In(times.Location))
@@ -72,7 +75,8 @@ func (s Times) walk(t time.Time, step func(cron.ScheduleWithPrev, time.Time) tim
 	return t.UTC()
 }
 
-// isRepeatedLocalTime reports whether the clocks at t's place have shown its time of day before, because they were put back since.
+// isRepeatedLocalTime reports whether t is the second occurrence of its local time of day, because the clocks were put
+// back.
 func isRepeatedLocalTime(t time.Time) bool {
 	changed, _ := t.ZoneBounds()
 	if changed.IsZero() {

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Prefix begins the keys of all records of tombstones. They have at least three tokens, because every agent watches all such keys.
+// Prefix is the prefix of the bucket keys under which tombstones are stored. These keys have at least three tokens,
+// because every agent watches all keys of that form.
 const Prefix = "tombstones."
 
 const (
@@ -21,8 +22,9 @@ const (
 	tombstoneBytes = hashBytes + 8 + 8
 )
 
-// Mark identifies a message. The time can be left out if the tombstones are in the message's own stream: they are then lost together
-// with the end of that stream.
+// Mark identifies a stored message by its sequence and time. Time may be zero if the tombstones are stored in the same
+// stream as the message. If that stream loses its last messages and reuses sequences, it loses the later tombstones
+// too.
 type Mark struct {
 	Seq  uint64
 	Time time.Time
@@ -35,21 +37,22 @@ func (m Mark) nanoseconds() uint64 {
 	return uint64(m.Time.UnixNano())
 }
 
-// Name is what can be deleted: a subject, or a group of subjects.
+// Name identifies the target of a deletion, which is a subject or a group of subjects.
 type Name struct {
-	// Key is that of the record which has the name's tombstone.
+	// Key is the bucket key of the record that holds this name's tombstone.
 	Key  string
 	hash [hashBytes]byte
 }
 
-// NameIn returns a name within a table. The table's own name becomes part of a key.
+// NameIn returns the Name for a subject or a group of subjects in the given table of tombstones. table becomes part of
+// the bucket key, and name is only hashed.
 func NameIn(table, name string) Name {
 	sum := sha256.Sum256([]byte(name))
 	record := int(binary.BigEndian.Uint16(sum[hashBytes:])) % recordsPerTable
 	return Name{Key: Prefix + table + "." + strconv.Itoa(record), hash: [hashBytes]byte(sum[:hashBytes])}
 }
 
-// Covers reports whether a record says that a message of this name was deleted.
+// Covers reports whether record has a tombstone for this name that marks the message m as deleted.
 func (n Name) Covers(record []byte, m Mark) bool {
 	for tombstone := range slices.Chunk(record, tombstoneBytes) {
 		if n.matches(tombstone) {
@@ -64,8 +67,8 @@ func (n Name) matches(tombstone []byte) bool {
 	return len(tombstone) == tombstoneBytes && bytes.Equal(tombstone[:hashBytes], n.hash[:])
 }
 
-// Add returns a record with a tombstone for all messages of this name up to a mark. Unless grow is true, the result is no longer than
-// the record, so it is empty if the record is.
+// Add returns a copy of record with a tombstone for all messages of this name up to upTo. It drops the oldest tombstone
+// if the record is full. If grow is false, the result is no longer than record, so an empty record stays empty.
 func (n Name) Add(record []byte, upTo Mark, grow bool) []byte {
 	var next []byte
 	for tombstone := range slices.Chunk(record, tombstoneBytes) {

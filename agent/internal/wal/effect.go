@@ -1,39 +1,45 @@
 package wal
 
-// Kind says what an [Effect] asks for.
+// Kind is the type of action that an [Effect] requests.
 type Kind uint8
 
 // The kinds of effects.
 const (
-	// Gate announces a record whose operations are fixed. It is sent when the owner answers.
+	// Gate announces that the next record's operations are fixed. The log sends the record once the owner reports a
+	// result.
 	Gate Kind = iota + 1
-	// Append writes Data behind the record Seq. The result has the new record's sequence. Data is valid until the log's next call.
+	// Append writes Data as the successor of the record Seq. The result must have the new record's sequence. Data is
+	// valid until the next call to the log.
 	Append
-	// ReadNext reads the first record behind Seq from the stream's leader. The result has no Data when there is none.
+	// ReadNext reads the first record after Seq from the stream's leader. The result has no Data if there is no such
+	// record.
 	ReadNext
-	// ReadLast reads the last record in the same way. Err is set if the record under way has gone missing.
+	// ReadLast reads the journal's last record from the stream's leader. The effect's Err is set if the record in
+	// flight has gone missing.
 	ReadLast
 	// Trim removes the records before Seq.
 	Trim
-	// Create makes the journal's stream.
+	// Create creates the journal's stream.
 	Create
-	// Spill removes the finished messages Seqs from the queue's stream. That needs no room in a full store, makes some, and is
-	// as durable as the record would be.
+	// Spill deletes the finished messages Seqs from the queue's stream, when the store is too full to record them as
+	// finished. A deletion needs no space, frees some, and is as durable as the record would be.
 	Spill
-	// Salvage asks a candidate to recover the state and remove its finished messages, because there is no room for its first
-	// record. The log may then trim records that a recovery needs, so the candidate must keep that state.
+	// Salvage asks a candidate for leadership to recover the state and delete its finished messages, because there is
+	// no space for its first record. The log may then trim records that a recovery needs, so the candidate must keep
+	// the recovered state.
 	Salvage
 	// Pause waits before a retry. Err is the reason.
 	Pause
-	// Advance says that [Log.Stored] or [Log.Released] may have moved, and that another record can be flushed.
+	// Advance signals that [Log.Stored] or [Log.Released] may have increased, and that another record can be flushed.
 	Advance
-	// Warn reports damage in Err that the log is repairing.
+	// Warn reports damage to the journal that the log is repairing. Err describes the damage.
 	Warn
 	// Close ends the term, for the reason in Err. No effect follows.
 	Close
 )
 
-// Effect is something that the owner of a log must do. If it has an ID, the log needs its [Result].
+// Effect is an action that the owner of a log must carry out. If ID is not 0, the owner must pass a [Result] with that
+// ID to [Log.Step].
 type Effect struct {
 	Kind Kind
 	ID   uint64
@@ -43,7 +49,7 @@ type Effect struct {
 	Err  error
 }
 
-// Result is the outcome of an effect. The log ignores one that it no longer waits for.
+// Result is the outcome of the [Effect] with the same ID. The log ignores a result that it is no longer waiting for.
 type Result struct {
 	ID   uint64
 	Seq  uint64
@@ -51,7 +57,7 @@ type Result struct {
 	Err  error
 }
 
-// Next removes and returns the oldest effect.
+// Next removes and returns the oldest pending effect. ok is false if there is none.
 func (l *Log) Next() (e Effect, ok bool) {
 	if len(l.effects) == 0 {
 		return e, false
@@ -61,10 +67,10 @@ func (l *Log) Next() (e Effect, ok bool) {
 	return e, true
 }
 
-// emit asks for an effect that no phase waits for.
+// emit queues an effect for the owner, without changing the log's phase.
 func (l *Log) emit(e Effect) { l.effects = append(l.effects, e) }
 
-// await asks for an effect, and waits for its result in a phase.
+// await queues an effect for the owner, and enters the phase p until the effect's result arrives.
 func (l *Log) await(p phase, e Effect) {
 	l.awaited++
 	l.phase, e.ID = p, l.awaited

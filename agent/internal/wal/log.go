@@ -7,43 +7,44 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Config configures the log of one term.
+// Config configures the log for one leadership term.
 type Config struct {
 	Boot       string
 	Term       int64
-	Snapshot   int           // bytes of records between two snapshots, at least
-	Sync       time.Duration // how long the server may take to have a write on its disk
-	MaxPayload int           // of the server. It changes only with the connection, and so does the term.
+	Snapshot   int           // the usual minimum of record bytes between two snapshots
+	Sync       time.Duration // how long the server may take to sync a write to its disk
+	MaxPayload int           // the server's max_payload; it changes only on a reconnect, which also ends the term
 	Broken     Rules
 }
 
-// Rules are rules of the protocol. A test breaks one to see that its simulation notices.
+// Rules selects safety rules of the protocol to disable. Tests disable a rule to check that their simulation detects
+// the resulting failure.
 type Rules struct{ Resolve, Spill, Trim bool }
 
-// Ticket is a position among the operations of a log.
+// Ticket is a position in the log's sequence of operations: the number of operations added before that point.
 type Ticket uint64
 
-// phase is what a log waits for.
+// phase is the state of a [Log]. Each phase except idle and closed waits for the result of one effect.
 type phase uint8
 
 const (
 	idle       phase = iota
-	gated            // the owner's consent to send the record
-	verifying        // the journal's last record, before a write; see [Log.Doubt]
-	appending        // JetStream's answer to it
-	resolving        // the record behind the last confirmed one
-	checking         // the journal's last record
-	unresolved       // a pause, before resolving again
-	resending        // a pause, before the same record is sent again
-	backingOff       // a pause, before a new record is made
-	trimming         // a trim for room, before either of those
-	spilling         // the removal of finished messages
-	salvaging        // a candidate's recovery
-	creating         // a new stream
+	gated            // waiting for the owner's permission to send the record
+	verifying        // reading the journal's last record before a write; see [Log.Doubt]
+	appending        // waiting for JetStream to acknowledge the record
+	resolving        // reading the record after the last confirmed one
+	checking         // reading the journal's last record, because the write was not found
+	unresolved       // pausing before resolving again
+	resending        // pausing before the same record is sent again
+	backingOff       // pausing before a new record is built
+	trimming         // trimming the journal to free space, before either of those retries
+	spilling         // deleting finished messages
+	salvaging        // waiting for a candidate's recovery
+	creating         // creating a new stream
 	closed
 )
 
-// Log writes the journal for one term. It is not safe for several goroutines.
+// Log writes a queue's journal for one leadership term. It is not safe for concurrent use.
 type Log struct {
 	config   Config
 	state    *journal.State // nil until Open
@@ -53,45 +54,50 @@ type Log struct {
 	phase   phase
 	awaited uint64 // the ID of the effect that the phase waits for
 	effects []Effect
-	failure error // why the record under way is not stored yet
+	failure error // why the record in flight is not stored yet
 
-	// pending are the operations from stored on. One without a kind only forces a record.
+	// pending holds the operations that are not stored yet. An operation without a Kind only forces a record to be
+	// written.
 	pending  []journal.Op
 	stored   Ticket
 	released Ticket
 
-	last       uint64    // the last record that is known to be this leader's, or that it follows
-	author     author    // of that record
-	proven     time.Time // when that was sent
+	last       uint64    // this leader's last confirmed record or, before that, its predecessor's
+	author     author    // the author of the record last
+	proven     time.Time // when the record last was sent
 	mustVerify bool      // see [Log.Doubt]
 	inFlight   inFlightRecord
 	snapshot   snapshotState
 	space      spaceState
 }
 
-// author tells records with the same sequence apart. A journal that has lost its end gives sequences again.
+// author identifies the write that produced a record. A sequence alone is not enough, because a journal that has lost
+// its last records reuses their sequences.
 type author struct {
 	term int64
 	journal.Writing
 }
 
-// inFlightRecord is the record under way.
+// inFlightRecord is the record that is being written, with its encoding and the time at which it was sent.
 type inFlightRecord struct {
 	journal.Record
-	upTo Ticket // the operations that it stores
+	upTo Ticket // the position after the record's last operation
 	text []byte
 	sent time.Time
 }
 
-// New returns the log of a candidate that follows a head.
+// New returns a log for a candidate for leadership. Its first record will follow the journal's last record, which h
+// describes.
 func New(c Config, h Head) *Log {
 	l := &Log{config: c, last: h.Last, author: author{h.Term, h.Writing}, features: h.Features}
-	l.snapshot = snapshotState{from: h.From, intervalBytes: c.Snapshot, bytesSince: c.Snapshot / 2} // a snapshot before long keeps the next recovery short
+	// Take the first snapshot early, to keep the next recovery short.
+	l.snapshot = snapshotState{from: h.From, intervalBytes: c.Snapshot, bytesSince: c.Snapshot / 2}
 	l.space.budget = budgetFor(c.MaxPayload)
 	return l
 }
 
-// Lead writes the first record of the term. The candidate has won when [Log.Proven] is set.
+// Lead writes the first record of the term, which claims leadership for agent. The candidate has won once [Log.Proven]
+// is not zero.
 func (l *Log) Lead(now time.Time, agent string) {
 	l.now = now
 	l.newRecord()
@@ -99,53 +105,58 @@ func (l *Log) Lead(now time.Time, agent string) {
 	l.send()
 }
 
-// Open begins to write the operations of a recovered state. The owner applies each one to it before adding it, and adds all that it
-// has applied before it calls [Log.Flush].
+// Open gives the log the recovered state, and allows it to write operations. The owner must apply each operation to
+// state before it calls [Log.Add], and must add all applied operations before it calls [Log.Flush]. Otherwise a
+// snapshot would not match the records.
 func (l *Log) Open(state *journal.State) { l.state = state }
 
-// Add queues operations for the next records. It copies them.
+// Add queues copies of the operations, to be written in the next records.
 func (l *Log) Add(ops ...journal.Op) { l.pending = append(l.pending, ops...) }
 
-// Force queues a record even if there is nothing to say: only a write proves that this leader still leads.
+// Force queues a record even if there are no operations to write. Only a successful write proves that this agent is
+// still the leader.
 func (l *Log) Force() { l.Add(journal.Op{}) }
 
-// Added returns the position behind everything that was added or forced.
+// Added returns the position after the last operation that was added or forced.
 func (l *Log) Added() Ticket { return l.stored + Ticket(len(l.pending)) }
 
 // Stored returns the position up to which JetStream has confirmed the operations.
 func (l *Log) Stored() Ticket { return l.stored }
 
-// Released returns the position up to which operations may take effect. It is ahead of [Log.Stored] only while the store is full.
+// Released returns the position up to which operations may take effect. It is ahead of [Log.Stored] only while the
+// server's store is full.
 func (l *Log) Released() Ticket { return l.released }
 
 // Last returns the sequence of the last confirmed record.
 func (l *Log) Last() uint64 { return l.last }
 
-// Proven returns when the last confirmed record was sent: nobody else led before that. It is zero for a candidate.
+// Proven returns the time at which the last confirmed record was sent. No other agent can have taken over before that
+// time. It is zero until the term's first record is confirmed.
 func (l *Log) Proven() time.Time { return l.proven }
 
 // Failure returns why the latest record is not stored yet, or nil.
 func (l *Log) Failure() error { return l.failure }
 
-// Features returns the features that records name.
+// Features returns the journal features that the log declares in each record.
 func (l *Log) Features() journal.Features { return l.features }
 
-// Use changes the features. A snapshot follows: it holds what a new feature has not written so far, and it frees recovery from
-// records that required an old one.
+// Use sets the journal features that records declare, and requests a snapshot if they have changed. The snapshot stores
+// the state of a newly enabled feature, and lets recovery skip the records that required a disabled one.
 func (l *Log) Use(f journal.Features) {
-	l.features.Required = l.features.Required || f.Required // that alone needs none
+	l.features.Required = l.features.Required || f.Required // this change alone needs no snapshot
 	if !f.Equal(l.features) {
 		l.features = f
 		l.RequestSnapshot()
 	}
 }
 
-// Due reports whether [Log.Flush] would begin a record.
+// Due reports whether [Log.Flush] would start to write a record now.
 func (l *Log) Due() bool {
 	return l.phase == idle && l.state != nil && (len(l.pending) > 0 || l.snapshot.encoder != nil || l.snapshot.wanted && l.maySnapshot())
 }
 
-// Flush begins a record with as many pending operations as fit, unless one is under way.
+// Flush starts to write a record with as many pending operations as fit. It does nothing if a record is already in
+// flight, or if there is nothing to write.
 func (l *Log) Flush(now time.Time) {
 	l.now = now
 	if !l.Due() {
@@ -182,11 +193,13 @@ func (l *Log) send() {
 	l.await(appending, Effect{Kind: Append, Seq: l.last, Data: f.text})
 }
 
-// Doubt says that the server may have restarted unnoticed. JetStream compares only sequences, so the log reads the journal's last record
-// before it writes again.
+// Doubt tells the log that the server may have restarted unnoticed and lost records. JetStream checks only the sequence
+// of a record's predecessor, and sequences can be reused. So the log verifies the journal's last record before its next
+// write.
 func (l *Log) Doubt() { l.mustVerify = true }
 
-// Tick stops waiting for an answer that is older than patience, and looks for the record instead.
+// Tick checks whether the write in flight has gone unanswered for timeout. If so, the log reads the journal to find out
+// whether the record was stored.
 func (l *Log) Tick(now time.Time, timeout time.Duration) {
 	l.now = now
 	if l.phase == appending && now.Sub(l.inFlight.sent) >= timeout {
@@ -194,7 +207,8 @@ func (l *Log) Tick(now time.Time, timeout time.Duration) {
 	}
 }
 
-// Step takes the result of an effect.
+// Step processes the result of an effect, and moves the log to its next phase. It ignores a result that the log is no
+// longer waiting for.
 func (l *Log) Step(now time.Time, r Result) {
 	if r.ID == scrubID {
 		l.handleScrub(r)
@@ -230,6 +244,8 @@ func (l *Log) Step(now time.Time, r Result) {
 	}
 }
 
+// handleAppend processes the result of a write. An error that does not prove that nothing was written leaves the
+// outcome unknown, so the log reads the journal before it decides anything.
 func (l *Log) handleAppend(r Result) {
 	l.failure = r.Err
 	switch {
@@ -248,16 +264,17 @@ func (l *Log) handleAppend(r Result) {
 	}
 }
 
-// maxReusedOps is the capacity of an empty list of pending operations that is worth keeping.
+// maxReusedOps is the largest capacity at which the slice of pending operations is reused.
 const maxReusedOps = 4096
 
-// confirm notes that the record under way is stored.
+// confirm records that JetStream has stored the record in flight under seq. It removes the record's operations from the
+// pending list, and lets them take effect.
 func (l *Log) confirm(seq uint64) {
 	f := &l.inFlight
 	l.last, l.author, l.proven, l.failure = seq, author{f.Term, f.Writing}, f.sent, nil
 	done := int(f.upTo - l.stored)
 	switch rest := l.pending[done:]; {
-	case len(rest) > maxReusedOps: // copying a flood after each record would be quadratic
+	case len(rest) > maxReusedOps: // copying a long list after each record would take quadratic time
 		l.pending = rest
 	case cap(l.pending) > maxReusedOps:
 		l.pending = append([]journal.Op(nil), rest...)

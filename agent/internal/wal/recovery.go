@@ -7,16 +7,18 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// Head is what the last record of a journal tells a candidate. The zero value is that of an empty journal.
+// Head summarizes a journal's last record for an agent that wants to become leader. The zero value describes an empty
+// journal.
 type Head struct {
-	Last     uint64 // its sequence
-	From     uint64 // where recovery begins; 0 is the oldest record
-	Term     int64  // 0: nobody has led
+	Last     uint64 // the record's sequence
+	From     uint64 // the record at which recovery starts; 0 means the oldest record
+	Term     int64  // 0 if the queue has never had a leader
 	Features journal.Features
 	Writing  journal.Writing
 }
 
-// ReadHead decodes the last record; data is nil when there is none.
+// ReadHead decodes the journal's last record, which has the sequence seq. If the journal is empty, data is nil and the
+// result is the zero Head.
 func ReadHead(seq uint64, data []byte) (Head, error) {
 	if data == nil {
 		return Head{}, nil
@@ -31,51 +33,56 @@ func ReadHead(seq uint64, data []byte) (Head, error) {
 		h.From = seq
 	case p != nil && p.Number == p.Of:
 		h.From = p.First
-	case h.From > seq: // of an earlier stream
+	case h.From > seq: // From refers to an earlier stream
 		h.From = 0
 	}
 	return h, nil
 }
 
-// Recovery adds up the records of a journal as they are read. It tolerates missing records: a message that the journal has forgotten
-// counts as waiting.
+// Recovery rebuilds a queue's state by replaying the journal's records as they are read. It tolerates missing records:
+// a job that the journal has forgotten counts as waiting.
 type Recovery struct {
 	replay *journal.Replayer
 	next   uint64
 	gap    bool
 }
 
-// Recover begins with the record from; 0 is the oldest one.
+// Recover returns a Recovery that starts at the record with the sequence from. 0 means the oldest record.
 func Recover(from uint64) *Recovery { return &Recovery{replay: journal.NewReplayer(), next: from} }
 
-// Next returns the sequence to read on from.
+// Next returns the sequence from which the caller should continue to read the journal.
 func (r *Recovery) Next() uint64 { return r.next }
 
-// Add takes the next record that the journal has.
+// Add decodes and replays the next stored record. If records are missing before it, Add first discards the state that
+// was replayed so far.
 func (r *Recovery) Add(seq uint64, data []byte) error {
 	record, err := journal.Decode(data)
 	if err != nil {
 		return fmt.Errorf("journal record %d: %w", seq, err)
 	}
-	if r.next > 0 && seq > r.next { // the missing records may have revoked anything that the earlier ones say
+	// The missing records may have reversed anything that the earlier records say.
+	if r.next > 0 && seq > r.next {
 		r.replay, r.gap = journal.NewReplayer(), true
 	}
 	r.next = seq + 1
 	return r.replay.Add(journal.Entry{Seq: seq, Record: record})
 }
 
-// Damaged reports whether records are missing that no later snapshot makes up for.
+// Damaged reports whether the journal is missing records, and has no later snapshot that replaces them.
 func (r *Recovery) Damaged() bool { return r.gap && !r.replay.HasSnapshot() }
 
-// State ends the recovery.
+// State ends the recovery and returns the rebuilt state. If the replay had no snapshot, it first corrects the parts of
+// the state that are only valid with a complete history.
 func (r *Recovery) State() *journal.State {
 	s := r.replay.State()
 	if r.replay.HasSnapshot() {
 		return s
 	}
-	// A Begin lets the reader skip messages that are running or backing off, so it is safe only if all of those are known.
+	// An entry of Begins lets the reader skip jobs that are running or backing off, so it is safe only if all those
+	// jobs are known.
 	clear(s.Begins)
-	// An ack without its hand-out has no subject to be counted under. Such messages go before the stream is listed.
+	// A finished job whose delivery record is missing has no subject to be counted under. Such messages are deleted
+	// before the stream is listed.
 	clean := journal.Op{Kind: journal.Clean, Seq: s.Cleaning.Seq, Line: s.Cleaning.Line, Seqs: slices.Clone(s.Cleaning.Seqs)}
 	for seq, m := range s.Remains.All() {
 		if m.Line == "" {

@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// verifyAndSend sends the record under way, unless its predecessor has to be read first.
+// verifyAndSend sends the record in flight. After a call of [Log.Doubt], it first reads the journal's last record, to
+// verify that this is still the expected predecessor.
 func (l *Log) verifyAndSend() {
 	if !l.mustVerify {
 		l.send()
@@ -25,10 +26,11 @@ func (l *Log) handleVerify(r Result) {
 	}
 }
 
-// isPredecessor reports whether a record is the one that the log is to write behind.
+// isPredecessor reports whether r holds the record that the next write must follow. Both the sequence and the author
+// must match, because sequences can be reused.
 func (l *Log) isPredecessor(r Result) bool { return r.Seq == l.last && authorOf(r) == l.author }
 
-// authorOf returns the zero author if there is no record.
+// authorOf returns the author of the record in r, or the zero value if r has no valid record.
 func authorOf(r Result) author {
 	found, err := journal.Decode(r.Data)
 	if err != nil {
@@ -37,10 +39,13 @@ func authorOf(r Result) author {
 	return author{found.Term, found.Writing}
 }
 
-// resolve finds out whether the record under way was stored. A refusal proves nothing: JetStream also refuses a record that it has
-// stored before.
+// resolve starts a read to find out whether the record in flight was stored. A refusal proves nothing: JetStream also
+// refuses a record that it has stored before.
 func (l *Log) resolve() { l.await(resolving, Effect{Kind: ReadNext, Seq: l.last}) }
 
+// handleResolve examines the record that follows the last confirmed one. If it is the record in flight, the write
+// succeeded. If another leader wrote it, the log closes. If there is no such record, the log reads the journal's last
+// record to find out why.
 func (l *Log) handleResolve(r Result) {
 	if l.handleReadError(r.Err) {
 		return
@@ -56,13 +61,16 @@ func (l *Log) handleResolve(r Result) {
 	}
 }
 
-// handleCheck decides what to do about a record that did not arrive.
+// handleCheck examines the journal's last record after a write was not found. If the journal is unchanged, it retries
+// the write. If the journal was purged, it rewrites the whole state. If the journal has lost its end or has a new
+// leader, it closes the log.
 func (l *Log) handleCheck(r Result) {
 	if l.handleReadError(r.Err) {
 		return
 	}
 	found, err := journal.Decode(r.Data)
-	leaderless := r.Data == nil || err == nil && found.Term == 0 // an agent that starts writes such records into an empty journal
+	// An agent that starts writes records without a term into an empty journal.
+	leaderless := r.Data == nil || err == nil && found.Term == 0
 	switch {
 	case l.isPredecessor(r):
 		l.pause(resending)
@@ -73,11 +81,13 @@ func (l *Log) handleCheck(r Result) {
 		l.close(ErrLostEnd)
 	case err == nil && found.Term != l.config.Term:
 		l.close(ErrDeposed)
-	default: // it has arrived between the two reads
+	default: // the record was stored between the two reads
 		l.pause(unresolved)
 	}
 }
 
+// handleReadError reports whether a read of the journal has failed. If so, it recreates the journal, closes the log or
+// schedules a retry, depending on err.
 func (l *Log) handleReadError(err error) bool {
 	switch {
 	case err == nil:
@@ -93,7 +103,8 @@ func (l *Log) handleReadError(err error) bool {
 	return true
 }
 
-// recreate makes a deleted journal again.
+// recreate asks the owner to create the journal's stream again after it was deleted. A candidate has no state to
+// restore, so its log closes instead.
 func (l *Log) recreate() {
 	if l.state == nil {
 		l.close(errNoStream)
@@ -111,7 +122,8 @@ func (l *Log) handleCreate(r Result) {
 	l.rewrite(Result{})
 }
 
-// rewrite begins again behind a record, with the whole state. The operations of the abandoned record are still pending.
+// rewrite restarts the journal after the record last, with a snapshot of the whole state. No operation is lost, because
+// those of the abandoned record are still pending.
 func (l *Log) rewrite(last Result) {
 	l.last, l.author, l.space.trimmed = last.Seq, authorOf(last), 0
 	l.markSnapshotLost()
@@ -119,8 +131,9 @@ func (l *Log) rewrite(last Result) {
 	l.advance()
 }
 
-// Anchor returns the oldest record that a recovery needs, or 0 while that is not known. A purge that spares the last record refuses
-// no write, and an idle leader attempts none, so the owner looks for the anchor now and then and calls [Log.Missing].
+// Anchor returns the sequence of the oldest record that a recovery needs, or 0 if that is unknown. The owner should
+// check periodically that this record exists, and call [Log.Missing] if it does not. Writes cannot detect every purge:
+// a purge that keeps the last record fails no write, and an idle leader attempts none.
 func (l *Log) Anchor() uint64 {
 	if l.snapshot.lost {
 		return 0
@@ -128,7 +141,8 @@ func (l *Log) Anchor() uint64 {
 	return l.snapshot.from
 }
 
-// Missing reports that the journal no longer has an anchor.
+// Missing tells the log that the record anchor, which [Log.Anchor] returned, is no longer in the journal. The log
+// requests a new snapshot, unless the anchor has changed since.
 func (l *Log) Missing(anchor uint64) {
 	if anchor == l.Anchor() {
 		l.emit(Effect{Kind: Warn, Err: errPurged})

@@ -9,50 +9,55 @@ import (
 )
 
 const (
-	// maxRecoveryRecords is how many records a new leader should have to read at most: nobody is served meanwhile.
+	// maxRecoveryRecords is the number of records after which a snapshot is due. It limits how much a new leader must
+	// read, during which no job is delivered.
 	maxRecoveryRecords = 1000
-	// AnchorBytes bounds the first part of a snapshot, which is read again and again: see [Log.Anchor].
+	// AnchorBytes limits the size of a snapshot's first part, because the leader reads that record repeatedly; see
+	// [Log.Anchor].
 	AnchorBytes = 2 << 10
-	// scrubID is the ID of a scrub's trim. No phase waits for it, so records are written meanwhile.
+	// scrubID is the effect ID of the trim that [Log.Scrub] requests. No phase waits for its result, so writes continue
+	// during the trim.
 	scrubID = math.MaxUint64
 )
 
-// snapshotState is the snapshot that recovery begins with, and the next one.
+// snapshotState tracks the latest complete snapshot, at which recovery starts, and the progress of the next snapshot.
 type snapshotState struct {
-	from uint64         // its first record
-	lost bool           // the journal no longer has it
-	size int            // its bytes
+	from uint64         // the first record of the latest complete snapshot
+	lost bool           // the journal no longer has that snapshot
+	size int            // the snapshot's size in bytes
 	kept []keptSnapshot // the complete snapshots of this term, the oldest first
 
-	bytesSince    int // bytes of records after it
-	recordsSince  int // their number
-	intervalBytes int // bytes of records that call for the next one
+	bytesSince    int // the bytes of records written since the snapshot
+	recordsSince  int // the number of records written since the snapshot
+	intervalBytes int // the bytes of records after which the next snapshot is due
 	wanted        bool
 	final         bool // the term is ending
-	scrubNext     bool // see Log.Scrub: the next snapshot that begins
-	scrubCurrent  bool // the one being written
+	scrubNext     bool // the next snapshot triggers a scrub; see Log.Scrub
+	scrubCurrent  bool // the snapshot being written triggers a scrub
 
 	scrubFailed bool // a scrub's trim has failed, and no record was stored since
 
-	encoder *journal.Encoder // of the snapshot being written; nil: none
-	parts   int              // stored so far
+	encoder *journal.Encoder // encodes the snapshot being written; nil if there is none
+	parts   int              // how many of its parts are stored
 	first   uint64           // the record of its first part
 }
 
+// keptSnapshot describes a complete snapshot that is still in the journal.
 type keptSnapshot struct {
 	first  uint64
 	at     time.Time
-	scrubs bool // nothing before it is to stay, not even as a reserve
+	scrubs bool // all earlier records must be removed, including spare snapshots
 }
 
-// RequestSnapshot has a snapshot written soon.
+// RequestSnapshot asks the log to write a snapshot as soon as it can.
 func (l *Log) RequestSnapshot() { l.snapshot.wanted = true }
 
-// Scrub has all records so far removed, as soon as a snapshot that follows them is surely on the server's disk. That takes twice
-// [Config.Sync], and a call of [Log.Tidy] afterwards.
+// Scrub requests the removal of all records written so far. The log first writes a new snapshot, and waits twice
+// [Config.Sync] until that is certainly on the server's disk. The next call of [Log.Tidy] then removes the records.
 func (l *Log) Scrub() { l.snapshot.wanted, l.snapshot.scrubNext = true, true }
 
-// Tidy carries out a scrub whose time has come.
+// Tidy trims the records that [Log.Scrub] asked to remove, once the snapshot that replaces them is certainly on the
+// server's disk.
 func (l *Log) Tidy(now time.Time) {
 	b := &l.snapshot
 	for i, s := range slices.Backward(b.kept) {
@@ -65,8 +70,8 @@ func (l *Log) Tidy(now time.Time) {
 	}
 }
 
-// handleScrub takes the result of a scrub's trim. After a failure, a record comes first: that proves that the journal is still the same
-// one, and the trim would empty an older one.
+// handleScrub processes the result of the trim that [Log.Scrub] requested. After a failure, it forces a write before
+// the trim is retried. The write proves that the journal is still the same stream; the trim would empty an older one.
 func (l *Log) handleScrub(r Result) {
 	if r.Err != nil {
 		l.snapshot.scrubFailed = true
@@ -74,7 +79,8 @@ func (l *Log) handleScrub(r Result) {
 	}
 }
 
-// Seal forces a last record, with the whole state if that fits, so that the next leader has little to read.
+// Seal forces a final record for this term, so that the next leader has little to replay. The record contains a
+// complete snapshot if that fits.
 func (l *Log) Seal() {
 	l.snapshot.wanted, l.snapshot.final = true, true
 	l.Force()
@@ -82,8 +88,9 @@ func (l *Log) Seal() {
 
 func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.space.retryAt) }
 
-// nextPart returns the part of a snapshot that goes with the record being made. A snapshot begins only with a record that leaves no
-// operation pending, because the state already contains them all.
+// nextPart returns the snapshot part to include in the record being built, or nil. It starts a new snapshot if one is
+// due. A snapshot starts only in a record that includes all pending operations, because the state already reflects all
+// of them.
 func (l *Log) nextPart() *journal.Part {
 	b, size := &l.snapshot, l.partBytes()
 	if b.encoder == nil {
@@ -94,7 +101,8 @@ func (l *Log) nextPart() *journal.Part {
 		b.encoder, b.wanted = l.state.Snapshot(), false
 		b.scrubCurrent, b.scrubNext = b.scrubCurrent || b.scrubNext, false
 		b.parts, b.first, b.size, b.bytesSince, b.recordsSince = 0, 0, 0, 0, 0
-		if !b.final && !b.lost { // else one record is better than two
+		// Keep the first part small, except in a final or a repair snapshot, where one record is better than two.
+		if !b.final && !b.lost {
 			size = min(size, AnchorBytes)
 		}
 	}
@@ -107,10 +115,11 @@ func (l *Log) nextPart() *journal.Part {
 	return p
 }
 
-// trackSnapshotProgress accounts for the confirmed record.
+// trackSnapshotProgress updates the snapshot counters after a record was stored. If the record completes a snapshot,
+// recovery starts there from now on, and older records are trimmed.
 func (l *Log) trackSnapshotProgress() {
 	b, p := &l.snapshot, l.inFlight.Part
-	if b.scrubFailed && len(b.kept) > 0 { // none of them is older than the scrub's snapshot
+	if b.scrubFailed && len(b.kept) > 0 { // no kept snapshot is older than the scrub's snapshot
 		b.kept[0].scrubs, b.scrubFailed = true, false
 	}
 	if p == nil {
@@ -133,8 +142,8 @@ func (l *Log) trackSnapshotProgress() {
 	l.trim()
 }
 
-// trim removes the records that no recovery needs. It keeps the newest snapshot that is surely on the server's disk, and the one
-// before as a reserve that a candidate can give up in a full store.
+// trim removes the records that no recovery needs. It keeps the newest snapshot that is certainly on the server's disk.
+// It also keeps the snapshot before that as reserved space, which a candidate can free if the store is full.
 func (l *Log) trim() {
 	b := &l.snapshot
 	b.kept = append(b.kept, keptSnapshot{b.from, l.now, b.scrubCurrent})
@@ -151,7 +160,8 @@ func (l *Log) trim() {
 	}
 }
 
-// abandonSnapshot gives up the snapshot being written, because one of its parts will not be stored.
+// abandonSnapshot discards the snapshot being written and requests a new one. Call it when one of the snapshot's parts
+// will not be stored.
 func (l *Log) abandonSnapshot() {
 	if b := &l.snapshot; b.encoder != nil {
 		b.encoder.Close()
@@ -159,8 +169,9 @@ func (l *Log) abandonSnapshot() {
 	}
 }
 
-// markSnapshotLost notes that the journal no longer adds up to the state. Records keep naming the lost snapshot until a new one is complete,
-// which tells a successor that something is missing.
+// markSnapshotLost records that the journal no longer suffices to rebuild the state, and requests a new snapshot. Until
+// that is complete, records keep pointing to the lost snapshot, so that the next leader can tell that records are
+// missing.
 func (l *Log) markSnapshotLost() {
 	l.abandonSnapshot()
 	l.snapshot.lost, l.snapshot.wanted, l.snapshot.kept = true, true, nil

@@ -8,55 +8,64 @@ import (
 )
 
 const (
-	// The bounds of a record's operations and part together, in bytes.
+	// The upper and lower bound on the bytes that a record may use for its operations and its snapshot part together.
 	maxBudget = 512 << 10
 	minBudget = 512
-	// envelopeBytes covers the other fields of a record, its headers, and the JSON that JetStream wraps it in.
+	// envelopeBytes is the space reserved for a record's other fields, its headers, and the JSON that JetStream wraps
+	// around it.
 	envelopeBytes = 2 << 10
-	// refusalsBeforeTrim is how often a full store refuses a record before the snapshots in reserve are given up.
+	// refusalsBeforeTrim is how many times a full store may refuse a record before the log deletes its older snapshots
+	// to free space.
 	refusalsBeforeTrim = 16
-	// snapshotRetry is the pause after a snapshot has not fitted into an emptied journal.
+	// snapshotRetry is how long the log waits before it retries a snapshot that did not fit even into an emptied
+	// journal.
 	snapshotRetry = 15 * time.Second
-	// For lowSpacePeriod after a full store has refused a record, lowSpaceSnapshotBytes of records call for a snapshot. Otherwise the journal would take
-	// all the room that finished jobs free, and leave none for delayed jobs to enter the queue.
+	// For lowSpacePeriod after a full store has refused a record, the log takes a snapshot after only
+	// lowSpaceSnapshotBytes of records. Otherwise the journal would use all the space that finished jobs free, and
+	// leave none for delayed jobs to enter the queue.
 	lowSpacePeriod        = 10 * time.Second
 	lowSpaceSnapshotBytes = 8 << 10
 )
 
-// spaceState is what a log has learnt about the space that it has.
+// spaceState tracks the size limit of records, and the log's attempts to free space after a write was refused for lack
+// of it.
 type spaceState struct {
 	budget     int
-	refusals   int       // by a full store, in a row
-	refusedAt  time.Time // when the latest of those was
-	spill      Ticket    // the operations that the Spill under way releases
-	trimmed    uint64    // the records before it were given up for room
-	afterTrim  phase     // what follows the trim under way: resending or resting
+	refusals   int       // consecutive refusals by a full store
+	refusedAt  time.Time // the time of the latest such refusal
+	spill      Ticket    // the position that the Spill in flight will release
+	trimmed    uint64    // the records before this sequence were trimmed to free space
+	afterTrim  phase     // the phase after the trim in flight: resending or backingOff
 	trimFailed bool      // the latest trim has failed
-	retryAt    time.Time // of a snapshot that did not fit; zero when the last one did
+	retryAt    time.Time // when to retry a snapshot that did not fit; zero if the last one did
 }
 
-// budgetFor leaves room for base64, in which JetStream returns records: a leaf node drops its link over an answer beyond max_payload.
+// budgetFor returns how many bytes of content a record may have, given the server's max_payload. It allows for base64,
+// in which JetStream returns records, because a leaf node drops its connection if a response exceeds max_payload.
 func budgetFor(maxPayload int) int {
 	return min(max(maxPayload/10*7-envelopeBytes, minBudget), maxBudget)
 }
 
-// OpBytes returns the room for operations in one record, by [journal.Op.Size]. No single operation should be larger.
+// OpBytes returns how many bytes of operations fit into one record, as measured by [journal.Op.Size]. No single
+// operation should be larger.
 func (l *Log) OpBytes() int { return l.space.budget / 2 }
 
-// partBytes is half of the rest, because quoting can double a part.
+// partBytes returns the largest snapshot part that fits into one record. That is half of the space that operations
+// leave, because quoting can double a part's size.
 func (l *Log) partBytes() int { return l.space.budget / 4 }
 
-// StoreFull reports whether the server had no room for the latest record.
+// StoreFull reports whether the server refused the latest record because its store was full.
 func (l *Log) StoreFull() bool { return l.space.refusals > 0 }
 
-// wasRecentlyFull reports whether the store was full a moment ago.
+// wasRecentlyFull reports whether a full store has refused a record within the last lowSpacePeriod.
 func (l *Log) wasRecentlyFull() bool { return l.now.Sub(l.space.refusedAt) < lowSpacePeriod }
 
-// TooSmall reports whether the journal's limit is below the size of a snapshot. The log goes on, and its fence holds, but a successor
-// could recover only the latest records.
+// TooSmall reports whether the journal's size limit is too small for a snapshot. The log keeps working, and still
+// prevents a second leader from writing. However, the next leader could recover only the latest records.
 func (l *Log) TooSmall() bool { return !l.space.retryAt.IsZero() }
 
-// freeSpace handles a record that was refused for its size.
+// freeSpace handles a record that was refused because it was too large, or because the store or the journal was full.
+// Depending on the cause, it deletes finished messages, trims the journal, or reduces the record size.
 func (l *Log) freeSpace() {
 	switch {
 	case l.config.Broken.Spill:
@@ -72,7 +81,9 @@ func (l *Log) freeSpace() {
 	}
 }
 
-// trimAtLimit trims a journal that is at its limit: first what precedes the latest snapshot, then everything but the fence.
+// trimAtLimit trims a journal that has reached its size limit. The first attempt removes the records before the latest
+// snapshot. The next removes all but the last record, which must stay so that a deposed leader's writes are still
+// refused.
 func (l *Log) trimAtLimit() {
 	b := &l.snapshot
 	if l.space.trimmed < b.from && !b.lost {
@@ -94,7 +105,8 @@ func (l *Log) trimForSpace(then phase, before uint64) {
 	l.await(trimming, Effect{Kind: Trim, Seq: before})
 }
 
-// handleTrim goes on after a trim for room. One that failed is repeated at the next refusal: it does not show that more has to go.
+// handleTrim resumes writing after a trim that was meant to free space. If the trim failed, the next refused write
+// repeats the same trim, because a failure does not show that more records must be removed.
 func (l *Log) handleTrim(r Result) {
 	switch l.space.trimFailed = r.Err != nil; {
 	case l.space.trimFailed:
@@ -107,7 +119,8 @@ func (l *Log) handleTrim(r Result) {
 	}
 }
 
-// shrinkRecords makes smaller records from now on. The next refusal trims again.
+// shrinkRecords halves the size limit of future records, and abandons the current record and snapshot. If a write is
+// refused again, the journal is trimmed again.
 func (l *Log) shrinkRecords() {
 	l.space.budget = max(l.space.budget/2, minBudget)
 	l.space.trimmed = 0
@@ -115,7 +128,8 @@ func (l *Log) shrinkRecords() {
 	l.pause(backingOff)
 }
 
-// handleSalvage makes room for a candidate's first record, and sends that at once: publishers want the room as well.
+// handleSalvage trims the journal to make space for a candidate's first record, after the candidate has recovered the
+// state. The record is sent right after the trim, because publishers compete for the freed space.
 func (l *Log) handleSalvage() {
 	switch {
 	case l.space.trimmed < l.snapshot.from:
@@ -128,12 +142,15 @@ func (l *Log) handleSalvage() {
 	}
 }
 
-// spill handles a full store. The record's place was right, so this agent still leads. It spills all pending operations, also those
-// beyond the record: any of them may be the one that makes room.
+// spill handles a write that a full store refused. It asks the owner to delete the messages of finished jobs, after
+// which the pending operations may take effect without being stored.
+//
+// This agent is still the leader, because the refusal shows that the record's position was right. All pending
+// operations are included, even those beyond the refused record, because any of them may free the needed space.
 func (l *Log) spill() {
 	l.space.refusals++
 	l.space.refusedAt = l.now
-	if b := &l.snapshot; l.space.refusals%refusalsBeforeTrim == 0 && len(b.kept) > 1 { // the journal itself may fill the store
+	if b := &l.snapshot; l.space.refusals%refusalsBeforeTrim == 0 && len(b.kept) > 1 { // the journal itself may be what fills the store
 		b.kept = b.kept[len(b.kept)-1:]
 		l.emit(Effect{Kind: Trim, Seq: b.from})
 	}
@@ -147,6 +164,8 @@ func (l *Log) spill() {
 	l.await(spilling, Effect{Kind: Spill, Seqs: finished})
 }
 
+// handleSpill lets the pending operations take effect once their finished messages have been deleted, and schedules
+// another attempt to store them.
 func (l *Log) handleSpill(r Result) {
 	if r.Err != nil {
 		l.pause(resending)
@@ -155,7 +174,7 @@ func (l *Log) handleSpill(r Result) {
 	l.released = l.space.spill
 	l.abandonSnapshot()
 	if len(l.pending) == 0 {
-		l.Force() // only a record finds out that there is room again
+		l.Force() // only a write can detect that there is space again
 	}
 	l.pause(backingOff)
 	l.emit(Effect{Kind: Advance})
