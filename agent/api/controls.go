@@ -2,89 +2,90 @@ package api
 
 import "time"
 
-// Said names the agent through which something was set last, and the time by that agent's clock.
+// Said records which agent last changed a setting, such as a pause or a weight, and when. The time is from that agent's
+// clock.
 type Said struct {
 	Agent string    `json:"agent,omitempty"`
 	At    time.Time `json:"at,omitzero"`
 }
 
-// Paused is the answer to a pause or a resume.
+// Paused is the response to a request to pause or resume a queue or a tenant.
 type Paused struct {
 	Queue  string  `json:"queue"`
-	Key    *string `json:"key,omitempty"` // nil: the whole queue; "" are the messages without a key
+	Key    *string `json:"key,omitempty"` // nil for the whole queue; "" for the jobs without a key
 	Paused bool    `json:"paused"`
-	// Unsnoozed says that a resume has ended a snooze. Note says why it could not look for one.
+	// Unsnoozed is true if a resume has also ended a snooze. If the agent could not check for a snooze, Note says why.
 	Unsnoozed bool   `json:"unsnoozed,omitempty"`
 	Note      string `json:"note,omitempty"`
 	Said
 }
 
-// Where the weight of a key comes from, by rank.
+// The sources of a tenant's weight, from the highest precedence to the lowest.
 const (
 	WeightOverride = "override" // set by an operator
-	WeightConfig   = "config"   // the definition in force
-	WeightPlan     = "plan"     // the tenant's plan
-	WeightMessages = "messages" // each message's own, else 1
+	WeightConfig   = "config"   // set in the queue's current definition
+	WeightPlan     = "plan"     // set by the tenant's plan
+	WeightMessages = "messages" // set by each job, with a default of 1
 )
 
-// KeyWeight is the weight of one key: what counts for the messages that wait.
+// KeyWeight reports the weight that applies to a tenant's waiting jobs, and where that weight comes from.
 type KeyWeight struct {
 	Queue  string  `json:"queue"`
 	Key    string  `json:"key"`
 	Weight float64 `json:"weight"`
 	From   string  `json:"weight_from"`
-	Plan   string  `json:"plan,omitempty"` // of the tenant
-	Said           // of an override
+	Plan   string  `json:"plan,omitempty"` // the tenant's plan
+	Said           // set only for an override
 }
 
-// Purged is the answer to a purge.
+// Purged is the response to a request to purge waiting jobs.
 type Purged struct {
 	Queue   string  `json:"queue"`
-	Key     *string `json:"key,omitempty"` // nil: of all keys
+	Key     *string `json:"key,omitempty"` // nil if the purge covered all tenants
 	Removed int     `json:"removed"`
-	Until   uint64  `json:"until"` // the newest sequence that was to be removed
-	More    bool    `json:"more"`  // max ended it: there may be more to remove
+	Until   uint64  `json:"until"` // the newest sequence that the purge covers
+	More    bool    `json:"more"`  // the purge stopped at max, so more jobs may remain
 }
 
-// CancelRequest says which messages to cancel: one of ID and Seq, or all of a tenant.
+// CancelRequest selects the jobs to cancel: by ID, by Seq, or all jobs of the tenant Key.
 type CancelRequest struct {
 	ID  string  `json:"id,omitempty"`
 	Seq uint64  `json:"seq,omitempty"`
-	Key *string `json:"key,omitempty"` // with ID: only this tenant's
-	// Max and Until are for clients that show progress while they cancel a whole tenant: cancel at most Max jobs (0: all), and
-	// repeat with the answer's Until while it says More.
+	Key *string `json:"key,omitempty"` // with ID, cancel only this tenant's jobs
+	// Max and Until let a client show progress while it cancels all of a tenant's jobs. Max limits the jobs that one
+	// call cancels, and 0 means no limit. While the response has More set, repeat the call with the response's Until.
 	Max   int    `json:"max,omitempty"`
 	Until uint64 `json:"until,omitempty"`
 }
 
-// Cancelled is the answer to a cancellation.
+// Cancelled is the response to a [CancelRequest].
 type Cancelled struct {
-	Waiting int `json:"waiting"` // removed
-	Running int `json:"running"` // taken from apps, which are told
-	// More says that Max has ended the call; see CancelRequest.
+	Waiting int `json:"waiting"` // the number of waiting jobs that were removed
+	Running int `json:"running"` // the number of running jobs that were revoked; their workers are notified
+	// More is true if the call stopped at [CancelRequest.Max].
 	More  bool   `json:"more,omitempty"`
 	Until uint64 `json:"until,omitempty"`
 }
 
-// DashboardLink answers POST /v1/dashboard.
+// DashboardLink is the response to POST /v1/dashboard.
 type DashboardLink struct {
-	URL string `json:"url"` // good once, for 5 minutes
+	URL string `json:"url"` // valid for one use within 5 minutes
 }
 
 // QueueControls are the pauses and weights that operators have set for a queue.
 type QueueControls struct {
-	Paused     *Said       `json:"paused,omitempty"` // nil: it is not
+	Paused     *Said       `json:"paused,omitempty"` // nil if the queue is not paused
 	PausedKeys []PausedKey `json:"paused_keys,omitempty"`
 	Weights    []SetWeight `json:"weights,omitempty"`
 }
 
-// PausedKey is a key from which the agents take nothing.
+// PausedKey describes a paused tenant, whose jobs are not delivered.
 type PausedKey struct {
 	Key string `json:"key"`
 	Said
 }
 
-// SetWeight is a key with an overridden weight.
+// SetWeight describes a tenant whose weight an operator has overridden.
 type SetWeight struct {
 	Key    string  `json:"key"`
 	Weight float64 `json:"weight"`

@@ -6,13 +6,14 @@ import (
 	"unicode/utf8"
 )
 
-// DeadLetter is a message that was given up: a line of GET /v1/queues/{queue}/dead, and, with its payload, GET
-// /v1/queues/{queue}/dead/{seq}.
+// DeadLetter is a job that has failed permanently. GET /v1/queues/{queue}/dead lists dead letters without their
+// payloads, and GET /v1/queues/{queue}/dead/{seq} returns one with its payload.
 type DeadLetter struct {
 	Queue    string `json:"queue"`
-	Seq      uint64 `json:"seq"`      // that the message had in its queue: the dead letter's name
-	Priority int    `json:"priority"` // the level it was served at
-	// Unprioritised is true for a message that was published without a priority. Tried again, it is one again.
+	Seq      uint64 `json:"seq"`      // the job's sequence in its queue, which identifies the dead letter
+	Priority int    `json:"priority"` // the priority level at which the job was delivered
+	// Unprioritised is true if the job was published without a priority. A retry of the dead letter has no priority
+	// either.
 	Unprioritised bool      `json:"unprioritised,omitempty"`
 	Key           string    `json:"key"`
 	Reason        string    `json:"reason"` // max_attempts | rejected | evicted
@@ -20,73 +21,77 @@ type DeadLetter struct {
 	LastError     string    `json:"last_error"`
 	EnqueuedAt    time.Time `json:"enqueued_at"`
 	DiedAt        time.Time `json:"died_at"`
-	Agent         string    `json:"agent,omitempty"` // that moved it
+	Agent         string    `json:"agent,omitempty"` // the agent that stored the dead letter
 	ID            string    `json:"id,omitempty"`
 	Kind          string    `json:"kind,omitempty"`
 	Lock          string    `json:"lock,omitempty"`
 	LockLimit     int       `json:"lock_limit,omitempty"` // 0 unless it is above the default of 1
-	Weight        float64   `json:"weight,omitempty"`     // in its own header
-	Size          int64     `json:"size"`                 // of the payload, in bytes
+	Weight        float64   `json:"weight,omitempty"`     // the weight in the job's own header
+	Size          int64     `json:"size"`                 // the payload's size in bytes
 	Content
 }
 
-// DeadList is GET /v1/queues/{queue}/dead.
+// DeadList is the response to GET /v1/queues/{queue}/dead.
 type DeadList struct {
 	Dead  []DeadLetter `json:"dead"`           // in the order in which they died
-	Total uint64       `json:"total"`          // how many the queue has, whatever the filters
-	Next  string       `json:"next,omitempty"` // the After of the next page; "" on the last one
+	Total uint64       `json:"total"`          // the queue's number of dead letters, regardless of the filters
+	Next  string       `json:"next,omitempty"` // pass it as After to get the next page; "" on the last page
 }
 
 // DeadQuery selects dead letters for a list, a summary or a purge. A dead letter must match every filter that is set. The zero value asks
 // for the first page of all dead letters.
 type DeadQuery struct {
 	ID     string
-	Key    *string // nil: of every tenant; "" are the messages without a key
+	Key    *string // nil for all tenants; "" for the jobs without a key
 	Reason string  // one of DeadReasons
-	Kind   string  // "": every kind
-	Max    int     // 1 to 1,000; 0 means 100, but all for a purge. A summary counts it in groups
-	After  string  // the Next of the page before
+	Kind   string  // "" matches every kind
+	Max    int     // 1 to 1,000; 0 means 100, or no limit for a purge. In a summary it limits the groups
+	After  string  // the Next value of the previous page
 
 	Since time.Time // died at this time or later
 	Until time.Time // died at this time or earlier
-	Error string    // the last error contains this text; case matters
+	Error string    // the last error contains this text, case-sensitively
 	Group string    // the ID of a DeadGroup
 }
 
-// DeadRetry is the body of POST /v1/queues/{queue}/dead/retry: one of Seqs, ID and All.
+// DeadRetry is the body of POST /v1/queues/{queue}/dead/retry. Exactly one of Seqs, ID and All selects the dead letters
+// to retry.
 type DeadRetry struct {
 	Seqs     []uint64        `json:"seqs,omitempty"`
-	ID       string          `json:"id,omitempty"` // without Key, in every tenant
+	ID       string          `json:"id,omitempty"` // matches in every tenant unless Key is set
 	All      bool            `json:"all,omitempty"`
-	Priority json.RawMessage `json:"priority,omitempty"` // a number or a level's name; absent: the queue's retry_priority, or the old level
-	// Key, Reason and Kind narrow All or ID down to those of one tenant, where "" are the messages without a key, to those that died for one
-	// reason, and to those of one kind.
+	Priority json.RawMessage `json:"priority,omitempty"` // a number or a level's name; the default is the queue's retry_priority, or else the old level
+	// Key, Reason and Kind restrict All or ID to the dead letters of one tenant, one reason and one kind. An empty Key
+	// selects the jobs without a key.
 	Key    *string `json:"key,omitempty"`
 	Reason string  `json:"reason,omitempty"`
 	Kind   string  `json:"kind,omitempty"`
-	// Max and From are for clients that show how far they are: with All, look at this many at most (0: all), from where an
-	// earlier answer's Next says.
+	// Max and From let a client retry All in batches and show progress. Max limits the dead letters that one call
+	// examines, and 0 means no limit. From is the Next value of the previous response.
 	Max  int    `json:"max,omitempty"`
 	From uint64 `json:"from,omitempty"`
-	// Until goes with From, as an earlier answer gave it: what died after that call is not looked at. 0: what dies after this one.
+	// Until accompanies From, and is the Until value of the previous response. It excludes jobs that died after the
+	// first call. If it is 0, jobs that die after this call are excluded.
 	Until uint64 `json:"until,omitempty"`
 
-	// Since, DiedUntil, Error and Group narrow All or ID down, like the filters of DeadQuery.
+	// Since, DiedUntil, Error and Group restrict All or ID, like the filters of [DeadQuery].
 	Since time.Time `json:"since,omitzero"`
-	// DiedUntil is sent as "until", unless Until is set: the Until of an answer already keeps within this time.
+	// DiedUntil is encoded as "until" unless Until is set. In that case it is not needed, because the Until of a
+	// response already respects this time.
 	DiedUntil time.Time `json:"-"`
 	Error     string    `json:"error,omitempty"`
 	Group     string    `json:"group,omitempty"`
 }
 
-// Query returns the retry's filters.
+// Query returns the request's filters as a [DeadQuery].
 func (r DeadRetry) Query() DeadQuery {
 	return DeadQuery{ID: r.ID, Key: r.Key, Reason: r.Reason, Kind: r.Kind, Since: r.Since, Until: r.DiedUntil, Error: r.Error, Group: r.Group}
 }
 
-// MarshalJSON writes "until" as a position or as a time.
+// MarshalJSON encodes the request. The "until" field holds the position Until if that is set, and otherwise the time
+// DiedUntil.
 func (r DeadRetry) MarshalJSON() ([]byte, error) {
-	type fields DeadRetry // without this method
+	type fields DeadRetry // a type without this method, to avoid recursion
 	if r.Until != 0 || r.DiedUntil.IsZero() {
 		return json.Marshal(fields(r))
 	}
@@ -96,34 +101,35 @@ func (r DeadRetry) MarshalJSON() ([]byte, error) {
 	}{fields(r), r.DiedUntil})
 }
 
-// DeadRetried answers a retry.
+// DeadRetried is the response to a [DeadRetry] request.
 type DeadRetried struct {
-	Retried int          `json:"retried"` // put back into the queue, and out of the dead letters
-	Failed  []DeadFailed `json:"failed"`  // are where they were, unless their error says otherwise
-	// Jobs names the new jobs, unless the call was for all.
+	Retried int          `json:"retried"` // the number of dead letters that were moved back into the queue
+	Failed  []DeadFailed `json:"failed"`  // these remain dead letters, unless their error says otherwise
+	// Jobs lists the new jobs. It is omitted if the request had All set.
 	Jobs []RetriedJob `json:"jobs,omitempty"`
-	// Next is where the next call goes on, when Max or a full queue ended this one before the last dead letter; else 0.
+	// Next is the From value for the next call, if Max or a full queue stopped this call before the last dead letter.
+	// Otherwise it is 0.
 	Next uint64 `json:"next,omitempty"`
-	// Until goes into the next call together with Next.
+	// Until must be passed to the next call together with Next.
 	Until uint64 `json:"until,omitempty"`
 }
 
-// RetriedJob is the job that a dead letter has become.
+// RetriedJob maps a retried dead letter to the sequence of its new job.
 type RetriedJob struct {
 	Dead uint64 `json:"dead"` // the dead letter's sequence
 	Seq  uint64 `json:"seq"`
 }
 
-// DeadFailed is a dead letter that could not be tried again.
+// DeadFailed reports a dead letter that could not be retried, and the reason.
 type DeadFailed struct {
 	Seq   uint64 `json:"seq"`
 	Error *Error `json:"error"`
 }
 
-// DeadPurged answers a purge of dead letters.
+// DeadPurged is the response to a request to purge dead letters.
 type DeadPurged struct {
 	Purged uint64 `json:"purged"`
-	Next   string `json:"next,omitempty"` // the After of the next call, if Max ended this one
+	Next   string `json:"next,omitempty"` // pass it as After to continue, if this call stopped at Max
 }
 
 // Text returns a payload as a string if it is valid UTF-8, and as bytes otherwise. One of the two results is empty.

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Delivery is one message as a pull hands it over: one NDJSON line, or the metadata of one frame.
+// Delivery is a job as a pull delivers it to a worker. It is encoded as one NDJSON line, or as the metadata of one
+// frame.
 type Delivery struct {
 	Token      string    `json:"token"`
 	Queue      string    `json:"queue"`
@@ -20,20 +21,21 @@ type Delivery struct {
 	EnqueuedAt time.Time `json:"enqueued_at"`
 	Deadline   time.Time `json:"deadline"`
 	Fence      uint64    `json:"fence"`
-	// Cost is what the publisher declared that the job will use; 1 if it declared nothing.
+	// Cost is the job's resource use as declared by its publisher. The default is 1.
 	Cost int64 `json:"cost"`
-	// MaxAttempts is the attempt after whose failure the job is given up; 0 is never.
+	// MaxAttempts is the number of the last attempt that the job may make. 0 means no limit.
 	MaxAttempts int `json:"max_attempts"`
 	// Snoozes counts how often the job was returned without using an attempt.
 	Snoozes int `json:"snoozes"`
-	// DeadRetry is set if an operator has retried the job from the dead letters. An app that counts attempts in the payload starts again.
+	// DeadRetry is true if an operator has retried the job from the dead letters. An app that counts attempts in the
+	// payload should restart its count.
 	DeadRetry bool `json:"dead_retry,omitempty"`
-	// TimeoutAt is when this attempt is revoked, however often it is extended; zero without a time limit.
+	// TimeoutAt is when this attempt is revoked, even if its lease is extended. It is zero if the job has no timeout.
 	TimeoutAt time.Time `json:"timeout_at,omitzero"`
 	Content
 }
 
-// Content is what a message carries.
+// Content holds a job's payload, content type and headers.
 type Content struct {
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers"`
@@ -53,13 +55,13 @@ func (c *Content) Payload() []byte {
 // Result is how an app ends or extends a delivery.
 type Result string
 
-// The settlements.
+// The results that an app can report for a delivery.
 const (
-	Ack    Result = "ack"    // done: remove the message
-	Nack   Result = "nack"   // try again, after Delay or else the queue's backoff
-	Reject Result = "reject" // to the dead letters now
-	Extend Result = "extend" // still on it: move the deadline
-	Snooze Result = "snooze" // try again after Delay, without using an attempt
+	Ack    Result = "ack"    // the job is done: remove it
+	Nack   Result = "nack"   // retry after Delay, or else after the queue's backoff
+	Reject Result = "reject" // make the job a dead letter now
+	Extend Result = "extend" // the job is still running: extend its lease
+	Snooze Result = "snooze" // retry after Delay, without using an attempt
 )
 
 // The scopes of a snooze.
@@ -69,28 +71,28 @@ const (
 	ScopeQueue = "queue" // no job starts in this queue until the delay is over
 )
 
-// Bounds and defaults of what apps say about a job.
+// Limits and defaults for the cost and the progress that apps report for a job.
 const (
 	DefaultCost = 1
 	MaxCost     = 1_000_000_000
 	MaxProgress = 1024 // bytes of JSON
 )
 
-// Settlement is one entry of a settle body.
+// Settlement reports the result of one delivery. It is one entry in the body of POST /v1/settle.
 type Settlement struct {
 	Token  string `json:"token"`
 	Result Result `json:"result"`
-	Delay  string `json:"delay,omitempty"`  // nack: a duration such as "5s"; absent = the queue's backoff. snooze: required
-	Reason string `json:"reason,omitempty"` // nack, reject, snooze
-	Lease  string `json:"lease,omitempty"`  // extend: a duration; absent = the delivery's lease
-	Scope  string `json:"scope,omitempty"`  // snooze: ScopeJob, ScopeKey or ScopeQueue
-	// Cost corrects the job's declared cost, from 0 to MaxCost. It goes with every result but extend.
+	Delay  string `json:"delay,omitempty"`  // a duration such as "5s"; required for snooze; for nack, the default is the queue's backoff
+	Reason string `json:"reason,omitempty"` // for nack, reject and snooze
+	Lease  string `json:"lease,omitempty"`  // for extend: a duration; the default is the delivery's lease
+	Scope  string `json:"scope,omitempty"`  // for snooze: ScopeJob, ScopeKey or ScopeQueue
+	// Cost corrects the job's declared cost, from 0 to MaxCost. It is valid with every result except extend.
 	Cost *int64 `json:"cost,omitempty"`
-	// Output is the job's result. It goes with ack, and is kept if the queue has a history.
+	// Output is the job's result. It is valid with ack, and is stored if the queue has a history.
 	Output JSON `json:"output,omitempty"`
-	// OutputDropped goes with ack instead of Output: the job had a result that its app could not send.
+	// OutputDropped is set with ack, in place of Output, if the job had a result that the app could not send.
 	OutputDropped bool `json:"output_dropped,omitempty"`
-	// Progress says how far the job is, in at most MaxProgress bytes. It goes with extend.
+	// Progress reports how far the job has come, in at most MaxProgress bytes. It is valid with extend.
 	Progress JSON `json:"progress,omitempty"`
 }
 
@@ -104,27 +106,28 @@ const (
 	StatusExpired        Status = "expired"
 	StatusUnknown        Status = "unknown"
 	StatusLeaseLost      Status = "lease_lost"
-	StatusCancelled      Status = "cancelled"   // somebody has cancelled the message: nothing of it counts
-	StatusUnavailable    Status = "unavailable" // not known to be done: ask again
+	StatusCancelled      Status = "cancelled"   // the job was cancelled, so the settlement has no effect
+	StatusUnavailable    Status = "unavailable" // the outcome is unknown: send the settlement again
 )
 
-// SettleResult answers one settlement.
+// SettleResult reports the outcome of one [Settlement].
 type SettleResult struct {
 	Token  string `json:"token"`
 	Status Status `json:"status"`
 }
 
-// SettleResponse is the body of POST /v1/settle.
+// SettleResponse is the response to POST /v1/settle.
 type SettleResponse struct {
 	Results []SettleResult `json:"results"`
 }
 
-// SettleFailed is the first line of a pull's answer when settlements of its body failed.
+// SettleFailed lists the settlements in a pull's request body that failed. If there are any, it is the first line of
+// the response.
 type SettleFailed struct {
 	SettleFailed []SettleResult `json:"settle_failed"`
 }
 
-// Event is one line of a session.
+// Event is one line of the stream that the agent sends over a worker's session.
 type Event struct {
 	Session string `json:"session,omitempty"` // the first line only
 	Event   string `json:"event,omitempty"`   // draining | revoked | ping
@@ -132,10 +135,11 @@ type Event struct {
 	Reason  string `json:"reason,omitempty"` // one of the Revoked constants
 }
 
-// The reasons of a revoked event. After RevokedCancelled and RevokedTimeout the job keeps its slot until its app settles it, its
-// session ends or its current lease runs out, so an app settles such a job as soon as its handler has stopped.
+// The reasons of a revoked event. After RevokedCancelled and RevokedTimeout, the job keeps its slot until the app
+// settles it, the session ends or the current lease expires. An app should therefore settle such a job as soon as its
+// handler has stopped.
 const (
-	RevokedLeaseLost = "lease_lost" // the queue has another single active consumer
+	RevokedLeaseLost = "lease_lost" // another worker has become the queue's single active consumer
 	RevokedExpired   = "expired"    // the lease ran out, or the agent stopped: the job goes to another worker
 	RevokedCancelled = "cancelled"
 	RevokedTimeout   = "timeout" // the attempt reached its time limit
@@ -152,7 +156,7 @@ type BatchMessage struct {
 	ID          string            `json:"id,omitempty"`
 	Dedup       Dedup             `json:"dedup,omitempty"`
 	Kind        string            `json:"kind,omitempty"`
-	Lock        string            `json:"lock,omitempty"` // as it is, not percent-encoded
+	Lock        string            `json:"lock,omitempty"` // plain text, not percent-encoded
 	LockLimit   int               `json:"lock_limit,omitempty"`
 	Replace     json.RawMessage   `json:"replace,omitempty"` // true, or a duration
 	Delay       string            `json:"delay,omitempty"`
@@ -165,17 +169,17 @@ type BatchMessage struct {
 	Headers     map[string]string `json:"headers,omitempty"`
 }
 
-// Published answers one publish.
+// Published is the response to the publish of a single job.
 type Published struct {
 	Queue     string `json:"queue"`
 	Priority  int    `json:"priority"`
 	Key       string `json:"key"`
 	Seq       uint64 `json:"seq,omitempty"`
-	Delayed   string `json:"delayed,omitempty"` // handle of a delayed message, instead of Seq
+	Delayed   string `json:"delayed,omitempty"` // the handle of a delayed job, in place of Seq
 	Duplicate bool   `json:"duplicate"`
 }
 
-// BatchResult is one line of a batch's answer: either a stored message or an error.
+// BatchResult is one line of the response to a batch publish. It describes either a stored job or an error.
 type BatchResult struct {
 	Seq       uint64 `json:"seq,omitempty"`
 	Delayed   string `json:"delayed,omitempty"`

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Code names an error for programs.
+// Code is a machine-readable identifier of an API error.
 type Code string
 
 // The error codes of the socket API.
@@ -14,7 +14,7 @@ const (
 	CodeUnknownCapsule   Code = "unknown_capsule"
 	CodeUnknownSession   Code = "unknown_session"
 	CodeUnknownToken     Code = "unknown"
-	CodeUnknownHandle    Code = "unknown_handle" // of a delayed message
+	CodeUnknownHandle    Code = "unknown_handle" // no delayed job has this handle
 	CodeUnknownJob       Code = "unknown_job"
 	CodeUnknownSchedule  Code = "unknown_schedule"
 	CodeFileSchedule     Code = "schedule_in_config" // the configuration file has a schedule of this name
@@ -23,20 +23,20 @@ const (
 	CodeInvalidWeight    Code = "invalid_weight"
 	CodeInvalidHeader    Code = "invalid_header"
 	CodeBadRequest       Code = "bad_request"
-	CodeNeedsFairShare   Code = "needs_fair_share" // the queue does not tell its keys apart
+	CodeNeedsFairShare   Code = "needs_fair_share" // the queue does not schedule tenants separately
 	CodePayloadTooLarge  Code = "payload_too_large"
 	CodeQueueFull        Code = "queue_full"
 	CodeBroker           Code = "broker_unavailable"
 	CodeOutcomeUnknown   Code = "outcome_unknown"
-	CodeReplaced         Code = "replaced" // a newer job of its id has taken the place of a dead letter
+	CodeReplaced         Code = "replaced" // a newer job with the same id has replaced the dead letter
 	CodeNotFound         Code = "not_found"
 	CodeMethodNotAllowed Code = "method_not_allowed"
-	CodeOverloaded       Code = "overloaded" // a bound of the agent itself was reached
-	CodeForbidden        Code = "forbidden"  // peer credentials are not on the list
+	CodeOverloaded       Code = "overloaded" // the agent has reached one of its own limits
+	CodeForbidden        Code = "forbidden"  // the peer's credentials are not on the allow list
 	CodeInternal         Code = "internal"
 )
 
-// statuses are the HTTP statuses of the codes; any other code has 500.
+// statuses maps error codes to HTTP status codes. Any other error code maps to 500.
 var statuses = map[Code]int{
 	CodeUnknownQueue: 404, CodeUnknownCapsule: 404, CodeUnknownToken: 404, CodeUnknownHandle: 404, CodeUnknownJob: 404, CodeNotFound: 404,
 	CodeUnknownSession: 409, CodeNeedsFairShare: 409, CodeReplaced: 409,
@@ -46,20 +46,20 @@ var statuses = map[Code]int{
 	CodeMethodNotAllowed: 405, CodeForbidden: 403,
 }
 
-// HTTPStatus returns the status that goes with c.
+// HTTPStatus returns the HTTP status code for the error code c.
 func (c Code) HTTPStatus() int { return cmp.Or(statuses[c], http.StatusInternalServerError) }
 
-// Error is the error of the socket API. Message says what to do about it.
+// Error is an error that the socket API returns. Message explains what to do about it.
 type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // queue_full: which limit; broker_unavailable: store_full, bucket_full, or none
+	Reason  string `json:"reason,omitempty"` // for queue_full, the limit that was reached; for broker_unavailable, store_full, bucket_full or ""
 }
 
 // Error implements error.
 func (e *Error) Error() string { return string(e.Code) + ": " + e.Message }
 
-// ErrorBody is the body of every error answer.
+// ErrorBody is the body of every error response.
 type ErrorBody struct {
 	Error *Error `json:"error"`
 }

@@ -2,16 +2,17 @@ package api
 
 import "time"
 
-// Emitted answers POST /v1/events/{topic}.
+// Emitted is the response to POST /v1/events/{topic}.
 type Emitted struct {
-	Seq       uint64 `json:"seq"`       // in the event stream; its jobs have other sequences
-	Duplicate bool   `json:"duplicate"` // an event with this tenant, topic and id was stored before, and Seq is that one's
+	Seq       uint64 `json:"seq"`       // the sequence in the event stream; the event's jobs have their own sequences
+	Duplicate bool   `json:"duplicate"` // an event with this tenant, topic and id already exists, and Seq is its sequence
 }
 
-// Subscription says how far a queue is behind the events that it subscribes to. Its numbers can be a few seconds old.
+// Subscription reports how far a queue lags behind the events that it subscribes to. Its numbers can be a few seconds
+// old.
 type Subscription struct {
 	Queue  string   `json:"queue"`
-	Topics []string `json:"topics"` // the patterns of subscribe
+	Topics []string `json:"topics"` // the patterns in the queue's subscribe setting
 	// Lag counts the events that wait to be copied into the queue, and LagSeconds is the age of the oldest.
 	Lag        uint64  `json:"lag"`
 	LagSeconds float64 `json:"lag_seconds"`

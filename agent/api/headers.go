@@ -18,35 +18,39 @@ const (
 	HeaderTimeout   = "Fairlead-Timeout"
 	HeaderLock      = "Fairlead-Lock" // percent-encoded, like a key
 	HeaderLockLimit = "Fairlead-Lock-Limit"
-	HeaderPrefix    = "Fairlead-Header-" // + an application header's name
+	HeaderPrefix    = "Fairlead-Header-" // followed by the name of an application header
 
 	HeaderToken   = "Fairlead-Token"
 	HeaderQueue   = "Fairlead-Queue"
 	HeaderSeq     = "Fairlead-Seq"
 	HeaderAttempt = "Fairlead-Attempt"
 	HeaderFence   = "Fairlead-Fence"
-	HeaderState   = "Fairlead-State" // active | draining, on every answer
+	HeaderState   = "Fairlead-State" // active | draining, on every response
 
 	HeaderMaxAttempts = "Fairlead-Max-Attempts"
 	HeaderSnoozes     = "Fairlead-Snoozes"
 	// HeaderSlots, on a pull with a session, declares how many jobs that session can run at once: 1 to MaxSlots.
 	HeaderSlots = "Fairlead-Slots"
-	// HeaderConcurrency is on every answer to a pull: the capsule's concurrency, which all its workers at this agent share.
+	// HeaderConcurrency is set on every response to a pull. It gives the capsule's concurrency limit, which all of the
+	// capsule's workers at this agent share.
 	HeaderConcurrency = "Fairlead-Concurrency"
-	// HeaderLimited is on the answer to a pull, with the value "concurrency", while workers have free handlers and the capsule has no free slot.
+	// HeaderLimited is set to "concurrency" on the response to a pull when workers have idle handlers but the capsule
+	// has no free slot.
 	HeaderLimited = "Fairlead-Limited"
 )
 
-// Bounds of a job's lock.
+// Limits for a job's lock.
 const (
-	MaxLock      = 256 // bytes of its name
+	MaxLock      = 256 // the length of its name, in bytes
 	MaxLockLimit = 1_000_000
 )
 
-// MaxSlots bounds what one session declares, and what the sessions of a capsule add up to.
+// MaxSlots limits the number of concurrent jobs that one session may declare, and also the total over all sessions of a
+// capsule.
 const MaxSlots = 100_000
 
-// QueuesPrefix begins the name of a capsule that needs no entry in the file: "queues:mail,reports" serves these two in turns.
+// QueuesPrefix starts the name of an ad hoc capsule, which needs no entry in the configuration file. For example,
+// "queues:mail,reports" serves those two queues in turn.
 const QueuesPrefix = "queues:"
 
 // Content types.
@@ -62,5 +66,6 @@ const (
 	StateDraining = "draining"
 )
 
-// HeaderProcess names the process that opens a session. Sessions with the same name crash together. The answer repeats it.
+// HeaderProcess identifies the process that opens a session. The agent assumes that sessions with the same value crash
+// together. The response echoes the header.
 const HeaderProcess = "Fairlead-Process"

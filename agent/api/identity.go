@@ -1,14 +1,14 @@
 package api
 
-// Dedup says for how long a job's id makes another publish of that id, by the same tenant, a duplicate.
+// Dedup selects how long a job's id suppresses duplicates, which are later publishes with the same tenant and id.
 type Dedup string
 
 // The values of Fairlead-Dedup. "" means DedupWindow.
 const (
 	DedupWindow     Dedup = "window"     // within the queue's dedup_window
-	DedupUnfinished Dedup = "unfinished" // while a job of that id has not ended, and no longer
-	DedupNone       Dedup = "none"       // never: the id only finds the jobs
+	DedupUnfinished Dedup = "unfinished" // only until the job with that id has ended
+	DedupNone       Dedup = "none"       // never: the id serves only to look jobs up
 )
 
-// MaxKind bounds a job's kind, in bytes.
+// MaxKind is the maximum length of a job's kind, in bytes.
 const MaxKind = 128

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// JobState says where a job is in its life.
+// JobState is a stage in a job's life cycle.
 type JobState string
 
-// The states of a job. From JobDone on, the job has ended.
+// The states of a job. JobDone and all states after it are final.
 const (
 	JobDelayed   JobState = "delayed" // it enters its queue at NextAt, and has no sequence until then
 	JobWaiting   JobState = "waiting"
 	JobRunning   JobState = "running"
-	JobRetrying  JobState = "retrying" // it backs off, or is snoozed, until NextAt
+	JobRetrying  JobState = "retrying" // it waits until NextAt, because of a backoff or a snooze
 	JobDone      JobState = "done"
 	JobDead      JobState = "dead"
 	JobCancelled JobState = "cancelled"
@@ -42,18 +42,19 @@ func (s JobState) Ended() bool {
 	}
 }
 
-// Bounds of the job calls.
+// Limits of the API calls that look up jobs.
 const (
 	MaxJobAttempts = 10   // a job shows this many of its latest attempts
-	MaxJobsAhead   = 1000 // Job.Ahead counts no further
+	MaxJobsAhead   = 1000 // the highest value of Job.Ahead
 	MaxJobsPage    = 1000 // the largest page of a list
 )
 
-// Job is GET /v1/queues/{queue}/jobs/{seq}, and an entry of a [JobList]. It has the payload only if that was asked for.
+// Job is the response to GET /v1/queues/{queue}/jobs/{seq}, and an entry of a [JobList]. It includes the payload only
+// if the request asked for it.
 type Job struct {
 	Queue      string    `json:"queue"`
 	Seq        uint64    `json:"seq,omitempty"`     // 0 for a delayed job that has not entered its queue
-	Delayed    string    `json:"delayed,omitempty"` // the handle of a job that is delayed, or was
+	Delayed    string    `json:"delayed,omitempty"` // the handle of a job that is or was delayed
 	ID         string    `json:"id,omitempty"`
 	Kind       string    `json:"kind,omitempty"`
 	Lock       string    `json:"lock,omitempty"`
@@ -63,38 +64,45 @@ type Job struct {
 	State      JobState  `json:"state"`
 	Attempt    int       `json:"attempt"` // how many attempts have started
 	EnqueuedAt time.Time `json:"enqueued_at,omitzero"`
-	NextAt     time.Time `json:"next_at,omitzero"`  // delayed, retrying: when it may start
-	EndedAt    time.Time `json:"ended_at,omitzero"` // of a job that has ended
-	Reason     string    `json:"reason,omitempty"`  // dead: why it was given up, as in a [DeadLetter]
-	// SnoozeReason is why the app snoozed a job, until it starts again. It need not survive a change of leader.
+	NextAt     time.Time `json:"next_at,omitzero"`  // when a delayed or retrying job may start
+	EndedAt    time.Time `json:"ended_at,omitzero"` // set once the job has ended
+	Reason     string    `json:"reason,omitempty"`  // for a dead job, the reason, as in a [DeadLetter]
+	// SnoozeReason is the reason that the app gave for snoozing the job. It is cleared when the job starts again, and
+	// may be lost in a change of leader.
 	SnoozeReason string `json:"snooze_reason,omitempty"`
-	// Ahead is set for a waiting job: how many jobs of its tenant wait before it in its level. MaxJobsAhead means that many or more.
+	// Ahead is set for a waiting job. It counts the jobs of the same tenant and priority level that are ahead of it.
+	// MaxJobsAhead means that many or more.
 	Ahead *int `json:"ahead,omitempty"`
-	// HeldBack is the rule that keeps a waiting job from starting; nil if it only waits for its turn or for a worker.
+	// HeldBack is the rule that keeps a waiting job from starting. It is nil if the job only waits for its turn or for
+	// a worker.
 	HeldBack *HeldBack    `json:"held_back,omitempty"`
 	Attempts []JobAttempt `json:"attempts"` // the latest MaxJobAttempts, oldest first
 	// Progress is the latest value that the running attempt sent with an extend.
 	Progress json.RawMessage `json:"progress,omitempty"`
-	// Output is the value that came with the ack. OutputDropped says that it could not be kept, or not be sent.
+	// Output is the result that the worker sent with its ack. OutputDropped is true if that result could not be sent or
+	// stored.
 	Output        json.RawMessage `json:"output,omitempty"`
 	OutputDropped bool            `json:"output_dropped,omitempty"`
 
-	// The rest is as in [Content]. A lookup with payload=true sets it for a job that has not ended, or is a dead letter.
+	// The remaining fields are as in [Content]. A lookup with payload=true sets them if the job has not ended or is a
+	// dead letter.
 	ContentType string            `json:"content_type,omitempty"`
 	Headers     map[string]string `json:"headers,omitzero"`
 	Data        *string           `json:"data,omitempty"`
 	DataBase64  []byte            `json:"data_base64,omitempty"`
 }
 
-// Payload returns the payload's bytes, whichever field holds them; nil if the job came without its payload.
+// Payload returns the payload's bytes from Data or DataBase64. It returns nil if the job was fetched without its
+// payload.
 func (j *Job) Payload() []byte { return (&Content{Data: j.Data, DataBase64: j.DataBase64}).Payload() }
 
-// SetContent adds what the job carries.
+// SetContent copies the payload, content type and headers from c into the job.
 func (j *Job) SetContent(c *Content) {
 	j.ContentType, j.Headers, j.Data, j.DataBase64 = c.ContentType, c.Headers, c.Data, c.DataBase64
 }
 
-// JobAttempt is one run of a job. Without history, times and agents do not survive a change of leader.
+// JobAttempt describes one run of a job. Unless the queue has a history, its times and agent are lost in a change of
+// leader.
 type JobAttempt struct {
 	Attempt   int       `json:"attempt"` // 1 for the first
 	StartedAt time.Time `json:"started_at,omitzero"`
@@ -103,39 +111,40 @@ type JobAttempt struct {
 	Error     string    `json:"error,omitempty"`
 }
 
-// JobList is GET /v1/queues/{queue}/jobs.
+// JobList is the response to GET /v1/queues/{queue}/jobs.
 type JobList struct {
 	Jobs []Job  `json:"jobs"`
-	Next string `json:"next,omitempty"` // the After of the next page; "" on the last one
-	Note string `json:"note,omitempty"` // why the list may lack ended jobs, for people
+	Next string `json:"next,omitempty"` // pass it as After to get the next page; "" on the last page
+	Note string `json:"note,omitempty"` // a human-readable reason why ended jobs may be missing
 }
 
 // JobQuery holds the parameters of GET /v1/queues/{queue}/jobs. The zero value asks for the first page of all jobs.
 type JobQuery struct {
 	ID      string        // only jobs with this id, newest first
-	Key     *string       // only this tenant's, where "" is the jobs without a key; nil: every tenant's
-	State   JobState      // "": every state
-	Kind    string        // "": every kind
+	Key     *string       // only this tenant's jobs; "" for the jobs without a key, nil for all tenants
+	State   JobState      // "" matches every state
+	Kind    string        // "" matches every kind
 	Max     int           // 1 to MaxJobsPage; 0 means 100
-	After   string        // the Next of the page before
-	Wait    time.Duration // with ID: answer when the jobs have ended, or after this long; at most 5 minutes
-	Payload bool          // with the payloads of the jobs that still have one
+	After   string        // the Next value of the previous page
+	Wait    time.Duration // with ID, wait up to this long for the jobs to end; at most 5 minutes
+	Payload bool          // include the payloads of the jobs that still have one
 }
 
-// JobWait is one line of the body of POST /v1/queues/{queue}/jobs/wait. It names a job by Seq, or the newest of an ID.
+// JobWait is a request to wait for a job to end. It is one line of the body of POST /v1/queues/{queue}/jobs/wait. It
+// selects the job by Seq, or as the newest job with the given ID.
 type JobWait struct {
-	Ref    uint64  `json:"ref"` // the client's number for this wait, which its answer repeats
+	Ref    uint64  `json:"ref"` // a number that the client chooses, and that the response echoes
 	Seq    uint64  `json:"seq,omitempty"`
 	ID     string  `json:"id,omitempty"`
-	Key    *string `json:"key,omitempty"`    // with ID; nil: every tenant's
-	Wait   string  `json:"wait,omitempty"`   // a duration of at most 5 minutes; absent = answer at once
-	Cancel bool    `json:"cancel,omitempty"` // end the wait of this Ref without an answer
+	Key    *string `json:"key,omitempty"`    // with ID, the tenant; nil for all tenants
+	Wait   string  `json:"wait,omitempty"`   // a duration of at most 5 minutes; if absent, the agent responds at once
+	Cancel bool    `json:"cancel,omitempty"` // cancel the wait with this Ref, without a response
 }
 
-// JobWaited is one line of that call's answer: either a job or an error.
+// JobWaited is the response to one [JobWait]. It has either a job or an error.
 type JobWaited struct {
 	Ref    uint64 `json:"ref"`
 	Job    *Job   `json:"job,omitempty"`
 	Error  *Error `json:"error,omitempty"`
-	Status int    `json:"status,omitempty"` // the HTTP status that goes with Error
+	Status int    `json:"status,omitempty"` // the HTTP status code for Error
 }

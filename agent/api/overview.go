@@ -2,57 +2,61 @@ package api
 
 import "time"
 
-// Overview answers GET /v1/overview, and fills the dashboard: everything of an agent at one time, with rates. The agent takes it while
-// somebody looks. All viewers share it.
+// Overview is the response to GET /v1/overview, and the data behind the dashboard. It is a snapshot of an agent and its
+// queues, with rates. The agent collects it only while there are viewers, and all viewers share it.
 type Overview struct {
 	At          time.Time       `json:"at"`
 	TookSeconds float64         `json:"took_seconds"`
 	Status      *AgentStatus    `json:"status"`
 	Queues      []QueueOverview `json:"queues"`
-	// Problem says why some queues are shown as they were before, or not at all; "" when all are as they are now.
+	// Problem says why the data of some queues is stale or missing. It is "" if all data is current.
 	Problem string `json:"problem,omitempty"`
 }
 
-// QueueOverview is one queue of an overview. Its figures cover all agents, unless Local is set.
+// QueueOverview holds the figures of one queue in an [Overview]. They cover all agents, unless Local is set.
 type QueueOverview struct {
 	QueueSummary
 	FairShare        bool            `json:"fair_share"`
 	LevelStats       []LevelOverview `json:"levels"`
-	OldestAgeSeconds float64         `json:"oldest_age_seconds"` // of what is not finished
-	// WindowSeconds is the time that rates, shares and waits are of; 0 when there is nothing to compare with yet.
+	OldestAgeSeconds float64         `json:"oldest_age_seconds"` // the age of the oldest unfinished job
+	// WindowSeconds is the period over which rates, shares and waits are measured. It is 0 until there is an earlier
+	// sample to compare with.
 	WindowSeconds      float64          `json:"window_seconds"`
 	Deliveries         uint64           `json:"deliveries"` // within the window
 	DeliveredPerSecond float64          `json:"delivered_per_second"`
-	Tenants            []TenantOverview `json:"tenants"`        // those with the most waiting, and those that got the most
-	TenantsActive      int              `json:"tenants_active"` // with messages, or deliveries within the window
+	Tenants            []TenantOverview `json:"tenants"`        // the tenants with the most waiting jobs, and those served most
+	TenantsActive      int              `json:"tenants_active"` // the number of tenants with jobs, or with deliveries within the window
 	Rest               TenantsOverview  `json:"rest"`           // the tenants that are not listed
 	Quiet              TenantsOverview  `json:"quiet"`
-	Noisy              TenantsOverview  `json:"noisy"`  // those with far more waiting, or far more worker time, than others
-	Latest             []DeadLetter     `json:"latest"` // dead letters, the last one first; on the dashboard only
-	AsOf               time.Time        `json:"as_of"`  // older than the overview when the queue could not be looked at since
+	Noisy              TenantsOverview  `json:"noisy"`  // the tenants with far more waiting jobs or worker time than others
+	Latest             []DeadLetter     `json:"latest"` // the latest dead letters, newest first; on the dashboard only
+	AsOf               time.Time        `json:"as_of"`  // earlier than the overview's time if the queue could not be queried since
 	Warnings           []string         `json:"warnings,omitempty"`
 	ShareBy            string           `json:"share_by,omitempty"` // turns, time or cost; "" without fair share
 	Leader             string           `json:"leader,omitempty"`
-	// Local is true while an older agent leads: deliveries and waits are then this agent's only, and Work is empty.
+	// Local is true while an agent of an older version leads the queue. Deliveries and waits then cover only this
+	// agent, and Work is empty.
 	Local bool `json:"local,omitempty"`
 	Work  Work `json:"work,omitzero"`
 }
 
-// Work describes the recent attempts of a queue or of some of its tenants, with a half-life of half a minute.
+// Work summarizes the recent job attempts of a queue, or of some of its tenants. Older attempts decay with a half-life
+// of 30 seconds.
 type Work struct {
-	TimeShare float64 `json:"time_share"` // of the queue's worker time, 0 to 1
-	CostShare float64 `json:"cost_share"` // of the cost that was settled within the overview's window, 0 to 1
+	TimeShare float64 `json:"time_share"` // the share of the queue's worker time, 0 to 1
+	CostShare float64 `json:"cost_share"` // the share of the cost settled within the overview's window, 0 to 1
 	// Measured is false if no attempt has ended for minutes. FailureRate and RunSeconds are 0 then.
 	Measured    bool    `json:"measured"`
-	FailureRate float64 `json:"failure_rate"` // of the attempts that ended, 0 to 1
-	RunSeconds  float64 `json:"run_seconds"`  // their mean duration
-	// These three are rates within the overview's window. A snooze is neither done nor an attempt.
+	FailureRate float64 `json:"failure_rate"` // the fraction of ended attempts that failed, 0 to 1
+	RunSeconds  float64 `json:"run_seconds"`  // the mean duration of the ended attempts
+	// These three rates are measured over the overview's window. A snooze counts neither as done nor as an attempt.
 	DonePerSecond    float64 `json:"done_per_second,omitempty"`
 	SnoozedPerSecond float64 `json:"snoozed_per_second,omitempty"`
 	CostPerSecond    float64 `json:"cost_per_second,omitempty"`
 }
 
-// Moment is what a queue did since the moment before, over all agents. The counts are the peaks of that time.
+// Moment is one sample in a queue's time series. It covers all agents, for the interval since the previous sample. The
+// counts are the peak values in that interval.
 type Moment struct {
 	At                 time.Time `json:"at"`
 	Waiting            int       `json:"waiting"`
@@ -62,13 +66,13 @@ type Moment struct {
 	Retrying           int       `json:"retrying"`
 }
 
-// LevelOverview is one level of a queue.
+// LevelOverview holds the figures of one priority level in a [QueueOverview].
 type LevelOverview struct {
 	LevelStat
 	DeliveredPerSecond float64 `json:"delivered_per_second"`
 }
 
-// TenantOverview is one tenant of a queue.
+// TenantOverview holds the figures of one tenant in a [QueueOverview].
 type TenantOverview struct {
 	Key       string  `json:"key"`
 	Noisy     bool    `json:"noisy"`
@@ -77,23 +81,27 @@ type TenantOverview struct {
 	InFlight  uint64  `json:"in_flight"`
 	Weight    float64 `json:"weight"`
 	PerSecond float64 `json:"delivered_per_second"`
-	// Share is its part of the deliveries within the window that were not snoozed, Fair its part of the weights of all tenants that are active.
+	// Share is the tenant's fraction of the deliveries within the window, excluding snoozed ones. Fair is its fraction
+	// of the total weight of all active tenants.
 	Share float64 `json:"share"`
 	Fair  float64 `json:"fair_share"`
-	// WaitedSeconds is how long its deliveries within the window had waited since they were published, on average, retries included;
-	// LongestSeconds is the longest; OldestAgeSeconds is the age of its oldest message that is not finished, -1 when it was not looked at.
+	// WaitedSeconds is the mean time from publish to delivery for the tenant's deliveries within the window, including
+	// retries. LongestSeconds is the maximum of that time. OldestAgeSeconds is the age of the tenant's oldest
+	// unfinished job, or -1 if that was not measured.
 	WaitedSeconds    float64 `json:"waited_seconds"`
 	LongestSeconds   float64 `json:"longest_wait_seconds"`
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
-	Retrying         uint64  `json:"retrying,omitempty"` // back off or are snoozed
+	Retrying         uint64  `json:"retrying,omitempty"` // the number of jobs that are backing off or snoozed
 	Plan             string  `json:"plan,omitempty"`
 	Work             Work    `json:"work,omitzero"`
 	CostLeft         *int64  `json:"cost_left,omitempty"` // as in [KeyStat]
-	// Outsized is set instead of Noisy on a tenant with a large backlog that gets less than its fair share. It is not quiet either.
+	// Outsized is set instead of Noisy for a tenant that has a large backlog but gets less than its fair share. Such a
+	// tenant does not count as quiet either.
 	Outsized bool `json:"outsized,omitempty"`
 }
 
-// TenantsOverview is several tenants together. The waits of the quiet and the noisy leave out backoffs, which no neighbour causes.
+// TenantsOverview holds the combined figures of several tenants. For the quiet and the noisy tenants, the waits exclude
+// backoffs, because other tenants do not cause those.
 type TenantsOverview struct {
 	Tenants          int     `json:"tenants"`
 	Waiting          uint64  `json:"waiting"`
@@ -103,6 +111,6 @@ type TenantsOverview struct {
 	Fair             float64 `json:"fair_share"`
 	WaitedSeconds    float64 `json:"waited_seconds"`
 	LongestSeconds   float64 `json:"longest_wait_seconds"`
-	OldestAgeSeconds float64 `json:"oldest_age_seconds"` // of those that are listed; -1 when none was looked at
+	OldestAgeSeconds float64 `json:"oldest_age_seconds"` // among the listed tenants; -1 if it was measured for none
 	Work             Work    `json:"work,omitzero"`
 }

@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// Headers that give a schedule its times.
+// Headers that set when a schedule publishes.
 const (
 	HeaderCron     = "Fairlead-Cron"
 	HeaderTimezone = "Fairlead-Timezone"
@@ -10,19 +10,19 @@ const (
 )
 
 const (
-	// MaxSchedulePayload bounds the payload of a schedule, in bytes.
+	// MaxSchedulePayload is the maximum size of a schedule's payload, in bytes.
 	MaxSchedulePayload = 16 << 10
-	// MaxSchedulesPage bounds the schedules of one list.
+	// MaxSchedulesPage is the maximum number of schedules in one page of a list.
 	MaxSchedulesPage = 1000
 )
 
-// Where a schedule comes from.
+// The values of [Schedule.From], which says where a schedule was defined.
 const (
 	ScheduleFromAPI    = "api"
 	ScheduleFromConfig = "config"
 )
 
-// Schedule answers PUT and GET of /v1/queues/{queue}/schedules/{name}, and is an item of a [ScheduleList].
+// Schedule is the response to PUT and GET /v1/queues/{queue}/schedules/{name}, and an item of a [ScheduleList].
 type Schedule struct {
 	Queue    string `json:"queue"`
 	Name     string `json:"name"`
@@ -33,28 +33,30 @@ type Schedule struct {
 	Every    string `json:"every,omitempty"` // a duration, such as 10m0s
 	Kind     string `json:"kind,omitempty"`
 	Dedup    Dedup  `json:"dedup,omitempty"` // DedupUnfinished, or absent
-	// NextAt is the next tick. It is nil only for a schedule that is damaged.
+	// NextAt is the next scheduled time. It is nil only if the stored schedule is damaged.
 	NextAt *time.Time `json:"next_at"`
-	// LastAt is the latest tick that has published a job, or nil.
+	// LastAt is the latest scheduled time at which a job was published, or nil.
 	LastAt *time.Time `json:"last_at"`
-	// LastError says why the latest tick could not be published. It is "" again when one has been.
+	// LastError says why the latest scheduled job could not be published. It is cleared by the next successful publish.
 	LastError string `json:"last_error"`
-	// Options are the headers of the stored publish, by their names in lower case.
+	// Options holds the publish headers that the schedule's jobs get, keyed by their names in lower case.
 	Options map[string]string `json:"options"`
-	// Data is the payload when it is valid UTF-8; otherwise DataBase64 holds it. Only the GET of one schedule has either.
+	// Data is the payload if it is valid UTF-8; otherwise DataBase64 holds it. Only the response to a GET of a single
+	// schedule includes the payload.
 	Data       *string `json:"data,omitempty"`
 	DataBase64 []byte  `json:"data_base64,omitempty"`
 }
 
-// ScheduleList is GET /v1/queues/{queue}/schedules, ordered by tenant and name.
+// ScheduleList is the response to GET /v1/queues/{queue}/schedules. It is ordered by tenant and name.
 type ScheduleList struct {
 	Schedules []Schedule `json:"schedules"`
-	Next      string     `json:"next,omitempty"` // the After of the next page; "" on the last one
+	Next      string     `json:"next,omitempty"` // pass it as After to get the next page; "" on the last page
 }
 
-// ScheduleQuery holds the parameters of that call. The zero value asks for the first page of all schedules.
+// ScheduleQuery holds the parameters of GET /v1/queues/{queue}/schedules. The zero value asks for the first page of all
+// schedules.
 type ScheduleQuery struct {
-	Key   *string // only this tenant's, where "" is the schedules without a key; nil: every tenant's
+	Key   *string // only this tenant's schedules; "" for those without a key, nil for all tenants
 	Max   int     // 1 to MaxSchedulesPage; 0 means 100
-	After string  // the Next of the page before
+	After string  // the Next value of the previous page
 }

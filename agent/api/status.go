@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// Status of the agent: GET /v1/status.
+// AgentStatus is the response to GET /v1/status.
 type AgentStatus struct {
 	Agent         string          `json:"agent"`
 	Version       string          `json:"version"`
@@ -13,34 +13,35 @@ type AgentStatus struct {
 	Broker        BrokerStatus    `json:"broker"`
 	Capsules      []CapsuleStatus `json:"capsules"`
 	Peers         []Peer          `json:"peers"`
-	Warnings      []string        `json:"warnings,omitempty"` // for instance: another definition is in force
-	Problems      []Problem       `json:"problems,omitempty"` // why queues cannot serve; each is also among the warnings
-	// Durability is information, and raises no alert. It lacks the queues whose streams the agent has not seen.
+	Warnings      []string        `json:"warnings,omitempty"` // for example, that the queue uses another agent's definition
+	Problems      []Problem       `json:"problems,omitempty"` // why queues cannot deliver jobs; each is also among the warnings
+	// Durability is informational, and raises no alert. It omits the queues whose streams the agent has not seen.
 	Durability []Durability `json:"durability,omitempty"`
 	// Subscriptions has an entry for each queue that subscribes to events.
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 }
 
-// Durability says what a power cut can lose of queues that are stored alike.
+// Durability describes which data a power cut can lose, for a group of queues with the same storage settings.
 type Durability struct {
 	Queues   []string `json:"queues"`
 	Storage  string   `json:"storage"` // file | memory
 	Replicas int      `json:"replicas"`
 	AtRisk   string   `json:"at_risk"` // one of the Risk constants
-	// SyncIntervalSeconds bounds the age of the writes at risk; 0 unless an embedded server syncs at intervals.
+	// SyncIntervalSeconds is the maximum age of the writes that can be lost. It is 0 unless an embedded server syncs at
+	// intervals.
 	SyncIntervalSeconds float64 `json:"sync_interval_seconds,omitempty"`
-	Says                string  `json:"says"` // all of it in a sentence
+	Says                string  `json:"says"` // a one-sentence summary
 }
 
-// What a power cut at all of a queue's servers can lose.
+// The values of [Durability.AtRisk]: the data that is lost if all of a queue's servers lose power.
 const (
 	RiskNothing      = "nothing"
 	RiskRecentWrites = "recent_writes"
 	RiskEverything   = "everything"
-	RiskUnknown      = "unknown" // it depends on the sync_interval of an outside server
+	RiskUnknown      = "unknown" // it depends on the sync_interval of an external server
 )
 
-// BrokerStatus is the agent's connection to NATS.
+// BrokerStatus describes the agent's connection to NATS.
 type BrokerStatus struct {
 	Connected  bool   `json:"connected"`
 	URL        string `json:"url,omitempty"`
@@ -50,43 +51,45 @@ type BrokerStatus struct {
 	LastError  string `json:"last_error,omitempty"`
 }
 
-// CapsuleStatus is one capsule as this agent runs it.
+// CapsuleStatus describes the activity of one capsule (a named list of queues that workers serve) at this agent.
 type CapsuleStatus struct {
 	Name        string         `json:"name"`
 	Queues      []CapsuleQueue `json:"queues"`
 	Concurrency int            `json:"concurrency"`
-	Credit      int            `json:"credit"`    // asked for and not got
-	InFlight    int            `json:"in_flight"` // delivered and not settled
-	Pulls       int            `json:"pulls"`     // waiting
+	Credit      int            `json:"credit"`    // jobs that workers have requested and not yet received
+	InFlight    int            `json:"in_flight"` // jobs that were delivered and are not settled
+	Pulls       int            `json:"pulls"`     // the number of waiting pulls
 	Demand      bool           `json:"demand"`
 	Delivered   uint64         `json:"delivered"`
-	Takes       uint64         `json:"takes"`       // that leaders were asked for
-	EmptyTakes  uint64         `json:"empty_takes"` // that brought nothing
-	// Limited is true while workers have free handlers that Concurrency keeps idle.
+	Takes       uint64         `json:"takes"`       // requests for jobs that were sent to leaders
+	EmptyTakes  uint64         `json:"empty_takes"` // such requests that returned no job
+	// Limited is true while workers have idle handlers that get no jobs because of the Concurrency limit.
 	Limited bool `json:"limited,omitempty"`
 }
 
-// CapsuleQueue is one queue of a capsule, in list order.
+// CapsuleQueue describes whether and how a capsule serves one of its queues. A capsule reports its queues in their
+// configured order.
 type CapsuleQueue struct {
 	Name       string `json:"name"`
 	BacksOff   bool   `json:"backs_off"`
-	BackOffFor string `json:"back_off_for,omitempty"` // the peer, and why
-	// Lease is the capsule's part in a queue with a single active consumer: holder, handing_over (as soon as nothing is in
-	// flight), standby, or idle (no app uses the capsule). "" in other queues.
+	BackOffFor string `json:"back_off_for,omitempty"` // the peer that this capsule defers to, and why
+	// Lease is the capsule's role in a queue with a single active consumer, and "" in other queues. It is holder,
+	// handing_over (the lease passes on once no job is in flight), standby, or idle (no app uses the capsule).
 	Lease string `json:"lease,omitempty"`
-	// LeaseHolder is the agent and the capsule that hold the lease, as far as is known here, Fence the number of their
-	// tenure, and LeaseAgeSeconds how long ago it was first seen here.
+	// LeaseHolder names the agent and capsule that hold the consumer lease, as far as this agent knows. Fence is the
+	// lease's fencing token. LeaseAgeSeconds is the time since this agent first saw that lease.
 	LeaseHolder     string  `json:"lease_holder,omitempty"`
 	Fence           uint64  `json:"fence,omitempty"`
 	LeaseAgeSeconds float64 `json:"lease_age_seconds,omitempty"`
 	Paused          bool    `json:"paused,omitempty"`
 	PausedKeys      int     `json:"paused_keys,omitempty"`
-	Leader          string  `json:"leader,omitempty"` // the agent that decides for the queue; "" when nobody does, for a moment
-	// Why says in a sentence why the capsule does not work on the queue now; "" when it does.
+	Leader          string  `json:"leader,omitempty"` // the agent that schedules the queue; "" briefly while there is none
+	// Why explains in one sentence why the capsule is not serving the queue now. It is "" while the capsule serves the
+	// queue.
 	Why string `json:"why,omitempty"`
 }
 
-// What Lease can be.
+// The values of [CapsuleQueue.Lease].
 const (
 	LeaseHolder      = "holder"
 	LeaseHandingOver = "handing_over"
@@ -94,17 +97,17 @@ const (
 	LeaseIdle        = "idle"
 )
 
-// Peer is another agent's capsule on one of the same queues.
+// Peer describes a capsule of another agent that serves at least one of this agent's queues.
 type Peer struct {
 	Agent            string   `json:"agent"`
 	Capsule          string   `json:"capsule"`
 	Queues           []string `json:"queues"`
 	ConsumerPriority int      `json:"consumer_priority"`
 	Demand           bool     `json:"demand"`
-	AgeSeconds       float64  `json:"age_seconds"` // since its record last changed
+	AgeSeconds       float64  `json:"age_seconds"` // the time since its record last changed
 }
 
-// QueueSummary is a line of GET /v1/queues.
+// QueueSummary holds the main figures of one queue. It is an item of the response to GET /v1/queues.
 type QueueSummary struct {
 	Name     string `json:"name"`
 	Levels   int    `json:"priority_levels"`
@@ -113,18 +116,20 @@ type QueueSummary struct {
 	Delayed  uint64 `json:"delayed"`
 	Dead     uint64 `json:"dead"`
 	Bytes    uint64 `json:"bytes"`
-	Paused   bool   `json:"paused,omitempty"` // nothing is taken from it, by any agent
-	// HeldBack is what waits because of a limit on what runs. In a list it is the main reason only.
+	Paused   bool   `json:"paused,omitempty"` // no agent delivers the queue's jobs
+	// HeldBack lists the limits that keep waiting jobs from starting. In a list of queues, it has only the main reason.
 	HeldBack []HeldBack `json:"held_back"`
-	// Problems say why the queue cannot serve.
+	// Problems lists the reasons why the queue cannot deliver jobs.
 	Problems []Problem `json:"problems,omitempty"`
-	// Unknown is true in a list if the queue's leader did not answer: then the numbers mean nothing, and Problems says why.
+	// Unknown is true in a list of queues if the queue's leader did not respond. The numbers are then meaningless, and
+	// Problems gives the reason.
 	Unknown bool `json:"unknown,omitempty"`
-	// Advice names a setting that would serve the queue's tenants better; "" is none. Unlike a warning, it raises no alert.
+	// Advice suggests a setting that would serve the queue's tenants better, or is "". Unlike a warning, it raises no
+	// alert.
 	Advice string `json:"advice,omitempty"`
 }
 
-// Problem is a condition that keeps a queue from serving.
+// Problem is a condition that prevents a queue from delivering jobs.
 type Problem struct {
 	Queue   string    `json:"queue"`
 	Reason  string    `json:"reason"`  // a short name, such as no_leader
@@ -132,12 +137,12 @@ type Problem struct {
 	Since   time.Time `json:"since"`
 }
 
-// QueueStatus is GET /v1/queues/{queue}.
+// QueueStatus is the response to GET /v1/queues/{queue}.
 type QueueStatus struct {
 	QueueSummary
 	// Lost counts the jobs that have left the queue's stream without ending. It returns to 0 a day after the latest loss.
 	Lost             uint64        `json:"lost,omitempty"`
-	Definition       any           `json:"definition"` // the one in force
+	Definition       any           `json:"definition"` // the definition that all agents currently use
 	LevelStats       []LevelStat   `json:"levels"`
 	Keys             []KeyStat     `json:"keys"` // largest first
 	KeysTotal        int           `json:"keys_total"`
@@ -145,45 +150,46 @@ type QueueStatus struct {
 	Limits           any           `json:"limits"`
 	Controls         QueueControls `json:"controls"` // set by operators
 	Schedules        []Upcoming    `json:"schedules,omitempty"`
-	Leader           string        `json:"leader"` // the agent that decides for the queue, and knows these numbers
+	Leader           string        `json:"leader"` // the agent that schedules the queue, and that reported these numbers
 	Warnings         []string      `json:"warnings,omitempty"`
-	Stored           uint64        `json:"-"` // messages that the queue's limit counts
+	Stored           uint64        `json:"-"` // the number of messages that count towards the queue's limit
 
-	// APISchedules counts the schedules that were set through the API, and FailingSchedules those of any origin with a last_error.
-	// Both can be a few seconds old.
+	// APISchedules counts the schedules that were set through the API. FailingSchedules counts all schedules that have
+	// a last_error, including configured ones. Both numbers can be a few seconds old.
 	APISchedules     int `json:"api_schedules,omitempty"`
 	FailingSchedules int `json:"failing_schedules,omitempty"`
 
 	// Subscription is nil unless the queue subscribes to events.
 	Subscription *Subscription `json:"subscription,omitempty"`
 
-	// Runnable is how many waiting jobs could start now, given enough workers: no pause, limit or snooze holds them.
+	// Runnable is the number of waiting jobs that could start now if there were enough workers, because no pause, limit
+	// or snooze holds them back.
 	Runnable              uint64    `json:"runnable"`
 	OldestRunnableSeconds float64   `json:"oldest_runnable_seconds"`
 	Usage                 *Usage    `json:"usage,omitempty"`   // nil while an older agent leads
-	Busiest               []KeyStat `json:"busiest,omitempty"` // the tenants with the most recent worker time first
+	Busiest               []KeyStat `json:"busiest,omitempty"` // ordered by recent worker time, highest first
 }
 
-// Upcoming says when a schedule publishes its next message.
+// Upcoming says when a schedule publishes its next job.
 type Upcoming struct {
 	Name string    `json:"name"`
 	Next time.Time `json:"next"`
 }
 
-// LevelStat is one level of a queue.
+// LevelStat holds the job counts of one priority level of a queue.
 type LevelStat struct {
 	Priority         int     `json:"priority"`
 	Name             string  `json:"name,omitempty"`
 	Waiting          uint64  `json:"waiting"`
 	InFlight         uint64  `json:"in_flight"`
 	Delayed          uint64  `json:"delayed"`
-	Retrying         uint64  `json:"retrying,omitempty"` // the part of Delayed that backs off or is snoozed
+	Retrying         uint64  `json:"retrying,omitempty"` // how many of the Delayed jobs are backing off or snoozed
 	OldestAgeSeconds float64 `json:"oldest_age_seconds"`
 	Runnable         uint64  `json:"runnable"`
 	Usage            *Usage  `json:"usage,omitempty"`
 }
 
-// The limits that hold back messages.
+// The values of [HeldBack.Because]: the limits that can keep jobs from starting.
 const (
 	HeldByInFlight  = "in_flight"
 	HeldByRate      = "rate"
@@ -194,21 +200,22 @@ const (
 	HeldByIsolation = "isolation" // jobs that may crash their worker wait until they can run apart from other tenants' jobs
 )
 
-// HeldBack says that messages wait because of a limit, with its numbers.
+// HeldBack describes a limit that keeps waiting jobs from starting, and how many jobs it affects.
 type HeldBack struct {
-	Key     *string   `json:"key,omitempty"` // the tenant whose limit it is; nil: that of the queue
+	Key     *string   `json:"key,omitempty"` // the tenant that the limit applies to; nil for a limit of the whole queue
 	Waiting int       `json:"waiting"`
 	Because string    `json:"because"` // one of the HeldBy constants
 	Limit   int       `json:"limit"`
-	Per     string    `json:"per,omitempty"`  // of a rate: second | minute | hour | day
-	Says    string    `json:"says"`           // all of it in a sentence, with the key as it is
+	Per     string    `json:"per,omitempty"`  // the period of a rate: second | minute | hour | day
+	Says    string    `json:"says"`           // a one-sentence summary, which contains the key unescaped
 	Until   time.Time `json:"until,omitzero"` // when a snooze ends, or a rate allows the next start
-	// Lock and Holder are set for one job that waits for a lock: its name, and the sequence of the oldest job that holds it.
+	// Lock and Holder are set when a single job waits for a lock. Lock is the lock's name, and Holder is the sequence
+	// of the oldest job that holds it.
 	Lock   string `json:"lock,omitempty"`
 	Holder uint64 `json:"holder,omitempty"`
 }
 
-// KeyStat is one tenant of a queue.
+// KeyStat holds the job counts, weight and plan of one tenant in a queue.
 type KeyStat struct {
 	Key      string  `json:"key"`
 	Waiting  uint64  `json:"waiting"`
@@ -217,19 +224,20 @@ type KeyStat struct {
 	From     string  `json:"weight_from"`
 	Plan     string  `json:"plan,omitempty"`
 	Paused   bool    `json:"paused,omitempty"`
-	Retrying uint64  `json:"retrying,omitempty"` // back off or are snoozed
+	Retrying uint64  `json:"retrying,omitempty"` // the number of jobs that are backing off or snoozed
 	Runnable uint64  `json:"runnable,omitempty"`
-	// CostLeft is what is left of its plan's cost_rate; below zero, a debt. nil: it has no such budget.
+	// CostLeft is the remaining budget under the cost_rate of the tenant's plan. A negative value is a debt. It is nil
+	// if the tenant has no such budget.
 	CostLeft *int64 `json:"cost_left,omitempty"`
 	Usage    *Usage `json:"usage,omitempty"` // nil unless it has run jobs under this leader
 }
 
-// QueueList is GET /v1/queues.
+// QueueList is the response to GET /v1/queues.
 type QueueList struct {
 	Queues []QueueSummary `json:"queues"`
 }
 
-// Peeked is a waiting message, looked at without taking it.
+// Peeked is a waiting job that was read for inspection, without being delivered.
 type Peeked struct {
 	Queue      string    `json:"queue"`
 	Priority   int       `json:"priority"`
@@ -243,7 +251,7 @@ type Peeked struct {
 	Content
 }
 
-// PeekList is GET /v1/queues/{queue}/peek.
+// PeekList is the response to GET /v1/queues/{queue}/peek.
 type PeekList struct {
 	Messages []Peeked `json:"messages"`
 }

@@ -1,18 +1,19 @@
 package api
 
-// Bounds of broadcasts.
+// Size limits for broadcasts.
 const (
 	MaxTopic     = 256     // bytes of a topic's name
 	MaxBroadcast = 1 << 20 // bytes of a payload, unless the NATS server allows less
 )
 
-// The events of a subscription.
+// The values of [TopicLine.Event].
 const (
 	TopicPing    = "ping"
-	TopicDropped = "dropped" // the subscriber read too slowly, and has missed Count broadcasts at this place
+	TopicDropped = "dropped" // the subscriber read too slowly, and missed Count broadcasts at this point
 )
 
-// TopicLine is one line of GET /v1/topics/{topic}: the confirmation, an event, or a broadcast.
+// TopicLine is one line of the response to GET /v1/topics/{topic}. It holds the confirmation of the subscription, a
+// ping or dropped event, or a broadcast.
 type TopicLine struct {
 	Subscribed string `json:"subscribed,omitempty"` // the first line only: the topic
 	Event      string `json:"event,omitempty"`

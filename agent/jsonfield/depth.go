@@ -8,7 +8,7 @@ import (
 // MaxDepth is how deeply arrays and objects may be nested. It is also the limit of encoding/json.
 const MaxDepth = 10_000
 
-// ErrTooDeep says that a text exceeds MaxDepth. It was not searched.
+// ErrTooDeep means that a JSON text is nested deeper than MaxDepth, and was therefore not searched.
 var ErrTooDeep = fmt.Errorf("the JSON is nested deeper than %d levels", MaxDepth)
 
 // Deeper reports whether a text begins with an array or object that is nested more than limit levels deep. It does not validate the

@@ -7,7 +7,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// findByNames follows names with dots between through objects.
+// findByNames follows a path of dot-separated field names through nested JSON objects. It returns the zero Result if
+// the path does not exist.
 func findByNames(value gjson.Result, path string) gjson.Result {
 	for name := range strings.SplitSeq(path, ".") {
 		if !value.IsObject() {
@@ -20,7 +21,8 @@ func findByNames(value gjson.Result, path string) gjson.Result {
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
-// findByPath follows a path as other tools write it: $.a[0]['b'], .a[0].b, a.0.b or /a/0/b.
+// findByPath follows a path in JSONPath, jq or JSON Pointer syntax, such as $.a[0]['b'], .a[0].b, a.0.b or /a/0/b. It
+// returns the zero Result if the path does not exist.
 func findByPath(value gjson.Result, path string) gjson.Result {
 	var steps []string
 	if pointer, ok := strings.CutPrefix(path, "/"); ok {
@@ -42,7 +44,8 @@ func findByPath(value gjson.Result, path string) gjson.Result {
 	return value
 }
 
-// splitPath splits at dots and brackets outside quotes, and drops a leading $.
+// splitPath splits a JSONPath or jq path into its steps, at the dots and brackets that are outside quotes. It drops a
+// leading $.
 func splitPath(path string) (steps []string) {
 	if strings.HasPrefix(path, "$.") || strings.HasPrefix(path, "$[") {
 		path = path[1:]
@@ -65,8 +68,8 @@ func splitPath(path string) (steps []string) {
 
 var nonFinite = [][]byte{[]byte("NaN"), []byte("Infinity"), []byte("-Infinity")}
 
-// withoutNonFinite returns a copy of text in which the NaN and Infinity that Python writes are
-// empty strings, padded to the same length. It returns nil if there are none.
+// withoutNonFinite returns a copy of text in which NaN and Infinity, which Python writes into JSON, are replaced by
+// empty strings and padding. It returns nil if text has no such values.
 func withoutNonFinite(text []byte) (out []byte) {
 	quoted := false
 	for i := 0; i < len(text); i++ {

@@ -1,11 +1,13 @@
-// Package jsonfield finds one scalar in a JSON text without decoding the rest: [Find] walks along a path of names with dots between,
-// such as tenant.id. If that finds nothing, it reads the path as JSONPath, jq or a JSON Pointer would.
+// Package jsonfield finds one scalar in a JSON text without decoding the rest. [Find] follows a path of field names
+// that are separated by dots, such as tenant.id. If that finds nothing, it interprets the path as JSONPath, jq or JSON
+// Pointer syntax.
 //
 // # Guarantees
 //
-//   - In a JSON text it finds what a full decoder would, the first one when a name is there twice. A text that is no JSON has no field,
-//     except that a byte order mark, NaN and Infinity are tolerated.
-//   - Its work is proportional to the text, and its stack is bounded: it refuses a text that is nested deeper than [MaxDepth].
+//   - In valid JSON, Find returns the same value as a full decoder. If a name occurs twice, it uses the first
+//     occurrence. Invalid JSON has no fields, except that a byte order mark, NaN and Infinity are tolerated.
+//   - The work is proportional to the length of the text, and the stack is bounded: Find refuses a text that is nested
+//     deeper than [MaxDepth].
 //
 // # Non-guarantee
 //

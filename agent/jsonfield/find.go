@@ -9,14 +9,16 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// ErrTooLong says that the field's value has more bytes than were allowed.
+// ErrTooLong means that the field's value is longer than the limit that was passed to [Find].
 var ErrTooLong = errors.New("the value is too long")
 
-// Find returns the string, number or boolean at a path, as text: a string without its quotes and escapes, a number as it is
-// written. It is "" when there is no such field, or when that is null, an object, an array or the empty string, and when
-// the text is no JSON object. The error is ErrTooLong for a value of more than most bytes, and ErrTooDeep.
+// Find returns the string, number or boolean at path in the JSON text. A string is returned unquoted, and a number
+// exactly as it is written. The result is "" if the text is not valid JSON, or if the field is missing, null, an object
+// or an array.
+//
+// Find returns [ErrTooLong] if the value is longer than maxBytes, and [ErrTooDeep] if the text is nested too deeply.
 func Find(text []byte, path string, maxBytes int) (string, error) {
-	if Deeper(text, MaxDepth) { // first, because validation recurses
+	if Deeper(text, MaxDepth) { // check this first, because validation is recursive
 		return "", ErrTooDeep
 	}
 	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark))
@@ -27,7 +29,7 @@ func Find(text []byte, path string, maxBytes int) (string, error) {
 	}
 	root := gjson.ParseBytes(text)
 	value := findByNames(root, path)
-	if !value.Exists() { // literal names come first: one may well begin with $
+	if !value.Exists() { // literal names take precedence, since a name may begin with $
 		value = findByPath(root, path)
 	}
 	if value.Type == gjson.Null || value.Type == gjson.JSON {

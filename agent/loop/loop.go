@@ -1,4 +1,5 @@
-// Package loop runs functions one after the other, so that what they change needs no lock.
+// Package loop provides an event loop that runs functions one at a time, so that the state which they share needs no
+// lock.
 package loop
 
 import (
@@ -6,29 +7,30 @@ import (
 	"time"
 )
 
-// Loop runs functions one after the other on a goroutine of its own. Its methods are safe for several
-// goroutines.
+// Loop runs functions one at a time, in order, on its own goroutine. Its methods are safe for concurrent use, except
+// [Loop.Soon].
 type Loop struct {
 	mu      sync.Mutex
 	pending []func()
-	woken   bool // a signal was sent for the mail
+	woken   bool // the loop has been signalled to run the pending functions
 	closed  bool
 	wake    chan struct{} // written by Post, read by run
 	soon    []func()      // owned by run
 	done    chan struct{}
 }
 
-// New starts a loop. Close ends it.
+// New starts a loop. Call [Loop.Close] to stop it.
 func New() *Loop {
 	l := &Loop{wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go l.run()
 	return l
 }
 
-// Post has f called soon. It does not block. After Close it does nothing, and returns false.
+// Post queues f to run on the loop, and does not block. After Close, it does nothing and returns false.
 func (l *Loop) Post(f func()) bool { return l.post(f, true) }
 
-// Leave has f called before whatever is posted next, and does not wake the loop for it. After Close it does nothing.
+// Leave queues f without waking the loop, so f runs at the latest before the next posted function. After Close, it does
+// nothing.
 func (l *Loop) Leave(f func()) { l.post(f, false) }
 
 func (l *Loop) post(f func(), wake bool) bool {
@@ -47,7 +49,7 @@ func (l *Loop) post(f func(), wake bool) bool {
 	return true
 }
 
-// After has f called after a while.
+// After queues f to run on the loop once d has passed.
 func (l *Loop) After(d time.Duration, f func()) {
 	if d <= 0 {
 		l.Post(f)
@@ -56,11 +58,12 @@ func (l *Loop) After(d time.Duration, f func()) {
 	time.AfterFunc(d, func() { l.Post(f) })
 }
 
-// Soon has f called when everything that was posted by now, and what comes meanwhile, has been called. It is for functions of the loop.
+// Soon defers f until the loop has run the functions that are already queued, and one further batch that arrives in the
+// meantime. Only functions that run on the loop may call it.
 func (l *Loop) Soon(f func()) { l.soon = append(l.soon, f) }
 
-// Close ends the loop when everything that was posted has been called, and waits for that. It can be called twice, but not on the
-// loop itself.
+// Close stops the loop, and waits until all queued functions have run. It may be called more than once, but not from
+// the loop itself.
 func (l *Loop) Close() {
 	l.mu.Lock()
 	l.closed = true
@@ -96,7 +99,8 @@ func (l *Loop) run() {
 				}
 				reusable = batch
 				if late = !late; late {
-					continue // what came meanwhile goes first, once: more may come for ever
+					// Run the newly posted functions first, but only once, because more may keep arriving forever.
+					continue
 				}
 			}
 			late = false
@@ -109,7 +113,8 @@ func (l *Loop) run() {
 	}
 }
 
-// Signal wakes the goroutine that reads c, which has one place, unless a signal is waiting for it already.
+// Signal sends a wake-up on c without blocking. c must have a capacity of one. If a wake-up is already pending, Signal
+// does nothing.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

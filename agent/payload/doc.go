@@ -1,18 +1,19 @@
-// Package payload compresses what messages carry, and expands it again within bounds.
+// Package payload compresses job payloads, and decompresses them within a size limit.
 //
-// [Compress] is for what a publisher sent: it says when that is not worth it. [Expand] is for what a stream held, which
-// anybody may have written: it never makes more of it than it was allowed to.
+// [Compress] handles a payload from a publisher, and reports when compression is not worthwhile. [Expand] handles a
+// payload from a stream. Any NATS client may have written that payload, so Expand never produces more than the given
+// limit.
 //
 // # Guarantees
 //
-//   - Expand gives back, byte for byte, what Compress was given.
-//   - Expand never holds more than about twice its limit in memory, whatever it is given, and looks at no more of it than
-//     it takes to see that the limit is passed.
-//   - What Expand returns without an error was whole: length and checksum at its end are compared.
-//   - Both are safe for several goroutines.
+//   - Expand returns exactly the bytes that were passed to Compress.
+//   - For any input, Expand holds at most about twice its limit in memory, and stops reading as soon as the limit is
+//     exceeded.
+//   - If Expand returns no error, the payload was complete: its trailing length and checksum were verified.
+//   - Both functions are safe for concurrent use.
 //
 // # Non-guarantees
 //
 //   - The compressed bytes of one payload can differ between versions.
-//   - A payload may expand to a thousand times its size within the limit. That is what the limit is for.
+//   - A payload may expand to a thousand times its size. Only the limit bounds the result.
 package payload

@@ -10,13 +10,15 @@ import (
 	"sync"
 )
 
-// Most is the size to which a payload may expand where nothing else bounds it, in bytes: as much as an application may publish.
+// Most is the maximum size of a decompressed payload, in bytes, when no lower limit applies. It equals the largest
+// payload that an application may publish.
 const Most = 64 << 20
 
-// Encoding names the one way to compress, as a Content-Encoding does.
+// Encoding is the Content-Encoding name of the only supported compression format.
 const Encoding = "gzip"
 
-// Speed beats ratio: the agent compresses while a publisher waits, and the server's disk compresses again.
+// level favours speed over compression ratio, because a publisher waits while the agent compresses, and the server
+// compresses its files again.
 const level = gzip.BestSpeed
 
 var writers = sync.Pool{New: func() any {
@@ -27,7 +29,8 @@ var writers = sync.Pool{New: func() any {
 	return w
 }}
 
-// Compress returns data compressed, in memory of its own; false when that would save less than overhead bytes.
+// Compress returns data compressed with gzip, in a new slice. It returns false if compression would not save more than
+// overhead bytes.
 func Compress(data []byte, overhead int) ([]byte, bool) {
 	limit := len(data) - overhead
 	if limit <= 0 {
@@ -48,7 +51,7 @@ func Compress(data []byte, overhead int) ([]byte, bool) {
 
 var errFull = errors.New("compression does not make the payload smaller")
 
-// boundedBuffer is a buffer that refuses writes beyond a limit.
+// boundedBuffer is a buffer whose Write fails once the content would reach limit bytes.
 type boundedBuffer struct {
 	buf   []byte
 	limit int
@@ -63,7 +66,7 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// decompressor is a reader of compressed payloads, to be used again.
+// decompressor is a gzip reader together with its input, so that both can be pooled.
 type decompressor struct {
 	in bytes.Reader
 	gz gzip.Reader
@@ -71,8 +74,8 @@ type decompressor struct {
 
 var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
 
-// Expand returns the decompressed data, in memory of its own. limit is how many bytes that may have; a limit of 0 or
-// less, and one above [Most], is Most. Errors wrap [ErrDamaged] or [ErrTooLarge].
+// Expand decompresses data into a new slice of at most limit bytes. If limit is not positive or exceeds [Most], Most is
+// used instead. Errors wrap [ErrDamaged] or [ErrTooLarge].
 func Expand(data []byte, limit int64) ([]byte, error) {
 	if limit <= 0 || limit > Most {
 		limit = Most
@@ -105,13 +108,14 @@ func Expand(data []byte, limit int64) ([]byte, error) {
 
 func wrapDamaged(err error) error {
 	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // nothing at all is not whole either
+		err = io.ErrUnexpectedEOF // empty input also counts as truncated
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// initialCapacity is how much room to make at first: what the payload's end says that it needs, as far as that is believable
-// before anything was read. One byte more, because only reading on shows the end.
+// initialCapacity returns the initial size of the buffer for decompressing data. It uses the length in the gzip
+// trailer, but caps it, because the trailer has not been verified yet. It adds one byte, because only a further read
+// detects the end of the data.
 func initialCapacity(data []byte, limit int64) int64 {
 	const tail, minCapacity, ratio = 4, 4 << 10, 16
 	if len(data) < tail {
@@ -121,7 +125,8 @@ func initialCapacity(data []byte, limit int64) int64 {
 	return min(declared, limit, minCapacity+ratio*int64(len(data))) + 1
 }
 
-// grow makes room for as much again, but for no more than a byte over the limit, which shows that it is passed.
+// grow returns a copy of out with about twice the capacity. The capacity is at most limit+1, which is just enough to
+// detect that the limit is exceeded.
 func grow(out []byte, limit int64) []byte {
 	size := min(2*int64(cap(out))+512, limit+1)
 	grown := make([]byte, len(out), size)

@@ -1,12 +1,13 @@
-// Package tcp opens the addresses that the agent answers on over TCP, and serves HTTP on them within bounds.
+// Package tcp opens the agent's TCP listeners, and serves HTTP on them with resource limits.
 //
 // # Guarantees
 //
-//   - Errors of [Listen] name the setting that the address comes from, and say what else to write there.
-//   - A connection beyond the bound is closed at once; the others do not notice.
-//   - After [Server.Stop] the address is free, and no request is in work.
+//   - Errors from [Listen] name the setting that the address comes from, and say how to change it.
+//   - A connection beyond the limit is closed at once, without affecting the other connections.
+//   - After [Server.Stop], the address is free and no request is in progress.
 //
 // # Non-guarantees
 //
-//   - Who may ask what, and what a request may cost beyond time, size and connections, is the handlers' business.
+//   - The package limits only time, header size and connections. Authorization and any other limits are up to the
+//     handlers.
 package tcp

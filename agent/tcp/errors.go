@@ -2,5 +2,5 @@ package tcp
 
 import "errors"
 
-// ErrInUse says that somebody else listens on the address. Nothing was opened.
+// ErrInUse means that another process is already listening on the address. No listener was opened.
 var ErrInUse = errors.New("the address is in use")

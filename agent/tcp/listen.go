@@ -7,13 +7,14 @@ import (
 	"syscall"
 )
 
-// Setting is where an address comes from, for messages.
+// Setting describes the configuration setting that an address comes from, for use in error messages.
 type Setting struct {
-	Name    string // in the file, such as "listen.probes_http"
-	Without string // what there is not without an address
+	Name    string // its name in the configuration file, such as "listen.probes_http"
+	Without string // the feature that is unavailable if the address is empty
 }
 
-// Listen opens the address, host:port. Errors say what to do; one that wraps [ErrInUse] means that another process has it.
+// Listen opens a TCP listener on address, which has the form host:port. Its errors explain how to correct the setting.
+// The error wraps [ErrInUse] if another process is using the address.
 func Listen(address string, setting Setting) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	switch {

@@ -15,21 +15,22 @@ import (
 
 // Bounds limit the resources that clients can use. All must be above 0.
 type Bounds struct {
-	Connections int           // open at a time; others are closed at once
-	HeaderBytes int           // of one request
-	Request     time.Duration // until one has arrived
-	Answer      time.Duration // until one is written; a handler can put it off
-	Idle        time.Duration // between two requests of a connection
+	Connections int           // the maximum of open connections; further ones are closed at once
+	HeaderBytes int           // the maximum size of one request's headers
+	Request     time.Duration // the timeout for reading a request
+	Answer      time.Duration // the timeout for writing a response; a handler can extend it
+	Idle        time.Duration // the timeout between two requests on a connection
 }
 
-// Server answers on one listener. Its methods are safe for several goroutines.
+// Server serves HTTP on one listener. Its methods are safe for concurrent use.
 type Server struct {
 	listener net.Listener
 	http     *http.Server
 	work     sync.WaitGroup
 }
 
-// Serve starts to answer requests on l, until Stop closes it. If l fails before, the log says lost.
+// Serve starts to serve HTTP requests on l in the background, until [Server.Stop] is called. If the listener fails
+// before then, Serve logs failureMessage as an error.
 func Serve(l net.Listener, h http.Handler, b Bounds, logger hclog.Logger, failureMessage string) *Server {
 	s := &Server{listener: l}
 	var open atomic.Int64
@@ -59,11 +60,12 @@ func Serve(l net.Listener, h http.Handler, b Bounds, logger hclog.Logger, failur
 	return s
 }
 
-// Address is where it listens: the port that was given, if the one asked for was 0.
+// Address returns the address on which the server listens. If port 0 was requested, it contains the port that the
+// system assigned.
 func (s *Server) Address() string { return s.listener.Addr().String() }
 
-// Stop closes the address and waits for requests in work, until ctx ends; then they are cut, and ctx's error is returned. When it
-// returns, no goroutine of the server is left. It can be called twice.
+// Stop closes the listener and waits for the requests in progress. If ctx ends first, Stop closes their connections and
+// returns ctx's error. When it returns, no goroutine of the server is left. It may be called more than once.
 func (s *Server) Stop(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	if err != nil {

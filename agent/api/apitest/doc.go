@@ -1,14 +1,14 @@
-// Package apitest reads docs/openapi.yaml for tests, which hold it against the handlers, the types of the answers and the
-// answers of real agents.
+// Package apitest loads docs/openapi.yaml, so that tests can compare it with the handlers, the response types and the
+// responses of real agents.
 //
 // # Guarantees
 //
-//   - [Document.Check] accepts an answer only when its operation, its status and its content type are in the file, and
-//     the body follows the schema. Members that the schema of a good answer does not have are refused too, although clients
-//     are asked to ignore them: the file is to be complete.
-//   - A reference that leads nowhere is an error when the file is opened.
+//   - [Document.Check] accepts a response only if the document lists its operation, status and content type, and the
+//     body matches the schema. It also rejects fields that the schema of a successful response does not list. Clients
+//     are asked to ignore such fields, but the document must be complete.
+//   - [Open] returns an error for a reference that cannot be resolved.
 //
 // # Non-guarantees
 //
-// It is no validator of OpenAPI files: it reads the parts that this project's file uses.
+// The package is not a general OpenAPI validator. It reads only the parts that this project's document uses.
 package apitest

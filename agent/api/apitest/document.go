@@ -17,27 +17,28 @@ import (
 
 type object = map[string]any
 
-// resourceName is where the compiler finds the file's schemas.
+// resourceName is the name under which the OpenAPI document is registered with the schema compiler.
 const resourceName = "openapi.json"
 
-// A Document is the file. It is safe for several goroutines.
+// A Document is a parsed OpenAPI document with compiled schemas. It is safe for concurrent use.
 type Document struct {
 	Operations []Operation    // in the order of their paths
-	Schemas    map[string]any // those with a name
+	Schemas    map[string]any // the named schemas under components
 	compiled   map[string]*jsonschema.Schema
 }
 
-// An Operation is one call.
+// An Operation describes one method and path of the API.
 type Operation struct {
 	Method     string   // in upper case
-	Path       string   // with {names}
+	Path       string   // with placeholders such as {queue}
 	ID         string   `json:"operationId"`
 	Sockets    []string `json:"x-fairlead-sockets"`
 	Parameters []struct{ Name, In string }
 	Answers    map[string]Answer `json:"responses"` // by status, or "default"
 }
 
-// An Answer is what a call can be answered with one status: a body for each content type, or none.
+// An Answer describes an operation's response for one status code. It has a body schema for each content type, and none
+// if the response has no body.
 type Answer struct {
 	Content map[string]struct {
 		Schema struct {
@@ -50,7 +51,7 @@ type Answer struct {
 	}
 }
 
-// Open reads the file.
+// Open reads an OpenAPI document from a YAML file, and compiles its schemas.
 func Open(file string) (*Document, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -69,7 +70,8 @@ func Open(file string) (*Document, error) {
 	return d, nil
 }
 
-// resolve replaces references by what they name, and reports those that name nothing. References to schemas stay: the validator follows them.
+// resolve replaces each $ref under node with the component that it names, and returns an error for those that name
+// nothing. It leaves references to schemas in place, because the validator follows them itself.
 func resolve(node any, components object) (err error) {
 	follow := func(inner any) any {
 		if o, ok := inner.(object); ok && o["$ref"] != nil {
@@ -98,7 +100,7 @@ func resolve(node any, components object) (err error) {
 	return err
 }
 
-// read fills in the operations, and compiles the schemas of their answers and those with a name.
+// read fills in d.Operations from the document root. It compiles the named schemas and the schemas of all responses.
 func (d *Document) read(root object) error {
 	for name, s := range d.Schemas {
 		if name != "ErrorBody" {
@@ -130,7 +132,7 @@ func (d *Document) read(root object) error {
 		pointers = append(pointers, "#/components/schemas/"+name)
 	}
 	for _, path := range slices.Sorted(maps.Keys(file.Paths)) {
-		delete(file.Paths[path], "parameters") // those in the path
+		delete(file.Paths[path], "parameters") // the path parameters, which are not an operation
 		for _, method := range slices.Sorted(maps.Keys(file.Paths[path])) {
 			op := Operation{Method: strings.ToUpper(method), Path: path}
 			if err := json.Unmarshal(file.Paths[path][method], &op); err != nil {
@@ -152,7 +154,8 @@ func (d *Document) read(root object) error {
 	return nil
 }
 
-// forbidUnknownFields has a schema refuse members that it does not have, but for those of errors, to which a call may add some.
+// forbidUnknownFields modifies a schema and its nested schemas to reject fields that they do not list. It skips "error"
+// objects, to which an operation may add fields.
 func forbidUnknownFields(node any) {
 	o, ok := node.(object)
 	if !ok {
@@ -168,13 +171,14 @@ func forbidUnknownFields(node any) {
 	}
 }
 
-// schemaPointer points to the schema of an answer's body.
+// schemaPointer returns the JSON Pointer to the schema of the response body for a status and the content type kind.
 func (o Operation) schemaPointer(status, kind string) string {
 	escape := strings.NewReplacer("~", "~0", "/", "~1").Replace
 	return fmt.Sprintf("#/paths/%s/%s/responses/%s/content/%s/schema", escape(o.Path), strings.ToLower(o.Method), status, escape(kind))
 }
 
-// Names lists the parameters in the "query" or in a "header", in the order of the file.
+// Names returns the names of the operation's parameters in the location in, which is "query" or "header". The order is
+// that of the document.
 func (o Operation) Names(in string) (names []string) {
 	for _, p := range o.Parameters {
 		if p.In == in {
@@ -184,19 +188,19 @@ func (o Operation) Names(in string) (names []string) {
 	return names
 }
 
-// Codes lists the error codes.
+// Codes returns the error codes that the response's schema allows.
 func (a Answer) Codes() []string {
 	return a.Content["application/json"].Schema.Properties.Error.Properties.Code.Enum
 }
 
-// Find returns the operation of a request.
+// Find returns the operation that matches a request's method and path. It ignores any query string.
 func (d *Document) Find(method, path string) (found Operation, ok bool) {
 	path, _, _ = strings.Cut(path, "?")
 	parts := strings.Split(path, "/")
 	for _, op := range d.Operations {
 		pattern := strings.Split(op.Path, "/")
 		fits := op.Method == method && slices.EqualFunc(pattern, parts, func(p, part string) bool { return p == part || strings.HasPrefix(p, "{") })
-		// …/dead/retry is no {seq}: of two that fit, the one with fewer names is meant.
+		// If two paths match, such as …/dead/retry and …/dead/{seq}, prefer the one with fewer placeholders.
 		if fits && (!ok || strings.Count(op.Path, "{") < strings.Count(found.Path, "{")) {
 			found, ok = op, true
 		}
@@ -204,7 +208,7 @@ func (d *Document) Find(method, path string) (found Operation, ok bool) {
 	return found, ok
 }
 
-// Check compares an answer with the file, and lists the differences.
+// Check validates an HTTP response against the OpenAPI document, and returns an error that describes any differences.
 func (d *Document) Check(method, path string, status int, contentType string, body []byte) error {
 	op, ok := d.Find(method, path)
 	if !ok {
@@ -237,7 +241,8 @@ func (d *Document) Check(method, path string, status int, contentType string, bo
 	return nil
 }
 
-// Validate holds a JSON value, or each line of NDJSON, against the schema that a pointer leads to.
+// Validate checks body against the schema at the JSON Pointer pointer. If lines is true, body is NDJSON, and each line
+// is checked separately.
 func (d *Document) Validate(pointer string, lines bool, body []byte) error {
 	schema, ok := d.compiled[pointer]
 	if !ok {
