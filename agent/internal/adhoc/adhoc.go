@@ -11,13 +11,16 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// MaxName bounds a name, in bytes. Every heartbeat of the agent carries it.
+// MaxName limits the length of an ad hoc capsule's name, in bytes, because every heartbeat of the agent carries the
+// name.
 const MaxName = 2048
 
-// Is reports whether a capsule's name lists queues. No name in a file does.
+// Is reports whether name is the name of an ad hoc capsule, such as "queues:mail,reports". A configured capsule never
+// has such a name.
 func Is(name string) bool { return strings.HasPrefix(name, api.QueuesPrefix) }
 
-// Queues returns the queues of such a name, sorted, and each once. It does not check that they exist.
+// Queues parses an ad hoc capsule's name, and returns its queues sorted and without duplicates. It does not check that
+// the queues exist.
 func Queues(name string) ([]string, error) {
 	if len(name) > MaxName {
 		return nil, fmt.Errorf(`the list of queues has %d bytes, but the limit is %d. Define a capsule for these queues in the configuration, with "order: turns"`, len(name), MaxName)
@@ -32,19 +35,21 @@ func Queues(name string) ([]string, error) {
 	return slices.Compact(queues), nil
 }
 
-// Replaces reports whether a capsule of the file has exactly these queues, and so serves in place of an ad hoc one.
-func Replaces(written *config.Capsule, queues []string) bool {
-	return len(written.Queues) == len(queues) && !slices.ContainsFunc(queues, func(queue string) bool { return !slices.Contains(written.Queues, queue) })
+// Replaces reports whether a configured capsule has exactly the given queues. If so, it is used instead of an ad hoc
+// capsule.
+func Replaces(configured *config.Capsule, queues []string) bool {
+	return len(configured.Queues) == len(queues) && !slices.ContainsFunc(queues, func(queue string) bool { return !slices.Contains(configured.Queues, queue) })
 }
 
-// Capsule returns the settings of the capsule for a result of [Queues]. [Parts] has its consumer priorities.
-func Capsule(written []config.Capsule, queues []string) config.Capsule {
+// Capsule returns the settings of the ad hoc capsule for queues, which must be a result of [Queues]. Its lease is the
+// longest among the configured capsules that share a queue with it. [Parts] assigns its consumer priorities.
+func Capsule(configured []config.Capsule, queues []string) config.Capsule {
 	c := config.NewCapsule(api.QueuesPrefix+strings.Join(queues, ","), queues...)
 	c.Order = config.OrderTurns
 	var longest time.Duration
-	for i := range written {
-		if slices.ContainsFunc(written[i].Queues, func(queue string) bool { return slices.Contains(queues, queue) }) {
-			longest = max(longest, written[i].Lease)
+	for i := range configured {
+		if slices.ContainsFunc(configured[i].Queues, func(queue string) bool { return slices.Contains(queues, queue) }) {
+			longest = max(longest, configured[i].Lease)
 		}
 	}
 	if longest > 0 {
@@ -53,11 +58,12 @@ func Capsule(written []config.Capsule, queues []string) config.Capsule {
 	return c
 }
 
-// Parts splits a capsule by consumer priority, into capsules of the same name. For each queue, it has the lowest priority that the file
-// gives to a capsule of that queue: an agent that stands by for one queue need not do so for the next.
-func Parts(written []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
+// Parts splits the ad hoc capsule whole into capsules of the same name, one for each consumer priority. Each queue gets
+// the lowest priority of any configured capsule that serves it. The split is needed because an agent can be a standby
+// for one queue and not for another.
+func Parts(configured []config.Capsule, whole config.Capsule) (parts []config.Capsule) {
 	for _, queue := range whole.Queues {
-		priority := lowestPriority(written, queue)
+		priority := lowestPriority(configured, queue)
 		i := slices.IndexFunc(parts, func(part config.Capsule) bool { return part.ConsumerPriority == priority })
 		if i < 0 {
 			i, parts = len(parts), append(parts, whole)
@@ -68,11 +74,11 @@ func Parts(written []config.Capsule, whole config.Capsule) (parts []config.Capsu
 	return parts
 }
 
-func lowestPriority(written []config.Capsule, queue string) int {
+func lowestPriority(configured []config.Capsule, queue string) int {
 	lowest := math.MaxInt
-	for i := range written {
-		if slices.Contains(written[i].Queues, queue) {
-			lowest = min(lowest, written[i].ConsumerPriority)
+	for i := range configured {
+		if slices.Contains(configured[i].Queues, queue) {
+			lowest = min(lowest, configured[i].ConsumerPriority)
 		}
 	}
 	if lowest == math.MaxInt {

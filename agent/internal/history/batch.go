@@ -12,27 +12,30 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/jobindex"
 )
 
-// Header is the header of a stored batch that has its summaries.
+// Header is the name of the message header that holds the summaries of a batch's entries.
 const Header = "Fairlead-Jobs"
 
 const (
-	// placeBits is how many bits of a position say where in its batch an entry is.
-	placeBits = 10
-	// batchBytes is the size at which a batch is closed. A lookup reads a whole batch.
+	// indexBits is the number of low bits in a position that hold the entry's index within its batch.
+	indexBits = 10
+	// batchBytes is the size at which a batch is closed. It is kept small because a lookup reads a whole batch.
 	batchBytes = 96 << 10
-	// summaryBytes bounds the summaries of a batch before encoding: JetStream takes 64 KiB of headers.
+	// summaryBytes limits the size of a batch's summaries before base64 encoding. JetStream accepts only 64 KiB of
+	// headers.
 	summaryBytes = 24 << 10
-	// shortError is what is left of each error when an entry does not fit.
-	shortError = 200
+	// shortErrorBytes is the length to which error messages are truncated when an entry is too large.
+	shortErrorBytes = 200
 )
 
-// ErrDamaged says that a message in the history's stream is not a batch that this version can read.
+// ErrDamaged means that a message in the history's stream is not a batch that this version can read.
 var ErrDamaged = errors.New("a batch of history entries cannot be read")
 
-// Entry is an end or a step.
+// Entry is one record of the history. It describes either a job's final state, or one attempt of a job that has not
+// ended.
 type Entry struct {
 	api.Job
-	// Rank orders a job that ended while it was delayed, and so has no sequence: it is the queue's newest sequence at that time.
+	// Rank is the sort position of a job that ended while it was delayed, and so has no sequence. It is the queue's
+	// newest sequence at the time when the job ended.
 	Rank uint64 `json:"-"`
 }
 
@@ -46,22 +49,23 @@ func (e *Entry) Size() int {
 	return size
 }
 
-// Batch is one message of the history.
+// Batch is a group of history entries that is stored as one message.
 type Batch struct {
 	Contents
 	Body []byte
 }
 
-// Pack encodes as many of the entries as fit into one batch with a body of at most room bytes, and at least one.
-func Pack(term int64, entries []Entry, room int) Batch {
+// Pack encodes the leading entries into one batch, taking as many as fit into a body of maxBytes. It always takes at
+// least one entry. term is the term of the leader that writes the batch.
+func Pack(term int64, entries []Entry, maxBytes int) Batch {
 	const usualEntry = 256
 	b := Batch{Contents: Contents{Term: term}, Body: make([]byte, 0, min(len(entries)*usualEntry, batchBytes))}
 	summarized := 0
-	for i := range entries[:min(len(entries), 1<<placeBits)] {
-		body := appendFitted(b.Body, &entries[i].Job, room)
+	for i := range entries[:min(len(entries), 1<<indexBits)] {
+		body := appendFitted(b.Body, &entries[i].Job, maxBytes)
 		s := summarize(&entries[i])
 		summarized += s.size()
-		if i > 0 && (len(body) > min(room, batchBytes) || summarized > min(room/4, summaryBytes)) {
+		if i > 0 && (len(body) > min(maxBytes, batchBytes) || summarized > min(maxBytes/4, summaryBytes)) {
 			break
 		}
 		b.Body = body
@@ -70,48 +74,50 @@ func Pack(term int64, entries []Entry, room int) Batch {
 	return b
 }
 
-// appendFitted appends a job in at most room bytes. It gives up long errors first, and then the output.
-func appendFitted(b []byte, job *api.Job, room int) []byte {
-	if whole := appendJob(b, job); len(whole)-len(b) <= room {
+// appendFitted appends a job to b as JSON, in at most maxBytes. If the job is too large, it first truncates the error
+// messages, and then drops the output.
+func appendFitted(b []byte, job *api.Job, maxBytes int) []byte {
+	if whole := appendJob(b, job); len(whole)-len(b) <= maxBytes {
 		return whole
 	}
-	less := Shortened(*job)
-	if short := appendJob(b, &less); len(short)-len(b) <= room {
+	shortened := Shortened(*job)
+	if short := appendJob(b, &shortened); len(short)-len(b) <= maxBytes {
 		return short
 	}
-	less.OutputDropped = less.OutputDropped || less.Output != nil
-	less.Output = nil
-	return appendJob(b, &less)
+	shortened.OutputDropped = shortened.OutputDropped || shortened.Output != nil
+	shortened.Output = nil
+	return appendJob(b, &shortened)
 }
 
-// Shortened returns a job with only the beginning of each error, and of an overlong id.
+// Shortened returns a copy of job in which long error messages and an overlong id are truncated.
 func Shortened(job api.Job) api.Job {
 	job.ID = Clip(job.ID, jobindex.IDBytes)
 	job.Attempts = slices.Clone(job.Attempts)
 	for i := range job.Attempts {
-		job.Attempts[i].Error = Clip(job.Attempts[i].Error, shortError)
+		job.Attempts[i].Error = Clip(job.Attempts[i].Error, shortErrorBytes)
 	}
 	return job
 }
 
-// Clip cuts a text to at most so many bytes, between characters.
-func Clip(text string, most int) string {
-	if len(text) <= most {
+// Clip truncates text to at most maxBytes, without splitting a UTF-8 character.
+func Clip(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
 		return text
 	}
-	return strings.Clone(strings.ToValidUTF8(text[:most], ""))
+	return strings.Clone(strings.ToValidUTF8(text[:maxBytes], ""))
 }
 
-// Position returns the position of an entry: positions grow with the sequence of its batch, and its place in that.
-func Position(batch uint64, place int) uint64 { return batch<<placeBits | uint64(place) }
+// Position combines a batch's stream sequence and an entry's index within that batch into one number. Positions
+// increase in the order in which entries were stored.
+func Position(batch uint64, index int) uint64 { return batch<<indexBits | uint64(index) }
 
-// BatchOf returns the sequence of the batch that holds a position.
-func BatchOf(pos uint64) uint64 { return pos >> placeBits }
+// BatchOf returns the stream sequence of the batch that contains the entry at pos.
+func BatchOf(pos uint64) uint64 { return pos >> indexBits }
 
-// Unpack returns the entry at a position from the body of its batch. Errors wrap [ErrDamaged].
+// Unpack decodes the entry at pos from the body of its batch. Errors wrap [ErrDamaged].
 func Unpack(body []byte, pos uint64) (*api.Job, error) {
 	var line []byte
-	for range pos%(1<<placeBits) + 1 {
+	for range pos%(1<<indexBits) + 1 {
 		line, body, _ = bytes.Cut(body, []byte{'\n'})
 	}
 	job := new(api.Job)

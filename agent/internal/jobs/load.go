@@ -8,13 +8,13 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// loader is the jobs that the state may have and the table does not have yet.
+// loader lists the jobs that may be in the journal's state but have not been loaded into the table yet.
 type loader struct {
 	pending [][]ordered.Entry
 }
 
-// everyJob lists the jobs of a state, ascending.
-func everyJob(state *journal.State) []ordered.Entry {
+// listJobs returns all running, returned and revoked jobs of the journal's state, in ascending order of sequence.
+func listJobs(state *journal.State) []ordered.Entry {
 	seqs := slices.Collect(maps.Keys(state.Out))
 	seqs = slices.AppendSeq(seqs, maps.Keys(state.Back))
 	seqs = slices.AppendSeq(seqs, maps.Keys(state.Ledger.Revoked))
@@ -26,9 +26,11 @@ func everyJob(state *journal.State) []ordered.Entry {
 	return entries
 }
 
-// Reset empties the table, which [Table.Load] then fills from the state. The owner's groups must be new ones from now on.
+// Reset empties the table, so that [Table.Load] can rebuild it from the journal's state. From now on, the owner must
+// return new groups.
 //
-// Until it is full, [Table.Get] and [Table.Apply] load the job that they need, but counts and iterators lack the others.
+// Until loading is complete, [Table.Get] and [Table.Apply] load the job that they need on demand. Counts and iterators
+// cover only the jobs loaded so far.
 func (t *Table) Reset(levels int) {
 	t.loader = loader{pending: slices.Concat(t.byAge.Pages(), t.loader.pending)}
 	t.Counts, t.levels = Counts{}, make([]Counts, levels)
@@ -36,18 +38,18 @@ func (t *Table) Reset(levels int) {
 	t.jobs, t.holders, t.stored = map[uint64]*Job{}, map[string]*holder{}, map[string]int{}
 }
 
-// Loading reports whether jobs may still be missing.
+// Loading reports whether [Table.Load] still has jobs to add after a [Table.Reset].
 func (t *Table) Loading() bool { return len(t.loader.pending) > 0 }
 
-// Load adds up to so many of the missing jobs.
-func (t *Table) Load(most int) {
-	for l := &t.loader; most > 0 && t.Loading(); {
+// Load adds up to limit jobs from the journal's state that the table is still missing after a [Table.Reset].
+func (t *Table) Load(limit int) {
+	for l := &t.loader; limit > 0 && t.Loading(); {
 		page := l.pending[0]
-		n := min(most, len(page))
+		n := min(limit, len(page))
 		for _, e := range page[:n] {
 			t.Get(e.Seq)
 		}
-		most -= n
+		limit -= n
 		l.pending[0] = page[n:]
 		if n == len(page) {
 			l.pending[0], l.pending = nil, l.pending[1:]
@@ -55,7 +57,8 @@ func (t *Table) Load(most int) {
 	}
 }
 
-// load adds a job that the table lacks. It returns nil if the state lacks it too.
+// load adds the job seq from the journal's state to the table, and returns it. It returns nil if the state has no such
+// job.
 func (t *Table) load(seq uint64) *Job {
 	t.move(t.owner.Now(), seq)
 	j := t.jobs[seq]

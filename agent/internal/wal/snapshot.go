@@ -9,52 +9,57 @@ import (
 )
 
 const (
-	// longRead is how many records a new leader should have to read at most: nobody is served meanwhile.
-	longRead = 1000
-	// AnchorBytes bounds the first part of a snapshot, which is read again and again: see [Log.Anchor].
+	// maxRecoveryRecords is the number of records after which a snapshot is due. It limits how much a new leader must
+	// read, during which no job is delivered.
+	maxRecoveryRecords = 1000
+	// AnchorBytes limits the size of a snapshot's first part, because the leader reads that record repeatedly; see
+	// [Log.Anchor].
 	AnchorBytes = 2 << 10
-	// scrubID is the ID of a scrub's trim. No phase waits for it, so records are written meanwhile.
+	// scrubID is the effect ID of the trim that [Log.Scrub] requests. No phase waits for its result, so writes continue
+	// during the trim.
 	scrubID = math.MaxUint64
 )
 
-// base is the snapshot that recovery begins with, and the next one.
-type base struct {
-	from uint64 // its first record
-	lost bool   // the journal no longer has it
-	size int    // its bytes
-	kept []kept // the complete snapshots of this term, the oldest first
+// snapshotState tracks the latest complete snapshot, at which recovery starts, and the progress of the next snapshot.
+type snapshotState struct {
+	from uint64         // the first record of the latest complete snapshot
+	lost bool           // the journal no longer has that snapshot
+	size int            // the snapshot's size in bytes
+	kept []keptSnapshot // the complete snapshots of this term, the oldest first
 
-	since   int // bytes of records after it
-	records int // their number
-	every   int // bytes of records that call for the next one
-	wanted  bool
-	final   bool // the term is ending
-	scrub   bool // see Log.Scrub: the next snapshot that begins
-	scrubs  bool // the one being written
+	bytesSince    int // the bytes of records written since the snapshot
+	recordsSince  int // the number of records written since the snapshot
+	intervalBytes int // the bytes of records after which the next snapshot is due
+	wanted        bool
+	final         bool // the term is ending
+	scrubNext     bool // the next snapshot triggers a scrub; see Log.Scrub
+	scrubCurrent  bool // the snapshot being written triggers a scrub
 
-	unscrubbed bool // a scrub's trim has failed, and no record was stored since
+	scrubFailed bool // a scrub's trim has failed, and no record was stored since
 
-	encoder *journal.Encoder // of the snapshot being written; nil: none
-	parts   int              // stored so far
+	encoder *journal.Encoder // encodes the snapshot being written; nil if there is none
+	parts   int              // how many of its parts are stored
 	first   uint64           // the record of its first part
 }
 
-type kept struct {
+// keptSnapshot describes a complete snapshot that is still in the journal.
+type keptSnapshot struct {
 	first  uint64
 	at     time.Time
-	scrubs bool // nothing before it is to stay, not even as a reserve
+	scrubs bool // all earlier records must be removed, including spare snapshots
 }
 
-// RequestSnapshot has a snapshot written soon.
-func (l *Log) RequestSnapshot() { l.base.wanted = true }
+// RequestSnapshot asks the log to write a snapshot as soon as it can.
+func (l *Log) RequestSnapshot() { l.snapshot.wanted = true }
 
-// Scrub has all records so far removed, as soon as a snapshot that follows them is surely on the server's disk. That takes twice
-// [Config.Sync], and a call of [Log.Tidy] afterwards.
-func (l *Log) Scrub() { l.base.wanted, l.base.scrub = true, true }
+// Scrub requests the removal of all records written so far. The log first writes a new snapshot, and waits twice
+// [Config.Sync] until that is certainly on the server's disk. The next call of [Log.Tidy] then removes the records.
+func (l *Log) Scrub() { l.snapshot.wanted, l.snapshot.scrubNext = true, true }
 
-// Tidy carries out a scrub whose time has come.
+// Tidy trims the records that [Log.Scrub] asked to remove, once the snapshot that replaces them is certainly on the
+// server's disk.
 func (l *Log) Tidy(now time.Time) {
-	b := &l.base
+	b := &l.snapshot
 	for i, s := range slices.Backward(b.kept) {
 		if s.scrubs && now.Sub(s.at) > 2*l.config.Sync {
 			b.kept = b.kept[i:]
@@ -65,36 +70,39 @@ func (l *Log) Tidy(now time.Time) {
 	}
 }
 
-// scrubbed takes the result of a scrub's trim. After a failure, a record comes first: that proves that the journal is still the same
-// one, and the trim would empty an older one.
-func (l *Log) scrubbed(r Result) {
+// handleScrub processes the result of the trim that [Log.Scrub] requested. After a failure, it forces a write before
+// the trim is retried. The write proves that the journal is still the same stream; the trim would empty an older one.
+func (l *Log) handleScrub(r Result) {
 	if r.Err != nil {
-		l.base.unscrubbed = true
+		l.snapshot.scrubFailed = true
 		l.Force()
 	}
 }
 
-// Seal forces a last record, with the whole state if that fits, so that the next leader has little to read.
+// Seal forces a final record for this term, so that the next leader has little to replay. The record contains a
+// complete snapshot if that fits.
 func (l *Log) Seal() {
-	l.base.wanted, l.base.final = true, true
+	l.snapshot.wanted, l.snapshot.final = true, true
 	l.Force()
 }
 
-func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.room.retry) }
+func (l *Log) maySnapshot() bool { return !l.StoreFull() && !l.now.Before(l.space.retryAt) }
 
-// nextPart returns the part of a snapshot that goes with the record being made. A snapshot begins only with a record that leaves no
-// operation pending, because the state already contains them all.
+// nextPart returns the snapshot part to include in the record being built, or nil. It starts a new snapshot if one is
+// due. A snapshot starts only in a record that includes all pending operations, because the state already reflects all
+// of them.
 func (l *Log) nextPart() *journal.Part {
-	b, size := &l.base, l.partBytes()
+	b, size := &l.snapshot, l.partBytes()
 	if b.encoder == nil {
-		outgrown := b.since >= b.size && (b.since >= b.every || b.records >= longRead || l.scarce() && b.since >= scarceBytes)
-		if !outgrown && !b.wanted || l.flight.upTo < l.Added() || !l.maySnapshot() {
+		outgrown := b.bytesSince >= b.size && (b.bytesSince >= b.intervalBytes || b.recordsSince >= maxRecoveryRecords || l.wasRecentlyFull() && b.bytesSince >= lowSpaceSnapshotBytes)
+		if !outgrown && !b.wanted || l.inFlight.upTo < l.Added() || !l.maySnapshot() {
 			return nil
 		}
 		b.encoder, b.wanted = l.state.Snapshot(), false
-		b.scrubs, b.scrub = b.scrubs || b.scrub, false
-		b.parts, b.first, b.size, b.since, b.records = 0, 0, 0, 0, 0
-		if !b.final && !b.lost { // else one record is better than two
+		b.scrubCurrent, b.scrubNext = b.scrubCurrent || b.scrubNext, false
+		b.parts, b.first, b.size, b.bytesSince, b.recordsSince = 0, 0, 0, 0, 0
+		// Keep the first part small, except in a final or a repair snapshot, where one record is better than two.
+		if !b.final && !b.lost {
 			size = min(size, AnchorBytes)
 		}
 	}
@@ -107,15 +115,16 @@ func (l *Log) nextPart() *journal.Part {
 	return p
 }
 
-// recordStored accounts for the confirmed record.
-func (l *Log) recordStored() {
-	b, p := &l.base, l.flight.Part
-	if b.unscrubbed && len(b.kept) > 0 { // none of them is older than the scrub's snapshot
-		b.kept[0].scrubs, b.unscrubbed = true, false
+// trackSnapshotProgress updates the snapshot counters after a record was stored. If the record completes a snapshot,
+// recovery starts there from now on, and older records are trimmed.
+func (l *Log) trackSnapshotProgress() {
+	b, p := &l.snapshot, l.inFlight.Part
+	if b.scrubFailed && len(b.kept) > 0 { // no kept snapshot is older than the scrub's snapshot
+		b.kept[0].scrubs, b.scrubFailed = true, false
 	}
 	if p == nil {
-		b.since += len(l.flight.text)
-		b.records++
+		b.bytesSince += len(l.inFlight.text)
+		b.recordsSince++
 		return
 	}
 	b.parts++
@@ -126,22 +135,22 @@ func (l *Log) recordStored() {
 		return
 	}
 	b.from, b.lost, b.encoder = b.first, false, nil
-	l.room.retry = time.Time{}
+	l.space.retryAt = time.Time{}
 	if p.Of > 1 {
 		l.Force() // older agents find the snapshot only through the From of a later record
 	}
 	l.trim()
 }
 
-// trim removes the records that no recovery needs. It keeps the newest snapshot that is surely on the server's disk, and the one
-// before as a reserve that a candidate can give up in a full store.
+// trim removes the records that no recovery needs. It keeps the newest snapshot that is certainly on the server's disk.
+// It also keeps the snapshot before that as reserved space, which a candidate can free if the store is full.
 func (l *Log) trim() {
-	b := &l.base
-	b.kept = append(b.kept, kept{b.from, l.now, b.scrubs})
-	b.scrubs = false
+	b := &l.snapshot
+	b.kept = append(b.kept, keptSnapshot{b.from, l.now, b.scrubCurrent})
+	b.scrubCurrent = false
 	synced := 0
 	for i, s := range b.kept {
-		if l.now.Sub(s.at) > 2*l.config.Sync || l.scarce() || l.config.Broken.Trim {
+		if l.now.Sub(s.at) > 2*l.config.Sync || l.wasRecentlyFull() || l.config.Broken.Trim {
 			synced = i
 		}
 	}
@@ -151,17 +160,19 @@ func (l *Log) trim() {
 	}
 }
 
-// abandonSnapshot gives up the snapshot being written, because one of its parts will not be stored.
+// abandonSnapshot discards the snapshot being written and requests a new one. Call it when one of the snapshot's parts
+// will not be stored.
 func (l *Log) abandonSnapshot() {
-	if b := &l.base; b.encoder != nil {
+	if b := &l.snapshot; b.encoder != nil {
 		b.encoder.Close()
 		b.encoder, b.wanted = nil, true
 	}
 }
 
-// loseBase notes that the journal no longer adds up to the state. Records keep naming the lost snapshot until a new one is complete,
-// which tells a successor that something is missing.
-func (l *Log) loseBase() {
+// markSnapshotLost records that the journal no longer suffices to rebuild the state, and requests a new snapshot. Until
+// that is complete, records keep pointing to the lost snapshot, so that the next leader can tell that records are
+// missing.
+func (l *Log) markSnapshotLost() {
 	l.abandonSnapshot()
-	l.base.lost, l.base.wanted, l.base.kept = true, true, nil
+	l.snapshot.lost, l.snapshot.wanted, l.snapshot.kept = true, true, nil
 }

@@ -1,0 +1,181 @@
+package wal
+
+import (
+	"errors"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/journal"
+)
+
+const (
+	// The upper and lower bound on the bytes that a record may use for its operations and its snapshot part together.
+	maxBudget = 512 << 10
+	minBudget = 512
+	// envelopeBytes is the space reserved for a record's other fields, its headers, and the JSON that JetStream wraps
+	// around it.
+	envelopeBytes = 2 << 10
+	// refusalsBeforeTrim is how many times a full store may refuse a record before the log deletes its older snapshots
+	// to free space.
+	refusalsBeforeTrim = 16
+	// snapshotRetry is how long the log waits before it retries a snapshot that did not fit even into an emptied
+	// journal.
+	snapshotRetry = 15 * time.Second
+	// For lowSpacePeriod after a full store has refused a record, the log takes a snapshot after only
+	// lowSpaceSnapshotBytes of records. Otherwise the journal would use all the space that finished jobs free, and
+	// leave none for delayed jobs to enter the queue.
+	lowSpacePeriod        = 10 * time.Second
+	lowSpaceSnapshotBytes = 8 << 10
+)
+
+// spaceState tracks the size limit of records, and the log's attempts to free space after a write was refused for lack
+// of it.
+type spaceState struct {
+	budget     int
+	refusals   int       // consecutive refusals by a full store
+	refusedAt  time.Time // the time of the latest such refusal
+	spill      Ticket    // the position that the Spill in flight will release
+	trimmed    uint64    // the records before this sequence were trimmed to free space
+	afterTrim  phase     // the phase after the trim in flight: resending or backingOff
+	trimFailed bool      // the latest trim has failed
+	retryAt    time.Time // when to retry a snapshot that did not fit; zero if the last one did
+}
+
+// budgetFor returns how many bytes of content a record may have, given the server's max_payload. It allows for base64,
+// in which JetStream returns records, because a leaf node drops its connection if a response exceeds max_payload.
+func budgetFor(maxPayload int) int {
+	return min(max(maxPayload/10*7-envelopeBytes, minBudget), maxBudget)
+}
+
+// OpBytes returns how many bytes of operations fit into one record, as measured by [journal.Op.Size]. No single
+// operation should be larger.
+func (l *Log) OpBytes() int { return l.space.budget / 2 }
+
+// partBytes returns the largest snapshot part that fits into one record. That is half of the space that operations
+// leave, because quoting can double a part's size.
+func (l *Log) partBytes() int { return l.space.budget / 4 }
+
+// StoreFull reports whether the server refused the latest record because its store was full.
+func (l *Log) StoreFull() bool { return l.space.refusals > 0 }
+
+// wasRecentlyFull reports whether a full store has refused a record within the last lowSpacePeriod.
+func (l *Log) wasRecentlyFull() bool { return l.now.Sub(l.space.refusedAt) < lowSpacePeriod }
+
+// TooSmall reports whether the journal's size limit is too small for a snapshot. The log keeps working, and still
+// prevents a second leader from writing. However, the next leader could recover only the latest records.
+func (l *Log) TooSmall() bool { return !l.space.retryAt.IsZero() }
+
+// freeSpace handles a record that was refused because it was too large, or because the store or the journal was full.
+// Depending on the cause, it deletes finished messages, trims the journal, or reduces the record size.
+func (l *Log) freeSpace() {
+	switch {
+	case l.config.Broken.Spill:
+		l.pause(resending)
+	case l.inFlight.Lead:
+		l.await(salvaging, Effect{Kind: Salvage})
+	case errors.Is(l.failure, ErrNoRoom):
+		l.spill()
+	case errors.Is(l.failure, ErrAtLimit) && l.space.trimmed < l.last:
+		l.trimAtLimit()
+	default:
+		l.shrinkRecords()
+	}
+}
+
+// trimAtLimit trims a journal that has reached its size limit. The first attempt removes the records before the latest
+// snapshot. The next removes all but the last record, which must stay so that a deposed leader's writes are still
+// refused.
+func (l *Log) trimAtLimit() {
+	b := &l.snapshot
+	if l.space.trimmed < b.from && !b.lost {
+		l.trimForSpace(resending, b.from)
+		return
+	}
+	if !b.lost {
+		l.emit(Effect{Kind: Warn, Err: errEmptied})
+		b.intervalBytes = max(b.intervalBytes/8, minBudget)
+	} else if b.encoder != nil && !l.space.trimFailed {
+		l.space.retryAt = l.now.Add(snapshotRetry)
+	}
+	l.markSnapshotLost()
+	l.trimForSpace(backingOff, l.last)
+}
+
+func (l *Log) trimForSpace(then phase, before uint64) {
+	l.space.trimmed, l.space.afterTrim = before, then
+	l.await(trimming, Effect{Kind: Trim, Seq: before})
+}
+
+// handleTrim resumes writing after a trim that was meant to free space. If the trim failed, the next refused write
+// repeats the same trim, because a failure does not show that more records must be removed.
+func (l *Log) handleTrim(r Result) {
+	switch l.space.trimFailed = r.Err != nil; {
+	case l.space.trimFailed:
+		l.space.trimmed = 0
+		l.pause(l.space.afterTrim)
+	case l.space.afterTrim == resending:
+		l.verifyAndSend()
+	default:
+		l.advance()
+	}
+}
+
+// shrinkRecords halves the size limit of future records, and abandons the current record and snapshot. If a write is
+// refused again, the journal is trimmed again.
+func (l *Log) shrinkRecords() {
+	l.space.budget = max(l.space.budget/2, minBudget)
+	l.space.trimmed = 0
+	l.abandonSnapshot()
+	l.pause(backingOff)
+}
+
+// handleSalvage trims the journal to make space for a candidate's first record, after the candidate has recovered the
+// state. The record is sent right after the trim, because publishers compete for the freed space.
+func (l *Log) handleSalvage() {
+	switch {
+	case l.space.trimmed < l.snapshot.from:
+		l.trimForSpace(resending, l.snapshot.from)
+	case errors.Is(l.failure, ErrAtLimit) && l.space.trimmed < l.last:
+		l.markSnapshotLost()
+		l.trimForSpace(resending, l.last)
+	default:
+		l.pause(resending)
+	}
+}
+
+// spill handles a write that a full store refused. It asks the owner to delete the messages of finished jobs, after
+// which the pending operations may take effect without being stored.
+//
+// This agent is still the leader, because the refusal shows that the record's position was right. All pending
+// operations are included, even those beyond the refused record, because any of them may free the needed space.
+func (l *Log) spill() {
+	l.space.refusals++
+	l.space.refusedAt = l.now
+	if b := &l.snapshot; l.space.refusals%refusalsBeforeTrim == 0 && len(b.kept) > 1 { // the journal itself may be what fills the store
+		b.kept = b.kept[len(b.kept)-1:]
+		l.emit(Effect{Kind: Trim, Seq: b.from})
+	}
+	var finished []uint64
+	for i := int(l.released - l.stored); i < len(l.pending); i++ {
+		if op := &l.pending[i]; op.Kind == journal.Done {
+			finished = append(finished, op.Seq)
+		}
+	}
+	l.space.spill = l.Added()
+	l.await(spilling, Effect{Kind: Spill, Seqs: finished})
+}
+
+// handleSpill lets the pending operations take effect once their finished messages have been deleted, and schedules
+// another attempt to store them.
+func (l *Log) handleSpill(r Result) {
+	if r.Err != nil {
+		l.pause(resending)
+		return
+	}
+	l.released = l.space.spill
+	l.abandonSnapshot()
+	if len(l.pending) == 0 {
+		l.Force() // only a write can detect that there is space again
+	}
+	l.pause(backingOff)
+	l.emit(Effect{Kind: Advance})
+}
