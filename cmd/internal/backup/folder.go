@@ -17,9 +17,9 @@ import (
 
 // The files of a backup.
 const (
-	metaFile    = "backup.json"
-	archiveFile = "stream.arc.s2"
-	olderFile   = "stream.tar.s2" // instead of archiveFile, from a server before 2.15
+	metaFile          = "backup.json"
+	archiveFile       = "stream.arc.s2"
+	legacyArchiveFile = "stream.tar.s2" // instead of archiveFile, from a server before 2.15
 )
 
 // folder is a backup on the disk.
@@ -35,8 +35,8 @@ type (
 	entries = streamfile.Entries
 )
 
-func open(dir string) (*folder, error) {
-	if _, err := os.Stat(filepath.Join(dir, olderFile)); err == nil {
+func openFolder(dir string) (*folder, error) {
+	if _, err := os.Stat(filepath.Join(dir, legacyArchiveFile)); err == nil {
 		return nil, fmt.Errorf("%s cannot be rewritten, because a nats-server older than 2.15 created it: restore it unchanged", dir)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, metaFile))
@@ -53,8 +53,8 @@ func open(dir string) (*folder, error) {
 	return f, nil
 }
 
-// each implements entries. It leaves out the state and the mark at the end.
-func (f *folder) each(visit func(entry) error) error {
+// forEach implements entries. It leaves out the state and the mark at the end.
+func (f *folder) forEach(visit func(entry) error) error {
 	file, err := os.Open(filepath.Join(f.dir, archiveFile))
 	if err != nil {
 		return err
@@ -81,17 +81,17 @@ func (f *folder) write(target string, state server.StreamState, all entries) (er
 			err = errors.Join(err, os.RemoveAll(target))
 		}
 	}()
-	if err := create(filepath.Join(target, archiveFile), func(w io.Writer) error { return streamfile.Write(w, state, all) }); err != nil {
+	if err := createSynced(filepath.Join(target, archiveFile), func(w io.Writer) error { return streamfile.Write(w, state, all) }); err != nil {
 		return err
 	}
 	meta := maps.Clone(f.meta)
 	meta["state"], _ = json.Marshal(state) // cannot fail: numbers and times
 	// It comes last, because nats takes a folder without it for unfinished.
-	return create(filepath.Join(target, metaFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(meta) })
+	return createSynced(filepath.Join(target, metaFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(meta) })
 }
 
-// create writes a file through to the disk.
-func create(path string, fill func(io.Writer) error) error {
+// createSynced writes a file through to the disk.
+func createSynced(path string, fill func(io.Writer) error) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

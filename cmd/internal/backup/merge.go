@@ -14,26 +14,26 @@ const recordOverhead = 34
 // Merge writes the backup of a stream of delayed jobs into the new folder target: all of first, and the jobs of second that fell due
 // before first had read them. second must have begun after first had ended. Merge returns how many jobs it has added.
 func Merge(first, second, target string) (added int, err error) {
-	a, err := open(first)
+	a, err := openFolder(first)
 	if err != nil {
 		return 0, err
 	}
-	b, err := open(second)
+	b, err := openFolder(second)
 	if err != nil {
 		return 0, err
 	}
-	if err := mergeable(a, b); err != nil {
+	if err := checkMergeable(a, b); err != nil {
 		return 0, err
 	}
-	missed, err := missedBy(a, b)
+	missed, err := findMissed(a, b)
 	if err != nil {
 		return 0, err
 	}
 	merged := func(visit func(entry) error) error {
-		if err := a.each(visit); err != nil {
+		if err := a.forEach(visit); err != nil {
 			return err
 		}
-		return b.each(func(e entry) error {
+		return b.forEach(func(e entry) error {
 			if e.Sequence <= a.state.LastSeq || !missed[scheduleOf(e)] {
 				return nil
 			}
@@ -51,7 +51,7 @@ func Merge(first, second, target string) (added int, err error) {
 	return len(missed), a.write(target, state, merged)
 }
 
-func mergeable(a, b *folder) error {
+func checkMergeable(a, b *folder) error {
 	switch {
 	case a.config.Name != b.config.Name || a.config.FirstSeq != b.config.FirstSeq:
 		return fmt.Errorf("%s and %s are backups of different streams", a.dir, b.dir)
@@ -63,10 +63,10 @@ func mergeable(a, b *folder) error {
 	return nil
 }
 
-// missedBy returns the subjects of the schedules that a lacks, and whose jobs b has as due behind the end of a.
-func missedBy(a, b *folder) (map[string]bool, error) {
+// findMissed returns the subjects of the schedules that a lacks, and whose jobs b has as due behind the end of a.
+func findMissed(a, b *folder) (map[string]bool, error) {
 	missed := map[string]bool{}
-	err := b.each(func(e entry) error {
+	err := b.forEach(func(e entry) error {
 		if e.Sequence <= a.state.LastSeq {
 			return nil
 		}
@@ -78,7 +78,7 @@ func missedBy(a, b *folder) (map[string]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return missed, a.each(func(e entry) error {
+	return missed, a.forEach(func(e entry) error {
 		delete(missed, e.Name) // it falls due again after a restore
 		return nil
 	})

@@ -11,7 +11,7 @@ func Skip(source, target string, n uint64) (next uint64, err error) {
 	if n == 0 || n > MostSkipped {
 		return 0, fmt.Errorf("the amount to skip cannot be %d: choose a number from 1 to %d", n, MostSkipped)
 	}
-	f, err := open(source)
+	f, err := openFolder(source)
 	if err != nil {
 		return 0, err
 	}
@@ -20,5 +20,5 @@ func Skip(source, target string, n uint64) (next uint64, err error) {
 	if state.Msgs == 0 { // an empty stream begins behind its end
 		state.FirstSeq = state.LastSeq + 1
 	}
-	return state.LastSeq + 1, f.write(target, state, f.each)
+	return state.LastSeq + 1, f.write(target, state, f.forEach)
 }

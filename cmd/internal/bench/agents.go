@@ -12,12 +12,12 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// name is that of the first queue, and of the capsule that reads the queues.
-const name = "default"
+// defaultName is that of the first queue, and of the capsule that reads the queues.
+const defaultName = "default"
 
 const (
-	// file is the configuration of an agent.
-	file = `
+	// configTemplate is the configuration of an agent.
+	configTemplate = `
 nats: {url: %q, prefix: %s}
 log: {level: error, format: text}
 listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: %[4]q, dashboard_http: ""}
@@ -25,8 +25,8 @@ coordination: {bucket: %[2]s, lead: %[5]t}
 queues: [%[6]s]
 capsules: [{name: default, queues: [%[7]s], concurrency: 1024}]
 `
-	// queueEntry is one of the queues in file.
-	queueEntry = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
+	// queueTemplate is one of the queues in file.
+	queueTemplate = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
 )
 
 // agentSetup holds what an agent's configuration needs besides the case.
@@ -43,16 +43,16 @@ func (c Case) writeConfig(a agentSetup) (string, error) {
 	if c.history {
 		settings = "history: 24h, " + settings
 	}
-	names := []string{name}
+	names := []string{defaultName}
 	for i := 1; i < c.queues; i++ {
 		names = append(names, fmt.Sprint("queue-", i))
 	}
 	var queues []string
 	for _, queue := range names {
-		queues = append(queues, fmt.Sprintf(queueEntry, queue, cmp.Or(c.share, "true"), c.replicas, settings))
+		queues = append(queues, fmt.Sprintf(queueTemplate, queue, cmp.Or(c.share, "true"), c.replicas, settings))
 	}
 	path := filepath.Join(a.dir, "fairlead.yaml")
-	text := fmt.Appendf(nil, file, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "))
+	text := fmt.Appendf(nil, configTemplate, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "))
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		return "", fmt.Errorf("bench: %w", err)
 	}
@@ -78,7 +78,7 @@ func (b *bench) withSetups(ctx context.Context, c Case, body func([]agentSetup) 
 		return err
 	}
 	prefix := newPrefix()
-	defer func() { err = errors.Join(err, s.remove(prefix)) }()
+	defer func() { err = errors.Join(err, s.deleteStreams(prefix)) }()
 	setups := make([]agentSetup, c.agents)
 	for i := range setups {
 		dir, err := os.MkdirTemp(b.Dir, "")
@@ -103,7 +103,7 @@ func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*cli
 			defer stop()
 			app := client.New(filepath.Join(a.dir, "agent.sock"))
 			defer app.Close()
-			starting, cancel := context.WithTimeout(ctx, patience)
+			starting, cancel := context.WithTimeout(ctx, stallTimeout)
 			defer cancel()
 			if err := app.WaitReady(starting); err != nil {
 				return err

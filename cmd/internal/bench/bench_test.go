@@ -22,8 +22,8 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// small returns options for a run of a moment, with a real server, and with agents in memory that change may change.
-func small(t *testing.T, run string, change func(*clienttest.Agent)) Options {
+// quickOptions returns options for a run of a moment, with a real server, and with agents in memory that change may change.
+func quickOptions(t *testing.T, run string, change func(*clienttest.Agent)) Options {
 	t.Helper()
 	server, err := embedded.Start(config.Embedded{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"}, 1<<20, hclog.NewNullLogger())
 	if err != nil {
@@ -51,7 +51,7 @@ func small(t *testing.T, run string, change func(*clienttest.Agent)) Options {
 
 func TestEachRoundHasItsResults(t *testing.T) {
 	longtest.Only(t)
-	o := small(t, "plain|tenants=10$|pull|leader$", nil)
+	o := quickOptions(t, "plain|tenants=10$|pull|leader$", nil)
 	var names, steps []string
 	o.Result = func(r Result) error {
 		names = append(names, r.Name)
@@ -75,7 +75,7 @@ func TestEachRoundHasItsResults(t *testing.T) {
 }
 
 func TestNothingStaysOnTheServer(t *testing.T) {
-	o := small(t, "Work/(plain|tenants=10)$", nil)
+	o := quickOptions(t, "Work/(plain|tenants=10)$", nil)
 	nc, err := nats.Connect(o.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -125,14 +125,14 @@ func TestSyncReachesEveryServer(t *testing.T) {
 
 // An agent that loses a message, or has one too many, gets no figure.
 func TestNoFigureForAWrongCount(t *testing.T) {
-	patience = time.Second
-	defer func() { patience = time.Minute }()
+	stallTimeout = time.Second
+	defer func() { stallTimeout = time.Minute }()
 	for name, change := range map[string]func(a *clienttest.Agent){
 		"one too many": func(a *clienttest.Agent) { a.Put(0, "", "x") },
 		"none come":    func(a *clienttest.Agent) { a.Drain() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := Run(t.Context(), small(t, "tenants=10$", change)); !errors.Is(err, ErrCount) {
+			if err := Run(t.Context(), quickOptions(t, "tenants=10$", change)); !errors.Is(err, ErrCount) {
 				t.Fatalf("got %v, want ErrCount", err)
 			}
 		})

@@ -7,32 +7,32 @@ import (
 
 // Case is one measurement.
 type Case struct {
-	Name    string // in the results
-	Shows   string // for people
-	measure func(*bench, context.Context, Case) (Result, error)
-	beside  string // the name of a case before it: the result has its own rate or median time divided by that one's
+	Name        string // in the results
+	Shows       string // for people
+	measure     func(*bench, context.Context, Case) (Result, error)
+	compareWith string // the name of a case before it: the result has its own rate or median time divided by that one's
 
-	tenants  int    // of the backlog, on each of three levels
-	whale    int    // messages of one more tenant, stored before all others
-	ids      bool   // every message has one
-	history  bool   // the queue keeps a job history
-	batch    int    // messages in each request of a publisher; 0 is all of them
-	burst    int    // messages that are published at once where deliveries are timed; 0 is 1
-	queues   int    // of each agent; 0 is 1
-	locks    bool   // every message has a lock of its own
-	handlers int    // at all agents together; 0 is 64, or 1 where deliveries are timed
-	waiting  int    // messages in the queue while takes are timed
-	live     bool   // messages are published while handlers work
-	unread   bool   // the plain queue has no consumer
-	direct   bool   // no agent takes part
-	baseline bool   // the agents run from the other binary
-	pull     int    // messages a request; 0: as package client does it
-	settings string // more of the queue's
-	share    string // the setting fair_share; "" is true
-	agents   int    // that share the queue; 0 is 1
-	alone    bool   // only the leader has handlers
-	apart    bool   // the app's agent is not the one that leads the queue
-	replicas int    // of the streams; 0 is 1
+	tenants           int    // of the backlog, on each of three levels
+	flood             int    // messages of one more tenant, stored before all others
+	ids               bool   // every message has one
+	history           bool   // the queue keeps a job history
+	batch             int    // messages in each request of a publisher; 0 is all of them
+	burst             int    // messages that are published at once where deliveries are timed; 0 is 1
+	queues            int    // of each agent; 0 is 1
+	locks             bool   // every message has a lock of its own
+	handlers          int    // at all agents together; 0 is 64, or 1 where deliveries are timed
+	waiting           int    // messages in the queue while takes are timed
+	publishDuringWork bool   // messages are published while handlers work
+	noConsumer        bool   // the plain queue has no consumer
+	noAgent           bool   // no agent takes part
+	baseline          bool   // the agents run from the other binary
+	pull              int    // messages a request; 0: as package client does it
+	settings          string // more of the queue's
+	share             string // the setting fair_share; "" is true
+	agents            int    // that share the queue; 0 is 1
+	leaderOnly        bool   // only the leader has handlers
+	nonLeader         bool   // the app's agent is not the one that leads the queue
+	replicas          int    // of the streams; 0 is 1
 }
 
 const (
@@ -42,52 +42,52 @@ const (
 
 // Cases are all there are, in their order.
 var Cases = []Case{
-	{Name: "Work/plain", Shows: "a plain JetStream work queue", measure: (*bench).plain, direct: true},
-	{Name: "Work/tenants=10", Shows: "a Fairlead queue with 3 priority levels and 10 tenants per level", measure: (*bench).queue, beside: "Work/plain", tenants: 10},
-	{Name: "Work/tenants=10/time", Shows: "10 tenants per level, with equal worker time for each tenant", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, share: byTime},
-	{Name: "Work/tenants=10/limits", Shows: "10 tenants per level, with limits that are never reached", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
+	{Name: "Work/plain", Shows: "a plain JetStream work queue", measure: (*bench).measurePlainQueue, noAgent: true},
+	{Name: "Work/tenants=10", Shows: "a Fairlead queue with 3 priority levels and 10 tenants per level", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 10},
+	{Name: "Work/tenants=10/time", Shows: "10 tenants per level, with equal worker time for each tenant", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, share: byTime},
+	{Name: "Work/tenants=10/limits", Shows: "10 tenants per level, with limits that are never reached", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10,
 		settings: "limits: {in_flight: 100000, rate: 1000000/s}, plans: {default: {in_flight: 100000, rate: 1000000/s}}"},
-	{Name: "Work/tenants=10/history", Shows: "10 tenants per level, with a job history and an id on every job", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
+	{Name: "Work/tenants=10/history", Shows: "10 tenants per level, with a job history and an id on every job", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10,
 		history: true, ids: true},
-	{Name: "Work/tenants=10/locks", Shows: "10 tenants per level, with a different lock on every job", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, locks: true},
-	{Name: "Work/tenants=10/active", Shows: "10 tenants per level, with a single active consumer", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10,
+	{Name: "Work/tenants=10/locks", Shows: "10 tenants per level, with a different lock on every job", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, locks: true},
+	{Name: "Work/tenants=10/active", Shows: "10 tenants per level, with a single active consumer", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10,
 		settings: "single_active_consumer: true"},
-	{Name: "Work/tenants=10/pull=1", Shows: "10 tenants per level, with workers that pull one job at a time", measure: (*bench).queue, beside: "Work/plain", tenants: 10, pull: 1},
-	{Name: "Work/tenants=10/agents=4", Shows: "10 tenants per level, with four agents that have 16 handlers each", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, agents: 4},
-	{Name: "Work/tenants=1000", Shows: "3 priority levels and 1,000 tenants per level", measure: (*bench).queue, beside: "Work/plain", tenants: 1000},
-	{Name: "Work/tenants=1000/whale", Shows: "1,000 tenants that publish after one tenant has queued 100,000 jobs", measure: (*bench).queue, beside: "Work/plain", tenants: 1000, whale: 100_000},
-	{Name: "Work/tenants=10000", Shows: "3 priority levels and 10,000 tenants per level", measure: (*bench).queue, beside: "Work/plain", tenants: 10_000},
-	{Name: "Work/tenants=10000/time", Shows: "10,000 tenants per level, with equal worker time for each tenant", measure: (*bench).queue, beside: "Work/tenants=10000", tenants: 10_000, share: byTime},
-	{Name: "Work/replicas=3/plain", Shows: "a plain work queue, replicated on three servers", measure: (*bench).plain, direct: true, replicas: 3},
-	{Name: "Work/replicas=3/tenants=10", Shows: "a Fairlead queue, replicated on three servers", measure: (*bench).queue, beside: "Work/replicas=3/plain", tenants: 10, replicas: 3},
-	{Name: "Work/handlers=64", Shows: "two agents; 64 handlers use the leader (the agent that schedules the queue)", measure: (*bench).queue, beside: "Work/plain", tenants: 10, agents: 2, alone: true},
-	{Name: "Work/handlers=64/other", Shows: "two agents; 64 handlers use the agent that is not the leader", measure: (*bench).queue, beside: "Work/handlers=64", tenants: 10, agents: 2, apart: true},
-	{Name: "Work/handlers=512", Shows: "two agents; 512 handlers use the leader", measure: (*bench).queue, beside: "Work/handlers=64", tenants: 10, agents: 2, handlers: 512, alone: true},
-	{Name: "Work/handlers=512/other", Shows: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).queue, beside: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, apart: true},
-	{Name: "Work/publishing", Shows: "64 handlers process jobs while the jobs are still being published", measure: (*bench).queue, beside: "Work/tenants=10", tenants: 10, live: true},
-	{Name: "Publish/async", Shows: "plain JetStream's asynchronous publish", measure: (*bench).publishAsync, unread: true, direct: true},
-	{Name: "Publish/batch", Shows: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatches, beside: "Publish/async", tenants: 10},
-	{Name: "Publish/concurrent", Shows: "64 publishers that each send one job at a time to the agent", measure: (*bench).publishConcurrent, beside: "Publish/async", tenants: 10},
-	{Name: "Publish/batch=1000", Shows: "requests of 1,000 jobs, one request after another", measure: (*bench).publishBatches, beside: "Publish/batch", tenants: 10, batch: 1000},
+	{Name: "Work/tenants=10/pull=1", Shows: "10 tenants per level, with workers that pull one job at a time", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 10, pull: 1},
+	{Name: "Work/tenants=10/agents=4", Shows: "10 tenants per level, with four agents that have 16 handlers each", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, agents: 4},
+	{Name: "Work/tenants=1000", Shows: "3 priority levels and 1,000 tenants per level", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 1000},
+	{Name: "Work/tenants=1000/whale", Shows: "1,000 tenants that publish after one tenant has queued 100,000 jobs", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 1000, flood: 100_000},
+	{Name: "Work/tenants=10000", Shows: "3 priority levels and 10,000 tenants per level", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 10_000},
+	{Name: "Work/tenants=10000/time", Shows: "10,000 tenants per level, with equal worker time for each tenant", measure: (*bench).measureQueue, compareWith: "Work/tenants=10000", tenants: 10_000, share: byTime},
+	{Name: "Work/replicas=3/plain", Shows: "a plain work queue, replicated on three servers", measure: (*bench).measurePlainQueue, noAgent: true, replicas: 3},
+	{Name: "Work/replicas=3/tenants=10", Shows: "a Fairlead queue, replicated on three servers", measure: (*bench).measureQueue, compareWith: "Work/replicas=3/plain", tenants: 10, replicas: 3},
+	{Name: "Work/handlers=64", Shows: "two agents; 64 handlers use the leader (the agent that schedules the queue)", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 10, agents: 2, leaderOnly: true},
+	{Name: "Work/handlers=64/other", Shows: "two agents; 64 handlers use the agent that is not the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=64", tenants: 10, agents: 2, nonLeader: true},
+	{Name: "Work/handlers=512", Shows: "two agents; 512 handlers use the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=64", tenants: 10, agents: 2, handlers: 512, leaderOnly: true},
+	{Name: "Work/handlers=512/other", Shows: "two agents; 512 handlers use the agent that is not the leader", measure: (*bench).measureQueue, compareWith: "Work/handlers=512", tenants: 10, agents: 2, handlers: 512, nonLeader: true},
+	{Name: "Work/publishing", Shows: "64 handlers process jobs while the jobs are still being published", measure: (*bench).measureQueue, compareWith: "Work/tenants=10", tenants: 10, publishDuringWork: true},
+	{Name: "Publish/async", Shows: "plain JetStream's asynchronous publish", measure: (*bench).publishAsync, noConsumer: true, noAgent: true},
+	{Name: "Publish/batch", Shows: "one batch of jobs, published through the agent's socket", measure: (*bench).publishBatches, compareWith: "Publish/async", tenants: 10},
+	{Name: "Publish/concurrent", Shows: "64 publishers that each send one job at a time to the agent", measure: (*bench).publishConcurrent, compareWith: "Publish/async", tenants: 10},
+	{Name: "Publish/batch=1000", Shows: "requests of 1,000 jobs, one request after another", measure: (*bench).publishBatches, compareWith: "Publish/batch", tenants: 10, batch: 1000},
 	{Name: "Publish/serial", Shows: "one publisher that sends one job at a time", measure: (*bench).publishSerial, tenants: 10},
 	{Name: "Publish/replicas=3/batch=1000", Shows: "requests of 1,000 jobs, with three replicas", measure: (*bench).publishBatches, tenants: 10, batch: 1000, replicas: 3},
 	{Name: "Publish/replicas=3/serial", Shows: "one job at a time, with three replicas", measure: (*bench).publishSerial, tenants: 10, replicas: 3},
-	{Name: "Ping", Shows: "a round trip to the server", measure: (*bench).ping, direct: true},
-	{Name: "Deliver/plain", Shows: "the time until a new job reaches an idle handler, in a plain work queue", measure: (*bench).deliverPlain, direct: true},
-	{Name: "Deliver/leader", Shows: "the time until a new job reaches an idle handler of the leader", measure: (*bench).deliver, agents: 2},
-	{Name: "Deliver/other", Shows: "the time until a new job reaches an idle handler of another agent", measure: (*bench).deliver, agents: 2, apart: true},
-	{Name: "Deliver/leader/history", Shows: "a job for a handler of the leader, with a job history", measure: (*bench).deliver, beside: "Deliver/leader", agents: 2, history: true},
-	{Name: "Deliver/other/history", Shows: "a job for a handler of another agent, with a job history", measure: (*bench).deliver, beside: "Deliver/other", agents: 2, apart: true, history: true},
-	{Name: "Deliver/other/burst", Shows: "five jobs at once for ten idle handlers of another agent", measure: (*bench).deliver, agents: 2, apart: true, burst: 5, handlers: 10},
-	{Name: "Deliver/other/burst/history", Shows: "five jobs at once for another agent, with a job history", measure: (*bench).deliver, beside: "Deliver/other/burst", agents: 2, apart: true, burst: 5, handlers: 10, history: true},
-	{Name: "Deliver/replicas=3/leader", Shows: "a job for a handler of the leader, with three replicas", measure: (*bench).deliver, agents: 2, replicas: 3},
-	{Name: "Deliver/replicas=3/leader/history", Shows: "a job for a handler of the leader, with three replicas and a job history", measure: (*bench).deliver, beside: "Deliver/replicas=3/leader", agents: 2, replicas: 3, history: true},
-	{Name: "Deliver/replicas=3/other", Shows: "a job for a handler of another agent, with three replicas", measure: (*bench).deliver, agents: 2, apart: true, replicas: 3},
-	{Name: "Deliver/replicas=3/other/history", Shows: "a job for a handler of another agent, with three replicas and a job history", measure: (*bench).deliver, beside: "Deliver/replicas=3/other", agents: 2, apart: true, replicas: 3, history: true},
-	{Name: "Deliver/replicas=3/other/burst", Shows: "five jobs at once for another agent, with three replicas", measure: (*bench).deliver, agents: 2, apart: true, burst: 5, handlers: 10, replicas: 3},
-	{Name: "Deliver/replicas=3/other/burst/history", Shows: "five jobs at once for another agent, with three replicas and a job history", measure: (*bench).deliver, beside: "Deliver/replicas=3/other/burst", agents: 2, apart: true, burst: 5, handlers: 10, replicas: 3, history: true},
-	{Name: "Start/queues=5", Shows: "the time until a restarted agent with 5 queues is ready; first-ns is its first start", measure: (*bench).starts, queues: 5},
-	{Name: "Start/queues=50", Shows: "the time until an agent with 50 queues is ready", measure: (*bench).starts, beside: "Start/queues=5", queues: 50},
+	{Name: "Ping", Shows: "a round trip to the server", measure: (*bench).measurePing, noAgent: true},
+	{Name: "Deliver/plain", Shows: "the time until a new job reaches an idle handler, in a plain work queue", measure: (*bench).measurePlainDelivery, noAgent: true},
+	{Name: "Deliver/leader", Shows: "the time until a new job reaches an idle handler of the leader", measure: (*bench).measureDelivery, agents: 2},
+	{Name: "Deliver/other", Shows: "the time until a new job reaches an idle handler of another agent", measure: (*bench).measureDelivery, agents: 2, nonLeader: true},
+	{Name: "Deliver/leader/history", Shows: "a job for a handler of the leader, with a job history", measure: (*bench).measureDelivery, compareWith: "Deliver/leader", agents: 2, history: true},
+	{Name: "Deliver/other/history", Shows: "a job for a handler of another agent, with a job history", measure: (*bench).measureDelivery, compareWith: "Deliver/other", agents: 2, nonLeader: true, history: true},
+	{Name: "Deliver/other/burst", Shows: "five jobs at once for ten idle handlers of another agent", measure: (*bench).measureDelivery, agents: 2, nonLeader: true, burst: 5, handlers: 10},
+	{Name: "Deliver/other/burst/history", Shows: "five jobs at once for another agent, with a job history", measure: (*bench).measureDelivery, compareWith: "Deliver/other/burst", agents: 2, nonLeader: true, burst: 5, handlers: 10, history: true},
+	{Name: "Deliver/replicas=3/leader", Shows: "a job for a handler of the leader, with three replicas", measure: (*bench).measureDelivery, agents: 2, replicas: 3},
+	{Name: "Deliver/replicas=3/leader/history", Shows: "a job for a handler of the leader, with three replicas and a job history", measure: (*bench).measureDelivery, compareWith: "Deliver/replicas=3/leader", agents: 2, replicas: 3, history: true},
+	{Name: "Deliver/replicas=3/other", Shows: "a job for a handler of another agent, with three replicas", measure: (*bench).measureDelivery, agents: 2, nonLeader: true, replicas: 3},
+	{Name: "Deliver/replicas=3/other/history", Shows: "a job for a handler of another agent, with three replicas and a job history", measure: (*bench).measureDelivery, compareWith: "Deliver/replicas=3/other", agents: 2, nonLeader: true, replicas: 3, history: true},
+	{Name: "Deliver/replicas=3/other/burst", Shows: "five jobs at once for another agent, with three replicas", measure: (*bench).measureDelivery, agents: 2, nonLeader: true, burst: 5, handlers: 10, replicas: 3},
+	{Name: "Deliver/replicas=3/other/burst/history", Shows: "five jobs at once for another agent, with three replicas and a job history", measure: (*bench).measureDelivery, compareWith: "Deliver/replicas=3/other/burst", agents: 2, nonLeader: true, burst: 5, handlers: 10, replicas: 3, history: true},
+	{Name: "Start/queues=5", Shows: "the time until a restarted agent with 5 queues is ready; first-ns is its first start", measure: (*bench).measureStarts, queues: 5},
+	{Name: "Start/queues=50", Shows: "the time until an agent with 50 queues is ready", measure: (*bench).measureStarts, compareWith: "Start/queues=5", queues: 50},
 }
 
 // WithBaseline puts a twin before each case, whose agents run from the other binary. Early releases refuse a history and sharing by
@@ -96,7 +96,7 @@ var Cases = []Case{
 func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bool) ([]Case, error) {
 	var all []Case
 	for _, c := range cases {
-		paired := !c.direct && !c.locks
+		paired := !c.noAgent && !c.locks
 		if paired && (c.history || c.share == byTime) {
 			path, err := c.writeConfig(agentSetup{url: "nats://127.0.0.1", prefix: newPrefix(), dir: dir, lead: true})
 			if err != nil {
@@ -105,9 +105,9 @@ func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bo
 			paired = accepts(c, path)
 		}
 		if paired {
-			twin := c
-			twin.Name, twin.beside, twin.baseline = c.Name+baselineSuffix, "", true
-			all = append(all, twin)
+			baseline := c
+			baseline.Name, baseline.compareWith, baseline.baseline = c.Name+baselineSuffix, "", true
+			all = append(all, baseline)
 		}
 		all = append(all, c)
 	}
@@ -115,13 +115,15 @@ func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bo
 }
 
 // Match is Filter for all of Cases.
-func Match(names *regexp.Regexp, given bool) []Case { return Filter(Cases, names, given) }
+func Match(names *regexp.Regexp, externalServer bool) []Case {
+	return Filter(Cases, names, externalServer)
+}
 
 // Filter returns the cases whose names match. On a given server, there are none that need three.
-func Filter(cases []Case, names *regexp.Regexp, given bool) []Case {
+func Filter(cases []Case, names *regexp.Regexp, externalServer bool) []Case {
 	var chosen []Case
 	for _, c := range cases {
-		if names.MatchString(c.Name) && (c.replicas == 0 || !given) {
+		if names.MatchString(c.Name) && (c.replicas == 0 || !externalServer) {
 			c.agents, c.replicas = max(c.agents, 1), max(c.replicas, 1)
 			chosen = append(chosen, c)
 		}

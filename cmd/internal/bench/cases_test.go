@@ -42,8 +42,8 @@ func wantLines(t *testing.T, got []string, want ...string) {
 func TestEveryCaseHasTheConfigurationThatItsNameSays(t *testing.T) {
 	var earlier []string
 	for _, c := range Match(regexp.MustCompile(""), false) {
-		if slices.Contains(earlier, c.Name) || c.beside != "" && !slices.Contains(earlier, c.beside) {
-			t.Errorf("%s is listed twice, or before %q", c.Name, c.beside)
+		if slices.Contains(earlier, c.Name) || c.compareWith != "" && !slices.Contains(earlier, c.compareWith) {
+			t.Errorf("%s is listed twice, or before %q", c.Name, c.compareWith)
 		}
 		earlier = append(earlier, c.Name)
 		path, err := c.writeConfig(agentSetup{url: "nats://127.0.0.1:1", prefix: newPrefix(), dir: t.TempDir()})
@@ -55,7 +55,7 @@ func TestEveryCaseHasTheConfigurationThatItsNameSays(t *testing.T) {
 			t.Fatalf("%s: %v", c.Name, err)
 		}
 		for part, has := range map[string]bool{
-			"history": cfg.Queues[0].History != nil, "replicas=3": cfg.Queues[0].Storage.Replicas == 3, "other": c.apart, "burst": c.burst == 5,
+			"history": cfg.Queues[0].History != nil, "replicas=3": cfg.Queues[0].Storage.Replicas == 3, "other": c.nonLeader, "burst": c.burst == 5,
 			"queues=5": len(cfg.Queues) == 5, "queues=50": len(cfg.Queues) == 50, "batch=1000": c.batch == 1000,
 		} {
 			if has != slices.Contains(strings.Split(c.Name, "/"), part) {
@@ -86,7 +86,7 @@ func TestABaselineGetsTheCasesThatItAccepts(t *testing.T) {
 }
 
 func TestPublishesAndDeliveriesAreCounted(t *testing.T) {
-	o := small(t, "batch=1000|serial|^Deliver/(leader|other/burst$)", nil)
+	o := quickOptions(t, "batch=1000|serial|^Deliver/(leader|other/burst$)", nil)
 	o.Messages, o.Samples = 2500, 4
 	wantLines(t, oneRound(t, o),
 		"Publish/batch=1000 2500 ns/op msg/s", "Publish/serial 4 ns/op msg/s", "Deliver/leader 4 p50-ns p99-ns",
@@ -95,7 +95,7 @@ func TestPublishesAndDeliveriesAreCounted(t *testing.T) {
 
 func TestAStartLastsUntilTheAgentIsReady(t *testing.T) {
 	const probesUntilReady = 3
-	o := small(t, "^Start", nil)
+	o := quickOptions(t, "^Start", nil)
 	var probes atomic.Int64
 	starts := map[string]int{} // by the prefix of the streams
 	o.Start = func(args ...string) (func(), error) {
@@ -108,7 +108,7 @@ func TestAStartLastsUntilTheAgentIsReady(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		server := &http.Server{ReadHeaderTimeout: stallTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/readyz" && probes.Add(1)%probesUntilReady != 0 {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}

@@ -9,25 +9,25 @@ import (
 )
 
 const (
-	// pace is the time from a delivery to the next publish: long enough for the next pull to be waiting.
-	pace = 3 * time.Millisecond
-	// settlingTrips is after how many round trips a handler is idle again: its ack is confirmed, and its next take has reached the leader.
-	settlingTrips = 8
-	// settlingWrites is how many serial writes that can take: one to the history, one to the journal, and one that was under way.
-	settlingWrites = 3
+	// publishPause is the time from a delivery to the next publish: long enough for the next pull to be waiting.
+	publishPause = 3 * time.Millisecond
+	// idleRoundTrips is after how many round trips a handler is idle again: its ack is confirmed, and its next take has reached the leader.
+	idleRoundTrips = 8
+	// idleWrites is how many serial writes that can take: one to the history, one to the journal, and one that was under way.
+	idleWrites = 3
 )
 
-// deliver measures single jobs or bursts with publisher and handler at one agent, that of the queue's leader or another one.
-func (b *bench) deliver(ctx context.Context, c Case) (r Result, err error) {
+// measureDelivery measures single jobs or bursts with publisher and handler at one agent, that of the queue's leader or another one.
+func (b *bench) measureDelivery(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		app := apps[0]
-		if c.apart {
+		if c.nonLeader {
 			app = apps[1]
 		}
-		r, err = b.singles(ctx, c, func(ctx context.Context, arrived func()) error {
-			return app.Work(ctx, name, cmp.Or(c.handlers, 1), func(context.Context, *client.Message) error { arrived(); return nil })
+		r, err = b.timeDeliveries(ctx, c, func(ctx context.Context, arrived func()) error {
+			return app.Work(ctx, defaultName, cmp.Or(c.handlers, 1), func(context.Context, *client.Message) error { arrived(); return nil })
 		}, func(ctx context.Context) error {
-			_, err := app.Publish(ctx, name, client.Message{Data: make([]byte, payloadSize)})
+			_, err := app.Publish(ctx, defaultName, client.Message{Data: make([]byte, payloadSize)})
 			return err
 		})
 		return err
@@ -35,28 +35,28 @@ func (b *bench) deliver(ctx context.Context, c Case) (r Result, err error) {
 	return r, err
 }
 
-// deliverPlain measures singles without an agent.
-func (b *bench) deliverPlain(ctx context.Context, c Case) (r Result, err error) {
+// measurePlainDelivery measures singles without an agent.
+func (b *bench) measurePlainDelivery(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withPlain(ctx, c, func(q plainQueue) error {
-		r, err = b.singles(ctx, c, func(ctx context.Context, arrived func()) error { return q.work(ctx, 1, arrived, func() {}) }, q.publish)
+		r, err = b.timeDeliveries(ctx, c, func(ctx context.Context, arrived func()) error { return q.work(ctx, 1, arrived, func() {}) }, q.publish)
 		return err
 	})
 	return r, err
 }
 
-// pause returns how long the handlers of c need to become idle after a delivery.
-func (b *bench) pause(c Case) time.Duration {
+// timeUntilIdle returns how long the handlers of c need to become idle after a delivery.
+func (b *bench) timeUntilIdle(c Case) time.Duration {
 	write := b.SyncTime
 	if c.replicas > 1 {
 		write = 2*b.SyncTime + b.RTT // the stream's leader syncs, sends the write to its followers, and waits for their sync
 	}
-	return pace + settlingTrips*b.RTT + settlingWrites*write
+	return publishPause + idleRoundTrips*b.RTT + idleWrites*write
 }
 
-// singles measures the time from before a publish to the moment when an idle handler has the message. The jobs of a burst are
+// timeDeliveries measures the time from before a publish to the moment when an idle handler has the message. The jobs of a burst are
 // published at the same time, each in its own request, and each is timed from the start of the burst. One more job or burst goes first
 // and is not counted, because it may wait for the queue to get a leader.
-func (b *bench) singles(ctx context.Context, c Case, work func(ctx context.Context, arrived func()) error, publish func(context.Context) error) (r Result, err error) {
+func (b *bench) timeDeliveries(ctx context.Context, c Case, work func(ctx context.Context, arrived func()) error, publish func(context.Context) error) (r Result, err error) {
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	burst := max(c.burst, 1)
@@ -64,20 +64,20 @@ func (b *bench) singles(ctx context.Context, c Case, work func(ctx context.Conte
 	go func() { ended <- work(ctx, func() { arrived <- time.Now() }) }()
 	var all []time.Duration
 	for range 1 + min(b.Samples, b.Messages) {
-		time.Sleep(b.pause(c))
+		time.Sleep(b.timeUntilIdle(c))
 		began := time.Now()
-		if err := together(burst, func(int) error { return publish(ctx) }); err != nil {
+		if err := runConcurrently(burst, func(int) error { return publish(ctx) }); err != nil {
 			return r, err
 		}
 		for range burst {
 			select {
 			case at := <-arrived:
 				all = append(all, at.Sub(began))
-			case <-time.After(patience):
+			case <-time.After(stallTimeout):
 				return r, ErrCount
 			}
 		}
 	}
 	done()
-	return b.latencies(c, all[burst:]), <-ended
+	return b.recordLatencies(c, all[burst:]), <-ended
 }

@@ -74,8 +74,8 @@ func forward(from, to net.Conn, delay time.Duration) {
 	}
 }
 
-// ping measures the actual round trip to the server: the proxy and the server add to the one that was asked for.
-func (b *bench) ping(ctx context.Context, c Case) (Result, error) {
+// measurePing measures the actual round trip to the server: the proxy and the server add to the one that was asked for.
+func (b *bench) measurePing(ctx context.Context, c Case) (Result, error) {
 	s, err := b.serversFor(ctx, c)
 	if err != nil {
 		return Result{}, err
@@ -86,5 +86,5 @@ func (b *bench) ping(ctx context.Context, c Case) (Result, error) {
 			return Result{}, fmt.Errorf("bench: %w", err)
 		}
 	}
-	return b.latencies(c, all), nil
+	return b.recordLatencies(c, all), nil
 }

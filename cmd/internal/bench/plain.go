@@ -22,13 +22,13 @@ func (b *bench) withPlain(ctx context.Context, c Case, body func(plainQueue) err
 		return err
 	}
 	q := plainQueue{js: s.js, name: newPrefix()}
-	defer func() { err = errors.Join(err, s.remove(q.name)) }()
+	defer func() { err = errors.Join(err, s.deleteStreams(q.name)) }()
 	if _, err := s.js.CreateStream(ctx, jetstream.StreamConfig{
 		Name: q.name, Subjects: []string{q.name}, Retention: jetstream.WorkQueuePolicy, Replicas: c.replicas, Compression: jetstream.S2Compression,
 	}); err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}
-	if c.unread {
+	if c.noConsumer {
 		return body(q)
 	}
 	if q.consumer, err = s.js.CreateConsumer(ctx, q.name, jetstream.ConsumerConfig{AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: -1}); err != nil {
@@ -51,7 +51,7 @@ func (q plainQueue) work(ctx context.Context, handlers int, arrived, done func()
 		return fmt.Errorf("bench: %w", err)
 	}
 	defer context.AfterFunc(ctx, messages.Stop)()
-	return together(handlers, func(int) error {
+	return runConcurrently(handlers, func(int) error {
 		for {
 			m, err := messages.Next()
 			if err == nil {
@@ -69,10 +69,10 @@ func (q plainQueue) work(ctx context.Context, handlers int, arrived, done func()
 	})
 }
 
-// plain measures how many messages a second a plain queue does.
-func (b *bench) plain(ctx context.Context, c Case) (r Result, err error) {
+// measurePlainQueue measures how many messages a second a plain queue does.
+func (b *bench) measurePlainQueue(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withPlain(ctx, c, func(q plainQueue) error {
-		if err := together(handlers, func(i int) error {
+		if err := runConcurrently(handlers, func(i int) error {
 			for n := i; n < b.Messages; n += handlers {
 				if err := q.publish(ctx); err != nil {
 					return err
@@ -82,7 +82,7 @@ func (b *bench) plain(ctx context.Context, c Case) (r Result, err error) {
 		}); err != nil {
 			return err
 		}
-		r, err = b.rate(ctx, c, func(ctx context.Context, done func()) error { return q.work(ctx, handlers, func() {}, done) })
+		r, err = b.measureRate(ctx, c, func(ctx context.Context, done func()) error { return q.work(ctx, handlers, func() {}, done) })
 		return err
 	})
 	return r, err

@@ -20,12 +20,12 @@ type Profile struct {
 
 // Profiles are all there are, in their order.
 var Profiles = []Profile{
-	{"one-tenant", "throughput with one tenant, for the given --connections and --pull", func(s Shape) []Case { return s.pulls(1) }},
-	{"10-tenants", "throughput with 10 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pulls(10) }},
-	{"1000-tenants", "throughput with 1,000 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pulls(1000) }},
-	{"latency", "the time from publish to delivery, and how long a pull takes with --waiting jobs in the queue", Shape.latency},
-	{"noisy-neighbour", "how long quiet tenants wait after one tenant publishes --flood jobs, with and without fair share", Shape.neighbours},
-	{"many-agents", "throughput of one queue, for each number of agents in --agents", Shape.fleets},
+	{"one-tenant", "throughput with one tenant, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(1) }},
+	{"10-tenants", "throughput with 10 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(10) }},
+	{"1000-tenants", "throughput with 1,000 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(1000) }},
+	{"latency", "the time from publish to delivery, and how long a pull takes with --waiting jobs in the queue", Shape.latencyCases},
+	{"noisy-neighbour", "how long quiet tenants wait after one tenant publishes --flood jobs, with and without fair share", Shape.neighbourCases},
+	{"many-agents", "throughput of one queue, for each number of agents in --agents", Shape.agentCountCases},
 }
 
 // Cases returns the cases of the named profiles, each once. The name "all" selects every profile.
@@ -54,36 +54,36 @@ func (s Shape) Cases(names []string) ([]Case, error) {
 	return all, nil
 }
 
-func (s Shape) pulls(tenants int) []Case {
+func (s Shape) pullCases(tenants int) []Case {
 	all := Match(regexp.MustCompile("^Work/plain$"), false)
 	for _, n := range s.Connections {
 		name := fmt.Sprintf("Work/tenants=%d/pull=%d/connections=%d", tenants, s.Pull, n)
-		all = append(all, Case{Name: name, measure: (*bench).queue, beside: "Work/plain", tenants: tenants, pull: s.Pull, handlers: n})
+		all = append(all, Case{Name: name, measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: tenants, pull: s.Pull, handlers: n})
 	}
 	return all
 }
 
-func (s Shape) latency() []Case {
+func (s Shape) latencyCases() []Case {
 	all := Match(regexp.MustCompile("^Deliver/(plain|leader|other)$"), false)
 	for _, n := range s.Waiting {
-		all = append(all, Case{Name: fmt.Sprint("Take/waiting=", n), measure: (*bench).takes, tenants: 10, waiting: n})
+		all = append(all, Case{Name: fmt.Sprint("Take/waiting=", n), measure: (*bench).measurePulls, tenants: 10, waiting: n})
 	}
 	return all
 }
 
-func (s Shape) neighbours() []Case {
+func (s Shape) neighbourCases() []Case {
 	return []Case{
-		{Name: fmt.Sprintf("Neighbour/flood=%d/fifo", s.Flood), measure: (*bench).neighbour, whale: s.Flood, share: "false"},
-		{Name: fmt.Sprintf("Neighbour/flood=%d/fair", s.Flood), measure: (*bench).neighbour, whale: s.Flood},
+		{Name: fmt.Sprintf("Neighbour/flood=%d/fifo", s.Flood), measure: (*bench).measureNoisyNeighbour, flood: s.Flood, share: "false"},
+		{Name: fmt.Sprintf("Neighbour/flood=%d/fair", s.Flood), measure: (*bench).measureNoisyNeighbour, flood: s.Flood},
 	}
 }
 
-func (s Shape) fleets() []Case {
+func (s Shape) agentCountCases() []Case {
 	var all []Case
 	for i, n := range s.Agents {
-		c := Case{Name: fmt.Sprint("Work/tenants=10/agents=", n), measure: (*bench).queue, tenants: 10, agents: n}
+		c := Case{Name: fmt.Sprint("Work/tenants=10/agents=", n), measure: (*bench).measureQueue, tenants: 10, agents: n}
 		if i > 0 {
-			c.beside = all[0].Name
+			c.compareWith = all[0].Name
 		}
 		all = append(all, c)
 	}

@@ -17,36 +17,36 @@ func (b *bench) publishAsync(ctx context.Context, c Case) (r Result, err error) 
 		data, futures := make([]byte, payloadSize), make([]jetstream.PubAckFuture, b.Messages)
 		began := time.Now()
 		for i := range futures {
-			if futures[i], err = q.js.PublishAsync(q.name, data, jetstream.WithStallWait(patience)); err != nil {
+			if futures[i], err = q.js.PublishAsync(q.name, data, jetstream.WithStallWait(stallTimeout)); err != nil {
 				return fmt.Errorf("bench: publish: %w", err)
 			}
 		}
-		late := time.After(patience)
+		timeout := time.After(stallTimeout)
 		for _, f := range futures {
 			select {
 			case <-f.Ok():
 			case err := <-f.Err():
 				return fmt.Errorf("bench: publish: %w", err)
-			case <-late:
+			case <-timeout:
 				return ErrCount
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 		}
-		r = b.throughput(c, b.Messages, float64(b.Messages)/time.Since(began).Seconds())
+		r = b.recordThroughput(c, b.Messages, float64(b.Messages)/time.Since(began).Seconds())
 		return nil
 	})
 	return r, err
 }
 
-// publishing measures the rate at which send publishes n jobs through the socket, up to the last confirmation.
-func (b *bench) publishing(ctx context.Context, c Case, n int, send func(*client.Client) error) (r Result, err error) {
+// measurePublishRate measures the rate at which send publishes n jobs through the socket, up to the last confirmation.
+func (b *bench) measurePublishRate(ctx context.Context, c Case, n int, send func(*client.Client) error) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		began := time.Now()
 		if err := send(apps[0]); err != nil {
 			return err
 		}
-		r = b.throughput(c, n, float64(n)/time.Since(began).Seconds())
+		r = b.recordThroughput(c, n, float64(n)/time.Since(began).Seconds())
 		return nil
 	})
 	return r, err
@@ -55,7 +55,7 @@ func (b *bench) publishing(ctx context.Context, c Case, n int, send func(*client
 // publishBatches measures batches, one request after another.
 func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
 	size := cmp.Or(c.batch, b.Messages)
-	return b.publishing(ctx, c, b.Messages, func(app *client.Client) error {
+	return b.measurePublishRate(ctx, c, b.Messages, func(app *client.Client) error {
 		for left := b.Messages; left > 0; left -= size {
 			if err := b.publish(ctx, app, c, min(size, left)); err != nil {
 				return err
@@ -78,11 +78,11 @@ func (b *bench) publishSerial(ctx context.Context, c Case) (Result, error) {
 // publishSingles measures n single publishes. Each of the callers awaits its answer before it sends the next job.
 func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Result, error) {
 	data := make([]byte, payloadSize)
-	return b.publishing(ctx, c, n, func(app *client.Client) error {
-		return together(callers, func(first int) error {
+	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error {
+		return runConcurrently(callers, func(first int) error {
 			for i := first; i < n; i += callers {
 				m := client.Message{Data: data, Key: fmt.Sprint("tenant-", i%c.tenants)}
-				if _, err := app.Publish(ctx, name, m); err != nil {
+				if _, err := app.Publish(ctx, defaultName, m); err != nil {
 					return fmt.Errorf("bench: publish: %w", err)
 				}
 			}
@@ -95,7 +95,7 @@ func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Res
 func (b *bench) whilePublishing(ctx context.Context, app *client.Client, c Case, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return together(2, func(i int) error {
+	return runConcurrently(2, func(i int) error {
 		if i == 0 {
 			return work(ctx)
 		}

@@ -13,14 +13,14 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// queue measures the messages that handlers finish through agents.
-func (b *bench) queue(ctx context.Context, c Case) (r Result, err error) {
+// measureQueue measures the messages that handlers finish through agents.
+func (b *bench) measureQueue(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		measure := func(ctx context.Context) (err error) {
-			r, err = b.rate(ctx, c, func(ctx context.Context, done func()) error { return c.work(ctx, apps, done) })
+			r, err = b.measureRate(ctx, c, func(ctx context.Context, done func()) error { return c.work(ctx, apps, done) })
 			return err
 		}
-		if c.live {
+		if c.publishDuringWork {
 			err = b.whilePublishing(ctx, apps[0], c, measure)
 		} else if err = b.publish(ctx, apps[0], c, b.Messages); err == nil {
 			err = measure(ctx)
@@ -28,8 +28,8 @@ func (b *bench) queue(ctx context.Context, c Case) (r Result, err error) {
 		if err != nil {
 			return err
 		}
-		q, err := apps[0].Queue(ctx, name, 1)
-		if want := uint64(c.whale + b.Messages - r.N); err == nil && q.Waiting+q.InFlight != want {
+		q, err := apps[0].Queue(ctx, defaultName, 1)
+		if want := uint64(c.flood + b.Messages - r.N); err == nil && q.Waiting+q.InFlight != want {
 			return fmt.Errorf("%w: at the end, %d jobs are waiting and %d are in flight, but the total should be %d", ErrCount, q.Waiting, q.InFlight, want)
 		}
 		return err
@@ -42,14 +42,14 @@ func (c Case) work(ctx context.Context, apps []*client.Client, done func()) erro
 	n := cmp.Or(c.handlers, handlers)
 	switch {
 	case c.pull > 0:
-		return together(n, func(int) error { return pullLoop(ctx, apps[0], c.pull, done) })
-	case c.alone:
+		return runConcurrently(n, func(int) error { return pullLoop(ctx, apps[0], c.pull, done) })
+	case c.leaderOnly:
 		apps = apps[:1]
-	case c.apart:
+	case c.nonLeader:
 		apps = apps[1:]
 	}
-	return together(len(apps), func(i int) error {
-		return apps[i].Work(ctx, name, max(n/len(apps), 1), func(context.Context, *client.Message) error {
+	return runConcurrently(len(apps), func(i int) error {
+		return apps[i].Work(ctx, defaultName, max(n/len(apps), 1), func(context.Context, *client.Message) error {
 			done()
 			return nil
 		})
@@ -57,10 +57,10 @@ func (c Case) work(ctx context.Context, apps []*client.Client, done func()) erro
 }
 
 // pullLoop pulls up to most messages at a time until ctx ends, and finishes them with the next pull.
-func pullLoop(ctx context.Context, app *client.Client, most int, done func()) error {
+func pullLoop(ctx context.Context, app *client.Client, limit int, done func()) error {
 	var settle []api.Settlement
 	for {
-		got, err := app.Pull(ctx, client.PullRequest{Capsule: name, Max: most, Wait: time.Minute, Settle: settle})
+		got, err := app.Pull(ctx, client.PullRequest{Capsule: defaultName, Max: limit, Wait: time.Minute, Settle: settle})
 		if ctx.Err() != nil {
 			_, err = app.Settle(context.WithoutCancel(ctx), settle)
 		}
@@ -82,11 +82,11 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 	out := bufio.NewWriterSize(pipe, chunkSize) // or each line would be a write to the socket
 	defer in.Close()
 	go func() {
-		for range c.whale {
+		for range c.flood {
 			fmt.Fprintf(out, "{\"data\":\"%s\",\"priority\":0,\"key\":\"whale\"}\n", data)
 		}
 		levels := 3
-		if c.whale > 0 {
+		if c.flood > 0 {
 			levels = 1 // none but the whale's level
 		}
 		for i := range n {
@@ -102,15 +102,15 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 		_ = pipe.CloseWithError(out.Flush())
 	}()
 	confirmed := 0
-	err := app.PublishBatch(ctx, name, in, func(line client.BatchLine) error {
+	err := app.PublishBatch(ctx, defaultName, in, func(line client.BatchLine) error {
 		if line.Result.Error != nil {
 			return fmt.Errorf("bench: publish: %w", line.Result.Error)
 		}
 		confirmed++
 		return nil
 	})
-	if err == nil && confirmed != c.whale+n {
-		return fmt.Errorf("%w: %d of %d were stored", ErrCount, confirmed, c.whale+n)
+	if err == nil && confirmed != c.flood+n {
+		return fmt.Errorf("%w: %d of %d were stored", ErrCount, confirmed, c.flood+n)
 	}
 	return err
 }

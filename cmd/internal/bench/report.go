@@ -51,8 +51,8 @@ func (r Report) CheckComparable(earlier Report) error {
 	return nil
 }
 
-// cases returns the first round of each case.
-func (r Report) cases() []Result {
+// firstRounds returns the first round of each case.
+func (r Report) firstRounds() []Result {
 	var all []Result
 	for _, result := range r.Results {
 		if !slices.ContainsFunc(all, func(other Result) bool { return other.Name == result.Name }) {
@@ -62,8 +62,8 @@ func (r Report) cases() []Result {
 	return all
 }
 
-// rounds returns one figure of each round of a case, sorted.
-func (r Report) rounds(name, unit string) []float64 {
+// sortedValues returns one figure of each round of a case, sorted.
+func (r Report) sortedValues(name, unit string) []float64 {
 	var all []float64
 	for _, result := range r.Results {
 		for _, v := range result.Values {
@@ -83,9 +83,9 @@ func median(sorted []float64) float64 {
 // Compare returns the figures that both runs have. A difference counts only if the rounds of the two do not overlap.
 func (r Report) Compare(earlier Report) []Change {
 	var all []Change
-	for _, c := range r.cases() {
+	for _, c := range r.firstRounds() {
 		for _, v := range c.Values {
-			then, now := earlier.rounds(c.Name, v.Unit), r.rounds(c.Name, v.Unit)
+			then, now := earlier.sortedValues(c.Name, v.Unit), r.sortedValues(c.Name, v.Unit)
 			if len(then) > 0 && v.Unit != "ns/op" {
 				all = append(all, Change{c.Name, v.Unit, median(then), median(now), verdict(then, now, v.Unit)})
 			}
@@ -115,10 +115,10 @@ func (r Report) Markdown() string {
 		out.WriteString(r.note() + "\n\n")
 	}
 	out.WriteString("| case | median | ratios |\n| --- | --- | --- |\n")
-	for _, c := range r.cases() {
+	for _, c := range r.firstRounds() {
 		var figures, ratios []string
 		for _, v := range c.Values {
-			all := r.rounds(c.Name, v.Unit)
+			all := r.sortedValues(c.Name, v.Unit)
 			switch {
 			case v.Unit == "msg/s":
 				figures = append(figures, fmt.Sprintf("%.0f jobs/s (%.0f to %.0f)", median(all), all[0], slices.Max(all)))
@@ -158,8 +158,8 @@ func (r Report) SVG() string {
 	for _, unit := range []string{"msg/s", "p50-ns"} {
 		var names []string
 		var values []float64
-		for _, c := range r.cases() {
-			if all := r.rounds(c.Name, unit); len(all) > 0 {
+		for _, c := range r.firstRounds() {
+			if all := r.sortedValues(c.Name, unit); len(all) > 0 {
 				names = append(names, c.Name)
 				values = append(values, median(all))
 			}

@@ -29,8 +29,8 @@ const (
 	timeRatio = "times-" // less is better
 )
 
-// units are those of which more is better. benchstat takes less for better where it is not told.
-var units = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-batch", "of-baseline"}
+// higherIsBetterUnits are those of which more is better. benchstat takes less for better where it is not told.
+var higherIsBetterUnits = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-batch", "of-baseline"}
 
 // WriteHeader writes what stands above the results: where they were measured, and what their units mean. If the disk syncs, it adds
 // lines by which benchstat keeps the run apart from those on other disks.
@@ -42,7 +42,7 @@ func WriteHeader(w io.Writer, disk Disk) error {
 	if disk.SyncTime > 0 {
 		text += fmt.Sprintf("sync-time: %s\n", disk.SyncTime)
 	}
-	for _, unit := range units {
+	for _, unit := range higherIsBetterUnits {
 		text += "Unit " + unit + " better=higher\n"
 	}
 	_, err := io.WriteString(w, text)

@@ -16,9 +16,9 @@ const (
 	payloadSize = 256 // bytes
 )
 
-// patience is how long nothing may come while messages wait: longer than JetStream needs to notice a lost request, and to deliver
+// stallTimeout is how long nothing may come while messages wait: longer than JetStream needs to notice a lost request, and to deliver
 // again. It is a variable for tests.
-var patience = time.Minute
+var stallTimeout = time.Minute
 
 var (
 	// ErrCount is returned when a case did not see every message once. There is no figure then.
@@ -82,17 +82,17 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-// rate runs work until it has called done for b.Messages, or for none in a long time. The clock starts with the first one: to become
+// measureRate runs work until it has called done for b.Messages, or for none in a long time. The clock starts with the first one: to become
 // the single active consumer, for instance, takes seconds.
-func (b *bench) rate(ctx context.Context, c Case, work func(ctx context.Context, done func()) error) (Result, error) {
+func (b *bench) measureRate(ctx context.Context, c Case, work func(ctx context.Context, done func()) error) (Result, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	late := time.AfterFunc(patience, func() { end(ErrCount) })
-	defer late.Stop()
+	stalled := time.AfterFunc(stallTimeout, func() { end(ErrCount) })
+	defer stalled.Stop()
 	var count atomic.Int64
 	var first, last time.Time
 	err := work(ctx, func() {
-		late.Reset(patience)
+		stalled.Reset(stallTimeout)
 		switch count.Add(1) {
 		case 1:
 			first = time.Now()
@@ -107,17 +107,17 @@ func (b *bench) rate(ctx context.Context, c Case, work func(ctx context.Context,
 	if err != nil {
 		return Result{}, err
 	}
-	return b.throughput(c, int(count.Load()), float64(b.Messages-1)/max(last.Sub(first), 1).Seconds()), nil
+	return b.recordThroughput(c, int(count.Load()), float64(b.Messages-1)/max(last.Sub(first), 1).Seconds()), nil
 }
 
-// throughput records the rate of c, and returns it with its ratios to earlier cases of the round.
-func (b *bench) throughput(c Case, n int, rate float64) Result {
+// recordThroughput records the rate of c, and returns it with its ratios to earlier cases of the round.
+func (b *bench) recordThroughput(c Case, n int, rate float64) Result {
 	b.rates[c.Name] = rate
 	return Result{Name: c.Name, N: n, Values: append([]Value{{1e9 / rate, "ns/op"}, {rate, "msg/s"}}, c.ratios(b.rates, rateRatio)...)}
 }
 
-// latencies sums up the times that c has measured, with the ratios of their median to earlier cases of the round.
-func (b *bench) latencies(c Case, all []time.Duration) Result {
+// recordLatencies sums up the times that c has measured, with the ratios of their median to earlier cases of the round.
+func (b *bench) recordLatencies(c Case, all []time.Duration) Result {
 	b.medians[c.Name] = percentile(all, 50)
 	values := []Value{{b.medians[c.Name], "p50-ns"}, {percentile(all, 99), "p99-ns"}}
 	return Result{Name: c.Name, N: len(all), Values: append(values, c.ratios(b.medians, timeRatio)...)}
@@ -126,7 +126,7 @@ func (b *bench) latencies(c Case, all []time.Duration) Result {
 // ratios divides the figure of c by those of the case beside it and of its baseline, if they were measured.
 func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
 	var all []Value
-	for _, other := range []string{c.beside, c.Name + baselineSuffix} {
+	for _, other := range []string{c.compareWith, c.Name + baselineSuffix} {
 		if figures[other] > 0 {
 			all = append(all, Value{figures[c.Name] / figures[other], unitPrefix + path.Base(other)})
 		}
@@ -134,8 +134,8 @@ func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
 	return all
 }
 
-// together runs n calls at a time. A single call needs no goroutine, whose start would add to a measured latency.
-func together(n int, call func(i int) error) error {
+// runConcurrently runs n calls at a time. A single call needs no goroutine, whose start would add to a measured latency.
+func runConcurrently(n int, call func(i int) error) error {
 	if n == 1 {
 		return call(0)
 	}

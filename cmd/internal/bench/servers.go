@@ -68,7 +68,7 @@ func (b *bench) serversFor(ctx context.Context, c Case) (*servers, error) {
 	if s.js, err = jetstream.New(nc); err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
-	return s, s.ready(ctx, c.replicas, b.RTT)
+	return s, s.waitReady(ctx, c.replicas, b.RTT)
 }
 
 // startServers starts n servers. Clients use only the first one.
@@ -161,9 +161,9 @@ func reservePorts(n int) (ports []string, release func(), err error) {
 	return ports, release, nil
 }
 
-// ready waits until a stream can have so many replicas.
-func (s *servers) ready(ctx context.Context, replicas int, rtt time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// waitReady waits until a stream can have so many replicas.
+func (s *servers) waitReady(ctx context.Context, replicas int, rtt time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	name := newPrefix()
 	for {
@@ -171,7 +171,7 @@ func (s *servers) ready(ctx context.Context, replicas int, rtt time.Duration) er
 		_, err := s.js.CreateStream(try, jetstream.StreamConfig{Name: name, Subjects: []string{name}, Replicas: replicas})
 		cancel()
 		if err == nil {
-			return s.remove(name)
+			return s.deleteStreams(name)
 		}
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w: %s: %w", agent.ErrBroker, s.url, err)
@@ -183,8 +183,8 @@ func (s *servers) ready(ctx context.Context, replicas int, rtt time.Duration) er
 // newPrefix returns a name that nothing else on a server has.
 func newPrefix() string { return "bench-" + strings.ToLower(rand.Text()[:8]) }
 
-// remove deletes the streams whose names contain prefix.
-func (s *servers) remove(prefix string) error {
+// deleteStreams deletes the streams whose names contain prefix.
+func (s *servers) deleteStreams(prefix string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	var mine []string

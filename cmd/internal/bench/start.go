@@ -13,9 +13,9 @@ const (
 	probeInterval = time.Millisecond
 )
 
-// starts measures how long an agent takes to become ready. The first start creates the streams, and is a figure of its own. The
+// measureStarts measures how long an agent takes to become ready. The first start creates the streams, and is a figure of its own. The
 // percentiles and the ratios are those of the restarts, which find the streams.
-func (b *bench) starts(ctx context.Context, c Case) (r Result, err error) {
+func (b *bench) measureStarts(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withSetups(ctx, c, func(setups []agentSetup) (err error) {
 		all := make([]time.Duration, 1+restarts)
 		for i := range all {
@@ -23,7 +23,7 @@ func (b *bench) starts(ctx context.Context, c Case) (r Result, err error) {
 				return err
 			}
 		}
-		r = b.latencies(c, all[1:])
+		r = b.recordLatencies(c, all[1:])
 		r.Values = append(r.Values, Value{float64(all[0]), "first-ns"})
 		return nil
 	})
@@ -51,7 +51,7 @@ func (b *bench) timeStart(ctx context.Context, c Case, a agentSetup) (time.Durat
 
 // awaitReady returns when the probe at address reports that the agent is ready.
 func awaitReady(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz", http.NoBody)
 	if err != nil {

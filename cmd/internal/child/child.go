@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// broadcastTime is how long a sender may take to signal the other processes after this one.
-const broadcastTime = 100 * time.Millisecond
+// broadcastDelay is how long a sender may take to signal the other processes after this one.
+const broadcastDelay = 100 * time.Millisecond
 
 // appSignals are the signals that mean nothing to the agent, and that apps give a meaning. The others report a fault or a limit of
 // this process, belong to Go's runtime, or are handled by the caller.
@@ -91,7 +91,7 @@ func SignalCode(s syscall.Signal) int { return 128 + int(s) }
 // supervise returns when the command has exited.
 func (p *Process) supervise(exits, others <-chan os.Signal) {
 	for !p.reap() {
-		p.job.follow(time.Now())
+		p.job.suspendIfCommandStopped(time.Now())
 		select {
 		case <-exits:
 		case s := <-p.relayed:
@@ -106,16 +106,16 @@ func (p *Process) supervise(exits, others <-chan os.Signal) {
 
 func (p *Process) relay(s syscall.Signal) {
 	received := time.Now()
-	if !p.job.receive(s, received) {
+	if !p.job.recordSignal(s, received) {
 		return
 	}
 	if s == syscall.SIGWINCH || s == syscall.SIGCONT { // they leave no trace on the witness, and a second one does no harm
 		_ = syscall.Kill(p.pid, s)
 		return
 	}
-	time.Sleep(broadcastTime)
+	time.Sleep(broadcastDelay)
 	// A command that has left the group did not get a signal to the group, whatever happened to the witness.
-	if group, _ := syscall.Getpgid(p.pid); !p.witness.saw(s, received) || group != syscall.Getpgrp() {
+	if group, _ := syscall.Getpgid(p.pid); !p.witness.sawSignal(s, received) || group != syscall.Getpgrp() {
 		_ = syscall.Kill(p.pid, s)
 	}
 }
@@ -130,13 +130,13 @@ func (p *Process) reap() (exited bool) {
 		case pid <= 0:
 			return exited
 		case !status.Exited() && !status.Signaled():
-			p.noteStop(pid, stopSignal(status))
+			p.recordStop(pid, stopSignal(status))
 		case pid == p.pid && status.Signaled():
 			p.code, exited = SignalCode(status.Signal()), true
 		case pid == p.pid:
 			p.code, exited = status.ExitStatus(), true
 		case pid == p.witness.pid:
-			p.witness.ended(status)
+			p.witness.recordExit(status)
 			if status.Signaled() { // one that exits by itself would do so again
 				p.witness.start()
 			}
@@ -144,13 +144,13 @@ func (p *Process) reap() (exited bool) {
 	}
 }
 
-// noteStop records the signal that has stopped a child, or 0 if the child has continued.
-func (p *Process) noteStop(pid int, s syscall.Signal) {
+// recordStop records the signal that has stopped a child, or 0 if the child has continued.
+func (p *Process) recordStop(pid int, s syscall.Signal) {
 	switch {
 	case pid == p.pid:
 		p.job.stoppedBy = s
 	case pid == p.witness.pid && s != 0:
-		p.witness.stopped(s)
+		p.witness.recordStop(s)
 	}
 }
 

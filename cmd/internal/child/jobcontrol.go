@@ -9,35 +9,35 @@ import (
 // jobControl stops this process when job control has stopped the command. This process catches the signals of job control to pass
 // them on, so they do not stop it. But a shell watches only this process, and would wait for ever after Ctrl-Z.
 type jobControl struct {
-	stoppedBy syscall.Signal // what has stopped the command; 0 while it runs
-	askedAt   time.Time      // when this process last received a signal of job control
-	suspended bool           // this process has stopped itself, and has not seen SIGCONT yet
-	resumedAt time.Time
+	stoppedBy       syscall.Signal // what has stopped the command; 0 while it runs
+	stopRequestedAt time.Time      // when this process last received a signal of job control
+	suspended       bool           // this process has stopped itself, and has not seen SIGCONT yet
+	resumedAt       time.Time
 }
 
-// stopsJobs reports whether s is one of the signals with which a terminal stops a process group.
-func stopsJobs(s syscall.Signal) bool {
+// isJobControlStop reports whether s is one of the signals with which a terminal stops a process group.
+func isJobControlStop(s syscall.Signal) bool {
 	return s == syscall.SIGTSTP || s == syscall.SIGTTIN || s == syscall.SIGTTOU
 }
 
-// receive notes a signal to this process. It returns false for one that belongs to a stop that is over: passing that on would stop
+// recordSignal notes a signal to this process. It returns false for one that belongs to a stop that is over: passing that on would stop
 // the command again.
-func (j *jobControl) receive(s syscall.Signal, now time.Time) (current bool) {
+func (j *jobControl) recordSignal(s syscall.Signal, now time.Time) (current bool) {
 	switch {
 	case s == syscall.SIGCONT && j.suspended:
 		j.suspended, j.resumedAt = false, now
-	case stopsJobs(s) && (j.suspended || now.Sub(j.resumedAt) < sameSignal):
+	case isJobControlStop(s) && (j.suspended || now.Sub(j.resumedAt) < sameSignalWindow):
 		return false
-	case stopsJobs(s):
-		j.askedAt = now
+	case isJobControlStop(s):
+		j.stopRequestedAt = now
 	}
 	return true
 }
 
-// follow stops this process if job control has stopped the command. Some programs handle Ctrl-Z and then send themselves SIGSTOP, so
+// suspendIfCommandStopped stops this process if job control has stopped the command. Some programs handle Ctrl-Z and then send themselves SIGSTOP, so
 // that signal counts too if it comes right after. Without a terminal there is no shell to tell, and the agent keeps running.
-func (j *jobControl) follow(now time.Time) {
-	stopped := stopsJobs(j.stoppedBy) || j.stoppedBy == syscall.SIGSTOP && now.Sub(j.askedAt) < sameSignal
+func (j *jobControl) suspendIfCommandStopped(now time.Time) {
+	stopped := isJobControlStop(j.stoppedBy) || j.stoppedBy == syscall.SIGSTOP && now.Sub(j.stopRequestedAt) < sameSignalWindow
 	if stopped && os.Getpid() != 1 && hasTerminal() { // process 1 cannot stop itself
 		j.stoppedBy, j.suspended = 0, true
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)

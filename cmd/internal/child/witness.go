@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// sameSignal is how long after the witness was hit a signal to this process still counts as part of the same broadcast.
-const sameSignal = time.Second
+// sameSignalWindow is how long after the witness was hit a signal to this process still counts as part of the same broadcast.
+const sameSignalWindow = time.Second
 
 // witness is an idle process that handles no signal, so its status tells which one was sent to more than this process. It reads
 // a pipe, and therefore ends when this process does. The zero value does not run, and has seen nothing.
@@ -17,8 +17,8 @@ type witness struct {
 	pid   int      // 0 while none runs
 	input *os.File // the writing end of its stdin
 
-	hitBy syscall.Signal // the last signal that has killed or stopped it
-	hitAt time.Time
+	lastSignal   syscall.Signal // the last signal that has killed or stopped it
+	lastSignalAt time.Time
 }
 
 // start runs a new witness if it can. Without one, every signal is passed on.
@@ -44,12 +44,12 @@ func (w *witness) start() {
 	w.input = input
 }
 
-// saw reports whether s, which this process received at the given time, also went to the witness. It ends the witness and starts
+// sawSignal reports whether s, which this process received at the given time, also went to the witness. It ends the witness and starts
 // another: only the exit status shows a signal that is still pending on a busy machine.
-func (w *witness) saw(s syscall.Signal, received time.Time) bool {
+func (w *witness) sawSignal(s syscall.Signal, received time.Time) bool {
 	w.stop()
 	w.start()
-	return w.hitBy == s && received.Sub(w.hitAt) < sameSignal
+	return w.lastSignal == s && received.Sub(w.lastSignalAt) < sameSignalWindow
 }
 
 // stop ends the witness, and waits for it.
@@ -63,25 +63,25 @@ func (w *witness) stop() {
 		switch _, err := syscall.Wait4(w.pid, &status, syscall.WUNTRACED, nil); {
 		case errors.Is(err, syscall.EINTR):
 		case err == nil && !status.Exited() && !status.Signaled():
-			w.stopped(stopSignal(status))
+			w.recordStop(stopSignal(status))
 		default:
-			w.ended(status)
+			w.recordExit(status)
 			return
 		}
 	}
 }
 
-// stopped records the signal that has stopped the witness, and lets it go on: a stopped process would never exit.
-func (w *witness) stopped(s syscall.Signal) {
-	w.hitBy, w.hitAt = s, time.Now()
+// recordStop records the signal that has stopped the witness, and lets it go on: a stopped process would never exit.
+func (w *witness) recordStop(s syscall.Signal) {
+	w.lastSignal, w.lastSignalAt = s, time.Now()
 	_ = syscall.Kill(w.pid, syscall.SIGCONT)
 }
 
-// ended records the exit status of a witness that was reaped.
-func (w *witness) ended(status syscall.WaitStatus) {
+// recordExit records the exit status of a witness that was reaped.
+func (w *witness) recordExit(status syscall.WaitStatus) {
 	_ = w.input.Close()
 	w.pid = 0
 	if status.Signaled() {
-		w.hitBy, w.hitAt = status.Signal(), time.Now()
+		w.lastSignal, w.lastSignalAt = status.Signal(), time.Now()
 	}
 }

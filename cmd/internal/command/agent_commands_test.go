@@ -38,8 +38,8 @@ queues: [{name: orders}]
 capsules: [{name: primary, queues: [orders]}]
 `
 
-// background runs a command line until the agent has started.
-func (s *shell) background(args ...string) <-chan int {
+// runInBackground runs a command line until the agent has started.
+func (s *shell) runInBackground(args ...string) <-chan int {
 	s.t.Helper()
 	code := make(chan int, 1)
 	go func() { code <- s.run(args...) }()
@@ -50,7 +50,7 @@ func (s *shell) background(args ...string) <-chan int {
 func TestRunDrainsOnASignal(t *testing.T) {
 	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		s := newShell(t, nil)
-		code := s.background("run", "--config", writeConfig(t, goodConfig), "--no-setup")
+		code := s.runInBackground("run", "--config", writeConfig(t, goodConfig), "--no-setup")
 		s.signals <- signal
 		if got := <-code; got != 0 || s.agents.log() != "new(no-setup) start drain stop" {
 			t.Errorf("%v: exit code %d, %s\n%s", signal, got, s.agents.log(), s.errs.String())
@@ -62,8 +62,8 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	s := newShell(t, nil)
 	s.agents.slowDrain = true
 	pass := s.stopClock()
-	code := s.background("run", "--config", writeConfig(t, goodConfig))
-	s.startedUp()
+	code := s.runInBackground("run", "--config", writeConfig(t, goodConfig))
+	s.waitForSocket()
 	s.signals <- syscall.SIGTERM
 	waitFor(t, "the drain", func() bool { return strings.HasSuffix(s.agents.log(), "drain") })
 	s.signals <- syscall.SIGHUP
@@ -71,9 +71,9 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	select {
 	case got := <-code:
 		t.Fatalf("exit code %d: it did not drain", got)
-	case <-time.After(2 * echo):
+	case <-time.After(2 * duplicateSignalWindow):
 	}
-	pass(echo)
+	pass(duplicateSignalWindow)
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != exitFailure || s.agents.log() != "new start drain stop" {
 		t.Errorf("exit code %d, %s", got, s.agents.log())
@@ -83,8 +83,8 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	}
 }
 
-// startedUp waits until the agent's socket is there.
-func (s *shell) startedUp() {
+// waitForSocket waits until the agent's socket is there.
+func (s *shell) waitForSocket() {
 	s.t.Helper()
 	waitFor(s.t, "the socket", func() bool {
 		s.agents.mu.Lock()
@@ -97,8 +97,8 @@ func (s *shell) startedUp() {
 func TestADrainThatTakesTooLongIsNoFailure(t *testing.T) {
 	s := newShell(t, nil)
 	s.agents.drainErr = errTest
-	code := s.background("run", "--config", writeConfig(t, goodConfig))
-	s.startedUp()
+	code := s.runInBackground("run", "--config", writeConfig(t, goodConfig))
+	s.waitForSocket()
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != 0 {
 		t.Errorf("exit code %d", got)
@@ -111,7 +111,7 @@ func TestADrainThatTakesTooLongIsNoFailure(t *testing.T) {
 func TestASignalEndsAStartThatHangs(t *testing.T) {
 	s := newShell(t, nil)
 	s.agents.slowStart = true
-	code := s.background("run", "--config", writeConfig(t, goodConfig))
+	code := s.runInBackground("run", "--config", writeConfig(t, goodConfig))
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != 0 || s.agents.log() != "new start stop" {
 		t.Errorf("exit code %d, %s", got, s.agents.log())
@@ -129,7 +129,7 @@ func TestRunFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newShell(t, nil)
 			row.change(s.agents)
-			s.must(row.code, "run", "--config", writeConfig(t, goodConfig))
+			s.mustRun(row.code, "run", "--config", writeConfig(t, goodConfig))
 			if !strings.HasPrefix(s.errs.String(), "fairlead: ") {
 				t.Errorf("stderr: %s", s.errs.String())
 			}
@@ -139,8 +139,8 @@ func TestRunFails(t *testing.T) {
 
 func TestAnAgentThatEndsByItself(t *testing.T) {
 	s := newShell(t, nil)
-	code := s.background("run", "--config", writeConfig(t, goodConfig))
-	s.startedUp()
+	code := s.runInBackground("run", "--config", writeConfig(t, goodConfig))
+	s.waitForSocket()
 	s.agents.last.err = errTest
 	close(s.agents.last.done)
 	if got := <-code; got != exitFailure || s.agents.log() != "new start stop" || !strings.Contains(s.errs.String(), "something broke") {
@@ -151,8 +151,8 @@ func TestAnAgentThatEndsByItself(t *testing.T) {
 func TestReload(t *testing.T) {
 	s := newShell(t, nil)
 	path := writeConfig(t, goodConfig)
-	code := s.background("run", "--config", path)
-	s.startedUp()
+	code := s.runInBackground("run", "--config", path)
+	s.waitForSocket()
 	id := s.agents.last.cfg.Agent.ID
 	s.signals <- syscall.SIGHUP
 	waitFor(t, "the reload", func() bool { return strings.Contains(s.errs.String(), "reloaded") })
@@ -177,7 +177,7 @@ func TestBadConfigurationIs78(t *testing.T) {
 		{"run", "--config", filepath.Dir(bad)},
 	} {
 		s := newShell(t, nil)
-		s.must(exitConfig, args...)
+		s.mustRun(exitConfig, args...)
 		errs := s.errs.String()
 		if !strings.HasPrefix(errs, "fairlead: bad configuration, ") || !regexp.MustCompile(`(?m)^/.+:\d+:\d+: `).MatchString(errs) {
 			t.Errorf("%v: %s", args, errs)
@@ -188,7 +188,7 @@ func TestBadConfigurationIs78(t *testing.T) {
 func TestValidateWarns(t *testing.T) {
 	s := newShell(t, nil)
 	s.agents.warnings = []string{"queue orders: another definition is in force"}
-	out := s.must(0, "validate", "--config", writeConfig(t, goodConfig), "--connect")
+	out := s.mustRun(0, "validate", "--config", writeConfig(t, goodConfig), "--connect")
 	if errs := s.errs.String(); errs != "fairlead: warning: queue orders: another definition is in force\n" || !strings.Contains(out, "is valid") {
 		t.Errorf("%s, stderr: %s", out, errs)
 	}
@@ -197,29 +197,29 @@ func TestValidateWarns(t *testing.T) {
 func TestValidate(t *testing.T) {
 	s := newShell(t, nil)
 	path := writeConfig(t, goodConfig)
-	if out := s.must(0, "validate", "--config", path); out != path+" is valid: 1 queue, 1 capsule\n" || s.agents.log() != "" {
+	if out := s.mustRun(0, "validate", "--config", path); out != path+" is valid: 1 queue, 1 capsule\n" || s.agents.log() != "" {
 		t.Errorf("%s, %s", out, s.agents.log())
 	}
-	s.must(0, "validate", "--config", path, "--connect")
+	s.mustRun(0, "validate", "--config", path, "--connect")
 	s.agents.problems = []string{"queue orders: may not publish", "the bucket is missing"}
-	out := s.must(exitFailure, "validate", "--config", path, "--connect")
+	out := s.mustRun(exitFailure, "validate", "--config", path, "--connect")
 	if s.agents.log() != "check check" || s.errs.String() != "fairlead: queue orders: may not publish\nfairlead: the bucket is missing\n" || out != "" {
 		t.Errorf("%s, %s, %s", s.agents.log(), s.errs.String(), out)
 	}
 	embedded := writeConfig(t, strings.Replace(goodConfig, `url: "nats://127.0.0.1:4222"`, "embedded: {store_dir: /nowhere}", 1))
-	s.must(0, "validate", "--config", embedded, "--connect")
+	s.mustRun(0, "validate", "--config", embedded, "--connect")
 	if s.agents.log() != "check check" {
 		t.Error("an embedded server was checked: that would start it")
 	}
-	s.must(exitUsage, "setup", "--config", embedded)
+	s.mustRun(exitUsage, "setup", "--config", embedded)
 	s.agents.checkErr = agent.ErrBroker
-	s.must(exitUnavailable, "validate", "--config", path, "--connect")
+	s.mustRun(exitUnavailable, "validate", "--config", path, "--connect")
 	short := writeConfig(t, strings.Replace(goodConfig, "capsules: [{name: primary, queues: [orders]}]", "", 1))
-	if out := s.must(0, "validate", "--config", short); out != short+" is valid: 1 queue, 1 capsule\n" || s.errs.String() != "" {
+	if out := s.mustRun(0, "validate", "--config", short); out != short+" is valid: 1 queue, 1 capsule\n" || s.errs.String() != "" {
 		t.Errorf("%s, stderr: %s", out, s.errs.String())
 	}
 	odd := writeConfig(t, strings.Replace(goodConfig, "name: orders", "name: orders, dead_letters: {evicted: true}", 1))
-	s.must(0, "validate", "--config", odd)
+	s.mustRun(0, "validate", "--config", odd)
 	if !strings.HasPrefix(s.errs.String(), "fairlead: warning: "+odd+":") {
 		t.Errorf("stderr: %s", s.errs.String())
 	}
@@ -228,17 +228,17 @@ func TestValidate(t *testing.T) {
 func TestSetup(t *testing.T) {
 	s := newShell(t, nil)
 	path := writeConfig(t, goodConfig)
-	if out := s.must(0, "setup", "--config", path); out != path+": 1 queue set up\n" || s.agents.log() != "setup" {
+	if out := s.mustRun(0, "setup", "--config", path); out != path+": 1 queue set up\n" || s.agents.log() != "setup" {
 		t.Errorf("%s, %s", out, s.agents.log())
 	}
-	s.must(exitUsage, "setup", "--config", path, "--recreate", "odres")
+	s.mustRun(exitUsage, "setup", "--config", path, "--recreate", "odres")
 	s.agents.setupErr = agent.ErrBroker
-	s.must(exitUnavailable, "setup", "--config", path)
+	s.mustRun(exitUnavailable, "setup", "--config", path)
 }
 
 func TestDevSaysWhatToTypeAndLeavesNothing(t *testing.T) {
 	s := newShell(t, nil)
-	code := s.background("run", "--dev", "--listen", "127.0.0.1:4222")
+	code := s.runInBackground("run", "--dev", "--listen", "127.0.0.1:4222")
 	waitFor(t, "the welcome", func() bool { return strings.Contains(s.out.String(), "/v1/settle\n") })
 	out := s.out.String()
 	match := regexp.MustCompile(`^FAIRLEAD_SOCKET=unix://(/\S+)\n`).FindStringSubmatch(out)
@@ -257,8 +257,8 @@ func TestDevSaysWhatToTypeAndLeavesNothing(t *testing.T) {
 	t.Setenv("FAIRLEAD_SOCKET", "")
 	other := newShell(t, nil)
 	other.env["FAIRLEAD_SOCKET"] = "unix://" + match[1]
-	other.must(0, "publish", "default", "--priority", "high", "--key", "globex", "an order")
-	if got := other.must(0, "pull", "default", "--max", "10", "--ack"); !strings.Contains(got, "an order") {
+	other.mustRun(0, "publish", "default", "--priority", "high", "--key", "globex", "an order")
+	if got := other.mustRun(0, "pull", "default", "--max", "10", "--ack"); !strings.Contains(got, "an order") {
 		t.Errorf("pull: %s", got)
 	}
 	s.signals <- syscall.SIGTERM
@@ -272,7 +272,7 @@ func TestDevSaysWhatToTypeAndLeavesNothing(t *testing.T) {
 
 func TestDemo(t *testing.T) {
 	s := newShell(t, nil)
-	if out := s.must(0, "demo"); !strings.Contains(out, "0 inversions") {
+	if out := s.mustRun(0, "demo"); !strings.Contains(out, "0 inversions") {
 		t.Errorf("demo:\n%s", out)
 	}
 	if log := s.agents.log(); !strings.HasSuffix(log, "start stop") {
@@ -282,7 +282,7 @@ func TestDemo(t *testing.T) {
 		t.Errorf("the folder: %v", err)
 	}
 	s.agents.startErr = agent.ErrBroker
-	s.must(exitUnavailable, "demo")
+	s.mustRun(exitUnavailable, "demo")
 }
 
 // A trial run shows its dashboard, and says where: at the usual address, or at a free port of loopback when that is taken; or
@@ -297,7 +297,7 @@ func TestDevSaysWhereItsDashboardIs(t *testing.T) {
 		{[]string{"run", "--dev", "--no-dashboard"}, ""},
 	} {
 		s := newShell(t, nil)
-		code := s.background(c.args...)
+		code := s.runInBackground(c.args...)
 		waitFor(t, "the welcome", func() bool { return strings.Contains(s.out.String(), "/v1/settle\n") })
 		if got := s.agents.last.cfg.Listen.DashboardHTTP; got != c.address {
 			t.Errorf("%v: address %q, want %q", c.args, got, c.address)
@@ -313,7 +313,7 @@ func TestDevSaysWhereItsDashboardIs(t *testing.T) {
 // A trial run whose terminal was closed gets SIGHUP, and has no file to read again.
 func TestDevEndsWithItsTerminal(t *testing.T) {
 	s := newShell(t, nil)
-	code := s.background("run", "--dev")
+	code := s.runInBackground("run", "--dev")
 	waitFor(t, "the welcome", func() bool { return strings.Contains(s.out.String(), "/v1/settle\n") })
 	s.signals <- syscall.SIGHUP
 	if got := <-code; got != 0 || !strings.HasSuffix(s.agents.log(), "drain stop") {

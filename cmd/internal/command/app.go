@@ -17,9 +17,9 @@ import (
 
 // app is one run of the command line, with all that it reads and writes, so that tests can stand in for it.
 type app struct {
-	in     io.Reader
-	out    io.Writer
-	errs   io.Writer
+	stdin  io.Reader
+	stdout io.Writer
+	stderr io.Writer
 	lookup func(name string) (string, bool) // the environment
 
 	// subscribe returns the signals that ask a command to end (and SIGHUP), and what ends the subscription.
@@ -27,19 +27,19 @@ type app struct {
 	// now dates signals, to tell a second request from an echo.
 	now func() time.Time
 
-	agents agents
+	agents agentFuncs
 
 	started bool // a command's own code was reached: its errors are no usage errors
 }
 
-// agents are the functions of package agent that commands call. Tests replace them.
-type agents struct {
+// agentFuncs are the functions of package agent that commands call. Tests replace them.
+type agentFuncs struct {
 	new   func(*config.Config, agent.Options) instance
 	setup func(ctx context.Context, cfg *config.Config, log hclog.Logger, recreate []string) error
 	check func(context.Context, *config.Config) (problems, warnings []string, err error)
 }
 
-var realAgents = agents{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Recreate, check: agent.Check}
+var realAgentFuncs = agentFuncs{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Recreate, check: agent.Check}
 
 // instance is an agent.Agent.
 type instance interface {
@@ -55,7 +55,7 @@ type instance interface {
 }
 
 func newApp() *app {
-	return &app{in: os.Stdin, out: os.Stdout, errs: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, now: time.Now, agents: realAgents}
+	return &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, now: time.Now, agents: realAgentFuncs}
 }
 
 // Main runs the command line of this process and exits with its code.
@@ -63,19 +63,19 @@ func Main() { os.Exit(newApp().run(context.Background(), os.Args[1:])) }
 
 // run runs the command in args and returns its exit code.
 func (a *app) run(ctx context.Context, args []string) int {
-	root := a.root()
+	root := a.rootCommand()
 	root.SetArgs(append([]string{}, args...)) // never nil: cobra would read os.Args
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.errs)
+	root.SetIn(a.stdin)
+	root.SetOut(a.stdout)
+	root.SetErr(a.stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !a.started && !errors.As(err, new(*exitError)) {
 		err = usageError(err)
 	}
-	return a.report(command, err)
+	return a.reportError(command, err)
 }
 
-func (a *app) root() *cobra.Command {
+func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "fairlead",
 		Short: "A job queue for multi-tenant services",
@@ -108,15 +108,15 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 	acceptTenantFlag(root)
 	acceptBooleanWords(root)
 	groupCommands(root)
-	a.noteStart(root.Commands())
+	a.wrapCommands(root.Commands())
 	return root
 }
 
-// noteStart makes commands, and those under them, note that their own code was reached. A command that only has others under
+// wrapCommands makes commands, and those under them, note that their own code was reached. A command that only has others under
 // it says which.
-func (a *app) noteStart(commands []*cobra.Command) {
+func (a *app) wrapCommands(commands []*cobra.Command) {
 	for _, command := range commands {
-		a.noteStart(command.Commands())
+		a.wrapCommands(command.Commands())
 		body := command.RunE
 		if body == nil {
 			command.Args = cobra.ArbitraryArgs
@@ -124,11 +124,11 @@ func (a *app) noteStart(commands []*cobra.Command) {
 				if len(args) > 0 {
 					return usagef("%s has no subcommand %s", command.CommandPath(), quote(args[0]))
 				}
-				return usagef("%s needs a subcommand: choose one of %s", command.CommandPath(), subcommands(command))
+				return usagef("%s needs a subcommand: choose one of %s", command.CommandPath(), subcommandNames(command))
 			}
 			continue
 		}
-		command.Args = sayWhat(command.Args)
+		command.Args = withUsageHint(command.Args)
 		command.RunE = func(command *cobra.Command, args []string) error {
 			a.started = true
 			return body(command, args)
@@ -136,8 +136,8 @@ func (a *app) noteStart(commands []*cobra.Command) {
 	}
 }
 
-// subcommands lists the commands under a command.
-func subcommands(command *cobra.Command) string {
+// subcommandNames lists the commands under a command.
+func subcommandNames(command *cobra.Command) string {
 	var names []string
 	for _, c := range command.Commands() {
 		names = append(names, c.Name())

@@ -27,8 +27,8 @@ const (
 )
 
 const (
-	// readyPoll is how often a starting agent is asked whether it is ready.
-	readyPoll = 10 * time.Millisecond
+	// readyPollInterval is how often a starting agent is asked whether it is ready.
+	readyPollInterval = 10 * time.Millisecond
 	// statusTimeout is how long an agent that is not ready may take to say why.
 	statusTimeout = 5 * time.Second
 	// exitGrace is how long the agent waits, after the command has exited, for the jobs that the command held. In that time it sees
@@ -58,43 +58,43 @@ func commandAfterDash(command *cobra.Command, args []string) error {
 func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) error {
 	path, err := child.Find(args[0])
 	if err != nil {
-		return cannotRun(err)
+		return cannotRunError(err)
 	}
-	dir, remove, noFolder := a.trialFolder()
+	dir, remove, tempDirErr := a.makeTempDir()
 	switch {
-	case noFolder == nil:
+	case tempDirErr == nil:
 		defer remove()
 	case f.dev:
-		return noFolder
+		return tempDirErr
 	default:
 		dir = os.DevNull // it stands in until the file shows whether a folder is needed
 	}
 	load := func(path string) (*config.Config, []config.Problem, error) { return config.LoadPrivate(path, dir) }
 	if f.dev {
-		t := trial{file: f.path, listen: f.listen}
+		dev := devOptions{file: f.path, listen: f.listen}
 		if !f.noDashboard {
-			t.dashboard = config.AnyLoopbackPort
+			dev.dashboard = config.AnyLoopbackPort
 		}
-		load = t.loader(dir)
+		load = dev.loader(dir)
 	}
 	cfg, err := a.loadWith(load, f.path)
 	if err != nil {
 		return err
 	}
-	if noFolder != nil && filepath.Dir(cfg.Listen.Socket) == dir {
-		return fmt.Errorf("%w; set TMPDIR to a writable folder, or set listen.socket", noFolder)
+	if tempDirErr != nil && filepath.Dir(cfg.Listen.Socket) == dir {
+		return fmt.Errorf("%w; set TMPDIR to a writable folder, or set listen.socket", tempDirErr)
 	}
-	onTerminal := isTerminal(a.errs)
+	onTerminal := isTerminal(a.stderr)
 	r := runner{
 		app: a, cfg: cfg, path: f.path, load: load, log: a.logger(cfg.Log), noSetup: f.noSetup,
-		hungUp:  func() bool { return onTerminal && !isTerminal(a.errs) },
-		command: &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
+		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
+		command:        &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
 	}
 	if f.dev { // its log shows only warnings, and other terminals have no other way to find it
 		r.ready = func(running instance) error {
-			a.complainf("dev agent: FAIRLEAD_SOCKET=%s", socketAddress(cfg.Listen.Socket))
+			a.warnf("dev agent: FAIRLEAD_SOCKET=%s", socketAddress(cfg.Listen.Socket))
 			if url := running.DashboardURL(); url != "" {
-				a.complainf("dashboard: %s", url)
+				a.warnf("dashboard: %s", url)
 			}
 			return nil
 		}
@@ -102,8 +102,8 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 	return r.run(ctx)
 }
 
-// cannotRun gives an error in starting the command the exit code that a shell would.
-func cannotRun(err error) error {
+// cannotRunError gives an error in starting the command the exit code that a shell would.
+func cannotRunError(err error) error {
 	code := exitCannotRun
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		code = exitNotFound
@@ -126,7 +126,7 @@ func (r *runner) serveCommand(ctx context.Context, running instance, signals <-c
 	}
 	process, err := child.Start(r.command.path, r.command.args, commandEnvironment(r.cfg.Listen))
 	if err != nil {
-		return cannotRun(fmt.Errorf("%s: %w", quote(r.command.path), err))
+		return cannotRunError(fmt.Errorf("%s: %w", quote(r.command.path), err))
 	}
 	defer r.beginService(ctx, running)()
 	failure := r.awaitExit(running, process, signals)
@@ -155,9 +155,9 @@ func (r *runner) startUntilReady(ctx context.Context, running instance) error {
 			return nil
 		}
 		select {
-		case <-time.After(readyPoll):
+		case <-time.After(readyPollInterval):
 		case <-timeout:
-			return r.notReady(ctx, reason)
+			return r.notReadyError(ctx, reason)
 		case <-running.Done():
 			return running.Err()
 		case <-ctx.Done():
@@ -166,9 +166,9 @@ func (r *runner) startUntilReady(ctx context.Context, running instance) error {
 	}
 }
 
-// notReady returns the error for an agent that has not become ready in time. It includes the agent's warnings, because nobody can ask
+// notReadyError returns the error for an agent that has not become ready in time. It includes the agent's warnings, because nobody can ask
 // for them once the agent has stopped.
-func (r *runner) notReady(ctx context.Context, reason error) error {
+func (r *runner) notReadyError(ctx context.Context, reason error) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var details strings.Builder
@@ -180,7 +180,7 @@ func (r *runner) notReady(ctx context.Context, reason error) error {
 			details.WriteString("\n  with --no-setup, the agent creates no streams: run fairlead setup first")
 		}
 	}
-	return unavailable(fmt.Errorf("the command was not started, because the agent is not ready after %s (--ready-timeout): %w%s",
+	return unavailableError(fmt.Errorf("the command was not started, because the agent is not ready after %s (--ready-timeout): %w%s",
 		r.command.readyTimeout, reason, details.String()))
 }
 
@@ -212,7 +212,7 @@ func (r *runner) awaitExit(running instance, process *child.Process, signals <-c
 				r.reload(running)
 			}
 		case s := <-signals:
-			if !r.asksToReload(s) {
+			if !r.isReloadSignal(s) {
 				drain()
 				process.Relay(s.(syscall.Signal))
 			} else if failure == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// usualSkip is more jobs than most queues get between two backups, and small enough for a journal to span many restores.
-const usualSkip = 100_000_000
+// defaultSkip is more jobs than most queues get between two backups, and small enough for a journal to span many restores.
+const defaultSkip = 100_000_000
 
 func (a *app) backupCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -82,7 +82,7 @@ lists the NATS permissions that this command needs.`,
 }
 
 // runBackup runs create or restore until it ends or a signal arrives, and prints the result.
-func (a *app) runBackup(ctx context.Context, path, dir, done string, operation func(context.Context, *config.Config) (agent.BackupSummary, error)) error {
+func (a *app) runBackup(ctx context.Context, path, dir, verb string, operation func(context.Context, *config.Config) (agent.BackupSummary, error)) error {
 	cfg, err := a.loadConfig(path)
 	if err != nil {
 		return err
@@ -95,12 +95,12 @@ func (a *app) runBackup(ctx context.Context, path, dir, done string, operation f
 	} else if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(a.out, "%s: %s %s with %s, as of %s\n",
-		dir, done, count(summary.Streams, "stream"), count(int(summary.Messages), "message"), summary.Began.Format(time.RFC3339))
+	_, err = fmt.Fprintf(a.stdout, "%s: %s %s with %s, as of %s\n",
+		dir, verb, countOf(summary.Streams, "stream"), countOf(int(summary.Messages), "message"), summary.Began.Format(time.RFC3339))
 	return err
 }
 
-func (a *app) printProgress(line string) { fmt.Fprintln(a.errs, line) }
+func (a *app) printProgress(line string) { fmt.Fprintln(a.stderr, line) }
 
 func (a *app) backupMergeCommand() *cobra.Command {
 	return &cobra.Command{
@@ -118,7 +118,7 @@ SECOND into the new folder TARGET.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			added, err := backup.Merge(args[0], args[1], args[2])
 			if err == nil {
-				fmt.Fprintf(a.errs, "wrote %s; jobs added from the second backup: %d\n", args[2], added)
+				fmt.Fprintf(a.stderr, "wrote %s; jobs added from the second backup: %d\n", args[2], added)
 			}
 			return err
 		},
@@ -144,15 +144,15 @@ add the amount that you skipped before. For example, to skip 1000 more after --b
   fairlead backup skip backup/queue restore/queue-again --by 200000000`,
 		Args: cobra.ExactArgs(2),
 	}
-	by := new(uint64(usualSkip))
-	command.Flags().Var(unsigned{by, readAmount}, "by", "how many sequence numbers to skip")
+	by := new(uint64(defaultSkip))
+	command.Flags().Var(uint64Flag{by, parseAmount}, "by", "how many sequence numbers to skip")
 	command.RunE = func(_ *cobra.Command, args []string) error {
 		if *by == 0 || *by > backup.MostSkipped {
 			return usagef("--by must be from 1 to %d", backup.MostSkipped)
 		}
 		next, err := backup.Skip(args[0], args[1], *by)
 		if err == nil {
-			fmt.Fprintf(a.errs, "wrote %s; after its restore, the next job gets the sequence number %d\n", args[1], next)
+			fmt.Fprintf(a.stderr, "wrote %s; after its restore, the next job gets the sequence number %d\n", args[1], next)
 		}
 		return err
 	}

@@ -54,9 +54,9 @@ func (a *app) benchCommand() *cobra.Command {
 	}
 	var o bench.Options
 	command.Flags().StringVar(&o.URL, "nats", "", "use this NATS server, and skip the cases with replicas=3 (default: start temporary servers)")
-	addSpanFlag(command, &o.RTT, "rtt", 0, "add this delay to each round trip to NATS, and between its servers")
+	addDurationFlag(command, &o.RTT, "rtt", 0, "add this delay to each round trip to NATS, and between its servers")
 	command.Flags().BoolVar(&o.Sync, "sync", false, "make the servers sync every write to disk, as with sync_interval: always")
-	addSpanFlag(command, &o.SyncTime, "sync-time", time.Microsecond, "add this delay to each sync of the servers; implies --sync, and needs strace")
+	addDurationFlag(command, &o.SyncTime, "sync-time", time.Microsecond, "add this delay to each sync of the servers; implies --sync, and needs strace")
 	baseline := command.Flags().String("baseline", "", "the path of another fairlead binary to measure for comparison")
 	list := command.Flags().Bool("list", false, "list the profiles and exit")
 	selection, output := addBenchSelection(command), addBenchOutput(command)
@@ -65,7 +65,7 @@ func (a *app) benchCommand() *cobra.Command {
 	rounds := addNumberFlag(command, "rounds", 1, math.MaxInt, "number of rounds; benchstat needs six or more")
 	command.RunE = func(command *cobra.Command, _ []string) (err error) {
 		if *list {
-			return listBenchProfiles(a.out)
+			return listBenchProfiles(a.stdout)
 		}
 		if err := checkBenchServers(o); err != nil {
 			return err
@@ -106,27 +106,27 @@ func checkBenchServers(o bench.Options) error {
 
 // runBench measures in a temporary folder, with a progress bar.
 func (a *app) runBench(ctx context.Context, o bench.Options, baseline string, output *benchOutput) error {
-	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {
+	return a.withTempDir(ctx, func(ctx context.Context, dir string) error {
 		o.Dir = dir
 		if err := a.setBenchPrograms(ctx, &o, baseline); err != nil {
 			return err
 		}
-		if err := output.begin(a.out, o.Disk); err != nil {
+		if err := output.begin(a.stdout, o.Disk); err != nil {
 			return err
 		}
-		bar := a.progress(1, "")
+		bar := a.newProgressBar(1, "")
 		o.Progress = func(done, total int, what string) {
 			bar.ChangeMax(total)
 			bar.Describe(what)
 			_ = bar.Set(done)
 		}
-		o.Result = func(r bench.Result) error { return output.add(a.out, r) }
-		err := output.profiled(func() error { return bench.Run(ctx, o) })
+		o.Result = func(r bench.Result) error { return output.add(a.stdout, r) }
+		err := output.withCPUProfile(func() error { return bench.Run(ctx, o) })
 		_ = bar.Finish()
 		if len(output.report.Results) == 0 {
 			return err
 		}
-		return errors.Join(err, output.end(a.out)) // a case that fails does not discard those before it
+		return errors.Join(err, output.finish(a.stdout)) // a case that fails does not discard those before it
 	})
 }
 
@@ -136,33 +136,33 @@ func (a *app) setBenchPrograms(ctx context.Context, o *bench.Options, baseline s
 	if err != nil {
 		return err
 	}
-	o.Start, o.StartServer = a.starter(self), a.starter(self)
+	o.Start, o.StartServer = a.processStarter(self), a.processStarter(self)
 	if o.SyncTime > 0 {
 		strace, err := bench.SlowSyncs(ctx, o.SyncTime)
 		if err != nil {
 			return fmt.Errorf("--sync-time: %w", err)
 		}
-		o.StartServer = a.starter(strace[0], append(strace[1:], self)...)
+		o.StartServer = a.processStarter(strace[0], append(strace[1:], self)...)
 	}
 	if baseline == "" {
 		return nil
 	}
-	o.StartBaseline = a.starter(baseline)
+	o.StartBaseline = a.processStarter(baseline)
 	o.Cases, err = bench.WithBaseline(o.Cases, o.Dir, func(c bench.Case, path string) bool {
 		err := exec.CommandContext(ctx, baseline, "validate", "--config", path).Run()
 		if err != nil {
-			fmt.Fprintf(a.errs, "%s runs without a baseline, because %s does not accept its settings.\n", c.Name, baseline)
+			fmt.Fprintf(a.stderr, "%s runs without a baseline, because %s does not accept its settings.\n", c.Name, baseline)
 		}
 		return err == nil
 	})
 	return err
 }
 
-// starter returns a function that runs a program until stop is called. Its arguments follow the first ones.
-func (a *app) starter(path string, first ...string) func(args ...string) (stop func(), err error) {
+// processStarter returns a function that runs a program until stop is called. Its arguments follow the first ones.
+func (a *app) processStarter(path string, leadingArgs ...string) func(args ...string) (stop func(), err error) {
 	return func(args ...string) (func(), error) {
-		command := exec.Command(path, slices.Concat(first, args)...)
-		command.Stderr, command.SysProcAttr = a.errs, worker.ProcAttr()
+		command := exec.Command(path, slices.Concat(leadingArgs, args)...)
+		command.Stderr, command.SysProcAttr = a.stderr, worker.ProcAttr()
 		if err := command.Start(); err != nil {
 			return nil, err
 		}

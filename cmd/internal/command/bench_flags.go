@@ -13,7 +13,7 @@ import (
 )
 
 // addBenchSelection adds the flags that say what to measure. The function returned reads them.
-func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.Case, error) {
+func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]bench.Case, error) {
 	const maxPull = 1000
 	flags := command.Flags()
 	var shape bench.Shape
@@ -24,7 +24,7 @@ func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.C
 	addNumbersFlag(command, &shape.Connections, "connections", []int{1, 4}, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many connections pull at once")
 	addNumbersFlag(command, &shape.Waiting, "waiting", []int{1000, 100_000}, "in the latency profile, how many jobs are waiting in the queue during a pull")
 	addNumbersFlag(command, &shape.Agents, "agents", []int{1, 2, 4, 8}, "in the many-agents profile, how many agents serve the queue")
-	return func(givenServer bool) ([]bench.Case, error) {
+	return func(externalServer bool) ([]bench.Case, error) {
 		names, err := regexp.Compile(*run)
 		if err != nil {
 			return nil, usagef("--run: %w", err)
@@ -39,7 +39,7 @@ func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.C
 				return nil, usagef("%w", err)
 			}
 		}
-		if cases = bench.Filter(cases, names, givenServer); len(cases) == 0 {
+		if cases = bench.Filter(cases, names, externalServer); len(cases) == 0 {
 			return nil, usagef("--run matches no benchmark case; --help lists the cases")
 		}
 		return cases, nil

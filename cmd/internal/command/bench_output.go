@@ -15,7 +15,7 @@ import (
 
 // benchOutput collects the results of a run, and writes them where the flags say.
 type benchOutput struct {
-	format                          *choice
+	format                          *choiceFlag
 	svg, json, compare, cpu, memory string // paths; "" is none
 	report, earlier                 bench.Report
 }
@@ -60,8 +60,8 @@ func (o *benchOutput) add(w io.Writer, r bench.Result) (err error) {
 	return err
 }
 
-// profiled runs body, under the CPU profiler if that was asked for.
-func (o *benchOutput) profiled(body func() error) error {
+// withCPUProfile runs body, under the CPU profiler if that was asked for.
+func (o *benchOutput) withCPUProfile(body func() error) error {
 	if o.cpu == "" {
 		return body()
 	}
@@ -74,8 +74,8 @@ func (o *benchOutput) profiled(body func() error) error {
 	})
 }
 
-// end writes every output, even if one of them fails.
-func (o *benchOutput) end(w io.Writer) error {
+// finish writes every output, even if one of them fails.
+func (o *benchOutput) finish(w io.Writer) error {
 	o.report.Compared = o.report.Compare(o.earlier)
 	return errors.Join(
 		writeBenchFile(o.json, func(w io.Writer) error { return writeJSON(w, o.report, "  ") }),

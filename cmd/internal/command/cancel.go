@@ -31,12 +31,12 @@ same id.`,
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	var r api.CancelRequest
 	command.Flags().StringVar(&r.ID, "id", "", "the job's id; without --key, the jobs of all tenants are searched")
-	command.Flags().Var(unsigned{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
+	command.Flags().Var(uint64Flag{&r.Seq, parse.Sequence}, "seq", "the job's sequence number, as printed by publish, pull and peek")
 	command.MarkFlagsOneRequired("id", "seq", "key")
 	command.MarkFlagsMutuallyExclusive("id", "seq")
 	command.MarkFlagsMutuallyExclusive("key", "seq")
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if command.Flags().Changed("id") && r.ID == "" {
 			return usagef("--id is empty: give the job's id, or leave the flag out to cancel all jobs of the tenant")
 		}
@@ -45,8 +45,8 @@ same id.`,
 		if err != nil {
 			return err
 		}
-		return show(a, output, sum, func(w io.Writer, got api.Cancelled) {
-			fmt.Fprintf(w, "cancelled %s and %d running\n", count(got.Waiting, "waiting job"), got.Running)
+		return printResult(a, output, sum, func(w io.Writer, got api.Cancelled) {
+			fmt.Fprintf(w, "cancelled %s and %d running\n", countOf(got.Waiting, "waiting job"), got.Running)
 			if r.ID != "" && r.Key == nil {
 				fmt.Fprintf(w, "the id %s was matched in every tenant; use --key to select one tenant\n", quote(r.ID))
 			}
@@ -58,17 +58,17 @@ same id.`,
 // cancelAll cancels a whole tenant in batches, and anything else in one call.
 func (a *app) cancelAll(ctx context.Context, c *client.Client, queue string, r api.CancelRequest) (sum api.Cancelled, err error) {
 	if r.ID == "" && r.Seq == 0 {
-		r.Max = purgePiece
+		r.Max = purgeBatchSize
 	}
-	bar := a.progress(-1, "cancelling")
+	bar := a.newProgressBar(-1, "cancelling")
 	defer func() { _ = bar.Finish() }()
 	for {
-		piece, cancel := context.WithTimeoutCause(ctx, indexTime, errSlow)
-		got, err := c.Cancel(piece, queue, r)
+		callCtx, cancel := context.WithTimeoutCause(ctx, indexTimeout, errAgentTimeout)
+		got, err := c.Cancel(callCtx, queue, r)
 		cancel()
 		if err != nil {
 			if n := sum.Waiting + sum.Running; n > 0 {
-				err = fmt.Errorf("%w; %s cancelled before the error", err, count(n, "job"))
+				err = fmt.Errorf("%w; %s cancelled before the error", err, countOf(n, "job"))
 			}
 			return sum, err
 		}

@@ -20,14 +20,14 @@ import (
 func TestPublishAndPull(t *testing.T) {
 	agent := clienttest.New(t)
 	s := newShell(t, agent)
-	out := s.must(0, "publish", "default", "--priority", "high", "--key", "ac me", "--id", "i-1", "--header", "X-Region=e=u", "--content-type", "text/plain", "hello")
+	out := s.mustRun(0, "publish", "default", "--priority", "high", "--key", "ac me", "--id", "i-1", "--header", "X-Region=e=u", "--content-type", "text/plain", "hello")
 	if out != `{"queue":"default","priority":0,"key":"ac me","seq":1,"duplicate":false}`+"\n" {
 		t.Errorf("publish: %s", out)
 	}
-	if out := s.must(0, "publish", "default", "--key", "ac me", "--id", "i-1", "hello"); !strings.Contains(out, `"duplicate":true`) {
+	if out := s.mustRun(0, "publish", "default", "--key", "ac me", "--id", "i-1", "hello"); !strings.Contains(out, `"duplicate":true`) {
 		t.Errorf("again: %s", out)
 	}
-	out = s.must(0, "pull", "default", "--max", "5")
+	out = s.mustRun(0, "pull", "default", "--max", "5")
 	if strings.Count(out, "\n") != 1 {
 		t.Fatalf("pull: %q", out)
 	}
@@ -38,7 +38,7 @@ func TestPublishAndPull(t *testing.T) {
 	if _, inFlight := agent.Waiting(); inFlight != 1 {
 		t.Error("without --ack it has to stay in this app's hands")
 	}
-	if out := s.must(0, "pull", "default"); out != "" {
+	if out := s.mustRun(0, "pull", "default"); out != "" {
 		t.Errorf("nothing waits, but: %s", out)
 	}
 }
@@ -47,9 +47,9 @@ func TestPublishFromStdin(t *testing.T) {
 	for _, args := range [][]string{{"publish", "default"}, {"publish", "default", "-"}} {
 		agent := clienttest.New(t)
 		s := newShell(t, agent)
-		s.app.in = strings.NewReader("a\x00\xff\n")
-		s.must(0, args...)
-		out := s.must(0, "pull", "default", "--ack")
+		s.app.stdin = strings.NewReader("a\x00\xff\n")
+		s.mustRun(0, args...)
+		out := s.mustRun(0, "pull", "default", "--ack")
 		if !strings.Contains(out, `"data_base64":"YQD/Cg=="`) || strings.Contains(out, `"data":`) {
 			t.Errorf("%s", out)
 		}
@@ -61,12 +61,12 @@ func TestPublishFromStdin(t *testing.T) {
 
 func TestPublishWhatTheAgentRefuses(t *testing.T) {
 	s := newShell(t, clienttest.New(t))
-	s.must(exitFailure, "publish", "default", "--priority", "urgent", "x")
+	s.mustRun(exitFailure, "publish", "default", "--priority", "urgent", "x")
 	if errs := s.errs.String(); errs != "fairlead: priority_out_of_range: no level is called \"urgent\"\n" {
 		t.Errorf("stderr: %s", errs)
 	}
-	s.must(exitFailure, "publish", "none", "x")
-	s.must(exitFailure, "pull", "none")
+	s.mustRun(exitFailure, "publish", "none", "x")
+	s.mustRun(exitFailure, "pull", "none")
 }
 
 func TestPublishBatch(t *testing.T) {
@@ -83,7 +83,7 @@ func TestPublishBatch(t *testing.T) {
 	if err := os.WriteFile(path, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out := s.must(exitFailure, "publish", "default", "--batch", path)
+	out := s.mustRun(exitFailure, "publish", "default", "--batch", path)
 	if out != `{"stored":2,"duplicates":1,"failed":2}`+"\n" {
 		t.Errorf("stdout: %s", out)
 	}
@@ -91,11 +91,11 @@ func TestPublishBatch(t *testing.T) {
 	if !strings.HasPrefix(errs, "fairlead: line 4: priority_out_of_range: ") || !strings.Contains(errs, "\nfairlead: line 5: bad_request: ") || strings.Count(errs, "\n") != 2 {
 		t.Errorf("stderr: %s", errs)
 	}
-	s.app.in = strings.NewReader(`{"data":"x"}`)
-	if out := s.must(0, "publish", "default", "--batch", "-"); out != `{"stored":1,"duplicates":0,"failed":0}`+"\n" || s.errs.String() != "" {
+	s.app.stdin = strings.NewReader(`{"data":"x"}`)
+	if out := s.mustRun(0, "publish", "default", "--batch", "-"); out != `{"stored":1,"duplicates":0,"failed":0}`+"\n" || s.errs.String() != "" {
 		t.Errorf("stdout: %s, stderr: %s", out, s.errs.String())
 	}
-	s.must(exitFailure, "publish", "default", "--batch", path+".none")
+	s.mustRun(exitFailure, "publish", "default", "--batch", path+".none")
 }
 
 func TestPullAcknowledgesOnlyWhatWasPrinted(t *testing.T) {
@@ -103,7 +103,7 @@ func TestPullAcknowledgesOnlyWhatWasPrinted(t *testing.T) {
 	agent.Put(0, "k", "1")
 	agent.Put(0, "k", "2")
 	s := newShell(t, agent)
-	s.app.out = &failAfter{left: 1}
+	s.app.stdout = &failAfter{left: 1}
 	if code := s.run("pull", "default", "--max", "2", "--ack"); code != exitFailure {
 		t.Errorf("exit code %d", code)
 	}
@@ -119,7 +119,7 @@ func TestPullGivesBackWhatWasNotPrinted(t *testing.T) {
 	agent.Put(0, "k", "1")
 	agent.Put(0, "k", "2")
 	s := newShell(t, agent)
-	s.app.out = &failAfter{left: 1}
+	s.app.stdout = &failAfter{left: 1}
 	if code := s.run("pull", "default", "--max", "2"); code != exitFailure {
 		t.Errorf("exit code %d", code)
 	}
@@ -145,27 +145,27 @@ func TestTables(t *testing.T) {
 	}
 	agent.Put(1, "", "unkeyed")
 	s := newShell(t, agent)
-	s.must(0, "pull", "default", "--max", "2")
-	golden.Check(t, "status.txt", s.must(0, "status"))
-	golden.Check(t, "queues.txt", s.must(0, "queues"))
-	golden.Check(t, "queue.txt", s.must(0, "queues", "default", "--keys", "2"))
-	if out := s.must(0, "peek", "default", "--max", "3"); strings.Count(out, "\n") != 4 || !strings.Contains(out, `job\n\x1b[2Jééé`) {
+	s.mustRun(0, "pull", "default", "--max", "2")
+	golden.Check(t, "status.txt", s.mustRun(0, "status"))
+	golden.Check(t, "queues.txt", s.mustRun(0, "queues"))
+	golden.Check(t, "queue.txt", s.mustRun(0, "queues", "default", "--keys", "2"))
+	if out := s.mustRun(0, "peek", "default", "--max", "3"); strings.Count(out, "\n") != 4 || !strings.Contains(out, `job\n\x1b[2Jééé`) {
 		t.Errorf("peek:\n%s", out)
 	}
-	if out := s.must(0, "peek", "default", "--key", ""); strings.Count(out, "\n") != 2 || !strings.HasSuffix(out, "  unkeyed\n") {
+	if out := s.mustRun(0, "peek", "default", "--key", ""); strings.Count(out, "\n") != 2 || !strings.HasSuffix(out, "  unkeyed\n") {
 		t.Errorf("peek --key '':\n%s", out)
 	}
 	for _, args := range [][]string{{"status"}, {"queues"}, {"queues", "default"}, {"peek", "default", "--priority", "low"}} {
-		out := s.must(0, append(args, "-o", "json")...)
+		out := s.mustRun(0, append(args, "-o", "json")...)
 		if !json.Valid([]byte(out)) {
 			t.Errorf("%v: not JSON: %s", args, out)
 		}
-		if strings.Contains(s.must(0, args...), "\x1b") {
+		if strings.Contains(s.mustRun(0, args...), "\x1b") {
 			t.Errorf("%v: an escape sequence came through", args)
 		}
 	}
-	s.must(exitFailure, "queues", "none")
-	s.must(exitFailure, "peek", "none")
+	s.mustRun(exitFailure, "queues", "none")
+	s.mustRun(exitFailure, "peek", "none")
 }
 
 func TestPeekTable(t *testing.T) {
@@ -186,17 +186,17 @@ func TestDrain(t *testing.T) {
 	agent.Put(0, "k", "x")
 	s := newShell(t, agent)
 	var d api.Delivery
-	if err := json.Unmarshal([]byte(s.must(0, "pull", "default")), &d); err != nil {
+	if err := json.Unmarshal([]byte(s.mustRun(0, "pull", "default")), &d); err != nil {
 		t.Fatal(err)
 	}
-	if out := s.must(0, "drain", "--wait", "0s"); out != "draining\n" {
+	if out := s.mustRun(0, "drain", "--wait", "0s"); out != "draining\n" {
 		t.Errorf("got %q", out)
 	}
-	s.must(exitFailure, "drain", "--wait", "1ms")
+	s.mustRun(exitFailure, "drain", "--wait", "1ms")
 	if errs := s.errs.String(); !strings.Contains(errs, "still draining, with 1 job still running\n") {
 		t.Errorf("stderr: %s", errs)
 	}
-	if out := s.must(0, "health"); out != "healthy, draining\n" {
+	if out := s.mustRun(0, "health"); out != "healthy, draining\n" {
 		t.Errorf("health: %q", out)
 	}
 }
@@ -205,7 +205,7 @@ func TestDrainAsksTheSocketBeside(t *testing.T) {
 	agent := clienttest.New(t)
 	s := newShell(t, agent)
 	delete(s.env, "FAIRLEAD_ADMIN_SOCKET")
-	s.must(exitUnavailable, "drain")
+	s.mustRun(exitUnavailable, "drain")
 	if errs := s.errs.String(); !strings.Contains(errs, "--admin-socket") {
 		t.Errorf("the agent has its admin socket elsewhere, stderr: %s", errs)
 	}
@@ -215,13 +215,13 @@ func TestDrainAsksTheSocketBeside(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer admin.Stop()
-	if out := s.must(0, "drain"); out != "drained\n" {
+	if out := s.mustRun(0, "drain"); out != "drained\n" {
 		t.Errorf("got %q", out)
 	}
 	if agent.Requests() != 0 || admin.Requests() != 2 {
 		t.Errorf("%d requests to the app's socket, %d to the admin's", agent.Requests(), admin.Requests())
 	}
-	s.must(0, "drain", "--admin-socket", "unix://"+agent.Socket)
+	s.mustRun(0, "drain", "--admin-socket", "unix://"+agent.Socket)
 	if agent.Requests() != 2 {
 		t.Error("--admin-socket was ignored")
 	}
@@ -230,18 +230,18 @@ func TestDrainAsksTheSocketBeside(t *testing.T) {
 func TestHealthAndWait(t *testing.T) {
 	agent := clienttest.New(t)
 	s := newShell(t, agent)
-	if out := s.must(0, "health"); out != "healthy\n" {
+	if out := s.mustRun(0, "health"); out != "healthy\n" {
 		t.Errorf("got %q", out)
 	}
-	s.must(0, "wait")
+	s.mustRun(0, "wait")
 	agent.Break(&api.Error{Code: api.CodeBroker, Message: "NATS is away"})
-	s.must(exitUnavailable, "health")
+	s.mustRun(exitUnavailable, "health")
 	if errs := s.errs.String(); !strings.Contains(errs, "NATS is unreachable") {
 		t.Errorf("stderr: %s", errs)
 	}
-	s.must(0, "wait") // the socket answers
-	s.must(exitUnavailable, "publish", "default", "x")
-	s.must(exitUnavailable, "pull", "default")
+	s.mustRun(0, "wait") // the socket answers
+	s.mustRun(exitUnavailable, "publish", "default", "x")
+	s.mustRun(exitUnavailable, "pull", "default")
 }
 
 func TestWork(t *testing.T) {
@@ -250,14 +250,14 @@ func TestWork(t *testing.T) {
 		agent.Put(0, "acme", "x")
 	}
 	s := newShell(t, agent)
-	out := s.must(0, "work", "default", "--concurrency", "2", "--exit-when-empty", "--", "sh", "-c", `echo "$FAIRLEAD_KEY $1"`, "sh", "--not-a-flag")
+	out := s.mustRun(0, "work", "default", "--concurrency", "2", "--exit-when-empty", "--", "sh", "-c", `echo "$FAIRLEAD_KEY $1"`, "sh", "--not-a-flag")
 	if out != strings.Repeat("acme --not-a-flag\n", 5) {
 		t.Errorf("stdout: %s", out)
 	}
 	if errs := s.errs.String(); !strings.HasPrefix(errs, "fairlead: work: 5 jobs: 5 acked, 0 nacked, 0 lost, 0 killed in ") {
 		t.Errorf("stderr: %s", errs)
 	}
-	s.must(exitFailure, "work", "none", "--", "true")
+	s.mustRun(exitFailure, "work", "none", "--", "true")
 }
 
 func TestWorkAndSignals(t *testing.T) {
@@ -273,9 +273,9 @@ func TestWorkAndSignals(t *testing.T) {
 	select {
 	case got := <-code:
 		t.Fatalf("it ended with exit code %d, and did not wait for the command", got)
-	case <-time.After(2 * workEcho):
+	case <-time.After(2 * workDuplicateSignalWindow):
 	}
-	pass(workEcho) // a request comes later than an echo
+	pass(workDuplicateSignalWindow) // a request comes later than an echo
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != exitFailure {
 		t.Errorf("exit code %d", got)
@@ -307,7 +307,7 @@ func TestRetryIntoAFullQueue(t *testing.T) {
 	go func() { _ = server.Serve(l) }()
 	defer server.Close()
 	s := newShell(t, nil)
-	if out := s.must(exitFailure, "dead", "retry", "orders", "--all", "--admin-socket", path); out != `{"retried":2,"failed":1}`+"\n" {
+	if out := s.mustRun(exitFailure, "dead", "retry", "orders", "--all", "--admin-socket", path); out != `{"retried":2,"failed":1}`+"\n" {
 		t.Error(out)
 	}
 	if errs := s.errs.String(); !strings.Contains(errs, "3: queue_full: no room\n") || !strings.Contains(errs, "remaining dead letters were not retried") {

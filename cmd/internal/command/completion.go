@@ -18,13 +18,13 @@ func (a *app) completionCommand() *cobra.Command {
 			root := command.Root()
 			switch args[0] {
 			case "zsh":
-				return root.GenZshCompletion(a.out)
+				return root.GenZshCompletion(a.stdout)
 			case "fish":
-				return root.GenFishCompletion(a.out, true)
+				return root.GenFishCompletion(a.stdout, true)
 			case "powershell":
-				return root.GenPowerShellCompletionWithDesc(a.out)
+				return root.GenPowerShellCompletionWithDesc(a.stdout)
 			}
-			return root.GenBashCompletionV2(a.out, true)
+			return root.GenBashCompletionV2(a.stdout, true)
 		},
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) pauseCommand() *cobra.Command {
-	return a.onOff((*client.Client).Pause, &cobra.Command{
+	return a.pauseOrResumeCommand((*client.Client).Pause, &cobra.Command{
 		Use:   "pause QUEUE",
 		Short: "Pause a queue or a tenant on all agents",
 		Long: `Stop delivering the jobs of a queue, or of one tenant, until you run "fairlead resume". The pause
@@ -26,7 +26,7 @@ and you can still publish new jobs. Workers keep taking jobs from other queues.`
 }
 
 func (a *app) resumeCommand() *cobra.Command {
-	return a.onOff((*client.Client).Resume, &cobra.Command{
+	return a.pauseOrResumeCommand((*client.Client).Resume, &cobra.Command{
 		Use:   "resume QUEUE",
 		Short: "Resume a paused queue or tenant",
 		Long: `Resume a paused queue. To resume a paused tenant, pass --key. If you paused a tenant with --key,
@@ -39,12 +39,12 @@ command ends such a delay early.`,
 	})
 }
 
-// onOff completes a command that pauses or resumes.
-func (a *app) onOff(call func(c *client.Client, ctx context.Context, queue string, key *string) (*api.Paused, error), command *cobra.Command) *cobra.Command {
+// pauseOrResumeCommand completes a command that pauses or resumes.
+func (a *app) pauseOrResumeCommand(call func(c *client.Client, ctx context.Context, queue string, key *string) (*api.Paused, error), command *cobra.Command) *cobra.Command {
 	command.Args = cobra.ExactArgs(1)
 	socket, key := a.addAdminFlag(command), addKeyFlag(command)
 	command.ValidArgsFunction = completeQueue(socket)
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Paused, error) {
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Paused, error) {
 		return call(c, ctx, args[0], key())
 	}, printPaused)
 	return command
@@ -57,14 +57,14 @@ func printPaused(w io.Writer, p *api.Paused) {
 	} else if p.Unsnoozed {
 		state += ", and its snooze has ended"
 	}
-	fmt.Fprintf(w, "%s %s\n", controlName(p.Queue, p.Key), state)
+	fmt.Fprintf(w, "%s %s\n", describeTarget(p.Queue, p.Key), state)
 	if p.Note != "" {
 		fmt.Fprintf(w, "note: %s\n", printable(p.Note))
 	}
 }
 
-// controlName names a queue, or a key of it, at the beginning of a sentence.
-func controlName(queue string, key *string) string {
+// describeTarget names a queue, or a key of it, at the beginning of a sentence.
+func describeTarget(queue string, key *string) string {
 	if key == nil {
 		return "queue " + printable(queue)
 	}
@@ -92,7 +92,7 @@ remove it with --unset.`,
 	socket := a.addAdminFlag(command)
 	unset := command.Flags().Bool("unset", false, "remove the override")
 	command.ValidArgsFunction = completeQueue(socket)
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.KeyWeight, error) {
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.KeyWeight, error) {
 		switch {
 		case *unset && len(args) == 3:
 			return nil, usagef("give a WEIGHT or --unset, not both")
@@ -110,7 +110,7 @@ remove it with --unset.`,
 		}
 		return c.SetWeight(ctx, args[0], args[1], weight)
 	}, func(w io.Writer, k *api.KeyWeight) {
-		fmt.Fprintf(w, "%s has weight %v, %s\n", controlName(k.Queue, &k.Key), k.Weight, weightSource(k))
+		fmt.Fprintf(w, "%s has weight %v, %s\n", describeTarget(k.Queue, &k.Key), k.Weight, weightSource(k))
 	})
 	return command
 }
@@ -119,7 +119,7 @@ remove it with --unset.`,
 func weightSource(w *api.KeyWeight) string {
 	switch w.From {
 	case api.WeightOverride:
-		return "set by an operator" + saidBy(w.Said)
+		return "set by an operator" + formatSetBy(w.Said)
 	case api.WeightConfig:
 		return "from the queue's configuration"
 	case api.WeightPlan:

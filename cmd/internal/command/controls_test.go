@@ -21,24 +21,24 @@ func TestPauseAndResumeCommands(t *testing.T) {
 		{"pause default --key=", "tenant (unkeyed) of queue default is paused\n"},
 		{"resume default --key=", "tenant (unkeyed) of queue default is not paused\n"},
 	} {
-		if out := s.must(0, strings.Fields(c[0])...); out != c[1] {
+		if out := s.mustRun(0, strings.Fields(c[0])...); out != c[1] {
 			t.Errorf("%s: %q, want %q", c[0], out, c[1])
 		}
 	}
-	if out := s.must(0, "pull", "default"); out != "" {
+	if out := s.mustRun(0, "pull", "default"); out != "" {
 		t.Errorf("pulled %s of a paused key", out)
 	}
 	var p api.Paused
-	if err := json.Unmarshal([]byte(s.must(0, "resume", "default", "--key", "acme", "-o", "json")), &p); err != nil || p.Paused || *p.Key != "acme" {
+	if err := json.Unmarshal([]byte(s.mustRun(0, "resume", "default", "--key", "acme", "-o", "json")), &p); err != nil || p.Paused || *p.Key != "acme" {
 		t.Errorf("%+v %v", p, err)
 	}
-	if out := s.must(0, "pull", "default"); out == "" {
+	if out := s.mustRun(0, "pull", "default"); out == "" {
 		t.Error("pulled nothing after it was resumed")
 	}
-	s.must(exitFailure, "pause", "nope")
-	newShell(t, nil).must(exitUnavailable, "pause", "default")
+	s.mustRun(exitFailure, "pause", "nope")
+	newShell(t, nil).mustRun(exitUnavailable, "pause", "default")
 	agent.Break(&api.Error{Code: api.CodeBroker, Message: "away"})
-	s.must(exitUnavailable, "resume", "default")
+	s.mustRun(exitUnavailable, "resume", "default")
 }
 
 func TestWeightCommand(t *testing.T) {
@@ -52,18 +52,18 @@ func TestWeightCommand(t *testing.T) {
 		{[]string{"acme", "--unset"}, "tenant acme of queue default has weight 1, unless its jobs set another\n"},
 		{[]string{"", "0.001"}, "tenant (unkeyed) of queue default has weight 0.001, set by an operator, through agent test-1 at 2026-11-29 12:00:00Z\n"},
 	} {
-		if out := s.must(0, append([]string{"weight", "default"}, c.args...)...); out != c.want {
+		if out := s.mustRun(0, append([]string{"weight", "default"}, c.args...)...); out != c.want {
 			t.Errorf("%q: %q, want %q", c.args, out, c.want)
 		}
 	}
 	var w api.KeyWeight
-	if err := json.Unmarshal([]byte(s.must(0, "weight", "default", "", "-o", "json")), &w); err != nil || w.Weight != 0.001 || w.From != api.WeightOverride {
+	if err := json.Unmarshal([]byte(s.mustRun(0, "weight", "default", "", "-o", "json")), &w); err != nil || w.Weight != 0.001 || w.From != api.WeightOverride {
 		t.Errorf("%+v %v", w, err)
 	}
 	if out := weightSource(&api.KeyWeight{From: api.WeightConfig}); out != "from the queue's configuration" {
 		t.Error(out)
 	}
-	s.must(exitFailure, "weight", "nope", "acme")
+	s.mustRun(exitFailure, "weight", "nope", "acme")
 }
 
 func TestPurgeCommand(t *testing.T) {
@@ -72,28 +72,28 @@ func TestPurgeCommand(t *testing.T) {
 	for i := range 5000 {
 		agent.Put(i%3, []string{"a", ""}[i%2], "m")
 	}
-	s.must(0, "pull", "default", "--max", "10")
+	s.mustRun(0, "pull", "default", "--max", "10")
 	before := agent.Requests()
-	if out := s.must(0, "purge", "default", "--key", "a", "--yes"); out != "tenant a of queue default: 2495 jobs removed\n" {
+	if out := s.mustRun(0, "purge", "default", "--key", "a", "--yes"); out != "tenant a of queue default: 2495 jobs removed\n" {
 		t.Error(out)
 	}
 	if n := agent.Requests() - before; n != 3 { // a look, and two pieces
 		t.Errorf("%d requests", n)
 	}
 	var p api.Purged
-	if err := json.Unmarshal([]byte(s.must(0, "purge", "default", "--yes", "-o", "json")), &p); err != nil || p.Removed != 2495 || p.Key != nil {
+	if err := json.Unmarshal([]byte(s.mustRun(0, "purge", "default", "--yes", "-o", "json")), &p); err != nil || p.Removed != 2495 || p.Key != nil {
 		t.Errorf("%+v %v", p, err)
 	}
 	if waiting, inFlight := agent.Waiting(); waiting != 0 || inFlight != 10 {
 		t.Errorf("%d waiting, %d in flight", waiting, inFlight)
 	}
-	if out := s.must(0, "purge", "default", "--key="); out != "tenant (unkeyed) of queue default: 0 jobs removed\n" {
+	if out := s.mustRun(0, "purge", "default", "--key="); out != "tenant (unkeyed) of queue default: 0 jobs removed\n" {
 		t.Error(out)
 	}
 	if s.errs.String() != "" {
 		t.Errorf("stderr, which is no terminal: %s", s.errs.String())
 	}
-	s.must(exitFailure, "purge", "nope", "--yes")
+	s.mustRun(exitFailure, "purge", "nope", "--yes")
 }
 
 func TestConfirm(t *testing.T) {
@@ -156,7 +156,7 @@ func TestWhatIsHeldBackIsSaid(t *testing.T) {
 func TestQueuesAreCompleted(t *testing.T) {
 	s := newShell(t, clienttest.New(t))
 	for _, command := range []string{"pause", "resume", "weight", "purge"} {
-		if out := s.must(0, "__complete", command, ""); !strings.HasPrefix(out, "default\n") {
+		if out := s.mustRun(0, "__complete", command, ""); !strings.HasPrefix(out, "default\n") {
 			t.Errorf("%s: %s", command, out)
 		}
 	}

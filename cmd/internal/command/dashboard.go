@@ -24,7 +24,7 @@ until the agent stops.`,
 		Example: `  fairlead dashboard`,
 		Args:    cobra.NoArgs,
 	}
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, _ []string) (*api.DashboardLink, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, _ []string) (*api.DashboardLink, error) {
 		return c.DashboardLink(ctx)
 	}, func(w io.Writer, link *api.DashboardLink) { fmt.Fprintln(w, link.URL) })
 	return command

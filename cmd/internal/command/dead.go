@@ -49,7 +49,7 @@ func (a *app) deadListCommand() *cobra.Command {
 	limit := addNumberFlag(command, "max", 100, math.MaxInt, "page size, up to 1000")
 	after := command.Flags().String("after", "", "show the next page; pass the cursor that was printed with the previous page")
 	filter := addDeadFilter(command)
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadList, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadList, error) {
 		q := filter()
 		q.Max, q.After = *limit, *after
 		list, err := c.DeadPage(ctx, args[0], q)
@@ -65,7 +65,7 @@ func printDead(w io.Writer, list *api.DeadList, first bool) {
 	for i := range list.Dead {
 		d := &list.Dead[i]
 		t.row(d.Seq, d.Priority, keyName(d.Key), cmp.Or(d.ID, "-"), cmp.Or(d.Kind, "-"), cmp.Or(d.Lock, "-"), d.Reason, d.Attempts,
-			seconds(time.Since(d.DiedAt).Seconds())+" ago", sizeOf(uint64(d.Size)), shorten(summaryLine(d.LastError), 60))
+			formatSeconds(time.Since(d.DiedAt).Seconds())+" ago", formatSize(uint64(d.Size)), truncate(firstLine(d.LastError), 60))
 	}
 	t.flush()
 	if more := list.Total - uint64(len(list.Dead)); first && more > 0 {
@@ -89,8 +89,8 @@ byte.`,
 	}
 	only := command.Flags().Bool("data", false, "print only the payload")
 	filter := addDeadFilter(command)
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadLetter, error) {
-		seq, err := oneDeadLetter(ctx, c, args, filter())
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadLetter, error) {
+		seq, err := resolveDeadLetter(ctx, c, args, filter())
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +123,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	line("enqueued at", d.EnqueuedAt.Format(time.RFC3339Nano))
 	line("died at", d.DiedAt.Format(time.RFC3339Nano))
 	for _, v := range []struct{ name, value string }{
-		{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"lock", lockOf(d.Lock, d.LockLimit)}, {"content type", d.ContentType},
+		{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"lock", formatLock(d.Lock, d.LockLimit)}, {"content type", d.ContentType},
 	} {
 		if v.value != "" {
 			line(v.name, v.value)
@@ -135,7 +135,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
 		line("header", name+": "+d.Headers[name])
 	}
-	line("size", sizeOf(uint64(d.Size)))
+	line("size", formatSize(uint64(d.Size)))
 	if d.Data != nil {
 		fmt.Fprintf(w, "\n%s\n", printableText(*d.Data))
 	} else {
@@ -158,8 +158,8 @@ func printableText(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// retryPage is how many dead letters one call of retry --all puts back.
-const retryPage = 500
+// retryPageSize is how many dead letters one call of retry --all puts back.
+const retryPageSize = 500
 
 func (a *app) deadRetryCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -187,13 +187,13 @@ prints the reason and exits with 1.`,
 	all := command.Flags().Bool("all", false, "retry all dead letters of the queue, or all that match the filters")
 	filter := addDeadFilter(command)
 	priority := command.Flags().String("priority", "", "the priority level's name or number; 0 is the highest")
-	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		q := filter()
 		selected := *all || q != api.DeadQuery{}
 		if selected == (len(args) > 1) || command.Flags().Changed("id") && q.ID == "" {
 			return usagef("select dead letters either by SEQ, or with --all, --id, --key, --kind, --reason, --error, --group, --since or --until")
 		}
-		seqs, err := sequences(args[1:])
+		seqs, err := parseSequences(args[1:])
 		if err != nil {
 			return err
 		}
@@ -211,8 +211,8 @@ prints the reason and exits with 1.`,
 	return command
 }
 
-// sequences reads numbers of dead letters.
-func sequences(args []string) ([]uint64, error) {
+// parseSequences reads numbers of dead letters.
+func parseSequences(args []string) ([]uint64, error) {
 	var seqs []uint64
 	for _, arg := range args {
 		n, err := parse.Sequence(arg)
@@ -234,14 +234,14 @@ type retriedSummary struct {
 func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r api.DeadRetry) error {
 	total := int64(len(r.Seqs))
 	if total == 0 {
-		r.Max, total = retryPage, -1
+		r.Max, total = retryPageSize, -1
 	}
 	if r.All && r.Query() == (api.DeadQuery{}) {
 		if list, err := c.Dead(ctx, queue, 1); err == nil {
 			total = int64(list.Total)
 		}
 	}
-	bar := a.progress(total, "putting back")
+	bar := a.newProgressBar(total, "putting back")
 	defer func() { _ = bar.Finish() }()
 	var sum retriedSummary
 	for {
@@ -249,7 +249,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 		if err != nil {
 			_ = bar.Clear()
 			if sum.Retried > 0 {
-				_ = writeLine(a.out, sum)
+				_ = writeJSONLine(a.stdout, sum)
 			}
 			return err
 		}
@@ -258,7 +258,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 		full := false
 		for _, f := range done.Failed {
 			_ = bar.Clear()
-			a.complainf("%d: %s", f.Seq, printable(f.Error.Error()))
+			a.warnf("%d: %s", f.Seq, printable(f.Error.Error()))
 			full = full || f.Error.Code == api.CodeQueueFull && f.Error.Reason != "max_messages_per_key"
 		}
 		_ = bar.Add(done.Retried + len(done.Failed))
@@ -266,19 +266,19 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 			break
 		}
 		if full {
-			a.complainf("the remaining dead letters were not retried: run the command again when the queue has room")
+			a.warnf("the remaining dead letters were not retried: run the command again when the queue has room")
 			break
 		}
 	}
 	_ = bar.Clear()
-	if err := writeLine(a.out, sum); err != nil {
+	if err := writeJSONLine(a.stdout, sum); err != nil {
 		return err
 	}
 	if sum.Failed > 0 {
 		return errReported
 	}
 	if sum.Retried == 0 && r.Query() != (api.DeadQuery{}) {
-		a.complainf("no dead letter matches; fairlead dead summary %s lists the existing ones", printable(queue))
+		a.warnf("no dead letter matches; fairlead dead summary %s lists the existing ones", printable(queue))
 	}
 	return nil
 }

@@ -59,21 +59,21 @@ func setTimeOrAgo(target *time.Time, now time.Time) func(string) error {
 	}
 }
 
-// unknownToAgent matches the refusals of an agent that lacks a filter or the summary.
-var unknownToAgent = regexp.MustCompile(
+// olderAgentRefusal matches the refusals of an agent that lacks a filter or the summary.
+var olderAgentRefusal = regexp.MustCompile(
 	`^parameter "\w+"( is unknown here|: this call takes none)|^the body cannot be read \((.*unknown|until cannot be)|^"summary" is no dead letter`)
 
 // explainOlderAgent adds the cause to the error of an agent that is older than this command. It passes other errors through.
 func explainOlderAgent(err error) error {
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeBadRequest && unknownToAgent.MatchString(refusal.Message) {
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeBadRequest && olderAgentRefusal.MatchString(refusal.Message) {
 		return fmt.Errorf("nothing was changed, because the agent runs an older version than this command. Upgrade the agent first (%w)", err)
 	}
 	return err
 }
 
-// oneDeadLetter returns the sequence of the dead letter that a command line names: of one tenant's with an id, the latest.
-func oneDeadLetter(ctx context.Context, c *client.Client, args []string, q api.DeadQuery) (uint64, error) {
-	seqs, err := sequences(args[1:])
+// resolveDeadLetter returns the sequence of the dead letter that a command line names: of one tenant's with an id, the latest.
+func resolveDeadLetter(ctx context.Context, c *client.Client, args []string, q api.DeadQuery) (uint64, error) {
+	seqs, err := parseSequences(args[1:])
 	switch {
 	case err != nil:
 		return 0, err

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// deadPurgePage is how many dead letters one call of a filtered purge deletes.
-const deadPurgePage = 1000
+// deadPurgePageSize is how many dead letters one call of a filtered purge deletes.
+const deadPurgePageSize = 1000
 
 func (a *app) deadPurgeCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -30,10 +30,10 @@ deletes nothing.`,
 	}
 	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
 	filter := addDeadFilter(command)
-	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		p := deadPurge{client: c, queue: args[0], filter: filter()}
 		var err error
-		switch p.seqs, err = sequences(args[1:]); {
+		switch p.seqs, err = parseSequences(args[1:]); {
 		case err != nil:
 			return err
 		case command.Flags().Changed("id") && p.filter.ID == "", command.Flags().Changed("reason") && p.filter.Reason == "":
@@ -41,12 +41,12 @@ deletes nothing.`,
 		case len(p.seqs) > 0 && p.filter != api.DeadQuery{}:
 			return usagef("select dead letters either by SEQ, or with --key and other filters")
 		}
-		if !*yes && isTerminal(a.in) {
+		if !*yes && isTerminal(a.stdin) {
 			which, err := p.describe(ctx)
 			if err != nil {
 				return explainOlderAgent(err)
 			}
-			if !confirm(a.in, a.errs, "Delete "+which+" of queue "+p.queue+" permanently?") {
+			if !confirm(a.stdin, a.stderr, "Delete "+which+" of queue "+p.queue+" permanently?") {
 				return errNotConfirmed
 			}
 		}
@@ -54,7 +54,7 @@ deletes nothing.`,
 		if err != nil {
 			return explainOlderAgent(err)
 		}
-		return writeLine(a.out, api.DeadPurged{Purged: n})
+		return writeJSONLine(a.stdout, api.DeadPurged{Purged: n})
 	})
 	return command
 }
@@ -67,25 +67,25 @@ type deadPurge struct {
 	filter api.DeadQuery
 }
 
-// filtered reports whether the purge has a filter other than the tenant.
-func (p *deadPurge) filtered() bool { return p.filter != api.DeadQuery{Key: p.filter.Key} }
+// hasFilter reports whether the purge has a filter other than the tenant.
+func (p *deadPurge) hasFilter() bool { return p.filter != api.DeadQuery{Key: p.filter.Key} }
 
 // describe says what the purge would delete. If it counts dead letters, it also spares those that die while the operator decides.
 func (p *deadPurge) describe(ctx context.Context) (string, error) {
 	switch {
 	case len(p.seqs) > 0:
-		return count(len(p.seqs), "dead letter"), nil
-	case p.filtered():
+		return countOf(len(p.seqs), "dead letter"), nil
+	case p.hasFilter():
 		if now := time.Now(); p.filter.Since.Before(now) && (p.filter.Until.IsZero() || p.filter.Until.After(now)) {
 			p.filter.Until = now
 		}
-		ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+		ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 		defer cancel()
 		summary, err := p.client.DeadSummary(ctx, p.queue, p.filter)
 		if err != nil {
 			return "", err
 		}
-		return count(int(summary.Matched), "matching dead letter"), nil
+		return countOf(int(summary.Matched), "matching dead letter"), nil
 	case p.filter.Key != nil:
 		return "all dead letters of tenant " + quote(*p.filter.Key), nil
 	}
@@ -94,10 +94,10 @@ func (p *deadPurge) describe(ctx context.Context) (string, error) {
 
 // run deletes the dead letters, and returns how many.
 func (p *deadPurge) run(ctx context.Context) (uint64, error) {
-	if p.filtered() {
+	if p.hasFilter() {
 		return p.runInPages(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()
 	switch {
 	case p.filter.Key != nil:
@@ -115,13 +115,13 @@ func (p *deadPurge) run(ctx context.Context) (uint64, error) {
 
 func (p *deadPurge) runInPages(ctx context.Context) (total uint64, _ error) {
 	q := p.filter
-	q.Max = deadPurgePage
+	q.Max = deadPurgePageSize
 	for {
-		call, cancel := context.WithTimeoutCause(ctx, purgeTimeout, errSlow)
+		call, cancel := context.WithTimeoutCause(ctx, purgeTimeout, errAgentTimeout)
 		page, err := p.client.PurgeDeadMatching(call, p.queue, q)
 		cancel()
 		if err != nil && total > 0 {
-			return total, fmt.Errorf("%w; %s deleted before the error", err, count(int(total), "dead letter"))
+			return total, fmt.Errorf("%w; %s deleted before the error", err, countOf(int(total), "dead letter"))
 		}
 		if err != nil {
 			return 0, err

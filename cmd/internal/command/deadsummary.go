@@ -31,7 +31,7 @@ The output shows an id for each group. To retry one group, run "fairlead dead re
 	}
 	limit := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of groups, up to 1000")
 	filter := addDeadFilter(command)
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadSummary, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadSummary, error) {
 		q := filter()
 		q.Max = *limit
 		summary, err := c.DeadSummary(ctx, args[0], q)
@@ -46,12 +46,12 @@ func printDeadSummary(w io.Writer, summary *api.DeadSummary) {
 	for i := range summary.Groups {
 		g := &summary.Groups[i]
 		t.row(g.ID, g.Count, cmp.Or(g.Kind, "-"), groupTenants(g), g.FirstAt.Format(time.RFC3339), g.LastAt.Format(time.RFC3339),
-			cmp.Or(shorten(cmp.Or(g.Pattern, g.Error), 120), "-"))
+			cmp.Or(truncate(cmp.Or(g.Pattern, g.Error), 120), "-"))
 		unlisted -= g.Count
 	}
 	t.flush()
 	if more := summary.GroupsTotal - len(summary.Groups); more > 0 {
-		fmt.Fprintf(w, "and %s in %s\n", count(int(unlisted), "dead letter"), count(more, "more group"))
+		fmt.Fprintf(w, "and %s in %s\n", countOf(int(unlisted), "dead letter"), countOf(more, "more group"))
 	}
 }
 
@@ -59,7 +59,7 @@ func printDeadSummary(w io.Writer, summary *api.DeadSummary) {
 func groupTenants(g *api.DeadGroup) string {
 	var names []string
 	for _, key := range g.Keys {
-		names = append(names, shorten(keyName(key), 16))
+		names = append(names, truncate(keyName(key), 16))
 	}
 	if g.Tenants > len(names) {
 		names = append(names, "…")

@@ -38,7 +38,7 @@ func (a *app) delayedListCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	limit := addNumberFlag(command, "max", 100, math.MaxInt, "maximum number of jobs")
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DelayedList, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DelayedList, error) {
 		return c.Delayed(ctx, args[0], *limit)
 	}, printDelayed)
 	return command
@@ -48,11 +48,11 @@ func printDelayed(w io.Writer, list *api.DelayedList) {
 	t := newJobTable(w, list.Delayed, func(d *api.Delayed) string { return d.Kind }, "HANDLE", "AT", "IN", "LEVEL", "TENANT", "ID", "KIND", "SIZE")
 	for i := range list.Delayed {
 		d := &list.Delayed[i]
-		in := seconds(time.Until(d.At).Seconds())
+		in := formatSeconds(time.Until(d.At).Seconds())
 		if d.Due {
 			in = "due"
 		}
-		t.row(d.Handle, d.At.Format(time.RFC3339), in, d.Priority, keyName(d.Key), d.ID, d.Kind, sizeOf(uint64(max(d.Bytes, 0))))
+		t.row(d.Handle, d.At.Format(time.RFC3339), in, d.Priority, keyName(d.Key), d.ID, d.Kind, formatSize(uint64(max(d.Bytes, 0))))
 	}
 	t.flush()
 	if more := list.Total - uint64(len(list.Delayed)); more > 0 && list.Total > more {
@@ -60,8 +60,8 @@ func printDelayed(w io.Writer, list *api.DelayedList) {
 	}
 }
 
-// cancelled is the output of delayed cancel.
-type cancelled struct {
+// cancelledHandles is the output of delayed cancel.
+type cancelledHandles struct {
 	Cancelled []string `json:"cancelled"`
 }
 
@@ -73,25 +73,25 @@ func (a *app) delayedCancelCommand() *cobra.Command {
 		Args:    cobra.MinimumNArgs(2),
 	}
 	output := addOutputFlag(command, "table", "json")
-	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
-		done := cancelled{[]string{}}
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
+		done := cancelledHandles{[]string{}}
 		var failed error
 		for _, handle := range args[1:] {
-			ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+			ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 			err := c.CancelDelayed(ctx, args[0], handle)
 			cancel()
-			var answered *api.Error
+			var apiErr *api.Error
 			switch {
 			case err == nil:
 				done.Cancelled = append(done.Cancelled, handle)
-			case len(args) > 2 && errors.As(err, &answered) && answered.Code == api.CodeUnknownHandle:
-				a.complainf("%s: %s", printable(handle), printable(answered.Message))
+			case len(args) > 2 && errors.As(err, &apiErr) && apiErr.Code == api.CodeUnknownHandle:
+				a.warnf("%s: %s", printable(handle), printable(apiErr.Message))
 				failed = errReported
 			default:
 				return err
 			}
 		}
-		return errors.Join(show(a, output, done, func(w io.Writer, d cancelled) {
+		return errors.Join(printResult(a, output, done, func(w io.Writer, d cancelledHandles) {
 			for _, handle := range d.Cancelled {
 				fmt.Fprintln(w, "cancelled "+printable(handle))
 			}

@@ -44,15 +44,15 @@ worker time.`,
 				return usagef("--pull and --messages need --weights")
 			}
 			if *byTime {
-				return a.demo(command.Context(), demoTime)
+				return a.runDemo(command.Context(), demoTime)
 			}
-			return a.demo(command.Context(), demo.Tour)
+			return a.runDemo(command.Context(), demo.Tour)
 		}
 		ratio, err := demo.ParseRatio(*weights)
 		if err != nil {
 			return usageError(err)
 		}
-		return a.demo(command.Context(), func(ctx context.Context, s *demo.Stage) error {
+		return a.runDemo(command.Context(), func(ctx context.Context, s *demo.Stage) error {
 			return demo.Weights(ctx, s, ratio, *pull, *messages)
 		})
 	}
@@ -68,29 +68,29 @@ func demoTime(ctx context.Context, byTurns *demo.Stage) error {
 	return demo.Time(ctx, byTurns, &byTime)
 }
 
-// demo runs show on an agent of its own.
-func (a *app) demo(ctx context.Context, show func(context.Context, *demo.Stage) error) error {
-	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {
+// runDemo runs show on an agent of its own.
+func (a *app) runDemo(ctx context.Context, show func(context.Context, *demo.Stage) error) error {
+	return a.withTempDir(ctx, func(ctx context.Context, dir string) error {
 		cfg := config.Dev(dir)
 		queue, capsule := cfg.Queues[0], cfg.Capsules[0]
 		queue.Name, queue.FairShare.By = timedQueue, config.ShareByTime
 		capsule.Name, capsule.Queues = timedQueue, []string{timedQueue}
 		cfg.Queues, cfg.Capsules = append(cfg.Queues, queue), append(cfg.Capsules, capsule)
-		stop, err := a.host(ctx, cfg)
+		stop, err := a.startInProcessAgent(ctx, cfg)
 		if err != nil {
 			return err
 		}
 		defer stop()
 		c := client.New(cfg.Listen.Socket)
 		defer c.Close()
-		return show(ctx, &demo.Stage{Client: c, Queue: "default", Capsule: "default", Out: a.out, Colour: a.colour(a.out)})
+		return show(ctx, &demo.Stage{Client: c, Queue: "default", Capsule: "default", Out: a.stdout, Colour: a.useColour(a.stdout)})
 	})
 }
 
-// withTemporary runs a command that has agents of its own in a temporary folder. A signal ends its context, so that the agents are
+// withTempDir runs a command that has agents of its own in a temporary folder. A signal ends its context, so that the agents are
 // stopped and the folder removed. That nobody reads the output any more is an error of the write, and no signal.
-func (a *app) withTemporary(ctx context.Context, body func(ctx context.Context, dir string) error) error {
-	dir, remove, err := a.trialFolder()
+func (a *app) withTempDir(ctx context.Context, body func(ctx context.Context, dir string) error) error {
+	dir, remove, err := a.makeTempDir()
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,8 @@ func (a *app) withTemporary(ctx context.Context, body func(ctx context.Context, 
 	return err
 }
 
-// host starts an agent in this process. It logs only errors.
-func (a *app) host(ctx context.Context, cfg *config.Config) (stop func(), err error) {
+// startInProcessAgent starts an agent in this process. It logs only errors.
+func (a *app) startInProcessAgent(ctx context.Context, cfg *config.Config) (stop func(), err error) {
 	log := a.logger(config.Log{Level: "error", Format: "text"})
 	running := a.agents.new(cfg, agent.Options{Logger: log, Version: thisBuild().Version})
 	if err := running.Start(ctx); err != nil {

@@ -18,8 +18,8 @@ import (
 // maxSocketPath is how long the path of a socket may be, see config.
 const maxSocketPath = 107
 
-// trialFolder makes a temporary folder for sockets and data.
-func (a *app) trialFolder() (dir string, remove func(), err error) {
+// makeTempDir makes a temporary folder for sockets and data.
+func (a *app) makeTempDir() (dir string, remove func(), err error) {
 	dir, err = os.MkdirTemp("", "fairlead-")
 	if err == nil && (!filepath.IsAbs(dir) || len(filepath.Join(dir, "agent.sock")) > maxSocketPath) {
 		_ = os.Remove(dir)
@@ -30,21 +30,21 @@ func (a *app) trialFolder() (dir string, remove func(), err error) {
 	}
 	return dir, func() {
 		if err := os.RemoveAll(dir); err != nil {
-			a.complainf("warning: cannot remove %s: %v", dir, err)
+			a.warnf("warning: cannot remove %s: %v", dir, err)
 		}
 	}, nil
 }
 
-// trial holds the flags of a trial run.
-type trial struct {
+// devOptions holds the flags of a trial run.
+type devOptions struct {
 	file      string // "" is none
 	listen    string // host:port for NATS clients; "" is none
 	dashboard string // host:port; "" is none
 }
 
-// trialDashboard is where a trial run shows its dashboard: at the usual address, or, when that is taken, at a free port. When
+// devDashboardAddress is where a trial run shows its dashboard: at the usual address, or, when that is taken, at a free port. When
 // somebody takes it in between, there is no dashboard, and the log says so.
-func trialDashboard() string {
+func devDashboardAddress() string {
 	l, err := net.Listen("tcp", config.DefaultDashboardHTTP)
 	if err != nil {
 		return config.AnyLoopbackPort
@@ -54,32 +54,34 @@ func trialDashboard() string {
 }
 
 // runDev runs an agent on an embedded server until a signal, and leaves nothing behind.
-func (a *app) runDev(ctx context.Context, t trial) error {
-	dir, remove, err := a.trialFolder()
+func (a *app) runDev(ctx context.Context, dev devOptions) error {
+	dir, remove, err := a.makeTempDir()
 	if err != nil {
 		return err
 	}
 	defer remove()
-	cfg, err := a.loadWith(t.loader(dir), t.file)
+	cfg, err := a.loadWith(dev.loader(dir), dev.file)
 	if err != nil {
 		return err
 	}
-	withdraw, hidden := devagent.Announce(cfg.Listen.Socket)
-	if hidden == nil {
+	withdraw, discoveryErr := devagent.Announce(cfg.Listen.Socket)
+	if discoveryErr == nil {
 		defer withdraw()
-		hidden = a.shadowed()
+		discoveryErr = a.checkDevAgentShadowed()
 	}
-	onTerminal := isTerminal(a.errs)
+	onTerminal := isTerminal(a.stderr)
 	r := runner{
-		app: a, cfg: cfg, path: t.file, load: t.loader(dir), log: a.logger(cfg.Log),
-		hungUp: func() bool { return onTerminal && !isTerminal(a.errs) },
-		ready:  func(running instance) error { return a.welcome(cfg, t.file, running.DashboardURL(), hidden) },
+		app: a, cfg: cfg, path: dev.file, load: dev.loader(dir), log: a.logger(cfg.Log),
+		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
+		ready: func(running instance) error {
+			return a.printWelcome(cfg, dev.file, running.DashboardURL(), discoveryErr)
+		},
 	}
 	return r.run(ctx)
 }
 
 // loader makes the configuration of a trial run in dir, from a file or without one.
-func (t trial) loader(dir string) loader {
+func (o devOptions) loader(dir string) loader {
 	return func(path string) (cfg *config.Config, warnings []config.Problem, err error) {
 		if path == "" {
 			cfg = config.DevAgent(dir)
@@ -87,14 +89,14 @@ func (t trial) loader(dir string) loader {
 		} else if cfg, warnings, err = config.LoadDev(path, dir); err != nil {
 			return nil, warnings, err
 		}
-		cfg.NATS.Embedded.Listen, cfg.Listen.DashboardHTTP = t.listen, t.dashboard
+		cfg.NATS.Embedded.Listen, cfg.Listen.DashboardHTTP = o.listen, o.dashboard
 		cfg.Log.Format = "text"
 		return cfg, warnings, nil
 	}
 }
 
-// shadowed says what commands and clients would use in place of a dev agent; nil if nothing.
-func (a *app) shadowed() error {
+// checkDevAgentShadowed says what commands and clients would use in place of a dev agent; nil if nothing.
+func (a *app) checkDevAgentShadowed() error {
 	if address, _ := a.lookup("FAIRLEAD_SOCKET"); address != "" {
 		return errors.New("FAIRLEAD_SOCKET names another socket")
 	}
@@ -104,20 +106,20 @@ func (a *app) shadowed() error {
 	return nil
 }
 
-// goRun matches where "go run" puts a binary: a temporary folder, or, since Go 1.24, the build cache.
-var goRun = regexp.MustCompile(`/(go-build[0-9]+/b[0-9]+/exe|[0-9a-f]{2}/[0-9a-f]{64}-d)/[^/]+$`)
+// goRunPath matches where "go run" puts a binary: a temporary folder, or, since Go 1.24, the build cache.
+var goRunPath = regexp.MustCompile(`/(go-build[0-9]+/b[0-9]+/exe|[0-9a-f]{2}/[0-9a-f]{64}-d)/[^/]+$`)
 
-// selfName returns the command that runs this binary again.
-func selfName() string {
+// selfCommand returns the command that runs this binary again.
+func selfCommand() string {
 	path, err := os.Executable()
 	if err != nil {
 		return "fairlead"
 	}
-	return selfNameOf(path, os.Args[0])
+	return selfCommandFor(path, os.Args[0])
 }
 
-func selfNameOf(executable, typed string) string {
-	if goRun.MatchString(filepath.ToSlash(executable)) {
+func selfCommandFor(executable, typed string) string {
+	if goRunPath.MatchString(filepath.ToSlash(executable)) {
 		return "go run ./cmd/agent"
 	}
 	if typed == "" {

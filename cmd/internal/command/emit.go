@@ -35,7 +35,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 		}
 	})
 	command.Flag("id").Usage = "the event's id; if the tenant emits the same id on the same topic within two minutes, the duplicate is dropped"
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := config.CheckTopic(args[0]); err != nil {
 			return usagef("%w (got %s)", err, quote(args[0]))
 		}
@@ -47,7 +47,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 		if err != nil {
 			return err
 		}
-		return writeLine(a.out, emitted)
+		return writeJSONLine(a.stdout, emitted)
 	})
 	return command
 }
@@ -56,7 +56,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 func subscriptionLine(s *api.Subscription) string {
 	line := strings.Join(s.Topics, ", ") + "; no lag"
 	if s.Lag > 0 {
-		line = fmt.Sprintf("%s; lag %s, the oldest from %s ago", strings.Join(s.Topics, ", "), count(int(s.Lag), "event"), seconds(s.LagSeconds))
+		line = fmt.Sprintf("%s; lag %s, the oldest from %s ago", strings.Join(s.Topics, ", "), countOf(int(s.Lag), "event"), formatSeconds(s.LagSeconds))
 	}
 	if s.AgedOut > 0 {
 		line += fmt.Sprintf("; %d aged out", s.AgedOut)

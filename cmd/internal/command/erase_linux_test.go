@@ -44,18 +44,18 @@ func TestEraseAsksOnATerminal(t *testing.T) {
 			for _, key := range []string{"acme", "acme", "acme", "other"} {
 				agent.Put(0, key, "m")
 			}
-			s.must(0, "pull", "default")
+			s.mustRun(0, "pull", "default")
 			code, says, left := exitFailure, "nothing was removed", "2 waiting, 1 running"
 			if erases {
 				code, says, left = 0, "is erased: 2 waiting, 1 running", "0 waiting"
 			}
-			s.app.in = terminalWith(t, typed)
-			out := s.must(code, "erase", "default", "acme")
+			s.app.stdin = terminalWith(t, typed)
+			out := s.mustRun(code, "erase", "default", "acme")
 			if errs := s.errs.String(); !strings.HasPrefix(errs, question) || !strings.Contains(out+errs, says) {
 				t.Errorf("stdout: %q\nstderr: %q", out, errs)
 			}
 			for key, want := range map[string]string{"acme": left, "other": "1 waiting"} {
-				if out := s.must(0, "tenant", "default", key); !strings.Contains(out, want) {
+				if out := s.mustRun(0, "tenant", "default", key); !strings.Contains(out, want) {
 					t.Errorf("%s does not have %s:\n%s", key, want, out)
 				}
 			}
@@ -67,8 +67,8 @@ func TestEraseTakesNoAnswerFromAPipe(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Put(0, "acme", "m")
 	s := newShell(t, agent)
-	s.app.in = strings.NewReader("yes\n")
-	s.must(exitUsage, "erase", "default", "acme")
+	s.app.stdin = strings.NewReader("yes\n")
+	s.mustRun(exitUsage, "erase", "default", "acme")
 	if waiting, _ := agent.Waiting(); waiting != 1 || !strings.Contains(s.errs.String(), "confirm with --yes") {
 		t.Errorf("%d wait after: %s", waiting, s.errs.String())
 	}

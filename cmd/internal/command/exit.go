@@ -37,60 +37,60 @@ func usageError(err error) error { return &exitError{code: exitUsage, err: err} 
 
 func usagef(format string, args ...any) error { return usageError(fmt.Errorf(format, args...)) }
 
-func unavailable(err error) error { return &exitError{code: exitUnavailable, err: err} }
+func unavailableError(err error) error { return &exitError{code: exitUnavailable, err: err} }
 
 // errReported ends a command with code 1 when all there is to say was said.
 var errReported = errors.New("reported")
 
 // exitCode maps an error to the code of the process.
 func exitCode(err error) int {
-	var decided *exitError
+	var exitErr *exitError
 	var invalid *config.Invalid
-	var answered *api.Error
+	var apiErr *api.Error
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &decided):
-		return decided.code
+	case errors.As(err, &exitErr):
+		return exitErr.code
 	case errors.As(err, &invalid), errors.Is(err, tracing.ErrEnvironment), errors.Is(err, credentials.ErrFile):
 		return exitConfig
 	case errors.Is(err, client.ErrNoAgent), errors.Is(err, client.ErrConnectionLost), errors.Is(err, agent.ErrBroker):
 		return exitUnavailable
-	case errors.As(err, &answered) && answered.Code == api.CodeBroker:
+	case errors.As(err, &apiErr) && apiErr.Code == api.CodeBroker:
 		return exitUnavailable
 	}
 	return exitFailure
 }
 
-// report writes err to stderr and returns the exit code.
-func (a *app) report(command *cobra.Command, err error) int {
+// reportError writes err to stderr and returns the exit code.
+func (a *app) reportError(command *cobra.Command, err error) int {
 	code := exitCode(err)
 	var invalid *config.Invalid
 	switch {
 	case err == nil || errors.Is(err, errReported):
 	case errors.As(err, &invalid):
-		a.complainf("bad configuration, %s", count(len(invalid.Problems), "problem"))
+		a.warnf("bad configuration, %s", countOf(len(invalid.Problems), "problem"))
 		for _, p := range invalid.Problems {
-			fmt.Fprintln(a.errs, p) // file:line:column first: editors and terminals make links of it
+			fmt.Fprintln(a.stderr, p) // file:line:column first: editors and terminals make links of it
 		}
 	default:
-		a.complainf("%s", strings.TrimRight(err.Error(), "\n"))
+		a.warnf("%s", strings.TrimRight(err.Error(), "\n"))
 		if code == exitUsage && command != nil {
-			a.complainf("for help: %s --help", command.CommandPath())
+			a.warnf("for help: %s --help", command.CommandPath())
 		}
 	}
 	return code
 }
 
-// complainf writes one message to stderr. Messages repeat arguments and file names, so it escapes them and hides passwords in URLs.
-func (a *app) complainf(format string, args ...any) {
-	fmt.Fprintln(a.errs, "fairlead:", safetext.EscapeLines(safetext.HideUserinfo(fmt.Sprintf(format, args...))))
+// warnf writes one message to stderr. Messages repeat arguments and file names, so it escapes them and hides passwords in URLs.
+func (a *app) warnf(format string, args ...any) {
+	fmt.Fprintln(a.stderr, "fairlead:", safetext.EscapeLines(safetext.HideUserinfo(fmt.Sprintf(format, args...))))
 }
 
-// count says how many: "1 problem", "2 problems".
-func count(n int, what string) string {
+// countOf says how many: "1 problem", "2 problems".
+func countOf(n int, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -15,28 +15,28 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// choice is a flag with few values. The first is its default.
-type choice struct {
+// choiceFlag is a flag with few values. The first is its default.
+type choiceFlag struct {
 	value  string
 	values []string
 }
 
-func addChoiceFlag(command *cobra.Command, name, short string, values ...string) *choice {
-	f := &choice{values[0], values}
+func addChoiceFlag(command *cobra.Command, name, short string, values ...string) *choiceFlag {
+	f := &choiceFlag{values[0], values}
 	command.Flags().VarP(f, name, short, "one of "+strings.Join(values, ", "))
 	_ = command.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 	return f
 }
 
 // addOutputFlag adds -o, the form of a command's output.
-func addOutputFlag(command *cobra.Command, values ...string) *choice {
+func addOutputFlag(command *cobra.Command, values ...string) *choiceFlag {
 	return addChoiceFlag(command, "output", "o", values...)
 }
 
 // String, Set and Type implement pflag.Value, here and below.
-func (f *choice) String() string { return f.value }
-func (f *choice) Type() string   { return "string" }
-func (f *choice) Set(s string) error {
+func (f *choiceFlag) String() string { return f.value }
+func (f *choiceFlag) Type() string   { return "string" }
+func (f *choiceFlag) Set(s string) error {
 	i, err := parse.Name(s, f.values)
 	if err != nil {
 		return errors.New("the value must be one of " + strings.Join(f.values, ", "))
@@ -45,51 +45,51 @@ func (f *choice) Set(s string) error {
 	return nil
 }
 
-// number is a flag from 1 up to most.
-type number struct{ value, most int }
+// numberFlag is a flag from 1 up to most.
+type numberFlag struct{ value, limit int }
 
-func addNumberFlag(command *cobra.Command, name string, value, most int, usage string) *int {
-	f := &number{value, most}
+func addNumberFlag(command *cobra.Command, name string, value, limit int, usage string) *int {
+	f := &numberFlag{value, limit}
 	command.Flags().Var(f, name, usage)
 	return &f.value
 }
 
-func (f *number) String() string {
+func (f *numberFlag) String() string {
 	if f.value == math.MaxInt {
 		return "" // no limit: help shows no default
 	}
 	return strconv.Itoa(f.value)
 }
 
-func (f *number) Type() string { return "int" }
-func (f *number) Set(s string) error {
+func (f *numberFlag) Type() string { return "int" }
+func (f *numberFlag) Set(s string) error {
 	n, err := parse.Int(s)
 	switch {
-	case err == nil && 1 <= n && n <= int64(f.most):
+	case err == nil && 1 <= n && n <= int64(f.limit):
 		f.value = int(n)
 		return nil
 	case parse.Cause(err) != "":
 		return err
-	case f.most == math.MaxInt:
+	case f.limit == math.MaxInt:
 		return errors.New("the value must be 1 or more")
 	}
-	return fmt.Errorf("the value must be from 1 to %d", f.most)
+	return fmt.Errorf("the value must be from 1 to %d", f.limit)
 }
 
-// numbers is a flag with a list of whole numbers, separated by commas. Repeating the flag extends the list.
-type numbers struct {
+// numbersFlag is a flag with a list of whole numbers, separated by commas. Repeating the flag extends the list.
+type numbersFlag struct {
 	values *[]int
 	given  bool // the default has been replaced
 }
 
 func addNumbersFlag(command *cobra.Command, values *[]int, name string, defaults []int, usage string) {
 	*values = defaults
-	command.Flags().Var(&numbers{values: values}, name, usage)
+	command.Flags().Var(&numbersFlag{values: values}, name, usage)
 }
 
-func (f *numbers) Type() string   { return "ints" }
-func (f *numbers) String() string { return strings.ReplaceAll(fmt.Sprint(*f.values), " ", ",") }
-func (f *numbers) Set(s string) error {
+func (f *numbersFlag) Type() string   { return "ints" }
+func (f *numbersFlag) String() string { return strings.ReplaceAll(fmt.Sprint(*f.values), " ", ",") }
+func (f *numbersFlag) Set(s string) error {
 	if !f.given {
 		*f.values, f.given = nil, true
 	}
@@ -103,21 +103,21 @@ func (f *numbers) Set(s string) error {
 	return nil
 }
 
-// unsigned is a flag with a whole number that need not fit into an int.
-type unsigned struct {
+// uint64Flag is a flag with a whole number that need not fit into an int.
+type uint64Flag struct {
 	value *uint64
 	read  func(string) (uint64, error)
 }
 
-func (f unsigned) Type() string   { return "uint" }
-func (f unsigned) String() string { return strconv.FormatUint(*f.value, 10) }
-func (f unsigned) Set(s string) (err error) {
+func (f uint64Flag) Type() string   { return "uint" }
+func (f uint64Flag) String() string { return strconv.FormatUint(*f.value, 10) }
+func (f uint64Flag) Set(s string) (err error) {
 	*f.value, err = f.read(s)
 	return err
 }
 
-// readAmount reads a whole number that is not negative.
-func readAmount(s string) (uint64, error) {
+// parseAmount reads a whole number that is not negative.
+func parseAmount(s string) (uint64, error) {
 	n, err := parse.Int(s)
 	if n < 0 {
 		return 0, parse.ErrRange
@@ -125,11 +125,11 @@ func readAmount(s string) (uint64, error) {
 	return uint64(n), err
 }
 
-// boolean wraps a boolean flag of pflag, so that it takes yes, no, on and off too.
-type boolean struct{ pflag.Value }
+// boolFlag wraps a boolean flag of pflag, so that it takes yes, no, on and off too.
+type boolFlag struct{ pflag.Value }
 
-func (f boolean) IsBoolFlag() bool { return true }
-func (f boolean) Set(s string) error {
+func (f boolFlag) IsBoolFlag() bool { return true }
+func (f boolFlag) Set(s string) error {
 	on, err := parse.Switch(s)
 	if err != nil {
 		return err
@@ -144,36 +144,36 @@ func acceptBooleanWords(command *cobra.Command) {
 	}
 	command.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() == "bool" {
-			f.Value = boolean{f.Value}
+			f.Value = boolFlag{f.Value}
 		}
 	})
 }
 
-// span is a flag with a time span that is not less than least.
-type span struct {
-	value *time.Duration
-	least time.Duration
+// durationFlag is a flag with a time span that is not less than least.
+type durationFlag struct {
+	value   *time.Duration
+	minimum time.Duration
 }
 
-func addSpanFlag(command *cobra.Command, value *time.Duration, name string, least time.Duration, usage string) {
-	command.Flags().Var(&span{value, least}, name, usage)
+func addDurationFlag(command *cobra.Command, value *time.Duration, name string, minimum time.Duration, usage string) {
+	command.Flags().Var(&durationFlag{value, minimum}, name, usage)
 }
 
-func (f *span) Type() string { return "duration" }
-func (f *span) String() string {
+func (f *durationFlag) Type() string { return "duration" }
+func (f *durationFlag) String() string {
 	if f.value == nil || *f.value == 0 {
 		return "" // help then shows no default
 	}
 	return f.value.String()
 }
 
-func (f *span) Set(s string) error {
+func (f *durationFlag) Set(s string) error {
 	d, err := parse.Duration(s)
 	if err != nil {
 		return errors.New(cmp.Or(parse.Cause(err), "write a number with a unit, such as 30s or 5m"))
 	}
-	if d < f.least {
-		return fmt.Errorf("the value must be %s or more", f.least)
+	if d < f.minimum {
+		return fmt.Errorf("the value must be %s or more", f.minimum)
 	}
 	*f.value = d
 	return nil

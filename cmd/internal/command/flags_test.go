@@ -21,9 +21,9 @@ func TestTenantIsAnotherNameOfKey(t *testing.T) {
 			}
 		}
 	}
-	visit(s.app.root())
+	visit(s.app.rootCommand())
 	if commands == 0 {
 		t.Error("no command has --key")
 	}
-	s.must(exitUsage, "publish", "q", "--batch", "f", "--tenant", "acme") // the rules of --key apply
+	s.mustRun(exitUsage, "publish", "q", "--batch", "f", "--tenant", "acme") // the rules of --key apply
 }

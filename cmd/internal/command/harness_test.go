@@ -59,11 +59,11 @@ func newShell(t *testing.T, agent *clienttest.Agent) *shell {
 		s.env["FAIRLEAD_ADMIN_SOCKET"] = agent.Socket
 	}
 	s.app = &app{
-		in: strings.NewReader(""), out: &s.out, errs: &s.errs,
+		stdin: strings.NewReader(""), stdout: &s.out, stderr: &s.errs,
 		lookup:    func(name string) (string, bool) { v, ok := s.env[name]; return v, ok },
 		subscribe: func() (<-chan os.Signal, func()) { return s.signals, func() {} },
 		now:       time.Now,
-		agents:    agents{new: s.agents.create, setup: s.agents.setup, check: s.agents.check},
+		agents:    agentFuncs{new: s.agents.create, setup: s.agents.setup, check: s.agents.check},
 	}
 	return s
 }
@@ -89,8 +89,8 @@ func (s *shell) run(args ...string) int {
 	return s.app.run(ctx, args)
 }
 
-// must runs one command line that has to end with code, and returns stdout.
-func (s *shell) must(code int, args ...string) string {
+// mustRun runs one command line that has to end with code, and returns stdout.
+func (s *shell) mustRun(code int, args ...string) string {
 	s.t.Helper()
 	s.out.reset()
 	s.errs.reset()
@@ -135,7 +135,7 @@ type fakeAgents struct {
 	last  *fakeAgent
 }
 
-func (f *fakeAgents) note(call string) {
+func (f *fakeAgents) record(call string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls = append(f.calls, call)
@@ -152,7 +152,7 @@ func (f *fakeAgents) create(cfg *config.Config, o agent.Options) instance {
 	if o.NoSetup {
 		call += "(no-setup)"
 	}
-	f.note(call)
+	f.record(call)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.last = &fakeAgent{f: f, cfg: cfg, done: make(chan struct{})}
@@ -160,12 +160,12 @@ func (f *fakeAgents) create(cfg *config.Config, o agent.Options) instance {
 }
 
 func (f *fakeAgents) setup(context.Context, *config.Config, hclog.Logger, []string) error {
-	f.note("setup")
+	f.record("setup")
 	return f.setupErr
 }
 
 func (f *fakeAgents) check(context.Context, *config.Config) (problems, warnings []string, err error) {
-	f.note("check")
+	f.record("check")
 	return f.problems, f.warnings, f.checkErr
 }
 
@@ -178,7 +178,7 @@ type fakeAgent struct {
 }
 
 func (a *fakeAgent) Start(ctx context.Context) error {
-	a.f.note("start")
+	a.f.record("start")
 	if a.f.slowStart {
 		<-ctx.Done()
 		return ctx.Err()
@@ -192,7 +192,7 @@ func (a *fakeAgent) Start(ctx context.Context) error {
 }
 
 func (a *fakeAgent) Drain(ctx context.Context) error {
-	a.f.note("drain")
+	a.f.record("drain")
 	if a.f.slowDrain {
 		<-ctx.Done()
 		return ctx.Err()
@@ -201,7 +201,7 @@ func (a *fakeAgent) Drain(ctx context.Context) error {
 }
 
 func (a *fakeAgent) Stop(context.Context) error {
-	a.f.note("stop")
+	a.f.record("stop")
 	if a.mem != nil {
 		a.mem.Stop()
 	}
@@ -213,7 +213,7 @@ func (a *fakeAgent) Ready() error { return nil }
 func (a *fakeAgent) RefusedReload(error) {}
 
 func (a *fakeAgent) Reload(cfg *config.Config) error {
-	a.f.note("reload(" + cfg.Agent.ID + ")")
+	a.f.record("reload(" + cfg.Agent.ID + ")")
 	return a.f.reloadErr
 }
 

@@ -35,7 +35,7 @@ overwritten.`,
 		if err := createFile(*path, starterConfig); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(a.out, "wrote %s; try it with: %s run --dev --config %s\n", *path, selfName(), shellQuote(*path))
+		_, err := fmt.Fprintf(a.stdout, "wrote %s; try it with: %s run --dev --config %s\n", *path, selfCommand(), shellQuote(*path))
 		return err
 	}
 	return command

@@ -11,8 +11,8 @@ import (
 func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s := newShell(t, nil)
-	s.must(0, "init")
-	if s.must(0, "validate", "--config", "fairlead.yaml"); s.errs.String() != "" {
+	s.mustRun(0, "init")
+	if s.mustRun(0, "validate", "--config", "fairlead.yaml"); s.errs.String() != "" {
 		t.Errorf("validate warns: %s", s.errs.String())
 	}
 	uncommented := strings.NewReplacer("# creds:", "creds:", "# storage:", "storage:").Replace(starterConfig)
@@ -27,7 +27,7 @@ func TestInitWritesTheRecommendedSettingsOnce(t *testing.T) {
 	if err := os.WriteFile("mine.yaml", []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.must(exitFailure, "init", "--config", "mine.yaml")
+	s.mustRun(exitFailure, "init", "--config", "mine.yaml")
 	if text, _ := os.ReadFile("mine.yaml"); string(text) != "mine" || !strings.Contains(s.errs.String(), "already exists") {
 		t.Errorf("the file now has %q; stderr: %s", text, s.errs.String())
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// indexTime bounds a call for which the queue's leader may first have to index a deep backlog.
-const indexTime = 3 * time.Minute
+// indexTimeout bounds a call for which the queue's leader may first have to index a deep backlog.
+const indexTimeout = 3 * time.Minute
 
 func (a *app) jobCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -42,8 +42,8 @@ so it prints a list: {"jobs": […]}.`,
 	id := command.Flags().String("id", "", "the job's id")
 	wait := command.Flags().Bool("wait", false, "wait until the job has ended")
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
-		ref, err := jobRef(args[1:], *id, key())
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
+		ref, err := parseJobRef(args[1:], *id, key())
 		if err != nil {
 			return err
 		}
@@ -52,15 +52,15 @@ so it prints a list: {"jobs": […]}.`,
 			return err
 		}
 		if ref.ID == "" {
-			return show(a, output, &list.Jobs[0], printJob)
+			return printResult(a, output, &list.Jobs[0], printJob)
 		}
-		return show(a, output, list, printStories)
+		return printResult(a, output, list, printJobDetails)
 	})
 	return command
 }
 
-// jobRef reads which job a command line names.
-func jobRef(args []string, id string, key *string) (client.JobRef, error) {
+// parseJobRef reads which job a command line names.
+func parseJobRef(args []string, id string, key *string) (client.JobRef, error) {
 	ref := client.JobRef{ID: id, Key: key}
 	if (len(args) == 0) == (id == "") || len(args) > 0 && key != nil {
 		return ref, usagef("select the job either by SEQ, or by --id with --key")
@@ -79,7 +79,7 @@ func findJobs(ctx context.Context, c *client.Client, queue string, ref client.Jo
 	find := c.Wait
 	if !wait {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, indexTime, errSlow)
+		ctx, cancel = context.WithTimeoutCause(ctx, indexTimeout, errAgentTimeout)
 		defer cancel()
 		find = c.Job
 	}
@@ -97,7 +97,7 @@ func findJobs(ctx context.Context, c *client.Client, queue string, ref client.Jo
 	return &api.JobList{Jobs: []api.Job{*job}}, nil
 }
 
-func printStories(w io.Writer, list *api.JobList) {
+func printJobDetails(w io.Writer, list *api.JobList) {
 	for i := range list.Jobs {
 		if i > 0 {
 			fmt.Fprintln(w)
@@ -117,28 +117,28 @@ func printJob(w io.Writer, j *api.Job) {
 		}
 	}
 	line("queue", j.Queue)
-	line("seq", seqOf(j))
+	line("seq", formatSeq(j))
 	line("id", j.ID)
 	line("kind", j.Kind)
-	line("lock", lockOf(j.Lock, j.LockLimit))
+	line("lock", formatLock(j.Lock, j.LockLimit))
 	line("tenant", keyName(j.Key))
 	line("level", strconv.Itoa(j.Priority))
 	line("state", string(j.State))
 	line("reason", j.Reason)
 	line("snoozed", j.SnoozeReason)
-	line("ahead", aheadOf(j))
+	line("ahead", formatAhead(j))
 	if j.HeldBack != nil {
 		line("held back", j.HeldBack.Because+": "+j.HeldBack.Says)
 	}
 	line("handle", j.Delayed)
-	line("enqueued", moment(j.EnqueuedAt))
+	line("enqueued", formatTime(j.EnqueuedAt))
 	for _, attempt := range j.Attempts {
 		line("attempt "+strconv.Itoa(attempt.Attempt), describeAttempt(attempt))
 		line("  error", attempt.Error)
 	}
 	line("progress", string(j.Progress))
-	line("next at", moment(j.NextAt))
-	line("ended", moment(j.EndedAt))
+	line("next at", formatTime(j.NextAt))
+	line("ended", formatTime(j.EndedAt))
 	line("output", string(j.Output))
 	if j.OutputDropped {
 		line("output", "dropped: the output exceeded history.max_output or the NATS limit, or the worker could not send it")
@@ -146,7 +146,7 @@ func printJob(w io.Writer, j *api.Job) {
 }
 
 func describeAttempt(a api.JobAttempt) string {
-	text := cmp.Or(moment(a.StartedAt), "start not recorded")
+	text := cmp.Or(formatTime(a.StartedAt), "start not recorded")
 	if a.Agent != "" {
 		text += " at " + a.Agent
 	}
@@ -156,22 +156,22 @@ func describeAttempt(a api.JobAttempt) string {
 	return text
 }
 
-// moment shows a time to the millisecond; "" for the zero time.
-func moment(t time.Time) string {
+// formatTime shows a time to the millisecond; "" for the zero time.
+func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-func seqOf(j *api.Job) string {
+func formatSeq(j *api.Job) string {
 	if j.Seq == 0 {
 		return "-"
 	}
 	return strconv.FormatUint(j.Seq, 10)
 }
 
-func aheadOf(j *api.Job) string {
+func formatAhead(j *api.Job) string {
 	switch {
 	case j.Ahead == nil:
 		return ""
@@ -204,7 +204,7 @@ you can also list these states: done, cancelled, expired, evicted, purged, repla
 	addKindFlag(command, &q.Kind)
 	command.Flags().StringVar(&q.After, "after", "", "show the next page; pass the cursor that was printed with the previous page")
 	command.ValidArgsFunction = completeQueue(socket)
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.JobList, error) {
 		q.State, q.Key, q.Max = api.JobState(*state), key(), *most
 		return c.Jobs(ctx, args[0], q)
 	}, printJobs)
@@ -218,10 +218,10 @@ func printJobs(w io.Writer, list *api.JobList) {
 	for i := range list.Jobs {
 		j, age := &list.Jobs[i], "-"
 		if !j.EnqueuedAt.IsZero() {
-			age = seconds(time.Since(j.EnqueuedAt).Seconds())
+			age = formatSeconds(time.Since(j.EnqueuedAt).Seconds())
 		}
-		t.row(seqOf(j), j.State, j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
-			j.Attempt, age, shorten(detailOf(j), detailWidth))
+		t.row(formatSeq(j), j.State, j.Priority, keyName(j.Key), cmp.Or(j.ID, "-"), cmp.Or(j.Kind, "-"), cmp.Or(j.Lock, "-"),
+			j.Attempt, age, truncate(jobDetail(j), detailWidth))
 	}
 	t.flush()
 	if list.Next != "" {
@@ -232,28 +232,28 @@ func printJobs(w io.Writer, list *api.JobList) {
 	}
 }
 
-// detailOf returns what matters most about a job in its state.
-func detailOf(j *api.Job) string {
+// jobDetail returns what matters most about a job in its state.
+func jobDetail(j *api.Job) string {
 	var last api.JobAttempt
 	if n := len(j.Attempts); n > 0 {
 		last = j.Attempts[n-1]
 	}
 	switch {
 	case j.HeldBack != nil:
-		return aheadOf(j) + " ahead, held back by " + heldBackBy(j.HeldBack)
+		return formatAhead(j) + " ahead, held back by " + heldBackBy(j.HeldBack)
 	case j.Ahead != nil:
-		return aheadOf(j) + " ahead"
+		return formatAhead(j) + " ahead"
 	case !j.NextAt.IsZero():
-		return strings.TrimSuffix("in "+seconds(max(time.Until(j.NextAt), 0).Seconds())+": "+summaryLine(last.Error), ": ")
+		return strings.TrimSuffix("in "+formatSeconds(max(time.Until(j.NextAt), 0).Seconds())+": "+firstLine(last.Error), ": ")
 	case j.State == api.JobRunning:
 		return strings.TrimSpace(last.Agent + " " + string(j.Progress))
 	default:
-		return cmp.Or(string(j.Output), summaryLine(last.Error), j.Reason)
+		return cmp.Or(string(j.Output), firstLine(last.Error), j.Reason)
 	}
 }
 
-// summaryLine returns an error without its traceback.
-func summaryLine(text string) string {
+// firstLine returns an error without its traceback.
+func firstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line
 }

@@ -27,8 +27,8 @@ func addLockFlags(command *cobra.Command, m *client.Message) {
 	})
 }
 
-// lockOf returns a job's lock with its limit, or "" if it has none.
-func lockOf(name string, limit int) string {
+// formatLock returns a job's lock with its limit, or "" if it has none.
+func formatLock(name string, limit int) string {
 	if name != "" && limit > 1 {
 		return fmt.Sprintf("%s (limit %d)", name, limit)
 	}

@@ -12,8 +12,8 @@ func TestBadLockFlagsAreUsageErrors(t *testing.T) {
 	for _, flags := range [][]string{
 		{"--lock", ""}, {"--lock", strings.Repeat("x", 257)}, {"--lock", "a", "--lock-limit", "0"}, {"--lock", "a", "--lock-limit", "1000001"},
 	} {
-		s.must(2, append([]string{"publish", "default", "x"}, flags...)...)
-		s.must(2, append([]string{"schedules", "set", "default", "tick", "--every", "1s"}, flags...)...)
+		s.mustRun(2, append([]string{"publish", "default", "x"}, flags...)...)
+		s.mustRun(2, append([]string{"schedules", "set", "default", "tick", "--every", "1s"}, flags...)...)
 	}
-	s.must(2, "publish", "default", "--batch", "-", "--lock", "a")
+	s.mustRun(2, "publish", "default", "--batch", "-", "--lock", "a")
 }

@@ -22,8 +22,8 @@ func isTerminal(w any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// colour reports whether escape sequences may be written to w.
-func (a *app) colour(w io.Writer) bool {
+// useColour reports whether escape sequences may be written to w.
+func (a *app) useColour(w io.Writer) bool {
 	if v, _ := a.lookup("NO_COLOR"); v != "" {
 		return false
 	}
@@ -33,19 +33,19 @@ func (a *app) colour(w io.Writer) bool {
 	return isTerminal(w)
 }
 
-// show writes an answer: as JSON if that was asked for, else by people.
-func show[T any](a *app, output *choice, answer T, people func(io.Writer, T)) error {
+// printResult writes an answer: as JSON if that was asked for, else by people.
+func printResult[T any](a *app, output *choiceFlag, result T, printText func(io.Writer, T)) error {
 	if output.value == "json" {
-		return writeJSON(a.out, answer, "  ")
+		return writeJSON(a.stdout, result, "  ")
 	}
 	var text bytes.Buffer
-	people(&text, answer)
-	_, err := text.WriteTo(a.out)
+	printText(&text, result)
+	_, err := text.WriteTo(a.stdout)
 	return err
 }
 
-// writeLine writes v as one line of NDJSON.
-func writeLine(w io.Writer, v any) error { return writeJSON(w, v, "") }
+// writeJSONLine writes v as one line of NDJSON.
+func writeJSONLine(w io.Writer, v any) error { return writeJSON(w, v, "") }
 
 func writeJSON(w io.Writer, v any, indent string) error {
 	encoder := json.NewEncoder(w)
@@ -111,8 +111,8 @@ func printable(s string) string { return plain.Text(s) }
 // quote names something that the user wrote.
 func quote(s string) string { return strconv.Quote(s) }
 
-// shorten cuts s to at most limit characters.
-func shorten(s string, limit int) string {
+// truncate cuts s to at most limit characters.
+func truncate(s string, limit int) string {
 	if utf8.RuneCountInString(s) <= limit {
 		return s
 	}
@@ -125,11 +125,11 @@ func shorten(s string, limit int) string {
 	return s
 }
 
-// seconds shows a time span in the largest two units.
-func seconds(s float64) string { return plain.Seconds(s) }
+// formatSeconds shows a time span in the largest two units.
+func formatSeconds(s float64) string { return plain.Seconds(s) }
 
-// sizeOf shows a number of bytes.
-func sizeOf(n uint64) string {
+// formatSize shows a number of bytes.
+func formatSize(n uint64) string {
 	const unit = 1024
 	if n < unit {
 		return strconv.FormatUint(n, 10) + " B"

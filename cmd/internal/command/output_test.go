@@ -20,7 +20,7 @@ func TestPrintable(t *testing.T) {
 
 func TestShorten(t *testing.T) {
 	for in, want := range map[string]string{"": "", "abcd": "abcd", "abcde": "abc…", "éééé": "éééé", "ééééé": "ééé…"} {
-		if got := shorten(in, 4); got != want {
+		if got := truncate(in, 4); got != want {
 			t.Errorf("shorten(%q) = %q, want %q", in, got, want)
 		}
 	}
@@ -28,12 +28,12 @@ func TestShorten(t *testing.T) {
 
 func TestSecondsAndSizes(t *testing.T) {
 	for in, want := range map[float64]string{-1: "0s", 0: "0s", 1.54: "1.5s", 59.6: "1m0s", 3725: "1h2m", 200000: "2d7h"} {
-		if got := seconds(in); got != want {
+		if got := formatSeconds(in); got != want {
 			t.Errorf("seconds(%v) = %q, want %q", in, got, want)
 		}
 	}
 	for in, want := range map[uint64]string{0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 1 << 20: "1.0 MiB", 3 << 29: "1.5 GiB", 1 << 50: "1024.0 TiB"} {
-		if got := sizeOf(in); got != want {
+		if got := formatSize(in); got != want {
 			t.Errorf("sizeOf(%d) = %q, want %q", in, got, want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestSelfName(t *testing.T) {
 		{"/my bin/fairlead", "/my bin/fairlead", "'/my bin/fairlead'"},
 		{"/usr/bin/fairlead", "", "/usr/bin/fairlead"},
 	} {
-		if got := selfNameOf(row.executable, row.typed); got != row.want {
+		if got := selfCommandFor(row.executable, row.typed); got != row.want {
 			t.Errorf("%+v: %s", row, got)
 		}
 	}

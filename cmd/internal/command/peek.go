@@ -25,7 +25,7 @@ func (a *app) peekCommand() *cobra.Command {
 	limit := addNumberFlag(command, "max", 10, math.MaxInt, "maximum number of jobs")
 	priority := command.Flags().String("priority", "", "only jobs at this priority level, given as a number or a name")
 	key := addKeyFlag(command)
-	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.PeekList, error) {
+	setQuery(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.PeekList, error) {
 		return c.Peek(ctx, client.PeekRequest{Queue: args[0], Max: *limit, Priority: *priority, Key: key()})
 	}, func(w io.Writer, l *api.PeekList) { printPeeked(w, l, time.Now()) })
 	return command
@@ -39,7 +39,7 @@ func printPeeked(w io.Writer, list *api.PeekList, now time.Time) {
 		if m.Data != nil {
 			data = *m.Data
 		}
-		t.row(m.Seq, m.Priority, keyName(m.Key), seconds(now.Sub(m.EnqueuedAt).Seconds()), m.ID, m.Kind, shorten(data, 60))
+		t.row(m.Seq, m.Priority, keyName(m.Key), formatSeconds(now.Sub(m.EnqueuedAt).Seconds()), m.ID, m.Kind, truncate(data, 60))
 	}
 	t.flush()
 }

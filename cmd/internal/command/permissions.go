@@ -65,7 +65,7 @@ NATS.`,
 			list = append(rights.Following(list), rights.ForPayloads(n, cfg.Queues)...)
 		}
 		list = rights.InDomain(list, names.Domain(cfg.NATS.Domain))
-		return show(a, format, allowed(list), func(w io.Writer, _ userPermissions) { printPermissions(w, list) })
+		return printResult(a, format, toUserPermissions(list), func(w io.Writer, _ userPermissions) { printPermissions(w, list) })
 	}
 	return command
 }
@@ -92,7 +92,7 @@ func printPermissions(w io.Writer, list []rights.Permission) {
 // userPermissions are permissions as a user's JWT has them: by pub or sub, and then by allow.
 type userPermissions map[string]map[string][]string
 
-func allowed(list []rights.Permission) userPermissions {
+func toUserPermissions(list []rights.Permission) userPermissions {
 	all := userPermissions{"pub": {}, "sub": {}}
 	for _, p := range list {
 		direction := all["pub"]

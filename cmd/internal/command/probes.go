@@ -28,16 +28,16 @@ admin socket.`,
 		Args: cobra.NoArgs,
 	}
 	wait := 30 * time.Second
-	addSpanFlag(command, &wait, "wait", 0, "how long to wait; 0s does not wait")
-	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, wait+10*time.Second, errSlow)
+	addDurationFlag(command, &wait, "wait", 0, "how long to wait; 0s does not wait")
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, _ []string) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, wait+10*time.Second, errAgentTimeout)
 		defer cancel()
 		done, err := c.Drain(ctx, wait)
 		if err != nil {
 			return err
 		}
 		if !done && wait == 0 {
-			_, err = fmt.Fprintln(a.out, "draining")
+			_, err = fmt.Fprintln(a.stdout, "draining")
 			return err
 		}
 		// The agent's own patience, drain_timeout, may have ended before.
@@ -50,9 +50,9 @@ admin socket.`,
 			held += capsule.InFlight
 		}
 		if held > 0 {
-			return fmt.Errorf("the agent is still draining, with %s still running", count(held, "job"))
+			return fmt.Errorf("the agent is still draining, with %s still running", countOf(held, "job"))
 		}
-		_, err = fmt.Fprintln(a.out, "drained")
+		_, err = fmt.Fprintln(a.stdout, "drained")
 		return err
 	})
 	return command
@@ -67,23 +67,23 @@ func (a *app) healthCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	timeout := 5 * time.Second
-	addSpanFlag(command, &timeout, "timeout", time.Millisecond, "how long the agent may take to answer")
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errSlow)
+	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "how long the agent may take to answer")
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, _ []string) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errAgentTimeout)
 		defer cancel()
 		status, err := c.Status(ctx)
 		if err != nil {
-			return unavailable(err)
+			return unavailableError(err)
 		}
 		if !status.Broker.Connected {
-			return unavailable(fmt.Errorf("agent %s is not healthy, because NATS is unreachable: %s", status.Agent, brokerLine(&status.Broker)))
+			return unavailableError(fmt.Errorf("agent %s is not healthy, because NATS is unreachable: %s", status.Agent, brokerLine(&status.Broker)))
 		}
 		// A draining agent does its work: a probe that kills it would lose what it still waits for.
 		health := "healthy"
 		if status.State == api.StateDraining {
 			health = "healthy, draining"
 		}
-		_, err = fmt.Fprintln(a.out, health)
+		_, err = fmt.Fprintln(a.stdout, health)
 		return err
 	})
 	return command
@@ -98,15 +98,15 @@ func (a *app) waitCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	timeout := 30 * time.Second
-	addSpanFlag(command, &timeout, "timeout", 0, "how long to wait; 0s waits for ever")
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
+	addDurationFlag(command, &timeout, "timeout", 0, "how long to wait; 0s waits for ever")
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, _ []string) error {
 		if timeout > 0 {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeoutCause(ctx, timeout, errors.New("waited too long"))
 			defer cancel()
 		}
 		if err := c.WaitReady(ctx); err != nil {
-			return unavailable(err)
+			return unavailableError(err)
 		}
 		return nil
 	})

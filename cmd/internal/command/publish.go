@@ -57,7 +57,7 @@ any lines fail, the command reports them on stderr and exits with 1.`,
 	for _, name := range []string{"priority", "key", "plan", "weight", "id", "dedup", "kind", "lock", "lock-limit", "replace", "delay", "at", "ttl", "cost", "timeout", "compress", "content-type", "header"} {
 		command.MarkFlagsMutuallyExclusive("batch", name) // each line carries its own
 	}
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if command.Flags().Changed("batch") {
 			if len(args) == 2 {
 				return usagef("--batch and DATA cannot both be given")
@@ -83,11 +83,11 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	addLockFlags(command, &f.message)
 	flags.StringVar(&f.message.Replace, "replace", "", "replace the waiting job that has the same --id; pass a duration, such as --replace=5m, to limit how long replacements can postpone the job")
 	flags.Lookup("replace").NoOptDefVal = "true"
-	addSpanFlag(command, &f.message.Delay, "delay", 0, "delay the job by this duration")
+	addDurationFlag(command, &f.message.Delay, "delay", 0, "delay the job by this duration")
 	flags.StringVar(&f.at, "at", "", "delay the job until this time (RFC 3339)")
-	addSpanFlag(command, &f.message.TTL, "ttl", time.Millisecond, "the job expires after this long, and is not started or retried again")
+	addDurationFlag(command, &f.message.TTL, "ttl", time.Millisecond, "the job expires after this long, and is not started or retried again")
 	flags.StringVar(&f.cost, "cost", "", "how much the job counts toward cost limits, such as its number of LLM tokens (default 1)")
-	addSpanFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit for each attempt (default: the queue's timeout setting)")
+	addDurationFlag(command, &f.message.Timeout, "timeout", time.Millisecond, "time limit for each attempt (default: the queue's timeout setting)")
 	flags.StringVar(&f.message.Compress, "compress", "", "set to gzip to compress the stored payload, even if the queue does not compress payloads")
 	flags.StringVar(&f.message.ContentType, "content-type", "", "content type, passed on to the worker")
 	flags.StringArrayVar(&f.headers, "header", nil, "application header NAME=VALUE, passed on to the worker; can be repeated")
@@ -104,7 +104,7 @@ func (a *app) publishOne(ctx context.Context, c *client.Client, args []string, f
 	if err != nil {
 		return err
 	}
-	return writeLine(a.out, stored)
+	return writeJSONLine(a.stdout, stored)
 }
 
 // readMessage returns the message of the flags. Its payload is the argument, or stdin if that is - or missing.
@@ -141,10 +141,10 @@ func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error
 	if len(args) == 1 && args[0] != "-" {
 		m.Data = []byte(args[0])
 	} else {
-		if len(args) == 0 && isTerminal(a.in) {
+		if len(args) == 0 && isTerminal(a.stdin) {
 			return m, usagef("the payload is missing: give the DATA argument, pipe the payload to stdin, or pass \"-\" to type it")
 		}
-		data, err := io.ReadAll(io.LimitReader(a.in, maxPayload+1))
+		data, err := io.ReadAll(io.LimitReader(a.stdin, maxPayload+1))
 		if err != nil {
 			return m, fmt.Errorf("stdin cannot be read: %w", err)
 		}
@@ -165,7 +165,7 @@ type batchSummary struct {
 
 // publishBatch stores the messages of a file.
 func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path string) error {
-	in, size := a.in, int64(-1)
+	in, size := a.stdin, int64(-1)
 	if path != "-" {
 		file, err := os.Open(path)
 		if err != nil {
@@ -177,7 +177,7 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 		}
 		in = file
 	}
-	bar := a.progress(size, "publishing", progressbar.OptionShowBytes(true))
+	bar := a.newProgressBar(size, "publishing", progressbar.OptionShowBytes(true))
 	var sum batchSummary
 	lines, err := batchLines(io.TeeReader(in, bar))
 	if err != nil {
@@ -189,7 +189,7 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 		case l.Result.Error != nil:
 			sum.Failed++
 			_ = bar.Clear()
-			a.complainf("line %d: %s", l.Line, printable(l.Result.Error.Error()))
+			a.warnf("line %d: %s", l.Line, printable(l.Result.Error.Error()))
 		case l.Result.Duplicate:
 			sum.Duplicates++
 		default:
@@ -198,7 +198,7 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 		return nil
 	})
 	_ = bar.Finish()
-	if printErr := writeLine(a.out, sum); printErr != nil {
+	if printErr := writeJSONLine(a.stdout, sum); printErr != nil {
 		return errors.Join(err, printErr)
 	}
 	if err == nil && sum.Failed > 0 {
@@ -220,18 +220,18 @@ func batchLines(file io.Reader) (io.Reader, error) {
 	return in, nil
 }
 
-// progress returns a bar on stderr if that is a terminal, else one that shows nothing. total is -1 when it is not known.
-func (a *app) progress(total int64, what string, more ...progressbar.Option) *progressbar.ProgressBar {
-	out := a.errs
-	if !isTerminal(a.errs) {
+// newProgressBar returns a bar on stderr if that is a terminal, else one that shows nothing. total is -1 when it is not known.
+func (a *app) newProgressBar(total int64, description string, options ...progressbar.Option) *progressbar.ProgressBar {
+	out := a.stderr
+	if !isTerminal(a.stderr) {
 		out = &bytes.Buffer{}
 	}
 	return progressbar.NewOptions64(total, append([]progressbar.Option{
 		progressbar.OptionSetWriter(out),
-		progressbar.OptionSetVisibility(isTerminal(a.errs)),
-		progressbar.OptionSetDescription(what),
+		progressbar.OptionSetVisibility(isTerminal(a.stderr)),
+		progressbar.OptionSetDescription(description),
 		progressbar.OptionThrottle(100 * time.Millisecond),
 		progressbar.OptionClearOnFinish(),
 		progressbar.OptionEnableColorCodes(false),
-	}, more...)...)
+	}, options...)...)
 }

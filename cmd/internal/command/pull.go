@@ -32,10 +32,10 @@ If no job arrives within --wait, the command prints nothing and exits with 0.`,
 	}
 	r := client.PullRequest{}
 	limit := addNumberFlag(command, "max", 1, math.MaxInt, "maximum number of jobs")
-	addSpanFlag(command, &r.Wait, "wait", 0, "how long to wait for the first job, at most 5m")
-	addSpanFlag(command, &r.Lease, "lease", 0, "how long you have to acknowledge or fail each job (default: the capsule's lease setting)")
+	addDurationFlag(command, &r.Wait, "wait", 0, "how long to wait for the first job, at most 5m")
+	addDurationFlag(command, &r.Lease, "lease", 0, "how long you have to acknowledge or fail each job (default: the capsule's lease setting)")
 	ack := command.Flags().Bool("ack", false, "acknowledge the jobs after printing them")
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		r.Capsule, r.Max = args[0], *limit
 		return a.pull(ctx, c, r, *ack)
 	})
@@ -53,9 +53,9 @@ func (a *app) pull(ctx context.Context, c *client.Client, r client.PullRequest, 
 	for i := range got.Deliveries {
 		d := &got.Deliveries[i]
 		token := d.Token
-		asText(d)
+		setTextPayload(d)
 		if failed == nil {
-			failed = writeLine(a.out, d)
+			failed = writeJSONLine(a.stdout, d)
 		}
 		s := api.Settlement{Token: token, Result: api.Ack}
 		if failed != nil {
@@ -74,15 +74,15 @@ func (a *app) pull(ctx context.Context, c *client.Client, r client.PullRequest, 
 	}
 	for i, result := range results {
 		if result.Status != api.StatusOK {
-			a.complainf("seq %d was printed, but not acknowledged: %s", got.Deliveries[i].Seq, result.Status)
+			a.warnf("seq %d was printed, but not acknowledged: %s", got.Deliveries[i].Seq, result.Status)
 			failed = errReported
 		}
 	}
 	return failed
 }
 
-// asText moves the payload to where NDJSON has it.
-func asText(d *api.Delivery) {
+// setTextPayload moves the payload to where NDJSON has it.
+func setTextPayload(d *api.Delivery) {
 	payload := d.Payload()
 	if utf8.Valid(payload) {
 		text := string(payload)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// purgePiece is how many messages one call removes, so that progress can be shown and Ctrl-C ends it soon.
-	purgePiece = 2000
+	// purgeBatchSize is how many messages one call removes, so that progress can be shown and Ctrl-C ends it soon.
+	purgeBatchSize = 2000
 	// purgeTimeout bounds one call.
 	purgeTimeout = 2 * time.Minute
 )
@@ -40,20 +40,20 @@ published after the purge starts are not deleted either.`,
 	socket, output, key := a.addAdminFlag(command), addOutputFlag(command, "table", "json"), addKeyFlag(command)
 	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; the command never asks if stdin is not a terminal")
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		waiting, err := countWaiting(ctx, c, args[0], key())
 		if err != nil {
 			return err
 		}
-		if !*yes && isTerminal(a.in) && !confirm(a.in, a.errs, purgeQuestion(args[0], key(), waiting)) {
+		if !*yes && isTerminal(a.stdin) && !confirm(a.stdin, a.stderr, purgeQuestion(args[0], key(), waiting)) {
 			return errNotConfirmed
 		}
-		sum, err := a.purgeAll(ctx, c, client.PurgeRequest{Queue: args[0], Key: key(), Max: purgePiece}, waiting)
+		sum, err := a.purgeAll(ctx, c, client.PurgeRequest{Queue: args[0], Key: key(), Max: purgeBatchSize}, waiting)
 		if err != nil {
 			return err
 		}
-		return show(a, output, sum, func(w io.Writer, p *api.Purged) {
-			fmt.Fprintf(w, "%s: %s removed\n", controlName(p.Queue, p.Key), count(p.Removed, "job"))
+		return printResult(a, output, sum, func(w io.Writer, p *api.Purged) {
+			fmt.Fprintf(w, "%s: %s removed\n", describeTarget(p.Queue, p.Key), countOf(p.Removed, "job"))
 		})
 	})
 	return command
@@ -61,7 +61,7 @@ published after the purge starts are not deleted either.`,
 
 // countWaiting is how many messages a purge has before it; -1 is not known.
 func countWaiting(ctx context.Context, c *client.Client, queue string, key *string) (int64, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()
 	q, err := c.Queue(ctx, queue, 1000)
 	if err != nil {
@@ -84,9 +84,9 @@ func countWaiting(ctx context.Context, c *client.Client, queue string, key *stri
 func purgeQuestion(queue string, key *string, waiting int64) string {
 	what := "all waiting jobs"
 	if waiting >= 0 {
-		what = "the " + count(int(waiting), "waiting job")
+		what = "the " + countOf(int(waiting), "waiting job")
 	}
-	return fmt.Sprintf("Remove %s of %s permanently?", what, controlName(queue, key))
+	return fmt.Sprintf("Remove %s of %s permanently?", what, describeTarget(queue, key))
 }
 
 // confirm asks a question on out and reads the answer; all but yes is no.
@@ -102,16 +102,16 @@ func confirm(in io.Reader, out io.Writer, question string) bool {
 
 // purgeAll removes piece by piece.
 func (a *app) purgeAll(ctx context.Context, c *client.Client, r client.PurgeRequest, waiting int64) (*api.Purged, error) {
-	bar := a.progress(waiting, "removing")
+	bar := a.newProgressBar(waiting, "removing")
 	defer func() { _ = bar.Finish() }()
 	sum := &api.Purged{Queue: r.Queue, Key: r.Key}
 	for {
-		piece, cancel := context.WithTimeoutCause(ctx, purgeTimeout, errSlow)
-		got, err := c.Purge(piece, r)
+		callCtx, cancel := context.WithTimeoutCause(ctx, purgeTimeout, errAgentTimeout)
+		got, err := c.Purge(callCtx, r)
 		cancel()
 		if err != nil {
 			if sum.Removed > 0 {
-				err = fmt.Errorf("%w; %s removed before the error", err, count(sum.Removed, "job"))
+				err = fmt.Errorf("%w; %s removed before the error", err, countOf(sum.Removed, "job"))
 			}
 			return nil, err
 		}

@@ -25,7 +25,7 @@ func (a *app) queuesCommand() *cobra.Command {
 	}
 	socket := a.addSocketFlag(command)
 	keys := addNumberFlag(command, "keys", 10, math.MaxInt, "how many tenants to show, starting with those that have the most jobs")
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (any, error) {
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (any, error) {
 		switch {
 		case len(args) == 1:
 			return c.Queue(ctx, args[0], *keys)
@@ -54,7 +54,7 @@ func printQueues(w io.Writer, list *api.QueueList) {
 			t.row(name, q.Levels, "?", "?", "?", "?", "?")
 			continue
 		}
-		t.row(name, q.Levels, q.Waiting, q.InFlight, q.Delayed, q.Dead, sizeOf(q.Bytes))
+		t.row(name, q.Levels, q.Waiting, q.InFlight, q.Delayed, q.Dead, formatSize(q.Bytes))
 	}
 	t.flush()
 	for _, q := range list.Queues {
@@ -72,13 +72,13 @@ func printQueues(w io.Writer, list *api.QueueList) {
 
 func printQueue(w io.Writer, q *api.QueueStatus) {
 	fmt.Fprintf(w, "queue %s: %d waiting, %d in flight, %d delayed, %d dead, %s",
-		printable(q.Name), q.Waiting, q.InFlight, q.Delayed, q.Dead, sizeOf(q.Bytes))
+		printable(q.Name), q.Waiting, q.InFlight, q.Delayed, q.Dead, formatSize(q.Bytes))
 	if q.Waiting > 0 {
-		fmt.Fprintf(w, ", the oldest has waited %s", seconds(q.OldestAgeSeconds))
+		fmt.Fprintf(w, ", the oldest has waited %s", formatSeconds(q.OldestAgeSeconds))
 	}
 	fmt.Fprintln(w)
 	if p := q.Controls.Paused; p != nil {
-		fmt.Fprintf(w, "paused: no jobs are delivered%s\n", saidBy(*p))
+		fmt.Fprintf(w, "paused: no jobs are delivered%s\n", formatSetBy(*p))
 	}
 	for _, h := range q.HeldBack {
 		fmt.Fprintln(w, printable(h.Says))
@@ -97,7 +97,7 @@ func printQueue(w io.Writer, q *api.QueueStatus) {
 	for _, l := range q.LevelStats {
 		oldest := "-"
 		if l.Waiting > 0 {
-			oldest = seconds(l.OldestAgeSeconds)
+			oldest = formatSeconds(l.OldestAgeSeconds)
 		}
 		t.row(l.Priority, l.Name, l.Waiting, l.InFlight, l.Delayed, oldest)
 	}
@@ -122,7 +122,7 @@ func printKeys(w io.Writer, q *api.QueueStatus) {
 	}
 	t.flush()
 	if more := q.KeysTotal - len(q.Keys); more > 0 {
-		fmt.Fprintf(w, "and %d more of %s\n", more, count(q.KeysTotal, "tenant"))
+		fmt.Fprintf(w, "and %d more of %s\n", more, countOf(q.KeysTotal, "tenant"))
 	}
 }
 
@@ -153,10 +153,10 @@ func printKeyControls(w io.Writer, q *api.QueueStatus) {
 	fmt.Fprintln(w)
 	t := newTable(w, "SET BY OPERATORS", "TENANT", "")
 	for i := range paused[:min(len(paused), maxControls)] {
-		t.row("paused", keyName(paused[i].Key), strings.TrimPrefix(saidBy(paused[i].Said), ", "))
+		t.row("paused", keyName(paused[i].Key), strings.TrimPrefix(formatSetBy(paused[i].Said), ", "))
 	}
 	for i := range weights[:min(len(weights), maxControls)] {
-		t.row(fmt.Sprint("weight ", weights[i].Weight), keyName(weights[i].Key), strings.TrimPrefix(saidBy(weights[i].Said), ", "))
+		t.row(fmt.Sprint("weight ", weights[i].Weight), keyName(weights[i].Key), strings.TrimPrefix(formatSetBy(weights[i].Said), ", "))
 	}
 	t.flush()
 	if more := max(len(paused)-maxControls, 0) + max(len(weights)-maxControls, 0); more > 0 {
@@ -164,8 +164,8 @@ func printKeyControls(w io.Writer, q *api.QueueStatus) {
 	}
 }
 
-// saidBy says through which agent an operator set something, and when.
-func saidBy(s api.Said) string {
+// formatSetBy says through which agent an operator set something, and when.
+func formatSetBy(s api.Said) string {
 	if s.Agent == "" {
 		return ""
 	}

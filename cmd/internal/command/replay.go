@@ -69,8 +69,8 @@ func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
 	flags.StringVar(&f.End, "end", "", "the `column` with the time at which a job ended")
 	flags.StringVar(&f.Decimal, "decimal", "", "the decimal `mark` in ambiguous numbers: point or comma")
 	flags.StringVar(&f.Dates, "dates", "", "the `order` of day and month in ambiguous dates such as 01/02/2026: dmy or mdy")
-	flags.Func("duration-unit", "the `unit` of durations that are plain numbers, such as ms (default: the unit in the column's name, or s)", unitInto(&f.DurationUnit))
-	flags.Func("time-unit", "the `unit` of timestamps that are plain numbers; use d for spreadsheet dates, which count days", unitInto(&f.TimeUnit))
+	flags.Func("duration-unit", "the `unit` of durations that are plain numbers, such as ms (default: the unit in the column's name, or s)", setUnit(&f.DurationUnit))
+	flags.Func("time-unit", "the `unit` of timestamps that are plain numbers; use d for spreadsheet dates, which count days", setUnit(&f.TimeUnit))
 	most := addNumberFlag(command, "max-jobs", replay.DefaultMaxJobs, math.MaxInt32, "maximum number of jobs in FILE; a million jobs need up to 80 MiB of memory")
 	return func() (replay.Format, error) {
 		f.MaxJobs = *most
@@ -85,7 +85,7 @@ func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
 	}
 }
 
-func unitInto(unit *time.Duration) func(string) error {
+func setUnit(unit *time.Duration) func(string) error {
 	return func(name string) (err error) {
 		if *unit, err = parse.Duration("1" + name); err != nil || strings.ContainsAny(name, "0123456789.") {
 			return errors.New("use ns, us, ms, s, m, h or d")
@@ -107,7 +107,7 @@ func (a *app) replay(path string, f replay.Format, o replay.Options) error {
 		return err
 	}
 	for _, note := range trace.Notes {
-		fmt.Fprintln(a.errs, "replay:", note)
+		fmt.Fprintln(a.stderr, "replay:", note)
 	}
 	report := fmt.Sprintf("%d jobs of %d tenants on %d slots\nORDER    MISPLACED    WAIT P50    WAIT P99\n", len(trace.Jobs), trace.Tenants, o.Slots)
 	for _, mode := range []struct {
@@ -125,6 +125,6 @@ func (a *app) replay(path string, f replay.Format, o replay.Options) error {
 		}
 		report += fmt.Sprintf("%-8s %7.1f %% %9.2f s %9.2f s\n", mode.name, 100*r.Misplaced, r.P50.Seconds(), r.P99.Seconds())
 	}
-	fmt.Fprint(a.out, report)
+	fmt.Fprint(a.stdout, report)
 	return nil
 }

@@ -48,23 +48,23 @@ func (a *app) schedulesListCommand() *cobra.Command {
 	after := command.Flags().String("after", "", "show the next page; pass the cursor that was printed with the previous page")
 	failing := command.Flags().Bool("failing", false, "only schedules whose latest job could not be published")
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
-		list, err := gatherSchedules(ctx, c, args[0], api.ScheduleQuery{Key: key(), Max: *most, After: *after}, *failing)
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
+		list, err := fetchSchedules(ctx, c, args[0], api.ScheduleQuery{Key: key(), Max: *most, After: *after}, *failing)
 		if err != nil {
 			return err
 		}
-		return show(a, output, list, printScheduleList)
+		return printResult(a, output, list, printScheduleList)
 	})
 	return command
 }
 
-// gatherSchedules reads pages until it has q.Max schedules, or there are no more.
-func gatherSchedules(ctx context.Context, c *client.Client, queue string, q api.ScheduleQuery, onlyFailing bool) (*api.ScheduleList, error) {
+// fetchSchedules reads pages until it has q.Max schedules, or there are no more.
+func fetchSchedules(ctx context.Context, c *client.Client, queue string, q api.ScheduleQuery, onlyFailing bool) (*api.ScheduleList, error) {
 	all := &api.ScheduleList{Schedules: []api.Schedule{}}
 	for most := q.Max; ; q.After = all.Next {
 		q.Max = min(most-len(all.Schedules), api.MaxSchedulesPage)
-		asking, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
-		page, err := c.Schedules(asking, queue, q)
+		callCtx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
+		page, err := c.Schedules(callCtx, queue, q)
 		cancel()
 		if err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func printScheduleList(w io.Writer, list *api.ScheduleList) {
 	t := newTable(w, "TENANT", "NAME", "WHEN", "FROM", "NEXT", "LAST", "ERROR")
 	for i := range list.Schedules {
 		s := &list.Schedules[i]
-		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, tickTime(s.NextAt), tickTime(s.LastAt), summaryLine(s.LastError))
+		t.row(keyName(s.Key), s.Name, scheduleTimes(s), s.From, formatTick(s.NextAt), formatTick(s.LastAt), firstLine(s.LastError))
 	}
 	t.flush()
 	if list.Next != "" {
@@ -95,7 +95,7 @@ func scheduleTimes(s *api.Schedule) string {
 	return strings.TrimSpace(s.Cron + " " + s.Timezone)
 }
 
-func tickTime(t *time.Time) string {
+func formatTick(t *time.Time) string {
 	if t == nil {
 		return "-"
 	}
@@ -110,7 +110,7 @@ func (a *app) schedulesShowCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 	}
 	key := command.Flags().String("key", "", "the schedule's tenant")
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.Schedule, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.Schedule, error) {
 		return c.FindSchedule(ctx, args[0], args[1], *key)
 	}, printSchedule)
 	return command
@@ -126,8 +126,8 @@ func printSchedule(w io.Writer, s *api.Schedule) {
 	line("tenant", s.Key)
 	line("when", scheduleTimes(s))
 	line("from", s.From)
-	line("next", tickTime(s.NextAt))
-	line("last", tickTime(s.LastAt))
+	line("next", formatTick(s.NextAt))
+	line("last", formatTick(s.LastAt))
 	line("error", s.LastError)
 	line("dedup", string(s.Dedup))
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
@@ -162,17 +162,17 @@ changed, the next jobs are still published at their original times.`,
 	flags.Lookup("ttl").Usage = "each job expires this long after its scheduled time"
 	flags.StringVar(&when.Cron, "cron", "", "a cron expression: minute, hour, day of the month, month, day of the week")
 	flags.StringVar(&when.Timezone, "timezone", "", "the time zone of --cron, such as Europe/Berlin (default UTC)")
-	addSpanFlag(command, &when.Every, "every", time.Second, "the interval between jobs, as an alternative to --cron")
+	addDurationFlag(command, &when.Every, "every", time.Second, "the interval between jobs, as an alternative to --cron")
 	command.MarkFlagsOneRequired("cron", "every")
 	command.MarkFlagsMutuallyExclusive("cron", "every")
 	command.MarkFlagsMutuallyExclusive("timezone", "every")
 	output := addOutputFlag(command, "table", "json")
-	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		m, err := a.readMessage(f, append(args[2:], "")[:1])
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+		ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 		defer cancel()
 		s, err := c.Schedule(ctx, args[0], args[1], when, m)
 		if err != nil {
@@ -181,11 +181,11 @@ changed, the next jobs are still published at their original times.`,
 		ofCron, ofZone := config.Schedule{Cron: when.Cron, Timezone: when.Timezone}.Warnings()
 		for _, warning := range []string{ofCron, ofZone} {
 			if warning != "" {
-				a.complainf("warning: %s", warning)
+				a.warnf("warning: %s", warning)
 			}
 		}
-		return show(a, output, s, func(w io.Writer, s *api.Schedule) {
-			fmt.Fprintf(w, "schedule %s is set; its next tick is at %s\n", printable(s.Name), tickTime(s.NextAt))
+		return printResult(a, output, s, func(w io.Writer, s *api.Schedule) {
+			fmt.Fprintf(w, "schedule %s is set; its next tick is at %s\n", printable(s.Name), formatTick(s.NextAt))
 		})
 	})
 	return command
@@ -205,7 +205,7 @@ func (a *app) schedulesDeleteCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 	}
 	key := command.Flags().String("key", "", "the schedule's tenant")
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (deletedSchedule, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (deletedSchedule, error) {
 		found, err := c.Unschedule(ctx, args[0], args[1], *key)
 		if !found {
 			err = cmp.Or(err, error(&api.Error{Code: api.CodeUnknownSchedule, Message: fmt.Sprintf(

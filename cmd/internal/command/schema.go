@@ -24,7 +24,7 @@ markdown, print a reference of all settings.`,
 		if output.value == "markdown" {
 			text = string(config.ReferencePage())
 		}
-		_, err := io.WriteString(a.out, text)
+		_, err := io.WriteString(a.stdout, text)
 		return err
 	}
 	return command

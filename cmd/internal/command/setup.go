@@ -30,7 +30,7 @@ can read from them. The command never empties an existing stream.`,
 	path := command.Flags().String("config", "", "path of the configuration file")
 	recreate := command.Flags().StringSlice("recreate", nil, "create a new stream for this `QUEUE`, even if its lost stream held unfinished jobs; can be repeated")
 	timeout := time.Minute
-	addSpanFlag(command, &timeout, "timeout", time.Millisecond, "time limit for the setup")
+	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "time limit for the setup")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		cfg, err := a.loadConfig(*path)
 		if err != nil {
@@ -49,7 +49,7 @@ can read from them. The command never empties an existing stream.`,
 		if err := a.agents.setup(ctx, cfg, a.logger(cfg.Log), *recreate); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.out, "%s: %s set up\n", *path, count(len(cfg.Queues), "queue"))
+		_, err = fmt.Fprintf(a.stdout, "%s: %s set up\n", *path, countOf(len(cfg.Queues), "queue"))
 		return err
 	}
 	return command

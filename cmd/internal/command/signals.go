@@ -53,21 +53,21 @@ func (a *app) untilSignal(ctx context.Context) (_ context.Context, stop func()) 
 	}
 }
 
-// echo is how soon after a request to end another one is taken for the same. timeout(1), and whoever else signals a process and
+// duplicateSignalWindow is how soon after a request to end another one is taken for the same. timeout(1), and whoever else signals a process and
 // then its group, says everything twice.
-const echo = 50 * time.Millisecond
+const duplicateSignalWindow = 50 * time.Millisecond
 
-// echoes recognizes a repeated stop signal.
-type echoes struct {
+// signalDebouncer recognizes a repeated stop signal.
+type signalDebouncer struct {
 	last   time.Time     // the last request
 	window time.Duration // 0 is echo
 }
 
-// is reports whether a request is the echo of the last one.
-func (e *echoes) is(now time.Time) bool {
-	again := !e.last.IsZero() && now.Sub(e.last) < cmp.Or(e.window, echo)
-	if !again {
-		e.last = now
+// isDuplicate reports whether a request is the echo of the last one.
+func (d *signalDebouncer) isDuplicate(now time.Time) bool {
+	duplicate := !d.last.IsZero() && now.Sub(d.last) < cmp.Or(d.window, duplicateSignalWindow)
+	if !duplicate {
+		d.last = now
 	}
-	return again
+	return duplicate
 }

@@ -26,10 +26,10 @@ all tenants are postponed.`,
 	}
 	var delay time.Duration
 	s := api.Settlement{Result: api.Snooze}
-	addSpanFlag(command, &delay, "delay", 0, "how long the job waits")
+	addDurationFlag(command, &delay, "delay", 0, "how long the job waits")
 	command.Flags().StringVar(&s.Scope, "scope", api.ScopeJob, "what to snooze: job, key (the job's whole tenant) or queue")
 	command.Flags().StringVar(&s.Reason, "reason", "", "the reason for the snooze")
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if !command.Flags().Changed("delay") {
 			return usagef("give the length of the snooze, for example --delay 30s")
 		}

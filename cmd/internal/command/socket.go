@@ -15,11 +15,11 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// socket returns the path of an agent's socket; "" lets the client look for it whenever it connects. A bad address is a usage error.
-type socket func() (path string, err error)
+// socketResolver returns the path of an agent's socket; "" lets the client look for it whenever it connects. A bad address is a usage error.
+type socketResolver func() (path string, err error)
 
 // addSocketFlag adds the choice of the app socket: --socket, else FAIRLEAD_SOCKET, else the default path, else a dev agent.
-func (a *app) addSocketFlag(command *cobra.Command) socket {
+func (a *app) addSocketFlag(command *cobra.Command) socketResolver {
 	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+", else the socket of your \"fairlead run --dev\" agent)")
 	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", "") }
 }
@@ -30,19 +30,19 @@ func defaultSocketMissing() bool {
 }
 
 // addAdminFlag adds the choice of the admin socket: --admin-socket, else FAIRLEAD_ADMIN_SOCKET, else admin.sock in the same folder as the agent's main socket.
-func (a *app) addAdminFlag(command *cobra.Command) socket {
-	beside := a.addSocketFlag(command)
+func (a *app) addAdminFlag(command *cobra.Command) socketResolver {
+	appSocket := a.addSocketFlag(command)
 	address := command.Flags().String("admin-socket", "", "admin socket of the agent (default: $FAIRLEAD_ADMIN_SOCKET, else admin.sock in the same folder as the agent's main socket)")
 	return func() (string, error) {
 		if path, err := a.socketPath(*address, "FAIRLEAD_ADMIN_SOCKET", ""); path != "" || err != nil {
 			return path, err
 		}
-		path, err := beside()
+		path, err := appSocket()
 		path = client.New(path).Socket()
 		admin := filepath.Join(filepath.Dir(path), "admin.sock")
 		if _, missing := os.Stat(admin); err == nil && errors.Is(missing, fs.ErrNotExist) {
 			if _, err := os.Stat(path); err == nil {
-				return "", unavailable(fmt.Errorf("there is no admin socket next to %s: give the admin socket's path with --admin-socket or FAIRLEAD_ADMIN_SOCKET", path))
+				return "", unavailableError(fmt.Errorf("there is no admin socket next to %s: give the admin socket's path with --admin-socket or FAIRLEAD_ADMIN_SOCKET", path))
 			}
 		}
 		return admin, err
@@ -64,8 +64,8 @@ func (a *app) socketPath(address, variable, fallback string) (string, error) {
 	return path, nil
 }
 
-// talk returns the code of a command that talks with an agent.
-func (s socket) talk(body func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+// withClient returns the code of a command that talks with an agent.
+func (s socketResolver) withClient(body func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		path, err := s()
 		if err != nil {
@@ -77,30 +77,30 @@ func (s socket) talk(body func(ctx context.Context, c *client.Client, args []str
 	}
 }
 
-// answerTime is how long an agent may take for what any agent answers in a moment, so that no script hangs on one that is stopped.
-const answerTime = 30 * time.Second
+// requestTimeout is how long an agent may take for what any agent answers in a moment, so that no script hangs on one that is stopped.
+const requestTimeout = 30 * time.Second
 
-var errSlow = unavailable(errors.New("the agent does not answer"))
+var errAgentTimeout = unavailableError(errors.New("the agent does not answer"))
 
-// ask makes command put one question to an agent, and print the answer: by people, or as JSON.
-func ask[T any](a *app, command *cobra.Command, s socket, question func(ctx context.Context, c *client.Client, args []string) (T, error), people func(io.Writer, T)) {
+// setQuery makes command put one question to an agent, and print the answer: by people, or as JSON.
+func setQuery[T any](a *app, command *cobra.Command, s socketResolver, query func(ctx context.Context, c *client.Client, args []string) (T, error), printText func(io.Writer, T)) {
 	output := addOutputFlag(command, "table", "json")
-	command.RunE = s.talk(func(ctx context.Context, c *client.Client, args []string) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+	command.RunE = s.withClient(func(ctx context.Context, c *client.Client, args []string) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 		defer cancel()
-		answer, err := question(ctx, c, args)
+		result, err := query(ctx, c, args)
 		if err != nil {
 			return err
 		}
-		return show(a, output, answer, people)
+		return printResult(a, output, result, printText)
 	})
 }
 
 // completeQueue completes the first argument with the names of the agent's queues.
-func completeQueue(s socket) cobra.CompletionFunc {
+func completeQueue(s socketResolver) cobra.CompletionFunc {
 	return func(command *cobra.Command, args []string, _ string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
 		if len(args) == 0 {
-			_ = s.talk(func(ctx context.Context, c *client.Client, _ []string) error {
+			_ = s.withClient(func(ctx context.Context, c *client.Client, _ []string) error {
 				ctx, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
 				list, err := c.Queues(ctx)

@@ -35,7 +35,7 @@ func TestEveryFlagTakesTheDocumentedSpellings(t *testing.T) {
 			visit(child)
 		}
 	}
-	visit(newShell(t, nil).app.root())
+	visit(newShell(t, nil).app.rootCommand())
 	if checked < 50 {
 		t.Errorf("only %d flags were checked", checked)
 	}
@@ -48,7 +48,7 @@ func TestFlagsHoldTheValuesThatWereSpelled(t *testing.T) {
 		{"run", "dev", "on", "true"},
 		{"run", "dev", "No", "false"},
 	} {
-		command, _, _ := newShell(t, nil).app.root().Find([]string{c.command})
+		command, _, _ := newShell(t, nil).app.rootCommand().Find([]string{c.command})
 		err := command.Flags().Set(c.flag, c.text)
 		if got := command.Flags().Lookup(c.flag).Value.String(); err != nil || got != c.want {
 			t.Errorf("%s --%s=%s is %s, want %s (%v)", c.command, c.flag, c.text, got, c.want, err)

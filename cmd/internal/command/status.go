@@ -22,24 +22,24 @@ func (a *app) statusCommand() *cobra.Command {
   fairlead status -o json | jq .broker.connected`,
 		Args: cobra.NoArgs,
 	}
-	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (advisedStatus, error) {
+	setQuery(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (statusWithAdvice, error) {
 		s, err := c.Status(ctx)
 		if err != nil || !s.Broker.Connected || command.Flag("output").Value.String() == "json" {
-			return advisedStatus{AgentStatus: s}, err
+			return statusWithAdvice{AgentStatus: s}, err
 		}
-		return advisedStatus{s, adviceOfQueues(ctx, c)}, nil
+		return statusWithAdvice{s, fetchQueueAdvice(ctx, c)}, nil
 	}, printStatus)
 	return command
 }
 
-// advisedStatus is an agent's status with its queues' advice, which JSON leaves out.
-type advisedStatus struct {
+// statusWithAdvice is an agent's status with its queues' advice, which JSON leaves out.
+type statusWithAdvice struct {
 	*api.AgentStatus
 	advice []string
 }
 
-// adviceOfQueues returns none if the leaders do not answer at once: the status matters most when they cannot.
-func adviceOfQueues(ctx context.Context, c *client.Client) (advice []string) {
+// fetchQueueAdvice returns none if the leaders do not answer at once: the status matters most when they cannot.
+func fetchQueueAdvice(ctx context.Context, c *client.Client) (advice []string) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	list, err := c.Queues(ctx)
@@ -54,11 +54,11 @@ func adviceOfQueues(ctx context.Context, c *client.Client) (advice []string) {
 	return advice
 }
 
-func printStatus(w io.Writer, s advisedStatus) {
-	t := newTable(w, "agent", fmt.Sprintf("%s, %s, up %s, version %s, pid %d", s.Agent, s.State, seconds(s.UptimeSeconds), s.Version, s.PID))
+func printStatus(w io.Writer, s statusWithAdvice) {
+	t := newTable(w, "agent", fmt.Sprintf("%s, %s, up %s, version %s, pid %d", s.Agent, s.State, formatSeconds(s.UptimeSeconds), s.Version, s.PID))
 	t.row("broker", brokerLine(&s.Broker))
 	for _, d := range s.Durability {
-		t.row("store", count(len(d.Queues), "queue")+" ("+someOf(d.Queues)+"): "+d.Says)
+		t.row("store", countOf(len(d.Queues), "queue")+" ("+joinFirstFew(d.Queues)+"): "+d.Says)
 	}
 	for i := range s.Subscriptions {
 		t.row("events", s.Subscriptions[i].Queue+": "+subscriptionLine(&s.Subscriptions[i]))
@@ -77,7 +77,7 @@ func printStatus(w io.Writer, s advisedStatus) {
 		t.row(c.Name, c.Concurrency, c.InFlight, c.Credit, c.Delivered, c.Takes, c.EmptyTakes, capsuleQueues(c.Queues))
 	}
 	t.flush()
-	printReasons(w, s.Capsules)
+	printIdleReasons(w, s.Capsules)
 	printLeaders(w, s.Capsules)
 	if len(s.Peers) == 0 {
 		return
@@ -91,8 +91,8 @@ func printStatus(w io.Writer, s advisedStatus) {
 	t.flush()
 }
 
-// someOf lists the first few names.
-func someOf(names []string) string {
+// joinFirstFew lists the first few names.
+func joinFirstFew(names []string) string {
 	const most = 5
 	if len(names) > most {
 		return strings.Join(names[:most], ", ") + ", …"
@@ -134,7 +134,7 @@ func capsuleQueues(queues []api.CapsuleQueue) string {
 			notes = append(notes, "paused")
 		}
 		if q.PausedKeys > 0 {
-			notes = append(notes, count(q.PausedKeys, "tenant")+" paused")
+			notes = append(notes, countOf(q.PausedKeys, "tenant")+" paused")
 		}
 		if q.BacksOff {
 			notes = append(notes, "backs off")
@@ -162,7 +162,7 @@ func leaseNote(q *api.CapsuleQueue) string {
 	if q.Lease != api.LeaseHolder && q.Lease != api.LeaseHandingOver {
 		return strings.ReplaceAll(q.Lease, "_", " ")
 	}
-	return fmt.Sprintf("%s, fence %d, for %s", strings.ReplaceAll(q.Lease, "_", " "), q.Fence, seconds(q.LeaseAgeSeconds))
+	return fmt.Sprintf("%s, fence %d, for %s", strings.ReplaceAll(q.Lease, "_", " "), q.Fence, formatSeconds(q.LeaseAgeSeconds))
 }
 
 // printLeaders says which agent decides for each queue.
@@ -181,8 +181,8 @@ func printLeaders(w io.Writer, capsules []api.CapsuleStatus) {
 	t.flush()
 }
 
-// printReasons says, a line each, why capsules do not work on queues.
-func printReasons(w io.Writer, capsules []api.CapsuleStatus) {
+// printIdleReasons says, a line each, why capsules do not work on queues.
+func printIdleReasons(w io.Writer, capsules []api.CapsuleStatus) {
 	var lines [][]any
 	for _, c := range capsules {
 		for _, q := range c.Queues {

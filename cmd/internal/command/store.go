@@ -112,7 +112,7 @@ func (a *app) repairStreams(streams []store.Stream) error {
 			if kept != "" {
 				kept = "; the original is kept as " + kept
 			}
-			fmt.Fprintf(a.out, "repaired %s%s\n", d.File, kept)
+			fmt.Fprintf(a.stdout, "repaired %s%s\n", d.File, kept)
 			return nil
 		})
 		if err != nil {
@@ -145,7 +145,7 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 	for _, s := range streams {
 		blocks += len(s.Blocks)
 	}
-	bar := a.progress(int64(blocks), "checking")
+	bar := a.newProgressBar(int64(blocks), "checking")
 	advance := func() {
 		checked++
 		_ = bar.Add(1)
@@ -153,12 +153,12 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 	for i := range streams {
 		s := &streams[i]
 		if s.Encrypted {
-			fmt.Fprintf(a.out, "%s is encrypted, and cannot be checked\n", s.Name)
+			fmt.Fprintf(a.stdout, "%s is encrypted, and cannot be checked\n", s.Name)
 		}
 		err := visitDamage(s, advance, func(d *store.Damage) error {
 			_ = bar.Clear()
 			if d.Kind == store.Doubtful {
-				fmt.Fprintf(a.out, "%s has no messages in %s. That is normal if the server was killed, so it does not count as damage\n", s.Name, d.File)
+				fmt.Fprintf(a.stdout, "%s has no messages in %s. That is normal if the server was killed, so it does not count as damage\n", s.Name, d.File)
 				return nil
 			}
 			damaged++
@@ -170,7 +170,7 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 		}
 	}
 	_ = bar.Finish()
-	fmt.Fprintf(a.out, "%s checked, %d damaged\n", count(checked, "block"), damaged)
+	fmt.Fprintf(a.stdout, "%s checked, %d damaged\n", countOf(checked, "block"), damaged)
 	return damaged, nil
 }
 
@@ -209,16 +209,16 @@ var damageTexts = map[store.Kind]string{
 }
 
 func (a *app) printDamage(stream string, d *store.Damage) {
-	fmt.Fprintf(a.out, "%s is damaged in %s\n", stream, d.File)
+	fmt.Fprintf(a.stdout, "%s is damaged in %s\n", stream, d.File)
 	if text, wholeFile := damageTexts[d.Kind]; wholeFile {
 		if d.Messages > 0 {
-			text += "; the server last counted " + count(int(d.Messages), "message") + " in it"
+			text += "; the server last counted " + countOf(int(d.Messages), "message") + " in it"
 		}
-		fmt.Fprintln(a.out, " ", text)
+		fmt.Fprintln(a.stdout, " ", text)
 		return
 	}
 	if len(d.Gaps) == 0 {
-		fmt.Fprintln(a.out, "  the server cannot decompress the block, but all its messages can be recovered")
+		fmt.Fprintln(a.stdout, "  the server cannot decompress the block, but all its messages can be recovered")
 	}
 	place := func(seq uint64, end string) string {
 		if seq == 0 {
@@ -227,6 +227,6 @@ func (a *app) printDamage(stream string, d *store.Damage) {
 		return fmt.Sprint("sequence ", seq)
 	}
 	for _, gap := range d.Gaps {
-		fmt.Fprintf(a.out, "  %d bytes cannot be read between %s and %s\n", gap.Bytes, place(gap.After, "start"), place(gap.Before, "end"))
+		fmt.Fprintf(a.stdout, "  %d bytes cannot be read between %s and %s\n", gap.Bytes, place(gap.After, "start"), place(gap.Before, "end"))
 	}
 }

@@ -23,8 +23,8 @@ func flagError(command *cobra.Command, err error) error {
 	return usageError(err)
 }
 
-// sayWhat adds the command's usage to an error about its arguments: cobra only counts them.
-func sayWhat(check cobra.PositionalArgs) cobra.PositionalArgs {
+// withUsageHint adds the command's usage to an error about its arguments: cobra only counts them.
+func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
 	if check == nil {
 		return nil
 	}

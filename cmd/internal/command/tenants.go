@@ -25,7 +25,7 @@ cannot start, the output lists every reason, such as a pause or a limit.`,
 	}
 	socket := a.addAdminFlag(command)
 	command.ValidArgsFunction = completeQueue(socket)
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Tenant, error) {
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.Tenant, error) {
 		return c.Tenant(ctx, args[0], args[1])
 	}, printTenant)
 	return command
@@ -88,7 +88,7 @@ restarts, and stays until you remove it with --unset.`,
 	socket := a.addAdminFlag(command)
 	unset := command.Flags().Bool("unset", false, "remove the assignment")
 	command.ValidArgsFunction = completeQueue(socket)
-	ask(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.KeyPlan, error) {
+	setQuery(a, command, socket, func(ctx context.Context, c *client.Client, args []string) (*api.KeyPlan, error) {
 		switch {
 		case *unset && len(args) == 3:
 			return nil, usagef("give a PLAN or --unset, not both")
@@ -100,10 +100,10 @@ restarts, and stays until you remove it with --unset.`,
 		return c.SetPlan(ctx, args[0], args[1], args[2])
 	}, func(w io.Writer, p *api.KeyPlan) {
 		if p.Plan == "" {
-			fmt.Fprintf(w, "%s has no plan\n", controlName(p.Queue, &p.Key))
+			fmt.Fprintf(w, "%s has no plan\n", describeTarget(p.Queue, &p.Key))
 			return
 		}
-		fmt.Fprintf(w, "%s has plan %s, %s\n", controlName(p.Queue, &p.Key), printable(p.Plan), planSource(p))
+		fmt.Fprintf(w, "%s has plan %s, %s\n", describeTarget(p.Queue, &p.Key), printable(p.Plan), planSource(p))
 	})
 	return command
 }
@@ -111,7 +111,7 @@ restarts, and stays until you remove it with --unset.`,
 func planSource(p *api.KeyPlan) string {
 	switch p.From {
 	case api.PlanOverride:
-		return "set by an operator" + saidBy(p.Said)
+		return "set by an operator" + formatSetBy(p.Said)
 	case api.PlanConfig:
 		return "from the queue's configuration"
 	case api.PlanMessages:
@@ -139,7 +139,7 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 	socket, output := a.addAdminFlag(command), addOutputFlag(command, "table", "json")
 	yes := command.Flags().Bool("yes", false, "do not ask for confirmation; required when stdin is not a terminal")
 	command.ValidArgsFunction = completeQueue(socket)
-	command.RunE = socket.talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = socket.withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if !*yes {
 			if err := a.confirmErase(ctx, c, args[0], args[1]); err != nil {
 				return err
@@ -149,8 +149,8 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 		if err != nil {
 			return err
 		}
-		return show(a, output, erased, func(w io.Writer, e *api.Erased) {
-			fmt.Fprintf(w, "%s is erased: %d waiting, %d running, %d dead\n", controlName(e.Queue, &e.Key), e.Waiting, e.Running, e.Dead)
+		return printResult(a, output, erased, func(w io.Writer, e *api.Erased) {
+			fmt.Fprintf(w, "%s is erased: %d waiting, %d running, %d dead\n", describeTarget(e.Queue, &e.Key), e.Waiting, e.Running, e.Dead)
 			if e.Schedules > 0 {
 				fmt.Fprintf(w, "schedules deleted: %d\n", e.Schedules)
 			}
@@ -164,18 +164,18 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 }
 
 func (a *app) confirmErase(ctx context.Context, c *client.Client, queue, key string) error {
-	if !isTerminal(a.in) {
+	if !isTerminal(a.stdin) {
 		return usagef("erasing cannot be undone, and stdin is not a terminal: confirm with --yes")
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()
 	t, err := c.Tenant(ctx, queue, key)
 	if err != nil {
 		return err
 	}
-	jobs := count(int(t.Waiting+t.InFlight+t.Retrying+t.Delayed), "unfinished job")
-	question := fmt.Sprintf("Permanently erase %s, with %s, %s and its history?", controlName(queue, &key), jobs, count(int(t.Dead), "dead letter"))
-	if !confirm(a.in, a.errs, question) {
+	jobs := countOf(int(t.Waiting+t.InFlight+t.Retrying+t.Delayed), "unfinished job")
+	question := fmt.Sprintf("Permanently erase %s, with %s, %s and its history?", describeTarget(queue, &key), jobs, countOf(int(t.Dead), "dead letter"))
+	if !confirm(a.stdin, a.stderr, question) {
 		return errNotConfirmed
 	}
 	return nil

@@ -15,10 +15,10 @@ func TestPlanTenantAndEraseCommands(t *testing.T) {
 	for _, key := range []string{"a/b", "a/b", "other"} {
 		agent.Put(0, key, "m")
 	}
-	s.must(0, "pull", "default")
-	s.must(exitFailure, "plan", "default", "a/b", "gold")
-	s.must(exitUsage, "plan", "default", "a/b", "free", "--unset")
-	s.must(exitUsage, "erase", "default", "a/b")
+	s.mustRun(0, "pull", "default")
+	s.mustRun(exitFailure, "plan", "default", "a/b", "gold")
+	s.mustRun(exitUsage, "plan", "default", "a/b", "free", "--unset")
+	s.mustRun(exitUsage, "erase", "default", "a/b")
 	for _, c := range [][2]string{
 		{"plan default a/b", "tenant a/b of queue default has no plan\n"},
 		{"plan default a/b free", "has plan free, set by an operator, through agent test-1"},
@@ -31,11 +31,11 @@ func TestPlanTenantAndEraseCommands(t *testing.T) {
 		{"plan default a/b", "has no plan"},
 		{"tenant default other", "1 waiting, 0 running"},
 	} {
-		if out := s.must(0, strings.Fields(c[0])...); !strings.Contains(out, c[1]) {
+		if out := s.mustRun(0, strings.Fields(c[0])...); !strings.Contains(out, c[1]) {
 			t.Errorf("%s: %q, want %q in it", c[0], out, c[1])
 		}
 	}
-	if out := s.must(0, "jobs", "default"); strings.Contains(out, "a/b") || !strings.Contains(out, "other") {
+	if out := s.mustRun(0, "jobs", "default"); strings.Contains(out, "a/b") || !strings.Contains(out, "other") {
 		t.Errorf("the jobs after the erasure:\n%s", out)
 	}
 }

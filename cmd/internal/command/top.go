@@ -32,13 +32,13 @@ implied.`,
 	view := addChoiceFlag(command, "view", "", top.Names()...)
 	filter := command.Flags().String("filter", "", "show only rows that contain this text")
 	interval := time.Second
-	addSpanFlag(command, &interval, "interval", 100*time.Millisecond, "time between refreshes, 100ms to 1m; the agent updates its figures at most twice a second")
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, _ []string) error {
+	addDurationFlag(command, &interval, "interval", 100*time.Millisecond, "time between refreshes, 100ms to 1m; the agent updates its figures at most twice a second")
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, _ []string) error {
 		if interval > time.Minute {
 			return usagef("--interval must be from 100ms to 1m")
 		}
 		overview := func(ctx context.Context) (*api.Overview, error) {
-			ctx, cancel := context.WithTimeoutCause(ctx, answerTime, errSlow)
+			ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 			defer cancel()
 			return c.Overview(ctx)
 		}
@@ -48,9 +48,9 @@ implied.`,
 		}
 		ctx, stop := a.untilSignal(ctx)
 		defer stop()
-		if !*once && isTerminal(a.out) {
-			m := top.Model{View: slices.Index(top.Names(), view.value), Filter: *filter, Colour: a.colour(a.out)}
-			return top.Run(ctx, top.Terminal{In: a.in, Out: a.out, Ask: overview, Interval: interval}, m)
+		if !*once && isTerminal(a.stdout) {
+			m := top.Model{View: slices.Index(top.Names(), view.value), Filter: *filter, Colour: a.useColour(a.stdout)}
+			return top.Run(ctx, top.Terminal{In: a.stdin, Out: a.stdout, Ask: overview, Interval: interval}, m)
 		}
 		until := time.Now()
 		if command.Flags().Changed("interval") {
@@ -62,7 +62,7 @@ implied.`,
 		if err != nil {
 			return err
 		}
-		return top.Print(a.out, *filter, o)
+		return top.Print(a.stdout, *filter, o)
 	})
 	return command
 }

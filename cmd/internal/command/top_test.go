@@ -10,14 +10,14 @@ import (
 // Where stdout is no terminal, top prints everything once.
 func TestTopIntoAPipe(t *testing.T) {
 	s := newShell(t, clienttest.New(t))
-	s.must(0, "publish", "default", "--key", "acme", "x")
+	s.mustRun(0, "publish", "default", "--key", "acme", "x")
 	for _, args := range [][]string{{"top"}, {"top", "--once", "--view", "leases"}} {
-		out := s.must(0, args...)
+		out := s.mustRun(0, args...)
 		if strings.Contains(out, "\x1b") || !strings.Contains(out, "agent test-1, active") || !strings.Contains(out, "QUEUE    WAITING") || !strings.Contains(out, "PEER") {
 			t.Errorf("%q prints\n%s", args, out)
 		}
 	}
-	if out := s.must(0, "top", "--filter", "TEST-2"); !strings.Contains(out, "PEER") || strings.Contains(out, "QUEUE    WAITING") {
+	if out := s.mustRun(0, "top", "--filter", "TEST-2"); !strings.Contains(out, "PEER") || strings.Contains(out, "QUEUE    WAITING") {
 		t.Errorf("filtered:\n%s", out)
 	}
 }
@@ -25,7 +25,7 @@ func TestTopIntoAPipe(t *testing.T) {
 func TestTopUsage(t *testing.T) {
 	s := newShell(t, clienttest.New(t))
 	for _, args := range [][]string{{"top", "--view", "nothing"}, {"top", "orders"}} {
-		s.must(exitUsage, args...)
+		s.mustRun(exitUsage, args...)
 	}
-	newShell(t, nil).must(exitUnavailable, "top")
+	newShell(t, nil).mustRun(exitUnavailable, "top")
 }

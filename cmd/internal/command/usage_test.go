@@ -11,16 +11,16 @@ import (
 func TestEveryCommandHasHelpWithExamples(t *testing.T) {
 	s := newShell(t, nil)
 	names := map[string]bool{}
-	for _, command := range s.app.root().Commands() {
+	for _, command := range s.app.rootCommand().Commands() {
 		names[command.Name()] = true
-		out := s.must(0, command.Name(), "--help")
+		out := s.mustRun(0, command.Name(), "--help")
 		if !strings.Contains(out, "Examples:\n  fairlead "+command.Name()) && command.Name() != "completion" && command.Name() != "publish" {
 			t.Errorf("%s: no example of itself in\n%s", command.Name(), out)
 		}
 		if !strings.Contains(out, "fairlead "+command.Name()) || !strings.Contains(out, "Examples:") || command.Short == "" {
 			t.Errorf("%s: no example in\n%s", command.Name(), out)
 		}
-		if s.must(0, "help", command.Name()) != out {
+		if s.mustRun(0, "help", command.Name()) != out {
 			t.Errorf("help %[1]s differs from %[1]s --help", command.Name())
 		}
 	}
@@ -29,7 +29,7 @@ func TestEveryCommandHasHelpWithExamples(t *testing.T) {
 			t.Errorf("there is no command %s", name)
 		}
 	}
-	if out := s.must(0); !strings.Contains(out, "Publish and work:\n  emit ") {
+	if out := s.mustRun(0); !strings.Contains(out, "Publish and work:\n  emit ") {
 		t.Errorf("without arguments:\n%s", out)
 	}
 }
@@ -54,7 +54,7 @@ func TestExamplesParse(t *testing.T) {
 			visit(child)
 		}
 	}
-	visit(s.app.root())
+	visit(s.app.rootCommand())
 }
 
 func checkExample(t *testing.T, s *shell, words []string) {
@@ -62,7 +62,7 @@ func checkExample(t *testing.T, s *shell, words []string) {
 	if len(words) == 0 || strings.HasPrefix(words[0], "-") {
 		return
 	}
-	command, _, err := s.app.root().Find(words[:min(len(words), 2)]) // a command, or one under it
+	command, _, err := s.app.rootCommand().Find(words[:min(len(words), 2)]) // a command, or one under it
 	if err != nil || command.Name() == "fairlead" {
 		return // the text before the first "fairlead"
 	}
@@ -166,7 +166,7 @@ func TestUsageErrors(t *testing.T) {
 	} {
 		t.Run(row.args, func(t *testing.T) {
 			s := newShell(t, nil)
-			s.must(exitUsage, strings.Fields(row.args)...)
+			s.mustRun(exitUsage, strings.Fields(row.args)...)
 			errs := s.errs.String()
 			if !strings.HasPrefix(errs, "fairlead: ") || !strings.Contains(errs, row.want) || !strings.Contains(errs, "for help: fairlead") {
 				t.Errorf("stderr:\n%s\nwant %q", errs, row.want)
@@ -187,7 +187,7 @@ func TestNoAgentIs69(t *testing.T) {
 		"wait --timeout 10ms", "publish q x --socket /no/such/socket", "drain --admin-socket /no/such/socket",
 	} {
 		s := newShell(t, nil)
-		s.must(exitUnavailable, strings.Fields(args)...)
+		s.mustRun(exitUnavailable, strings.Fields(args)...)
 		if errs := s.errs.String(); !strings.HasPrefix(errs, "fairlead: ") || !strings.Contains(errs, "no agent answers here") && !strings.Contains(errs, "waited too long") {
 			t.Errorf("%s: %s", args, errs)
 		}
@@ -197,21 +197,21 @@ func TestNoAgentIs69(t *testing.T) {
 func TestCompletionAndSchemaAndVersion(t *testing.T) {
 	s := newShell(t, nil)
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
-		if out := s.must(0, "completion", shell); !strings.Contains(out, "fairlead") {
+		if out := s.mustRun(0, "completion", shell); !strings.Contains(out, "fairlead") {
 			t.Errorf("%s:\n%s", shell, out)
 		}
 	}
-	if out := s.must(0, "schema"); !strings.Contains(out, "json-schema.org") || !strings.HasSuffix(out, "}\n") {
+	if out := s.mustRun(0, "schema"); !strings.Contains(out, "json-schema.org") || !strings.HasSuffix(out, "}\n") {
 		t.Errorf("schema:\n%.200s", out)
 	}
-	out := s.must(0, "version")
+	out := s.mustRun(0, "version")
 	if !strings.HasPrefix(out, "fairlead ") || !strings.Contains(out, "go1.") {
 		t.Errorf("version: %s", out)
 	}
-	if flag := s.must(0, "--version"); flag != out {
+	if flag := s.mustRun(0, "--version"); flag != out {
 		t.Errorf("--version says %q, version %q", flag, out)
 	}
-	if out := s.must(0, "version", "-o", "json"); !strings.Contains(out, `"go": "go1.`) {
+	if out := s.mustRun(0, "version", "-o", "json"); !strings.Contains(out, `"go": "go1.`) {
 		t.Errorf("version: %s", out)
 	}
 }

@@ -32,7 +32,7 @@ func (a *app) loadWith(load loader, path string) (*config.Config, error) {
 		return nil, err
 	}
 	for _, w := range warnings {
-		a.complainf("warning: %s", w)
+		a.warnf("warning: %s", w)
 	}
 	return cfg, nil
 }
@@ -48,20 +48,20 @@ func checkSocketPaths(l config.Listen) error {
 	return nil
 }
 
-// tryConnect checks the identity's rights at the server, and reports all that are missing.
-func (a *app) tryConnect(ctx context.Context, cfg *config.Config, timeout time.Duration) error {
+// checkConnection checks the identity's rights at the server, and reports all that are missing.
+func (a *app) checkConnection(ctx context.Context, cfg *config.Config, timeout time.Duration) error {
 	if cfg.NATS.Embedded != nil {
-		a.complainf("there is nothing to connect to, because the server is embedded in the agent")
+		a.warnf("there is nothing to connect to, because the server is embedded in the agent")
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	problems, warnings, err := a.agents.check(ctx, cfg)
 	for _, w := range warnings {
-		a.complainf("warning: %s", w)
+		a.warnf("warning: %s", w)
 	}
 	for _, p := range problems {
-		a.complainf("%s", p)
+		a.warnf("%s", p)
 	}
 	if err == nil && len(problems) > 0 {
 		err = errReported
@@ -80,7 +80,7 @@ func (a *app) validateCommand() *cobra.Command {
 	path := command.Flags().String("config", "", "path of the configuration file")
 	connect := command.Flags().Bool("connect", false, "also connect to NATS, check the permissions, and compare the file's queue settings with those that the agents use now")
 	timeout := 30 * time.Second
-	addSpanFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
+	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if command.Flags().Changed("timeout") && !*connect {
 			return usagef("--timeout needs --connect")
@@ -93,11 +93,11 @@ func (a *app) validateCommand() *cobra.Command {
 			return err
 		}
 		if *connect {
-			if err := a.tryConnect(command.Context(), cfg, timeout); err != nil {
+			if err := a.checkConnection(command.Context(), cfg, timeout); err != nil {
 				return err
 			}
 		}
-		_, err = fmt.Fprintf(a.out, "%s is valid: %s, %s\n", *path, count(len(cfg.Queues), "queue"), count(len(cfg.Capsules), "capsule"))
+		_, err = fmt.Fprintf(a.stdout, "%s is valid: %s, %s\n", *path, countOf(len(cfg.Queues), "queue"), countOf(len(cfg.Capsules), "capsule"))
 		return err
 	}
 	return command

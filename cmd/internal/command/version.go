@@ -57,7 +57,7 @@ func (a *app) versionCommand() *cobra.Command {
 	}
 	output := addOutputFlag(command, "table", "json")
 	command.RunE = func(*cobra.Command, []string) error {
-		return show(a, output, thisBuild(), func(w io.Writer, b build) { fmt.Fprintln(w, "fairlead", b) })
+		return printResult(a, output, thisBuild(), func(w io.Writer, b build) { fmt.Fprintln(w, "fairlead", b) })
 	}
 	return command
 }

@@ -44,17 +44,17 @@ The same with curl:
   curl --unix-socket {{quote .Socket}} -d '[{"token":"TOKEN","result":"ack"}]' http://localhost/v1/settle
 `
 
-// welcome prints the agent's socket, in a line that scripts read, and the commands to type next.
+// printWelcome prints the agent's socket, in a line that scripts read, and the commands to type next.
 // hidden says why clients will not find the agent by themselves; nil if they will.
-func (a *app) welcome(cfg *config.Config, file, dashboard string, hidden error) error {
+func (a *app) printWelcome(cfg *config.Config, file, dashboard string, discoveryErr error) error {
 	page := template.Must(template.New("welcome").Funcs(template.FuncMap{"quote": shellQuote}).Parse(welcomeText))
 	var text bytes.Buffer // written at once, so that no script reads half a line
 	err := page.Execute(&text, map[string]any{
-		"Socket": cfg.Listen.Socket, "Folder": filepath.Dir(cfg.Listen.Socket), "File": file, "Dashboard": dashboard, "Hidden": hidden,
-		"Me": selfName(), "Queue": cfg.Capsules[0].Queues[0], "Capsule": cfg.Capsules[0].Name, "NATS": cfg.NATS,
+		"Socket": cfg.Listen.Socket, "Folder": filepath.Dir(cfg.Listen.Socket), "File": file, "Dashboard": dashboard, "Hidden": discoveryErr,
+		"Me": selfCommand(), "Queue": cfg.Capsules[0].Queues[0], "Capsule": cfg.Capsules[0].Name, "NATS": cfg.NATS,
 	})
 	if err == nil {
-		_, err = text.WriteTo(a.out)
+		_, err = text.WriteTo(a.stdout)
 	}
 	return err
 }

@@ -16,8 +16,8 @@ import (
 // killTimeout is how long a second signal lets the worker tell the agent that its commands were killed.
 const killTimeout = 3 * time.Second
 
-// workEcho is how long a worker takes another signal for the same request. Launchers such as npm forward one that their group got too.
-const workEcho = 500 * time.Millisecond
+// workDuplicateSignalWindow is how long a worker takes another signal for the same request. Launchers such as npm forward one that their group got too.
+const workDuplicateSignalWindow = 500 * time.Millisecond
 
 func (a *app) workCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -68,10 +68,10 @@ goes down, the worker reconnects.`,
 	flags := command.Flags()
 	concurrency := addNumberFlag(command, "concurrency", 1, 500, "how many commands run at once, at most 500")
 	var lease time.Duration
-	addSpanFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
+	addDurationFlag(command, &lease, "lease", time.Second, "the length of each job's lease (default: the capsule's lease setting)")
 	untilEmpty := flags.Bool("exit-when-empty", false, "exit when no job is waiting or running; do not wait for delayed jobs or future retries")
 	limit := addNumberFlag(command, "max-messages", math.MaxInt, math.MaxInt, "exit after this many jobs")
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		dash := command.ArgsLenAtDash()
 		switch {
 		case dash < 0 || len(args) == dash:
@@ -79,14 +79,14 @@ goes down, the worker reconnects.`,
 		case dash != 1:
 			return usagef("name one CAPSULE before --")
 		}
-		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Logger(slog.New(slog.NewTextHandler(a.errs, nil)))}
+		options := []client.Option{client.Lease(lease), client.Limit(*limit), client.Logger(slog.New(slog.NewTextHandler(a.stderr, nil)))}
 		options = append(options, client.AbandonAfter(worker.AbandonAfter))
 		if *untilEmpty {
 			options = append(options, client.UntilEmpty())
 		}
 		killed, kill := context.WithCancel(context.WithoutCancel(ctx))
 		defer kill()
-		runner, err := worker.New(killed, args[1:], a.out, a.errs)
+		runner, err := worker.New(killed, args[1:], a.stdout, a.stderr)
 		if err != nil {
 			return usageError(err)
 		}
@@ -107,34 +107,34 @@ func (a *app) work(ctx context.Context, runner *worker.Runner, kill func(), run 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	begin := time.Now()
-	sum := func(err error) error {
-		if did := runner.Summary(); err == nil || did != (worker.Summary{}) {
-			a.complainf("work: %s in %s", did, time.Since(begin).Round(100*time.Millisecond))
+	printSummary := func(err error) error {
+		if summary := runner.Summary(); err == nil || summary != (worker.Summary{}) {
+			a.warnf("work: %s in %s", summary, time.Since(begin).Round(100*time.Millisecond))
 		}
 		return err
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()
-	again := echoes{window: workEcho}
-	var hurry <-chan time.Time
+	debouncer := signalDebouncer{window: workDuplicateSignalWindow}
+	var killDeadline <-chan time.Time
 	for {
 		select {
 		case s := <-signals:
-			if s == syscall.SIGHUP || again.is(a.now()) {
+			if s == syscall.SIGHUP || debouncer.isDuplicate(a.now()) {
 				continue
 			}
 			if ctx.Err() != nil {
 				kill()
-				hurry = time.After(killTimeout)
+				killDeadline = time.After(killTimeout)
 			}
 			stop()
 		case err := <-ended:
-			if err == nil && hurry != nil {
+			if err == nil && killDeadline != nil {
 				err = errReported // the summary says it
 			}
-			return sum(err)
-		case <-hurry: // the agent is away; the end of this process gives everything back as well
-			return sum(errReported)
+			return printSummary(err)
+		case <-killDeadline: // the agent is away; the end of this process gives everything back as well
+			return printSummary(errReported)
 		}
 	}
 }

@@ -19,8 +19,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
-// stage is a demo before a small audience.
-func stage(t *testing.T, agent *clienttest.Agent) (*Stage, *bytes.Buffer, context.Context) {
+// newTestStage is a demo before a small audience.
+func newTestStage(t *testing.T, agent *clienttest.Agent) (*Stage, *bytes.Buffer, context.Context) {
 	t.Helper()
 	c := client.New(agent.Socket)
 	t.Cleanup(c.Close)
@@ -32,7 +32,7 @@ func stage(t *testing.T, agent *clienttest.Agent) (*Stage, *bytes.Buffer, contex
 
 func TestTourShowsOrderAndShares(t *testing.T) {
 	agent := clienttest.New(t)
-	s, out, ctx := stage(t, agent)
+	s, out, ctx := newTestStage(t, agent)
 	if err := Tour(ctx, s); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -50,7 +50,7 @@ func TestTourShowsOrderAndShares(t *testing.T) {
 }
 
 func TestTourInColour(t *testing.T) {
-	s, out, ctx := stage(t, clienttest.New(t))
+	s, out, ctx := newTestStage(t, clienttest.New(t))
 	s.Colour = true
 	if err := Tour(ctx, s); err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestTourFindsOut(t *testing.T) {
 	t.Run("levels", func(t *testing.T) {
 		agent := clienttest.New(t)
 		agent.Order = func(a, b *clienttest.Message) bool { return a.Seq < b.Seq }
-		s, out, ctx := stage(t, agent)
+		s, out, ctx := newTestStage(t, agent)
 		if err := Tour(ctx, s); !errors.Is(err, ErrNotExact) {
 			t.Fatalf("got %v for arrival order\n%s", err, out)
 		}
@@ -75,7 +75,7 @@ func TestTourFindsOut(t *testing.T) {
 		agent.Order = func(a, b *clienttest.Message) bool {
 			return a.Priority < b.Priority || a.Priority == b.Priority && a.Seq < b.Seq
 		}
-		s, out, ctx := stage(t, agent)
+		s, out, ctx := newTestStage(t, agent)
 		if err := Tour(ctx, s); !errors.Is(err, ErrNotExact) {
 			t.Fatalf("got %v without fair share\n%s", err, out)
 		}
@@ -84,7 +84,7 @@ func TestTourFindsOut(t *testing.T) {
 
 func TestWeights(t *testing.T) {
 	for _, size := range []int{1, 2, 8, 64} {
-		s, out, ctx := stage(t, clienttest.New(t))
+		s, out, ctx := newTestStage(t, clienttest.New(t))
 		if err := Weights(ctx, s, Ratio{3, 1}, size, 48); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
@@ -101,7 +101,7 @@ func TestWeights(t *testing.T) {
 func TestWeightsFindsOut(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Order = func(a, b *clienttest.Message) bool { return a.Seq < b.Seq }
-	s, out, ctx := stage(t, agent)
+	s, out, ctx := newTestStage(t, agent)
 	if err := Weights(ctx, s, Ratio{3, 1}, 8, 48); !errors.Is(err, ErrNotExact) {
 		t.Fatalf("got %v for arrival order\n%s", err, out)
 	}
@@ -125,7 +125,7 @@ func TestDeviation(t *testing.T) {
 		for _, c := range row.order {
 			order = append(order, message{tenant: int(c - 'a')})
 		}
-		if bad, first := deviation(order, Ratio{3, 1}); bad != row.bad || first != row.first {
+		if bad, first := countInexactWindows(order, Ratio{3, 1}); bad != row.bad || first != row.first {
 			t.Errorf("%s: %d bad windows, the first at %d; want %d at %d", row.order, bad, first, row.bad, row.first)
 		}
 	}
@@ -147,7 +147,7 @@ func TestParseRatio(t *testing.T) {
 func TestAMissingMessageIsToldInsteadOfWaitedFor(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Drain()
-	s, _, ctx := stage(t, agent)
+	s, _, ctx := newTestStage(t, agent)
 	if err := Weights(ctx, s, Ratio{3, 1}, 8, 48); !errors.Is(err, ErrMissing) {
 		t.Fatalf("got %v", err)
 	}
@@ -156,7 +156,7 @@ func TestAMissingMessageIsToldInsteadOfWaitedFor(t *testing.T) {
 func TestSomebodyElsesMessageIsTold(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Put(0, "stranger", "x")
-	s, _, ctx := stage(t, agent)
+	s, _, ctx := newTestStage(t, agent)
 	if err := Tour(ctx, s); err == nil || !strings.Contains(err.Error(), "stranger") {
 		t.Fatalf("got %v", err)
 	}

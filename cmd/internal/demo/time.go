@@ -11,7 +11,7 @@ import (
 
 const (
 	timeHandlers = 8
-	timeSpan     = 1500 * time.Millisecond
+	timeDuration = 1500 * time.Millisecond
 )
 
 var (
@@ -24,16 +24,16 @@ var (
 func Time(ctx context.Context, byTurns, byTime *Stage) error {
 	byTurns.printf("acme's jobs take %v and globex's %v. Both have a backlog and the same weight, on %d handlers.\n",
 		jobTimes[0], jobTimes[1], timeHandlers)
-	if err := byTurns.shareTime(ctx, "turns"); err != nil {
+	if err := byTurns.measureTimeShares(ctx, "turns"); err != nil {
 		return err
 	}
-	return byTime.shareTime(ctx, "time")
+	return byTime.measureTimeShares(ctx, "time")
 }
 
-func (s *Stage) shareTime(ctx context.Context, mode string) error {
+func (s *Stage) measureTimeShares(ctx context.Context, mode string) error {
 	var backlog []message
 	for t, d := range jobTimes { // enough to fill all handlers alone
-		backlog = append(backlog, slices.Repeat([]message{{level: 1, tenant: t}}, timeHandlers*int(timeSpan/d+1))...)
+		backlog = append(backlog, slices.Repeat([]message{{level: 1, tenant: t}}, timeHandlers*int(timeDuration/d+1))...)
 	}
 	if err := s.publish(ctx, timeTenants, backlog); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (s *Stage) shareTime(ctx context.Context, mode string) error {
 		time.Sleep(jobTimes[t])
 		used[t].Add(int64(time.Since(began)))
 		jobs[t].Add(1)
-		if total() >= timeHandlers*int64(timeSpan) {
+		if total() >= timeHandlers*int64(timeDuration) {
 			stop()
 		}
 		return nil

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	levelLetters = "HML"
-	perLane      = 15 // messages of each tenant on each level
+	levelLetters          = "HML"
+	jobsPerTenantAndLevel = 15 // messages of each tenant on each level
 
-	// contested is how many deliveries of a level all tenants have work for: a round gives them 3, 1 and 1, so acme runs dry after five.
-	contested = 5 * (3 + 1 + 1)
+	// contestedDeliveries is how many deliveries of a level all tenants have work for: a round gives them 3, 1 and 1, so acme runs dry after five.
+	contestedDeliveries = 5 * (3 + 1 + 1)
 )
 
 var tourTenants = []tenant{{"acme", 3, "36"}, {"globex", 1, "33"}, {"initech", 1, "35"}}
@@ -21,7 +21,7 @@ var tourTenants = []tenant{{"acme", 3, "36"}, {"globex", 1, "33"}, {"initech", 1
 // tenant's share against its weight. Its error is ErrNotExact when a lower level came before a higher one, or a share was
 // not as the weights say.
 func Tour(ctx context.Context, s *Stage) error {
-	backlog := mix()
+	backlog := shuffledBacklog()
 	if err := s.publish(ctx, tourTenants, backlog); err != nil {
 		return err
 	}
@@ -33,14 +33,14 @@ func Tour(ctx context.Context, s *Stage) error {
 	}
 	s.printf("Three tenants, %s, published %d jobs on the levels High, Medium and Low.\nAs they were published:\n\n",
 		strings.Join(names, ", "), len(backlog))
-	s.rows(backlog)
+	s.printJobs(backlog)
 
 	order, err := s.work(ctx, tourTenants, len(backlog), 8)
 	if err != nil {
 		return err
 	}
 	s.printf("\nAs a worker got them, with pulls of 8 from the app socket:\n\n")
-	s.rows(order)
+	s.printJobs(order)
 
 	inversions := 0
 	seen := make([]int, len(levelLetters))
@@ -49,13 +49,13 @@ func Tour(ctx context.Context, s *Stage) error {
 		if i > 0 && m.level < order[i-1].level {
 			inversions++
 		}
-		if seen[m.level]++; seen[m.level] <= contested {
+		if seen[m.level]++; seen[m.level] <= contestedDeliveries {
 			counts[m.tenant]++
 		}
 	}
 	s.printf("\nLevels are strict: %d inversions. Inside a level the tenants share by weight. While all three had work:\n\n", inversions)
 	exact := inversions == 0
-	total := contested * len(levelLetters)
+	total := contestedDeliveries * len(levelLetters)
 	for i, t := range tourTenants {
 		got := float64(counts[i]) / float64(total)
 		exact = exact && counts[i]*weights == total*t.weight
@@ -67,12 +67,12 @@ func Tour(ctx context.Context, s *Stage) error {
 	return nil
 }
 
-// mix returns the backlog: the same one every time.
-func mix() []message {
+// shuffledBacklog returns the backlog: the same one every time.
+func shuffledBacklog() []message {
 	var out []message
 	for level := range levelLetters {
 		for t := range tourTenants {
-			for range perLane {
+			for range jobsPerTenantAndLevel {
 				out = append(out, message{level: level, tenant: t})
 			}
 		}
@@ -82,8 +82,8 @@ func mix() []message {
 	return out
 }
 
-// rows prints messages, level and tenant in two letters.
-func (s *Stage) rows(messages []message) {
+// printJobs prints messages, level and tenant in two letters.
+func (s *Stage) printJobs(messages []message) {
 	for i, m := range messages {
 		if i%27 == 0 {
 			s.printf("%s  ", strings.Repeat("\n", min(i, 1)))

@@ -50,7 +50,7 @@ func Weights(ctx context.Context, s *Stage, r Ratio, size, n int) error {
 		s.printf("%s", s.paint(tenants[m.tenant], "ab"[m.tenant:m.tenant+1]))
 	}
 	s.printf("\n")
-	if bad, first := deviation(order, r); bad > 0 {
+	if bad, first := countInexactWindows(order, r); bad > 0 {
 		s.printf("not exact: %d of %d windows of %d do not have %d:%d, the first at %d\n", bad, len(order)-window+1, window, r[0], r[1], first+1)
 		return ErrNotExact
 	}
@@ -58,8 +58,8 @@ func Weights(ctx context.Context, s *Stage, r Ratio, size, n int) error {
 	return nil
 }
 
-// deviation counts the windows, at every offset, that do not have r's proportion, and says where the first begins.
-func deviation(order []message, r Ratio) (bad, first int) {
+// countInexactWindows counts the windows, at every offset, that do not have r's proportion, and says where the first begins.
+func countInexactWindows(order []message, r Ratio) (bad, first int) {
 	window := r[0] + r[1]
 	for i := len(order) - window; i >= 0; i-- {
 		second := 0

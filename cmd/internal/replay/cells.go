@@ -29,8 +29,8 @@ var (
 
 	numberForm = regexp.MustCompile(`^[-+]?[0-9.,][0-9.,]*(?:[eE][-+]?[0-9]+)?$`)
 	spacedForm = regexp.MustCompile(`^[0-9]{1,3}(?:[ '’\x{a0}\x{202f}][0-9]{3})+(?:[.,][0-9]+)?$`)
-	// grouped are the numbers with thousands separators, by decimal mark.
-	grouped = map[string]*regexp.Regexp{
+	// groupedForms are the numbers with thousands separators, by decimal mark.
+	groupedForms = map[string]*regexp.Regexp{
 		DecimalPoint: regexp.MustCompile(`^[1-9][0-9]{0,2}(?:,[0-9]{3})+(?:\.[0-9]*)?$`),
 		DecimalComma: regexp.MustCompile(`^[1-9][0-9]{0,2}(?:\.[0-9]{3})+(?:,[0-9]*)?$`),
 	}
@@ -68,15 +68,15 @@ const (
 	noZone   notation = "a time without a zone"
 )
 
-// cells reads the values of one table. It learns the decimal mark from the first number that has one.
-type cells struct {
+// cellParser reads the values of one table. It learns the decimal mark from the first number that has one.
+type cellParser struct {
 	Format
 	semicolons bool // the table's separator, which spreadsheets use where the comma is the decimal mark
-	// doubtful is the first number of such a table whose point may separate thousands, until another number shows the mark.
-	doubtful string
+	// ambiguous is the first number of such a table whose point may separate thousands, until another number shows the mark.
+	ambiguous string
 }
 
-func (c *cells) number(text string) (float64, error) {
+func (c *cellParser) parseNumber(text string) (float64, error) {
 	if spacedForm.MatchString(text) {
 		text = groupSpaces.Replace(text)
 	}
@@ -84,24 +84,24 @@ func (c *cells) number(text string) (float64, error) {
 		return 0, errNotANumber
 	}
 	if c.Decimal == "" && strings.ContainsAny(text, ".,") {
-		switch thousands, decimals := grouped[DecimalPoint].MatchString(text), strings.Count(text, ",") == 1 && !strings.Contains(text, "."); {
+		switch thousands, decimals := groupedForms[DecimalPoint].MatchString(text), strings.Count(text, ",") == 1 && !strings.Contains(text, "."); {
 		case thousands && decimals && !c.semicolons:
 			return 0, errors.New("the comma can mean decimals or thousands: use --decimal comma or --decimal point")
 		case decimals, !thousands && strings.Contains(text, ","):
 			c.Decimal = DecimalComma
 		default:
-			c.Decimal, c.doubtful = DecimalPoint, text
+			c.Decimal, c.ambiguous = DecimalPoint, text
 		}
 	}
-	if c.doubtful != "" && strings.ContainsAny(text, ".,") && (!c.semicolons || !grouped[DecimalComma].MatchString(text)) {
-		c.doubtful = ""
+	if c.ambiguous != "" && strings.ContainsAny(text, ".,") && (!c.semicolons || !groupedForms[DecimalComma].MatchString(text)) {
+		c.ambiguous = ""
 	}
 	mark, other := ".", ","
 	if c.Decimal == DecimalComma {
 		mark, other = other, mark
 	}
 	if strings.Contains(text, other) {
-		if !grouped[c.Decimal].MatchString(text) {
+		if !groupedForms[c.Decimal].MatchString(text) {
 			return 0, fmt.Errorf("the table's decimal mark is the %s: write all numbers in the same format, or use --decimal", c.Decimal)
 		}
 		text = strings.ReplaceAll(text, other, "")
@@ -113,39 +113,39 @@ func (c *cells) number(text string) (float64, error) {
 	return n, nil
 }
 
-// duration returns seconds. unit is that of the column's name.
-func (c *cells) duration(text string, unit time.Duration) (float64, error) {
-	n, err := c.number(text)
+// parseDuration returns seconds. unit is that of the column's name.
+func (c *cellParser) parseDuration(text string, unit time.Duration) (float64, error) {
+	n, err := c.parseNumber(text)
 	if !errors.Is(err, errNotANumber) {
-		return bounded(n*cmp.Or(c.DurationUnit, unit, time.Second).Seconds(), err)
+		return checkRange(n*cmp.Or(c.DurationUnit, unit, time.Second).Seconds(), err)
 	}
 	d, err := parse.Duration(clockComma.ReplaceAllString(bareDays.ReplaceAllString(text, "$1 days $2"), "$1."))
 	if err != nil {
 		return 0, errors.New(cmp.Or(parse.Cause(err), "write a number of seconds, or a duration such as 250ms or 0:01:30"))
 	}
-	return bounded(d.Seconds(), nil)
+	return checkRange(d.Seconds(), nil)
 }
 
-// instant returns seconds since any fixed time. A time without a zone counts as UTC, since only differences matter.
+// parseInstant returns seconds since any fixed time. A time without a zone counts as UTC, since only differences matter.
 // unit is that of the column's name. guess gives the unit of a number if neither the name nor a flag does.
-func (c *cells) instant(text string, unit time.Duration, guess func(float64) (time.Duration, error)) (float64, notation, error) {
-	n, err := c.number(text)
+func (c *cellParser) parseInstant(text string, unit time.Duration, guess func(float64) (time.Duration, error)) (float64, notation, error) {
+	n, err := c.parseNumber(text)
 	if !errors.Is(err, errNotANumber) {
 		if unit = cmp.Or(c.TimeUnit, unit); unit == 0 && err == nil {
 			unit, err = guess(n)
 		}
-		n, err = bounded(n*unit.Seconds(), err)
+		n, err = checkRange(n*unit.Seconds(), err)
 		return n, asNumber, err
 	}
 	written := noZone
 	t, err := time.Parse(time.DateTime, text) // the most common one, which the rest reads slowly
 	if err != nil {
-		t, written, err = c.timestamp(text)
+		t, written, err = c.parseTimestamp(text)
 	}
 	return float64(t.Unix()) + float64(t.Nanosecond())/float64(time.Second), written, err
 }
 
-func (c *cells) timestamp(text string) (time.Time, notation, error) {
+func (c *cellParser) parseTimestamp(text string) (time.Time, notation, error) {
 	t, problem := parse.Time(text)
 	if problem == nil {
 		return t, withZone, nil
@@ -183,7 +183,7 @@ func (c *cells) timestamp(text string) (time.Time, notation, error) {
 	return t, "", errors.New("there is no such date or time of day")
 }
 
-func bounded(seconds float64, err error) (float64, error) {
+func checkRange(seconds float64, err error) (float64, error) {
 	if err == nil && (seconds < 0 || seconds > maxSeconds) {
 		return 0, fmt.Errorf("the value must be between 0 and %g seconds", maxSeconds)
 	}

@@ -20,13 +20,13 @@ const (
 	roleDuration
 	roleStart
 	roleEnd
-	roles
+	numRoles
 )
 
 func (r role) String() string { return usualNames[r][0] }
 
 // usualNames are the names by which a column is found without a flag, the best first, as squeeze writes them.
-var usualNames = [roles][]string{
+var usualNames = [numRoles][]string{
 	roleArrival: strings.Fields("arrival arrivaltime arrivedat enqueuedat enqueued queuedat submittedat submittime createdat created insertedat datecreated receivedat received timestamp time"),
 	roleTenant: strings.Fields("tenant tenantid key account accountid customer customerid organization organizationid organisation org orgid " +
 		"workspace workspaceid team teamid app appid owner user userid"),
@@ -51,15 +51,15 @@ type column struct {
 type columns struct {
 	header   []string // without empty cells at its end
 	numbered bool     // the flags give positions, and the header is the first row of data
-	of       [roles]column
+	byRole   [numRoles]column
 	problem  error // why this row is not the header
 }
 
-func (c *columns) has(r role) bool { return c.of[r].index >= 0 }
+func (c *columns) has(r role) bool { return c.byRole[r].index >= 0 }
 
-// last returns the highest index that is used.
-func (c *columns) last() int {
-	return slices.MaxFunc(c.of[:], func(a, b column) int { return a.index - b.index }).index
+// lastIndex returns the highest index that is used.
+func (c *columns) lastIndex() int {
+	return slices.MaxFunc(c.byRole[:], func(a, b column) int { return a.index - b.index }).index
 }
 
 // findColumns reads a row as the header.
@@ -68,21 +68,21 @@ func findColumns(row []string, f Format) columns {
 	for _, name := range row {
 		c.header = append(c.header, strings.TrimSpace(name))
 	}
-	given := [roles]string{f.Arrival, f.Tenant, f.Duration, f.Start, f.End}
-	c.numbered = given != [roles]string{} && !slices.ContainsFunc(given[:], func(name string) bool { return strings.Trim(name, "0123456789") != "" })
+	given := [numRoles]string{f.Arrival, f.Tenant, f.Duration, f.Start, f.End}
+	c.numbered = given != [numRoles]string{} && !slices.ContainsFunc(given[:], func(name string) bool { return strings.Trim(name, "0123456789") != "" })
 	if !c.numbered {
-		c.header = c.header[:filled(c.header)]
+		c.header = c.header[:trimmedLen(c.header)]
 	}
-	for r := range roles {
-		c.of[r] = c.find(r, given[r])
+	for r := range numRoles {
+		c.byRole[r] = c.find(r, given[r])
 		if given[r] != "" && !c.has(r) && c.problem == nil {
 			c.problem = fmt.Errorf("--%v: the table has no column %q; its columns are %s", r, given[r], c.list())
 		}
 	}
 	if c.problem == nil {
-		c.choose(given)
+		c.selectNeeded(given)
 	}
-	c.numbered = c.numbered && !slices.ContainsFunc(c.of[:], func(one column) bool { return one.index >= 0 && one.name == c.header[one.index] })
+	c.numbered = c.numbered && !slices.ContainsFunc(c.byRole[:], func(one column) bool { return one.index >= 0 && one.name == c.header[one.index] })
 	return c
 }
 
@@ -93,12 +93,12 @@ func (c *columns) find(r role, given string) column {
 	}
 	wanted := usualNames[r]
 	if given != "" {
-		wanted = []string{squeeze(given)}
+		wanted = []string{normalizeName(given)}
 	}
 	for _, want := range wanted {
 		for i, name := range c.header {
-			bare, unit := withoutUnit(name)
-			if squeeze(name) == want || r != roleTenant && squeeze(bare) == want {
+			bare, unit := splitUnit(name)
+			if normalizeName(name) == want || r != roleTenant && normalizeName(bare) == want {
 				return column{index: i, name: name, unit: unit}
 			}
 		}
@@ -106,17 +106,17 @@ func (c *columns) find(r role, given string) column {
 	return column{index: -1}
 }
 
-// choose drops the columns that are not needed, and notes what is missing. What a flag names wins over a usual name.
-func (c *columns) choose(given [roles]string) {
-	bounded := c.has(roleStart) && c.has(roleEnd)
-	if bounded && given[roleDuration] == "" && given[roleEnd] != "" {
-		c.of[roleDuration].index = -1
+// selectNeeded drops the columns that are not needed, and notes what is missing. What a flag names wins over a usual name.
+func (c *columns) selectNeeded(given [numRoles]string) {
+	hasStartAndEnd := c.has(roleStart) && c.has(roleEnd)
+	if hasStartAndEnd && given[roleDuration] == "" && given[roleEnd] != "" {
+		c.byRole[roleDuration].index = -1
 	}
 	if c.has(roleDuration) && (c.has(roleArrival) || c.has(roleStart)) {
-		c.of[roleEnd].index = -1
+		c.byRole[roleEnd].index = -1
 	}
 	if c.has(roleDuration) && c.has(roleArrival) {
-		c.of[roleStart].index = -1
+		c.byRole[roleStart].index = -1
 	}
 	missing := func(r role, otherwise string) {
 		c.problem = fmt.Errorf("the table has no column %q; its columns are %s: choose one with --%v%s", r, c.list(), r, otherwise)
@@ -126,7 +126,7 @@ func (c *columns) choose(given [roles]string) {
 		missing(roleArrival, ", or give its number if there is no header")
 	case !c.has(roleTenant):
 		missing(roleTenant, "")
-	case !c.has(roleDuration) && !bounded:
+	case !c.has(roleDuration) && !hasStartAndEnd:
 		missing(roleDuration, ", or two with --start and --end")
 	}
 }
@@ -134,7 +134,7 @@ func (c *columns) choose(given [roles]string) {
 // closerThan reports whether this row looks more like the header than another one.
 func (c *columns) closerThan(other *columns) bool {
 	found := func(c *columns) (n int) {
-		for r := range roles {
+		for r := range numRoles {
 			if c.has(r) {
 				n++
 			}
@@ -148,27 +148,29 @@ func (c *columns) list() string { return fmt.Sprintf("%.400q", strings.Join(c.he
 
 // describe says where the jobs come from, or nothing if the columns have the names arrival, tenant and duration.
 func (c *columns) describe() string {
-	arrival, duration := c.of[roleArrival].name, c.of[roleDuration].name
+	arrival, duration := c.byRole[roleArrival].name, c.byRole[roleDuration].name
 	if !c.has(roleDuration) {
-		duration = c.of[roleEnd].name + " minus " + c.of[roleStart].name
+		duration = c.byRole[roleEnd].name + " minus " + c.byRole[roleStart].name
 	}
 	switch {
 	case c.has(roleArrival):
 	case c.has(roleStart):
-		arrival = c.of[roleStart].name
+		arrival = c.byRole[roleStart].name
 	default:
-		arrival = c.of[roleEnd].name + " minus " + duration
+		arrival = c.byRole[roleEnd].name + " minus " + duration
 	}
-	if squeeze(arrival+c.of[roleTenant].name+duration) == "arrivaltenantduration" {
+	if normalizeName(arrival+c.byRole[roleTenant].name+duration) == "arrivaltenantduration" {
 		return ""
 	}
-	return fmt.Sprintf("arrival is %q, tenant is %q, duration is %q", arrival, c.of[roleTenant].name, duration)
+	return fmt.Sprintf("arrival is %q, tenant is %q, duration is %q", arrival, c.byRole[roleTenant].name, duration)
 }
 
-// squeeze makes created_at, "Created At" and createdAt the same.
-func squeeze(name string) string { return strings.ToLower(notAlphanumeric.ReplaceAllString(name, "")) }
+// normalizeName makes created_at, "Created At" and createdAt the same.
+func normalizeName(name string) string {
+	return strings.ToLower(notAlphanumeric.ReplaceAllString(name, ""))
+}
 
-func withoutUnit(name string) (string, time.Duration) {
+func splitUnit(name string) (string, time.Duration) {
 	if m := lastWord.FindStringSubmatch(name); m != nil {
 		if unit, err := parse.Duration("1" + strings.ToLower(m[2]+m[3])); err == nil {
 			return m[1], unit

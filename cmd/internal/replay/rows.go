@@ -21,8 +21,8 @@ type rowReader interface {
 	read() (row []string, line int, err error)
 }
 
-// newRows returns the reader for a separator. width is the number of cells in the header, or 0 if that is not known yet.
-func newRows(in io.Reader, separator rune, width int) rowReader {
+// newRowReader returns the reader for a separator. width is the number of cells in the header, or 0 if that is not known yet.
+func newRowReader(in io.Reader, separator rune, width int) rowReader {
 	limited := &limitedRows{in: in}
 	if separator == '\t' || separator == '|' {
 		limited.rows = &printedRows{in: bufio.NewReader(limited), separator: string(separator), width: width}

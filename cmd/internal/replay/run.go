@@ -42,12 +42,12 @@ var (
 )
 
 type tenant struct {
-	line  string
-	light bool
+	subject string
+	light   bool
 }
 
-// ending is a running job.
-type ending struct {
+// runningJob is a running job.
+type runningJob struct {
 	at  time.Duration
 	seq uint64
 }
@@ -59,15 +59,15 @@ type run struct {
 	now     time.Duration
 	span    time.Duration
 	tenants []*tenant
-	stored  int      // how many jobs have arrived
-	running []ending // the earliest first
+	stored  int          // how many jobs have arrived
+	running []runningJob // the earliest first
 	waits   []time.Duration
-	shares  *shares
+	shares  *shareMeter
 }
 
 // Run replays a trace that has at least one job.
 func Run(trace *Trace, o Options) (Result, error) {
-	r := &run{Trace: trace, shares: newShares(trace.Tenants, o.Slots)}
+	r := &run{Trace: trace, shares: newShareMeter(trace.Tenants, o.Slots)}
 	work, total := make([]float64, trace.Tenants), 0.0
 	for _, j := range trace.Jobs {
 		work[j.Tenant] += j.Duration
@@ -77,7 +77,7 @@ func Run(trace *Trace, o Options) (Result, error) {
 		return Result{}, fmt.Errorf("replay: the total duration is %g seconds: expected more than 0 and at most %g", total, maxWork*min(o.Load, 1))
 	}
 	for i, w := range work {
-		r.tenants = append(r.tenants, &tenant{line: "p0.t" + strconv.Itoa(i), light: w < total/float64(len(work))})
+		r.tenants = append(r.tenants, &tenant{subject: "p0.t" + strconv.Itoa(i), light: w < total/float64(len(work))})
 	}
 	r.span = duration(total / o.Load / float64(o.Slots))
 	r.q = queue.New(config.Queue{Levels: 1, FairShare: o.Share}, journal.NewState(), epoch)
@@ -85,8 +85,8 @@ func Run(trace *Trace, o Options) (Result, error) {
 	windowWork := windowJobs * float64(max(o.Slots, trace.Tenants)) * total / float64(len(trace.Jobs))
 	window := duration(min(windowWork/float64(o.Slots), maxWork))
 	for r.now < r.span {
-		r.until(min(r.now+window, r.span), o.Slots)
-		r.shares.judge(r.now)
+		r.runUntil(min(r.now+window, r.span), o.Slots)
+		r.shares.closeWindow(r.now)
 	}
 	return r.result(), nil
 }
@@ -108,8 +108,8 @@ func (r *run) arrival(j Job) time.Duration {
 	return time.Duration(float64(r.span) * (j.Arrival - first) / cmp.Or(last-first, 1))
 }
 
-// until plays all arrivals and endings up to a time.
-func (r *run) until(end time.Duration, slots int) {
+// runUntil plays all arrivals and endings up to a time.
+func (r *run) runUntil(end time.Duration, slots int) {
 	for {
 		next := r.nextArrival()
 		if len(r.running) > 0 {
@@ -130,7 +130,7 @@ func (r *run) until(end time.Duration, slots int) {
 			r.q.Settle(now, &queue.Settlement{Seq: seq, Delivery: worker, Result: queue.Ack})
 		}
 		for len(r.running) < slots && r.q.HasWork(now) {
-			r.read()
+			r.serveReads()
 			for _, job := range r.q.Take(now, worker, 0, slots-len(r.running)) {
 				r.start(job.Message.Seq)
 			}
@@ -147,16 +147,16 @@ func (r *run) publish(now time.Time) {
 	r.stored++
 	t := r.tenantOf(uint64(r.stored))
 	r.shares.arrive(r.now, r.Jobs[r.stored-1].Tenant)
-	r.q.Stored(t.line, journal.Mark{Seq: uint64(r.stored), At: now}, "")
+	r.q.Stored(t.subject, journal.Mark{Seq: uint64(r.stored), At: now}, "")
 }
 
-// read answers the queue's reads as a stream would. Only the queue keeps messages, which are ten times the size of a Job.
-func (r *run) read() {
+// serveReads answers the queue's reads as a stream would. Only the queue keeps messages, which are ten times the size of a Job.
+func (r *run) serveReads() {
 	for _, read := range r.q.Reads() {
 		var found []*queue.Message
 		for i := int(read.From) - 1; i < r.stored && len(found) < read.Max; i++ {
-			if line := r.tenants[r.Jobs[i].Tenant].line; journal.Covers(read.Filter, line) {
-				found = append(found, &queue.Message{Seq: uint64(i + 1), Stored: epoch.Add(r.arrival(r.Jobs[i])), Line: line, Size: 1})
+			if subject := r.tenants[r.Jobs[i].Tenant].subject; journal.Covers(read.Filter, subject) {
+				found = append(found, &queue.Message{Seq: uint64(i + 1), Stored: epoch.Add(r.arrival(r.Jobs[i])), Line: subject, Size: 1})
 			}
 		}
 		r.q.Got(read, found, len(found) < read.Max)
@@ -165,13 +165,13 @@ func (r *run) read() {
 
 func (r *run) start(seq uint64) {
 	r.shares.start(r.now, r.Jobs[seq-1].Tenant)
-	r.waited(seq)
-	e := ending{r.now + duration(r.Jobs[seq-1].Duration), seq}
-	i, _ := slices.BinarySearchFunc(r.running, e, func(a, b ending) int { return cmp.Compare(a.at, b.at) })
+	r.recordWait(seq)
+	e := runningJob{r.now + duration(r.Jobs[seq-1].Duration), seq}
+	i, _ := slices.BinarySearchFunc(r.running, e, func(a, b runningJob) int { return cmp.Compare(a.at, b.at) })
 	r.running = slices.Insert(r.running, i, e)
 }
 
-func (r *run) waited(seq uint64) {
+func (r *run) recordWait(seq uint64) {
 	if r.tenantOf(seq).light {
 		r.waits = append(r.waits, r.now-r.arrival(r.Jobs[seq-1]))
 	}
@@ -180,7 +180,7 @@ func (r *run) waited(seq uint64) {
 func (r *run) result() Result {
 	for seq := uint64(1); seq <= uint64(r.stored); seq++ {
 		if r.q.Waits(seq) { // it has waited at least this long
-			r.waited(seq)
+			r.recordWait(seq)
 		}
 	}
 	result := Result{Misplaced: r.shares.misplaced / r.shares.worked}

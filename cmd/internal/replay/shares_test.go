@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/longtest"
 )
 
-// repeated returns a table of so many periods, each of which has the rows that period adds.
-func repeated(periods int, period func(i int, add func(arrival float64, tenant string, duration float64))) string {
+// periodicTable returns a table of so many periods, each of which has the rows that period adds.
+func periodicTable(periods int, period func(i int, add func(arrival float64, tenant string, duration float64))) string {
 	var text strings.Builder
 	text.WriteString("arrival,tenant,duration\n")
 	for i := range periods {
@@ -27,10 +27,10 @@ func repeated(periods int, period func(i int, add func(arrival float64, tenant s
 func TestNothingIsMisplacedWithoutRivals(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"nobody waits": repeated(10_000, func(i int, add func(float64, string, float64)) {
+		"nobody waits": periodicTable(10_000, func(i int, add func(float64, string, float64)) {
 			add(float64(i), fmt.Sprint(i*7919%1000), 0.1+float64(i%7)/10)
 		}),
-		"tenants wait only for their own jobs": repeated(200, func(i int, add func(float64, string, float64)) {
+		"tenants wait only for their own jobs": periodicTable(200, func(i int, add func(float64, string, float64)) {
 			for range 20 + i%3*20 {
 				add(float64(i), fmt.Sprint(i%3), 1)
 			}
@@ -56,7 +56,7 @@ func TestFloodsCountAlikeInShortAndLongTraces(t *testing.T) {
 			}
 		}
 	}
-	short, long := replayAll(t, repeated(20, floods), 0.9), replayAll(t, repeated(200, floods), 0.9)
+	short, long := replayAll(t, periodicTable(20, floods), 0.9), replayAll(t, periodicTable(200, floods), 0.9)
 	t.Logf("%+v\n%+v", short, long)
 	for order := range short {
 		if math.Abs(short[order].Misplaced-long[order].Misplaced) > 0.015 {
@@ -70,7 +70,7 @@ func TestFloodsCountAlikeInShortAndLongTraces(t *testing.T) {
 
 func TestTenantsThatOutnumberTheSlotsMayTakeTurns(t *testing.T) {
 	t.Parallel()
-	r := replayAll(t, repeated(500*40, func(i int, add func(float64, string, float64)) { add(0, fmt.Sprint(i/40), 1) }), 2)
+	r := replayAll(t, periodicTable(500*40, func(i int, add func(float64, string, float64)) { add(0, fmt.Sprint(i/40), 1) }), 2)
 	if r[0].Misplaced < 0.4 || r[1].Misplaced > 0.02 || r[2].Misplaced > 0.02 {
 		t.Errorf("arrival, turns and time: %+v", r)
 	}
@@ -99,8 +99,8 @@ func TestArrivalOrderAgreesWithBruteForce(t *testing.T) {
 	}
 }
 
-// played is a job with its times, in seconds.
-type played struct {
+// playedJob is a job with its times, in seconds.
+type playedJob struct {
 	tenant              int
 	arrival, start, end float64
 }
@@ -114,14 +114,14 @@ func bruteForce(trace *Trace, o Options) Result {
 	}
 	span := total / o.Load / float64(o.Slots)
 	free := make([]float64, o.Slots)
-	var jobs []played
+	var jobs []playedJob
 	var waits []time.Duration
 	for _, j := range trace.Jobs {
 		slices.Sort(free)
 		arrival := span * j.Arrival / trace.Jobs[len(trace.Jobs)-1].Arrival
 		start := max(arrival, free[0])
 		free[0] = start + j.Duration
-		jobs = append(jobs, played{j.Tenant, arrival, start, free[0]})
+		jobs = append(jobs, playedJob{j.Tenant, arrival, start, free[0]})
 		if work[j.Tenant] < total/float64(trace.Tenants) {
 			waits = append(waits, time.Duration((min(start, span)-arrival)*float64(time.Second)))
 		}
@@ -140,7 +140,7 @@ func bruteForce(trace *Trace, o Options) Result {
 }
 
 // usedAndDue counts all jobs anew between any two events, and divides the busy slots among the tenants, the most modest first.
-func usedAndDue(jobs []played, tenants int, from, to float64) (used, due []float64) {
+func usedAndDue(jobs []playedJob, tenants int, from, to float64) (used, due []float64) {
 	used, due = make([]float64, tenants), make([]float64, tenants)
 	events := []float64{from, to}
 	for _, j := range jobs {

@@ -31,9 +31,9 @@ var decoration = regexp.MustCompile("^(?:[-+=:| \t]*|```.*| *\\(?[0-9]+ rows?\\b
 // table streams the rows of a text table.
 type table struct {
 	columns
-	separator rune
-	above     int // lines before the first that rows reads
-	rows      rowReader
+	separator    rune
+	skippedLines int // lines before the first that rows reads
+	rows         rowReader
 }
 
 // openTable finds the separator and the header, which is the first row that has the columns that a replay needs.
@@ -47,14 +47,14 @@ func openTable(in io.Reader, f Format) (*table, error) {
 	lines := strings.SplitAfterN(head, "\n", headLines+1)
 	for above, line := range lines[:min(len(lines), headLines)] {
 		for _, separator := range separators {
-			row, _, err := newRows(strings.NewReader(line), separator, 0).read()
+			row, _, err := newRowReader(strings.NewReader(line), separator, 0).read()
 			if err != nil || isDecoration(row) {
 				continue
 			}
 			found := findColumns(row, f)
 			if found.problem == nil {
 				_, err := text.Discard(offset)
-				return &table{columns: found, separator: separator, above: above, rows: newRows(text, separator, len(found.header))}, err
+				return &table{columns: found, separator: separator, skippedLines: above, rows: newRowReader(text, separator, len(found.header))}, err
 			}
 			if found.closerThan(&closest) {
 				closest = found
@@ -113,26 +113,26 @@ func (t *table) next() ([]string, int, error) {
 	for {
 		row, line, err := t.rows.read()
 		if err != nil && line > 0 {
-			return nil, 0, fmt.Errorf("row %d: %w", t.above+line, err)
+			return nil, 0, fmt.Errorf("row %d: %w", t.skippedLines+line, err)
 		} else if err != nil {
 			return nil, 0, err
 		}
 		for i := range row {
 			row[i] = strings.TrimSpace(row[i])
 		}
-		row = row[:max(filled(row), min(len(row), len(t.header)))]
+		row = row[:max(trimmedLen(row), min(len(row), len(t.header)))]
 		if isDecoration(row) || !t.numbered && slices.Equal(row, t.header) { // joined files repeat the header
 			continue
 		}
-		if len(row) != len(t.header) && (!t.numbered || len(row) <= t.last()) {
-			return nil, 0, fmt.Errorf("row %d has the wrong number of fields, %d instead of %d: quote the values that contain %q", t.above+line, len(row), len(t.header), t.separator)
+		if len(row) != len(t.header) && (!t.numbered || len(row) <= t.lastIndex()) {
+			return nil, 0, fmt.Errorf("row %d has the wrong number of fields, %d instead of %d: quote the values that contain %q", t.skippedLines+line, len(row), len(t.header), t.separator)
 		}
-		return row, t.above + line, nil
+		return row, t.skippedLines + line, nil
 	}
 }
 
-// filled returns the length of a row without the empty cells at its end.
-func filled(row []string) int {
+// trimmedLen returns the length of a row without the empty cells at its end.
+func trimmedLen(row []string) int {
 	n := len(row)
 	for n > 0 && row[n-1] == "" {
 		n--

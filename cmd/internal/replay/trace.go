@@ -78,9 +78,9 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 	}
 	// Only the sizes of the first reading are kept, so that one trace is in memory at a time.
 	dayFirst, dayErr := try(DayFirst)
-	var daySizes [2]float64
+	var dayExtents [2]float64
 	if dayErr == nil {
-		daySizes = dayFirst.sizes()
+		dayExtents = dayFirst.extents()
 	}
 	monthFirst, monthErr := try(MonthFirst)
 	switch {
@@ -91,31 +91,31 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 	case monthErr != nil:
 		return try(DayFirst)
 	}
-	if sizes := monthFirst.sizes(); math.Abs(sizes[0]-daySizes[0]) >= 1 || math.Abs(sizes[1]-daySizes[1]) >= 1 {
+	if extents := monthFirst.extents(); math.Abs(extents[0]-dayExtents[0]) >= 1 || math.Abs(extents[1]-dayExtents[1]) >= 1 {
 		return nil, ambiguous
 	}
 	return monthFirst, nil
 }
 
-// sizes returns the span of the arrivals and the longest duration. One of them depends on the order of day and month, unless all
+// extents returns the span of the arrivals and the longest duration. One of them depends on the order of day and month, unless all
 // times are of one day.
-func (t *Trace) sizes() [2]float64 {
+func (t *Trace) extents() [2]float64 {
 	longest := slices.MaxFunc(t.Jobs, func(a, b Job) int { return cmp.Compare(a.Duration, b.Duration) })
 	return [2]float64{t.Jobs[len(t.Jobs)-1].Arrival - t.Jobs[0].Arrival, longest.Duration}
 }
 
-// reading is one pass over a table.
-type reading struct {
+// traceReader is one pass over a table.
+type traceReader struct {
 	*table
-	cells     cells
+	cells     cellParser
 	blocks    [][]Job // of blockSize: one slice would leave a copy behind each time it grew
 	jobs      int
 	tenants   map[string]int
-	notations [roles]notation // of the first value; the start and the end share that of the end
-	notDays   bool            // a start or an end cannot be a spreadsheet's count of days
+	notations [numRoles]notation // of the first value; the start and the end share that of the end
+	notDays   bool               // a start or an end cannot be a spreadsheet's count of days
 
-	guessed  [roles]time.Duration // the unit that the sizes of a column's numbers suggest so far
-	unitNote string               // set if they suggest more than one
+	guessed  [numRoles]time.Duration // the unit that the sizes of a column's numbers suggest so far
+	unitNote string                  // set if they suggest more than one
 
 	incomplete, firstIncomplete int // rows without a time, and the line of the first
 }
@@ -126,7 +126,7 @@ func read(in io.Reader, f Format) (*Trace, error) {
 		return nil, err
 	}
 	f.MaxJobs = cmp.Or(f.MaxJobs, DefaultMaxJobs)
-	r := &reading{table: t, cells: cells{Format: f, semicolons: t.separator == ';'}, tenants: map[string]int{}}
+	r := &traceReader{table: t, cells: cellParser{Format: f, semicolons: t.separator == ';'}, tenants: map[string]int{}}
 	var total []string // a row that is the sum of the others if it is the last
 	totalLine := 0
 	for {
@@ -135,13 +135,13 @@ func read(in io.Reader, f Format) (*Trace, error) {
 			return r.finish(totalLine)
 		}
 		if err == nil && total != nil {
-			err = r.add(total, totalLine)
+			err = r.addRow(total, totalLine)
 			total, totalLine = nil, 0
 		}
 		if err == nil && r.isTotal(row) {
 			total, totalLine = slices.Clone(row), line
 		} else if err == nil {
-			err = r.add(row, line)
+			err = r.addRow(row, line)
 		}
 		if err != nil {
 			return nil, err
@@ -149,32 +149,32 @@ func read(in io.Reader, f Format) (*Trace, error) {
 	}
 }
 
-func (r *reading) isTotal(row []string) bool {
-	name := row[r.of[roleTenant].index]
+func (r *traceReader) isTotal(row []string) bool {
+	name := row[r.byRole[roleTenant].index]
 	_, known := r.tenants[name]
 	return !known && totalLabel.MatchString(name) || isNull(name) && totalLabel.MatchString(row[0])
 }
 
-func (r *reading) add(row []string, line int) error {
+func (r *traceReader) addRow(row []string, line int) error {
 	times := []role{roleArrival, roleDuration, roleStart, roleEnd}
 	// The other cells of such a row are not read, so that they have no say in the unit of their column.
-	if slices.ContainsFunc(times, func(of role) bool { return r.has(of) && isNull(row[r.of[of].index]) }) {
+	if slices.ContainsFunc(times, func(of role) bool { return r.has(of) && isNull(row[r.byRole[of].index]) }) {
 		r.incomplete++
 		r.firstIncomplete = cmp.Or(r.firstIncomplete, line)
 		return nil
 	}
-	var values [roles]float64
+	var values [numRoles]float64
 	for _, role := range times {
 		if !r.has(role) {
 			continue
 		}
-		text := row[r.of[role].index]
+		text := row[r.byRole[role].index]
 		var err error
-		if values[role], err = r.value(role, text); err != nil {
+		if values[role], err = r.parseValue(role, text); err != nil {
 			return fmt.Errorf("row %d: %v %.64q: %w", line, role, text, err)
 		}
 	}
-	job := Job{Arrival: values[roleArrival], Duration: values[roleDuration], Tenant: r.tenant(row[r.of[roleTenant].index])}
+	job := Job{Arrival: values[roleArrival], Duration: values[roleDuration], Tenant: r.tenantIndex(row[r.byRole[roleTenant].index])}
 	if !r.has(roleDuration) {
 		job.Duration = values[roleEnd] - values[roleStart]
 	}
@@ -191,7 +191,7 @@ func (r *reading) add(row []string, line int) error {
 	case r.jobs == most:
 		return fmt.Errorf("the trace has more than %d jobs: export a shorter period, or raise --max-jobs", most)
 	case len(r.tenants) > max(most, DefaultMaxJobs)/jobsPerTenant:
-		return fmt.Errorf("the column %q has more than %d tenants: check --tenant. To allow more tenants, raise --max-jobs", r.of[roleTenant].name, len(r.tenants)-1)
+		return fmt.Errorf("the column %q has more than %d tenants: check --tenant. To allow more tenants, raise --max-jobs", r.byRole[roleTenant].name, len(r.tenants)-1)
 	}
 	if r.jobs%blockSize == 0 {
 		r.blocks = append(r.blocks, make([]Job, 0, blockSize))
@@ -201,12 +201,12 @@ func (r *reading) add(row []string, line int) error {
 	return nil
 }
 
-func (r *reading) value(of role, text string) (float64, error) {
-	unit := r.of[of].unit
+func (r *traceReader) parseValue(of role, text string) (float64, error) {
+	unit := r.byRole[of].unit
 	if of == roleDuration {
-		return r.cells.duration(text, unit)
+		return r.cells.parseDuration(text, unit)
 	}
-	seconds, written, err := r.cells.instant(text, unit, func(n float64) (time.Duration, error) { return r.guessUnit(of, n) })
+	seconds, written, err := r.cells.parseInstant(text, unit, func(n float64) (time.Duration, error) { return r.guessUnit(of, n) })
 	if err != nil {
 		return 0, err
 	}
@@ -220,8 +220,8 @@ func (r *reading) value(of role, text string) (float64, error) {
 	return seconds, nil
 }
 
-// tenant returns a tenant's number. As in a queue, names that differ in any byte are different tenants.
-func (r *reading) tenant(name string) int {
+// tenantIndex returns a tenant's number. As in a queue, names that differ in any byte are different tenants.
+func (r *traceReader) tenantIndex(name string) int {
 	if name == `\N` || name == "NULL" {
 		name = ""
 	}
@@ -233,17 +233,17 @@ func (r *reading) tenant(name string) int {
 	return number
 }
 
-func (r *reading) finish(totalLine int) (*Trace, error) {
+func (r *traceReader) finish(totalLine int) (*Trace, error) {
 	trace := Trace{Jobs: slices.Concat(r.blocks...), Tenants: len(r.tenants)}
 	switch {
 	case len(trace.Jobs) == 0 && r.incomplete > 0:
 		return nil, fmt.Errorf("the trace has no jobs: every row lacks a time. %s", r.describe())
 	case len(trace.Jobs) == 0:
 		return nil, errNoJobs
-	case r.cells.doubtful != "":
-		return nil, fmt.Errorf("the point in %s can mean decimals or thousands: use --decimal point or --decimal comma", r.cells.doubtful)
+	case r.cells.ambiguous != "":
+		return nil, fmt.Errorf("the point in %s can mean decimals or thousands: use --decimal point or --decimal comma", r.cells.ambiguous)
 	case r.has(roleEnd) && !r.notDays: // the unit of arrivals alone does not matter, since they are scaled
-		return nil, fmt.Errorf("%q could be in days (as in a spreadsheet) or in seconds: use --time-unit d or --time-unit s", r.of[roleEnd].name)
+		return nil, fmt.Errorf("%q could be in days (as in a spreadsheet) or in seconds: use --time-unit d or --time-unit s", r.byRole[roleEnd].name)
 	}
 	if sources := r.describe(); sources != "" {
 		trace.Notes = append(trace.Notes, sources)

@@ -23,7 +23,7 @@ func unixUnit(n float64) time.Duration {
 //
 // A column has one unit. If it gives only arrivals, its largest number decides: arrivals are scaled to the load, so only their
 // proportions matter. A wrong unit for an end would falsify durations, so there all numbers must suggest the same one.
-func (r *reading) guessUnit(of role, n float64) (time.Duration, error) {
+func (r *traceReader) guessUnit(of role, n float64) (time.Duration, error) {
 	unit := unixUnit(n)
 	before := r.guessed[of]
 	switch {
@@ -34,7 +34,7 @@ func (r *reading) guessUnit(of role, n float64) (time.Duration, error) {
 		unit = min(unit, before)
 		if unit != before || r.unitNote == "" {
 			r.divideArrivals(float64(before / unit))
-			r.unitNote = fmt.Sprintf("the numbers in %q differ widely in size, and are all read as %s", r.of[of].name, unitNames[unit])
+			r.unitNote = fmt.Sprintf("the numbers in %q differ widely in size, and are all read as %s", r.byRole[of].name, unitNames[unit])
 		}
 	}
 	r.guessed[of] = unit
@@ -42,7 +42,7 @@ func (r *reading) guessUnit(of role, n float64) (time.Duration, error) {
 }
 
 // divideArrivals converts the jobs that were read with too large a unit.
-func (r *reading) divideArrivals(divisor float64) {
+func (r *traceReader) divideArrivals(divisor float64) {
 	for _, block := range r.blocks {
 		for i := range block {
 			block[i].Arrival /= divisor

@@ -8,27 +8,27 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// A compressed block begins with blockMark and the original size. An S2 stream follows, and then the last record's checksum as it is.
+// A compressed block begins with blockMagic and the original size. An S2 stream follows, and then the last record's checksum as it is.
 // The stream is a series of chunks: a kind (1 byte), a length (3), a checksum of the content (4), and the content.
 const (
-	blockMark  = "cmp\x01"
-	streamMark = "\xff\x06\x00\x00S2sTwO"
+	blockMagic  = "cmp\x01"
+	streamMagic = "\xff\x06\x00\x00S2sTwO"
 
-	chunkHead                   = 4
-	chunkChecksum               = 4
+	chunkHeaderSize             = 4
+	chunkChecksumSize           = 4
 	compressedChunk, plainChunk = 0, 1
-	// largestChunk bounds the content of a chunk, in bytes.
-	largestChunk = 4 << 20
+	// maxChunkSize bounds the content of a chunk, in bytes.
+	maxChunkSize = 4 << 20
 )
 
-// expand returns the records of a block as far as they can be recovered, and reports whether the server can expand it too.
-func expand(file []byte) (data []byte, whole bool) {
-	head := file[:min(len(file), len(blockMark)+binary.MaxVarintLen64+len(streamMark))]
-	marked := bytes.HasPrefix(head, []byte(blockMark))
-	if !marked && !bytes.Contains(head, []byte(streamMark)) || len(file) < len(blockMark)+checksumSize {
+// decompress returns the records of a block as far as they can be recovered, and reports whether the server can expand it too.
+func decompress(file []byte) (data []byte, whole bool) {
+	head := file[:min(len(file), len(blockMagic)+binary.MaxVarintLen64+len(streamMagic))]
+	marked := bytes.HasPrefix(head, []byte(blockMagic))
+	if !marked && !bytes.Contains(head, []byte(streamMagic)) || len(file) < len(blockMagic)+checksumSize {
 		return file, true
 	}
-	body, checksum := file[len(blockMark):len(file)-checksumSize], file[len(file)-checksumSize:]
+	body, checksum := file[len(blockMagic):len(file)-checksumSize], file[len(file)-checksumSize:]
 	if _, n := binary.Uvarint(body); marked && n > 0 {
 		if data, err := io.ReadAll(s2.NewReader(bytes.NewReader(body[n:]))); err == nil {
 			return append(data, checksum...), true
@@ -37,20 +37,20 @@ func expand(file []byte) (data []byte, whole bool) {
 	return append(salvage(body), checksum...), false
 }
 
-// otherCompression reports whether a block names another algorithm than S2. The length of a first record can look like such a mark.
-func otherCompression(file []byte, r *records) bool {
+// usesOtherCompression reports whether a block names another algorithm than S2. The length of a first record can look like such a mark.
+func usesOtherCompression(file []byte, r *records) bool {
 	const anyAlgorithm = "cmp"
 	beginsWithRecord := bytes.HasPrefix(r.data, []byte(anyAlgorithm)) && r.at(0) != nil
-	return bytes.HasPrefix(file, []byte(anyAlgorithm)) && !bytes.HasPrefix(file, []byte(blockMark)) && !beginsWithRecord
+	return bytes.HasPrefix(file, []byte(anyAlgorithm)) && !bytes.HasPrefix(file, []byte(blockMagic)) && !beginsWithRecord
 }
 
 // salvage expands the chunks of a damaged stream. What it makes of a damaged chunk may be wrong: the records' own checksums decide.
 func salvage(body []byte) (data []byte) {
-	begin := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMark))], []byte(streamMark))
+	begin := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMagic))], []byte(streamMagic))
 	if begin < 0 { // the mark is damaged, so the size before it is probably not
 		_, begin = binary.Uvarint(body)
 	}
-	damagedFrom := min(max(begin, 0)+len(streamMark), len(body))
+	damagedFrom := min(max(begin, 0)+len(streamMagic), len(body))
 	reader := s2.NewReader(nil)
 	for offset := damagedFrom; offset < len(body); {
 		content, size := intactChunk(reader, body[offset:])
@@ -58,23 +58,23 @@ func salvage(body []byte) (data []byte) {
 			offset++
 			continue
 		}
-		data = append(append(data, guessChunk(body[damagedFrom:offset])...), content...)
+		data = append(append(data, decodeDamagedChunk(body[damagedFrom:offset])...), content...)
 		offset += size
 		damagedFrom = offset
 	}
-	return append(data, guessChunk(body[damagedFrom:])...)
+	return append(data, decodeDamagedChunk(body[damagedFrom:])...)
 }
 
 // intactChunk returns the content of the chunk that b begins with, and the chunk's size. The size is 0 if there is no intact one.
 func intactChunk(reader *s2.Reader, b []byte) (content []byte, size int) {
-	if len(b) < chunkHead+chunkChecksum || b[0] != compressedChunk && b[0] != plainChunk {
+	if len(b) < chunkHeaderSize+chunkChecksumSize || b[0] != compressedChunk && b[0] != plainChunk {
 		return nil, 0
 	}
-	size = chunkHead + int(binary.LittleEndian.Uint32(b)>>8)
-	if size <= chunkHead+chunkChecksum || size > min(len(b), largestChunk) {
+	size = chunkHeaderSize + int(binary.LittleEndian.Uint32(b)>>8)
+	if size <= chunkHeaderSize+chunkChecksumSize || size > min(len(b), maxChunkSize) {
 		return nil, 0
 	}
-	reader.Reset(io.MultiReader(bytes.NewReader([]byte(streamMark)), bytes.NewReader(b[:size])))
+	reader.Reset(io.MultiReader(bytes.NewReader([]byte(streamMagic)), bytes.NewReader(b[:size])))
 	content, err := io.ReadAll(reader)
 	if err != nil {
 		return nil, 0
@@ -82,13 +82,13 @@ func intactChunk(reader *s2.Reader, b []byte) (content []byte, size int) {
 	return content, size
 }
 
-// guessChunk takes a damaged stretch for one chunk, whatever its head says.
-func guessChunk(b []byte) []byte {
-	if len(b) <= chunkHead+chunkChecksum {
+// decodeDamagedChunk takes a damaged stretch for one chunk, whatever its head says.
+func decodeDamagedChunk(b []byte) []byte {
+	if len(b) <= chunkHeaderSize+chunkChecksumSize {
 		return nil
 	}
-	content := b[chunkHead+chunkChecksum:]
-	if n, err := s2.DecodedLen(content); err == nil && n <= largestChunk {
+	content := b[chunkHeaderSize+chunkChecksumSize:]
+	if n, err := s2.DecodedLen(content); err == nil && n <= maxChunkSize {
 		if data, err := s2.Decode(nil, content); err == nil {
 			return data
 		}

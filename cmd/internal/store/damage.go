@@ -87,12 +87,12 @@ func (s *Stream) Check(block int) (*Damage, error) {
 	if d.original, err = os.ReadFile(d.File); err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
-	data, whole := expand(d.original)
+	data, whole := decompress(d.original)
 	r := newRecords(s.Name, block, data)
-	if d.intact, d.Gaps = r.sift(); whole && len(d.Gaps) == 0 {
+	if d.intact, d.Gaps = r.scan(); whole && len(d.Gaps) == 0 {
 		return nil, nil
 	}
-	if x := s.readIndex(); x != nil && x.newer || len(d.Gaps) > 0 && otherCompression(d.original, r) || whole && r.otherFormat(d.Gaps) {
+	if x := s.readIndex(); x != nil && x.newer || len(d.Gaps) > 0 && usesOtherCompression(d.original, r) || whole && r.looksLikeOtherFormat(d.Gaps) {
 		d.Kind = UnknownFormat
 	}
 	return d, nil

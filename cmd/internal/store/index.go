@@ -13,15 +13,15 @@ import (
 // The index is a series of variable-length integers between a head of two bytes and a checksum: the stream's totals, its subjects, its
 // blocks, and the number and last checksum of the last block. The server writes it when it stops, after most purges, and every two minutes.
 const (
-	indexFile = "index.db"
-	indexMark = 11
-	// newestIndex is the version that nats-server 2.15 writes.
-	newestIndex = 4
+	indexFile  = "index.db"
+	indexMagic = 11
+	// newestIndexVersion is the version that nats-server 2.15 writes.
+	newestIndexVersion = 4
 )
 
 // index is what the server knew of a stream's blocks when it last wrote its index.
 type index struct {
-	// newer means that the index is intact, but has a later version than newestIndex. The other fields are then empty.
+	// newer means that the index is intact, but has a later version than newestIndexVersion. The other fields are then empty.
 	newer bool
 
 	blocks       map[int]indexedBlock
@@ -41,14 +41,14 @@ type indexedBlock struct {
 // readIndex returns nil if the stream has no intact index. That is no damage, because the server then rebuilds the index from the blocks.
 func (s *Stream) readIndex() *index {
 	file, err := os.ReadFile(filepath.Join(s.Folder, blockFolder, indexFile))
-	if err != nil || len(file) < 2+checksumSize || file[0] != indexMark {
+	if err != nil || len(file) < 2+checksumSize || file[0] != indexMagic {
 		return nil
 	}
 	content, sum := file[:len(file)-checksumSize], file[len(file)-checksumSize:]
 	if !bytes.Equal(checksum(s.Name, content), sum) {
 		return nil
 	}
-	if content[1] > newestIndex {
+	if content[1] > newestIndexVersion {
 		return &index{newer: true}
 	}
 	return (&indexReader{version: content[1], rest: content[2:]}).read()

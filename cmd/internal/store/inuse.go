@@ -28,7 +28,7 @@ func Reserve(streams []Stream) (release func(), err error) {
 		unlock, err := embedded.Reserve(filepath.Dir(root))
 		if err == nil {
 			unlocks = append(unlocks, unlock)
-			err = refuseOpenBlocks(root)
+			err = checkNoOpenBlocks(root)
 		}
 		if err != nil {
 			release()
@@ -38,8 +38,8 @@ func Reserve(streams []Stream) (release func(), err error) {
 	return release, nil
 }
 
-// refuseOpenBlocks looks at all streams and replication logs of a server, because a server closes the files of an idle stream.
-func refuseOpenBlocks(root string) error {
+// checkNoOpenBlocks looks at all streams and replication logs of a server, because a server closes the files of an idle stream.
+func checkNoOpenBlocks(root string) error {
 	blocks, _ := fs.Glob(os.DirFS(root), "*/*/*/"+blockFolder+"/*"+blockSuffix)
 	for _, block := range blocks {
 		if file := filepath.Join(root, block); openForWriting(file) {

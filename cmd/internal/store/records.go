@@ -14,14 +14,14 @@ import (
 //
 //	length (4)  sequence (8)  time (8)  subject's length (2)  subject  [headers' length (4)]  headers  payload  checksum (8)
 const (
-	recordHead   = 22
-	checksumSize = 8
+	recordHeaderSize = 22
+	checksumSize     = 8
 	// hasHeaders is a flag in the length. The two highest bits of the sequence mark records that only stand for a deleted message.
 	hasHeaders   = 1 << 31
 	deletedBits  = 3 << 62
 	tombstoneBit = 1 << 62
-	// highestSequence is far above any that a stream reaches. It spares a search most checksums.
-	highestSequence = 1 << 56
+	// maxPlausibleSequence is far above any that a stream reaches. It spares a search most checksums.
+	maxPlausibleSequence = 1 << 56
 )
 
 // records reads the records of one block.
@@ -50,8 +50,8 @@ func checksum(stream string, content []byte) []byte {
 
 // tombstone returns the record by which the server remembers that a sequence has been used. stored is in nanoseconds since 1970.
 func (r *records) tombstone(seq uint64, stored int64) []byte {
-	record := make([]byte, recordHead)
-	binary.LittleEndian.PutUint32(record, recordHead+checksumSize)
+	record := make([]byte, recordHeaderSize)
+	binary.LittleEndian.PutUint32(record, recordHeaderSize+checksumSize)
 	binary.LittleEndian.PutUint64(record[4:], seq|tombstoneBit)
 	binary.LittleEndian.PutUint64(record[12:], uint64(stored))
 	r.hash.Reset()
@@ -62,23 +62,23 @@ func (r *records) tombstone(seq uint64, stored int64) []byte {
 // at returns the intact record that begins at an offset, or nil.
 func (r *records) at(offset int) []byte {
 	rest := r.data[offset:]
-	if len(rest) < recordHead+checksumSize {
+	if len(rest) < recordHeaderSize+checksumSize {
 		return nil
 	}
 	field := binary.LittleEndian.Uint32(rest)
-	length, subjectEnd := int(field&^hasHeaders), recordHead+int(binary.LittleEndian.Uint16(rest[20:]))
+	length, subjectEnd := int(field&^hasHeaders), recordHeaderSize+int(binary.LittleEndian.Uint16(rest[20:]))
 	content, end := subjectEnd, length-checksumSize
 	if field&hasHeaders != 0 {
 		content += 4
 	}
-	if length > len(rest) || content > end || sequenceOf(rest)&^deletedBits > highestSequence {
+	if length > len(rest) || content > end || sequenceOf(rest)&^deletedBits > maxPlausibleSequence {
 		return nil
 	}
 	if field&hasHeaders != 0 && int(binary.LittleEndian.Uint32(rest[subjectEnd:])) > end-content { // the checksum leaves that field out
 		return nil
 	}
 	r.hash.Reset()
-	for _, part := range [][]byte{rest[4:20], rest[recordHead:subjectEnd], rest[content:end]} {
+	for _, part := range [][]byte{rest[4:20], rest[recordHeaderSize:subjectEnd], rest[content:end]} {
 		r.hash.Write(part)
 	}
 	if !bytes.Equal(r.hash.Sum(nil), rest[end:length]) {
@@ -98,8 +98,8 @@ type Gap struct {
 	offset int
 }
 
-// sift returns the intact records, and the gaps between them.
-func (r *records) sift() (intact []byte, gaps []Gap) {
+// scan returns the intact records, and the gaps between them.
+func (r *records) scan() (intact []byte, gaps []Gap) {
 	var last uint64 // the sequence of the latest message
 	open := 0       // gaps from this one on have no message behind them yet
 	for offset, inGap := 0, false; offset < len(r.data); {
@@ -123,16 +123,16 @@ func (r *records) sift() (intact []byte, gaps []Gap) {
 	return intact, gaps
 }
 
-// mostDamagedInARow is how many neighbouring records can plausibly be damaged while all their lengths stay right.
-const mostDamagedInARow = 2
+// maxConsecutiveDamaged is how many neighbouring records can plausibly be damaged while all their lengths stay right.
+const maxConsecutiveDamaged = 2
 
-// otherFormat reports whether the gaps look like records of another format rather than like damage. That is so if many records in a row
+// looksLikeOtherFormat reports whether the gaps look like records of another format rather than like damage. That is so if many records in a row
 // fit together but fail their checksums, or if nothing in the block resembles a record. Zeros are what a power cut leaves.
-func (r *records) otherFormat(gaps []Gap) bool {
+func (r *records) looksLikeOtherFormat(gaps []Gap) bool {
 	for _, gap := range gaps {
 		stretch := r.data[gap.offset : gap.offset+gap.Bytes]
 		n := countByLength(stretch)
-		if n > mostDamagedInARow || n == 0 && len(stretch) == len(r.data) && !allZero(stretch) {
+		if n > maxConsecutiveDamaged || n == 0 && len(stretch) == len(r.data) && !allZero(stretch) {
 			return true
 		}
 	}
@@ -141,9 +141,9 @@ func (r *records) otherFormat(gaps []Gap) bool {
 
 // countByLength returns how many records fill a stretch if only their lengths are trusted, or 0 if the lengths do not add up.
 func countByLength(stretch []byte) (n int) {
-	for ; len(stretch) >= recordHead+checksumSize; n++ {
+	for ; len(stretch) >= recordHeaderSize+checksumSize; n++ {
 		length := int(binary.LittleEndian.Uint32(stretch) &^ hasHeaders)
-		if length < recordHead+checksumSize || length > len(stretch) {
+		if length < recordHeaderSize+checksumSize || length > len(stretch) {
 			return 0
 		}
 		stretch = stretch[length:]

@@ -23,8 +23,8 @@ func payload(i int) []byte {
 	return slices.Concat(fmt.Appendf(nil, "message-%04d ", i), bytes.Repeat([]byte("filler"), 5000), noise)
 }
 
-// serve runs a server on a store while use runs.
-func serve(t *testing.T, folder string, use func(jetstream.JetStream)) {
+// withServer runs a server on a store while use runs.
+func withServer(t *testing.T, folder string, use func(jetstream.JetStream)) {
 	t.Helper()
 	s, err := server.NewServer(&server.Options{JetStream: true, StoreDir: folder, DontListen: true, NoSigs: true})
 	if err != nil {
@@ -45,12 +45,12 @@ func serve(t *testing.T, folder string, use func(jetstream.JetStream)) {
 	use(js)
 }
 
-// filled returns a stream that the real server has written: compressed blocks and an open one, with and without headers, and with a
+// writeTestStream returns a stream that the real server has written: compressed blocks and an open one, with and without headers, and with a
 // deleted and an overwritten message.
-func filled(t *testing.T) (folder string, s Stream) {
+func writeTestStream(t *testing.T) (folder string, s Stream) {
 	t.Helper()
 	folder = t.TempDir()
-	serve(t, folder, func(js jetstream.JetStream) {
+	withServer(t, folder, func(js jetstream.JetStream) {
 		stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s"}, Compression: jetstream.S2Compression})
 		for i := 1; i <= messages && err == nil; i++ {
 			m := &nats.Msg{Subject: "s", Data: payload(i)}
@@ -75,7 +75,7 @@ func onlyStream(t *testing.T, folder string) Stream {
 	return streams[0]
 }
 
-func flip(t *testing.T, file string, offset func(content []byte) int) {
+func flipBit(t *testing.T, file string, offset func(content []byte) int) {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -88,7 +88,7 @@ func flip(t *testing.T, file string, offset func(content []byte) int) {
 }
 
 func TestTheServersOwnFilesAreIntact(t *testing.T) {
-	_, s := filled(t)
+	_, s := writeTestStream(t)
 	for _, block := range s.Blocks {
 		if d, err := s.Check(block); d != nil || err != nil {
 			t.Errorf("block %d counts as damaged: %v", block, err)
@@ -100,8 +100,8 @@ func TestARepairCostsOnlyWhatIsDamaged(t *testing.T) {
 	at := func(text string, shift int) func([]byte) int {
 		return func(content []byte) int { return bytes.Index(content, []byte(text)) + shift }
 	}
-	original, _ := filled(t)
-	const lengthField = -len("s") - recordHead // of a record without headers, from its payload
+	original, _ := writeTestStream(t)
+	const lengthField = -len("s") - recordHeaderSize // of a record without headers, from its payload
 	for name, c := range map[string]struct {
 		compressed bool
 		offset     func([]byte) int
@@ -110,10 +110,10 @@ func TestARepairCostsOnlyWhatIsDamaged(t *testing.T) {
 		"a payload":            {false, at("message-0297", 20), 1},
 		"a record's length":    {false, at("message-0297", lengthField+1), 1},
 		"the last message":     {false, at("message-0300", 20), 1},
-		"the block's mark":     {true, at(blockMark, 0), 0},
-		"the stream's mark":    {true, at(streamMark, 5), 0},
-		"a chunk's length":     {true, at(streamMark, len(streamMark)+2), 0},
-		"a chunk's checksum":   {true, at(streamMark, len(streamMark)+chunkHead), 0},
+		"the block's mark":     {true, at(blockMagic, 0), 0},
+		"the stream's mark":    {true, at(streamMagic, 5), 0},
+		"a chunk's length":     {true, at(streamMagic, len(streamMagic)+2), 0},
+		"a chunk's checksum":   {true, at(streamMagic, len(streamMagic)+chunkHeaderSize), 0},
 		"a compressed payload": {true, func(content []byte) int { return len(content) - checksumSize - 2 }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestARepairCostsOnlyWhatIsDamaged(t *testing.T) {
 			if c.compressed {
 				block = s.Blocks[0]
 			}
-			flip(t, s.file(block), c.offset)
+			flipBit(t, s.file(block), c.offset)
 			damaged, _ := os.ReadFile(s.file(block))
 			d, err := s.Check(block)
 			if d == nil || err != nil || len(d.Gaps) != c.lost {
@@ -140,7 +140,7 @@ func TestARepairCostsOnlyWhatIsDamaged(t *testing.T) {
 			if d, err := s.Check(block); d != nil || err != nil {
 				t.Fatalf("it is still damaged: %v", err)
 			}
-			serve(t, folder, func(js jetstream.JetStream) {
+			withServer(t, folder, func(js jetstream.JetStream) {
 				stream, err := js.Stream(t.Context(), "S")
 				if err != nil {
 					t.Fatal(err)

@@ -51,7 +51,7 @@ func Find(folder string) (streams []Stream, err error) {
 		if strings.HasPrefix(entry.Name(), ".") { // the server was deleting this stream, and finishes that when it starts
 			return filepath.SkipDir
 		}
-		s, err := open(absolute)
+		s, err := openStream(absolute)
 		if errors.Is(err, fs.ErrNotExist) { // an account may have that name too
 			return nil
 		}
@@ -67,7 +67,7 @@ func Find(folder string) (streams []Stream, err error) {
 	return streams, nil
 }
 
-func open(folder string) (Stream, error) {
+func openStream(folder string) (Stream, error) {
 	s := Stream{Name: filepath.Base(folder), Folder: folder}
 	files, err := os.ReadDir(filepath.Join(folder, blockFolder))
 	if errors.Is(err, fs.ErrNotExist) && exists(filepath.Join(folder, settingsFile)) {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendTime bounds how long a line may wait for a manager that reads nothing.
-const sendTime = time.Second
+// sendTimeout bounds how long a line may wait for a manager that reads nothing.
+const sendTimeout = time.Second
 
 // Notifier tells the service manager. The nil Notifier tells nobody. It is safe for several goroutines.
 type Notifier struct {
@@ -35,11 +35,11 @@ func New(lookup func(name string) (string, bool)) (*Notifier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("systemd: NOTIFY_SOCKET: %w", err)
 	}
-	return &Notifier{conn: conn, watchdog: watchdog(lookup)}, nil
+	return &Notifier{conn: conn, watchdog: watchdogTimeout(lookup)}, nil
 }
 
-// watchdog is how often the manager wants to hear that the service lives; 0: not at all.
-func watchdog(lookup func(name string) (string, bool)) time.Duration {
+// watchdogTimeout is how often the manager wants to hear that the service lives; 0: not at all.
+func watchdogTimeout(lookup func(name string) (string, bool)) time.Duration {
 	if pid, ok := lookup("WATCHDOG_PID"); ok && pid != strconv.Itoa(os.Getpid()) {
 		return 0 // somebody else's
 	}
@@ -62,15 +62,15 @@ func (n *Notifier) send(lines ...string) {
 	if n == nil {
 		return
 	}
-	_ = n.conn.SetWriteDeadline(time.Now().Add(sendTime))
+	_ = n.conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 	_, _ = n.conn.Write([]byte(strings.Join(lines, "\n")))
 }
 
-// status is a line for people. It must not begin another line.
-func status(text string) string { return "STATUS=" + strings.Join(strings.Fields(text), " ") }
+// statusLine is a line for people. It must not begin another line.
+func statusLine(text string) string { return "STATUS=" + strings.Join(strings.Fields(text), " ") }
 
 // Ready says that the service has started, or has ended a reload.
-func (n *Notifier) Ready(text string) { n.send("READY=1", status(text)) }
+func (n *Notifier) Ready(text string) { n.send("READY=1", statusLine(text)) }
 
 // Reloading says that the service begins to read its configuration again. Ready ends it.
 func (n *Notifier) Reloading() {
@@ -83,7 +83,7 @@ func (n *Notifier) Reloading() {
 
 // Stopping says that the service ends, and that it may take this long.
 func (n *Notifier) Stopping(text string, within time.Duration) {
-	n.send("STOPPING=1", "EXTEND_TIMEOUT_USEC="+strconv.FormatInt(within.Microseconds(), 10), status(text))
+	n.send("STOPPING=1", "EXTEND_TIMEOUT_USEC="+strconv.FormatInt(within.Microseconds(), 10), statusLine(text))
 }
 
 // Watch tells the manager that the service lives, for as long as alive says so, until ctx ends. It returns at once when the

@@ -40,19 +40,19 @@ type program struct {
 	model    Model
 }
 
-type answer struct {
+type overviewMsg struct {
 	overview *api.Overview
 	err      error
 }
 
-type again struct{}
+type refreshMsg struct{}
 
 // Init implements tea.Model.
-func (p *program) Init() tea.Cmd { return p.ask }
+func (p *program) Init() tea.Cmd { return p.fetchOverview }
 
-func (p *program) ask() tea.Msg {
+func (p *program) fetchOverview() tea.Msg {
 	o, err := p.terminal.Ask(p.ctx)
-	return answer{o, err}
+	return overviewMsg{o, err}
 }
 
 // Update implements tea.Model.
@@ -69,15 +69,15 @@ func (p *program) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if p.model.typing {
 			return p, p.press(strings.Split(msg.Content, "")...)
 		}
-	case answer:
+	case overviewMsg:
 		if msg.err != nil {
 			p.model = p.model.Lose(msg.err, time.Now())
 		} else {
 			p.model = p.model.Show(msg.overview, time.Now())
 		}
-		return p, tea.Tick(cmp.Or(p.terminal.Interval, time.Second), func(time.Time) tea.Msg { return again{} })
-	case again:
-		return p, p.ask
+		return p, tea.Tick(cmp.Or(p.terminal.Interval, time.Second), func(time.Time) tea.Msg { return refreshMsg{} })
+	case refreshMsg:
+		return p, p.fetchOverview
 	}
 	return p, nil
 }

@@ -18,26 +18,26 @@ type Model struct {
 	View   int    // the table, by its place in Names
 	Filter string // only rows that have it; case does not count
 
-	overview *api.Overview // nil before the first
-	at       time.Time     // when it came
-	now      time.Time
-	lost     error // why there is no newer one; nil while all is well
-	width    int
-	height   int
-	first    int  // row at the top of the table
-	column   int  // to sort by; 0 is none
-	typing   bool // the filter
+	overview   *api.Overview // nil before the first
+	receivedAt time.Time     // when it came
+	now        time.Time
+	fetchErr   error // why there is no newer one; nil while all is well
+	width      int
+	height     int
+	firstRow   int  // row at the top of the table
+	sortColumn int  // to sort by; 0 is none
+	typing     bool // the filter
 }
 
 // Show takes the next overview.
 func (m Model) Show(o *api.Overview, now time.Time) Model {
-	m.overview, m.at, m.now, m.lost = o, now, now, nil
+	m.overview, m.receivedAt, m.now, m.fetchErr = o, now, now, nil
 	return m
 }
 
 // Lose says that the agent did not answer.
 func (m Model) Lose(err error, now time.Time) Model {
-	m.lost, m.now = err, now
+	m.fetchErr, m.now = err, now
 	return m
 }
 
@@ -53,7 +53,7 @@ func (m Model) Press(key string) (next Model, quit bool) {
 		return m, true
 	}
 	if m.typing {
-		return m.typed(key), false
+		return m.editFilter(key), false
 	}
 	switch key {
 	case "q":
@@ -62,29 +62,29 @@ func (m Model) Press(key string) (next Model, quit bool) {
 		quit, m.Filter = m.Filter == "", ""
 		return m, quit
 	case "1", "2", "3", "4", "5", "6":
-		m.View, m.first, m.column = int(key[0]-'1'), 0, 0
+		m.View, m.firstRow, m.sortColumn = int(key[0]-'1'), 0, 0
 	case "tab", "right":
-		m.View, m.first, m.column = (m.View+1)%len(tables), 0, 0
+		m.View, m.firstRow, m.sortColumn = (m.View+1)%len(tables), 0, 0
 	case "s":
-		m.column = (m.column + 1) % (len(tables[m.View].heads) + 1)
+		m.sortColumn = (m.sortColumn + 1) % (len(tables[m.View].headers) + 1)
 	case "/":
 		m.typing = true
 	case "up":
-		m.first--
+		m.firstRow--
 	case "down":
-		m.first++
+		m.firstRow++
 	case "pgup":
-		m.first -= m.room()
+		m.firstRow -= m.visibleRows()
 	case "pgdown":
-		m.first += m.room()
+		m.firstRow += m.visibleRows()
 	}
-	m.first = max(min(m.first, len(m.rows())-m.room()), 0)
+	m.firstRow = max(min(m.firstRow, len(m.rows())-m.visibleRows()), 0)
 	return m, false
 }
 
-// typed takes a key of the filter.
-func (m Model) typed(key string) Model {
-	m.first = 0
+// editFilter takes a key of the filter.
+func (m Model) editFilter(key string) Model {
+	m.firstRow = 0
 	switch text := []rune(key); {
 	case key == "enter":
 		m.typing = false
@@ -104,11 +104,11 @@ func (m *Model) rows() []string {
 	if m.overview == nil {
 		return nil
 	}
-	return tables[m.View].lines(m.overview, m.Filter, m.column)[1:]
+	return tables[m.View].lines(m.overview, m.Filter, m.sortColumn)[1:]
 }
 
-// room is how many rows fit between the six lines above them and the footer.
-func (m *Model) room() int { return max(m.height-7, 1) }
+// visibleRows is how many rows fit between the six lines above them and the footer.
+func (m *Model) visibleRows() int { return max(m.height-7, 1) }
 
 // Screen returns the text of the screen: at most as many lines as it has, none wider than it is.
 func (m Model) Screen() string {
@@ -121,10 +121,10 @@ func (m Model) Screen() string {
 		if found := findings(m.overview); len(found) > 0 {
 			verdict = m.paint(amber, strings.Join(found, " · "))
 		}
-		all := tables[m.View].lines(m.overview, m.Filter, m.column)
-		first := 1 + max(min(m.first, len(all)-1-m.room()), 0) // there may be fewer than there were
+		all := tables[m.View].lines(m.overview, m.Filter, m.sortColumn)
+		first := 1 + max(min(m.firstRow, len(all)-1-m.visibleRows()), 0) // there may be fewer than there were
 		lines = []string{m.title(), totals(m.overview), verdict, "", m.tabs(), m.paint(bold, all[0])}
-		lines = append(lines, all[first:min(first+m.room(), len(all))]...)
+		lines = append(lines, all[first:min(first+m.visibleRows(), len(all))]...)
 	}
 	lines = append(lines, make([]string, m.height)...)[:m.height]
 	if m.height > 1 {
@@ -155,11 +155,11 @@ func (m *Model) paint(style, text string) string {
 func (m *Model) title() string {
 	parts := []string{m.paint(bold, "fairlead top")}
 	switch { // first what is wrong: a narrow terminal cuts the rest
-	case m.lost != nil && m.overview == nil:
-		parts = append(parts, m.paint(red, "no agent: "+plain.Text(m.lost.Error())))
-	case m.lost != nil:
-		old := m.paint(red, "reconnecting, this is "+plain.Seconds(m.now.Sub(m.at).Seconds())+" old")
-		parts = append(parts, old, agentLine(m.overview.Status), plain.Text(m.lost.Error()))
+	case m.fetchErr != nil && m.overview == nil:
+		parts = append(parts, m.paint(red, "no agent: "+plain.Text(m.fetchErr.Error())))
+	case m.fetchErr != nil:
+		old := m.paint(red, "reconnecting, this is "+plain.Seconds(m.now.Sub(m.receivedAt).Seconds())+" old")
+		parts = append(parts, old, agentLine(m.overview.Status), plain.Text(m.fetchErr.Error()))
 	case m.overview != nil:
 		parts = append(parts, m.paint(green, "live"), agentLine(m.overview.Status))
 	}
@@ -186,7 +186,7 @@ func totals(o *api.Overview) string {
 		}
 	}
 	return fmt.Sprintf("%d waiting · %d in flight · %.1f delivered/s · oldest %s · %d dead",
-		waiting, inFlight, rate, span(oldest, waiting+inFlight > 0).text, dead)
+		waiting, inFlight, rate, durationCell(oldest, waiting+inFlight > 0).text, dead)
 }
 
 // findings names the things to look at first: a problem, limits that hold back work, noisy tenants and whether the quiet ones suffer, and
@@ -218,7 +218,7 @@ func findings(o *api.Overview) (list []string) {
 		}
 		said := fmt.Sprintf("%s: %s, %d waiting, %s (fair %.0f%%)", q.Name, who, q.Noisy.Waiting, share, 100*q.Noisy.Fair)
 		if q.Quiet.Deliveries > 0 {
-			said += "; quiet tenants waited " + span(q.Quiet.WaitedSeconds, true).text
+			said += "; quiet tenants waited " + durationCell(q.Quiet.WaitedSeconds, true).text
 		}
 		list = append(list, plain.Text(said))
 	}

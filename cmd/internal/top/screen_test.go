@@ -52,7 +52,9 @@ func example() *api.Overview {
 	}
 }
 
-func shown(width, height int) Model { return Model{}.Resize(width, height).Show(example(), noon) }
+func modelWithExample(width, height int) Model {
+	return Model{}.Resize(width, height).Show(example(), noon)
+}
 
 func press(m Model, keys ...string) Model {
 	for _, k := range keys {
@@ -63,11 +65,11 @@ func press(m Model, keys ...string) Model {
 
 func TestScreens(t *testing.T) {
 	for i, name := range Names() {
-		golden.Check(t, name+".txt", press(shown(120, 14), fmt.Sprint(i+1)).Screen()+"\n")
+		golden.Check(t, name+".txt", press(modelWithExample(120, 14), fmt.Sprint(i+1)).Screen()+"\n")
 	}
-	golden.Check(t, "narrow.txt", press(shown(60, 12), "3").Screen()+"\n")
+	golden.Check(t, "narrow.txt", press(modelWithExample(60, 12), "3").Screen()+"\n")
 	golden.Check(t, "empty.txt", Model{}.Resize(80, 5).Screen()+"\n")
-	golden.Check(t, "lost.txt", shown(120, 9).Lose(errors.New("client: no agent answers on /run/x.sock"), noon.Add(7*time.Second)).Screen()+"\n")
+	golden.Check(t, "lost.txt", modelWithExample(120, 9).Lose(errors.New("client: no agent answers on /run/x.sock"), noon.Add(7*time.Second)).Screen()+"\n")
 	var b strings.Builder
 	if err := Print(&b, "", example()); err != nil {
 		t.Fatal(err)
@@ -85,7 +87,7 @@ func shownTenants(m Model) string {
 }
 
 func TestSortAndFilter(t *testing.T) {
-	m := press(shown(200, 20), "3")
+	m := press(modelWithExample(200, 20), "3")
 	for _, c := range []struct{ keys, want string }{
 		{"", "flood (noisy)|acme (limited)|(unkeyed) (paused)|(12 more)"},
 		{"s s", "(12 more)|(unkeyed) (paused)|acme (limited)|flood (noisy)"},       // by tenant
@@ -96,7 +98,7 @@ func TestSortAndFilter(t *testing.T) {
 		{"/ n o i enter esc", "flood (noisy)|acme (limited)|(unkeyed) (paused)|(12 more)"},
 		{"/ n o i esc", "flood (noisy)|acme (limited)|(unkeyed) (paused)|(12 more)"},
 		{"/ z z", ""},
-		{strings.Repeat("s ", len(tables[2].heads)+1), "flood (noisy)|acme (limited)|(unkeyed) (paused)|(12 more)"}, // behind the last column
+		{strings.Repeat("s ", len(tables[2].headers)+1), "flood (noisy)|acme (limited)|(unkeyed) (paused)|(12 more)"}, // behind the last column
 	} {
 		if got := shownTenants(press(m, strings.Fields(c.keys)...)); got != c.want {
 			t.Errorf("%q: %s, want %s", c.keys, got, c.want)
@@ -109,21 +111,21 @@ func TestSortAndFilter(t *testing.T) {
 
 func TestQuit(t *testing.T) {
 	for key, want := range map[string]bool{"q": true, "esc": true, "ctrl+c": true, "x": false, "1": false, "7": false} {
-		if _, quit := shown(80, 20).Press(key); quit != want {
+		if _, quit := modelWithExample(80, 20).Press(key); quit != want {
 			t.Errorf("%s ends it: %v", key, quit)
 		}
 	}
-	if _, quit := press(shown(80, 20), "/", "x", "enter").Press("esc"); quit {
+	if _, quit := press(modelWithExample(80, 20), "/", "x", "enter").Press("esc"); quit {
 		t.Error("esc drops the filter first")
 	}
-	if _, quit := press(shown(80, 20), "/").Press("ctrl+c"); !quit {
+	if _, quit := press(modelWithExample(80, 20), "/").Press("ctrl+c"); !quit {
 		t.Error("ctrl+c ends it also while the filter is typed")
 	}
 }
 
 // An agent that was away and is back shows as live, and what it says is from now on.
 func TestBack(t *testing.T) {
-	m := shown(120, 12).Lose(errors.New("away"), noon.Add(time.Second))
+	m := modelWithExample(120, 12).Lose(errors.New("away"), noon.Add(time.Second))
 	if !strings.Contains(m.Screen(), "reconnecting, this is 1s old") || !strings.Contains(m.Screen(), "away") {
 		t.Error(m.Screen())
 	}
@@ -181,7 +183,7 @@ func TestHostile(t *testing.T) {
 			default:
 				m, _ = m.Press(keys[r.IntN(len(keys))])
 			}
-			check(t, m)
+			checkScreen(t, m)
 		}
 	}
 	var b strings.Builder
@@ -193,7 +195,7 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-func check(t *testing.T, m Model) {
+func checkScreen(t *testing.T, m Model) {
 	t.Helper()
 	screen := m.Screen()
 	if m.width == 0 || m.height == 0 {

@@ -15,9 +15,9 @@ import (
 
 // table is one of the views.
 type table struct {
-	name  string
-	heads []string
-	rows  func(o *api.Overview) []row
+	name    string
+	headers []string
+	rows    func(o *api.Overview) []row
 }
 
 // tables are in the order of their keys.
@@ -47,21 +47,21 @@ type cell struct {
 
 type row []cell
 
-const widestWord = 40 // a long key leaves room for numbers
+const maxNameWidth = 40 // a long key leaves room for numbers
 
-func text(s string) cell       { return cell{text: plain.Text(s)} }
-func word(s string) cell       { return cell{text: ansi.Truncate(plain.Text(s), widestWord, "…")} }
-func perSecond(n float64) cell { return cell{fmt.Sprintf("%.1f", n), n, true} }
-func percent(p float64) cell   { return cell{fmt.Sprintf("%.1f%%", 100*p), p, true} }
+func textCell(s string) cell     { return cell{text: plain.Text(s)} }
+func nameCell(s string) cell     { return cell{text: ansi.Truncate(plain.Text(s), maxNameWidth, "…")} }
+func rateCell(n float64) cell    { return cell{fmt.Sprintf("%.1f", n), n, true} }
+func percentCell(p float64) cell { return cell{fmt.Sprintf("%.1f%%", 100*p), p, true} }
 
-func number[T int | uint64 | float64](n T) cell {
+func numberCell[T int | uint64 | float64](n T) cell {
 	return cell{strconv.FormatFloat(float64(n), 'f', -1, 64), float64(n), true}
 }
 
-// span is a time, or a dash where there is none.
-func span(seconds float64, there bool) cell {
+// durationCell is a time, or a dash where there is none.
+func durationCell(seconds float64, known bool) cell {
 	switch {
-	case !there || seconds < 0:
+	case !known || seconds < 0:
 		return cell{"-", -1, true}
 	case seconds < 1:
 		return cell{fmt.Sprintf("%.0fms", 1000*seconds), seconds, true}
@@ -69,21 +69,21 @@ func span(seconds float64, there bool) cell {
 	return cell{plain.Seconds(seconds), seconds, true}
 }
 
-func ran(w api.Work) cell { return span(w.RunSeconds, w.Measured) }
+func runTimeCell(w api.Work) cell { return durationCell(w.RunSeconds, w.Measured) }
 
-func failed(w api.Work) cell {
+func failureRateCell(w api.Work) cell {
 	if !w.Measured {
-		return span(0, false)
+		return durationCell(0, false)
 	}
-	return percent(w.FailureRate)
+	return percentCell(w.FailureRate)
 }
 
-// timeShare is a part of the queue's worker time, or a dash if none was measured.
-func timeShare(q *api.QueueOverview, w api.Work) cell {
+// timeShareCell is a part of the queue's worker time, or a dash if none was measured.
+func timeShareCell(q *api.QueueOverview, w api.Work) cell {
 	if q.Work.TimeShare == 0 {
-		return span(0, false)
+		return durationCell(0, false)
 	}
-	return percent(w.TimeShare)
+	return percentCell(w.TimeShare)
 }
 
 func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
@@ -95,29 +95,29 @@ func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
 	}
 }
 
-// note returns what stands behind a name if it is the case.
-func note(is bool, text string) string {
-	if is {
+// suffixIf returns what stands behind a name if it is the case.
+func suffixIf(condition bool, text string) string {
+	if condition {
 		return " (" + text + ")"
 	}
 	return ""
 }
 
 func queueRow(q *api.QueueOverview) []row {
-	name := cell{text: word(q.Name).text + note(q.Paused, "paused") + note(atLimit(q, nil), "limited")}
+	name := cell{text: nameCell(q.Name).text + suffixIf(q.Paused, "paused") + suffixIf(atLimit(q, nil), "limited")}
 	return []row{{
-		name, number(q.Waiting), number(q.InFlight), number(q.Delayed), number(q.Dead),
-		perSecond(q.DeliveredPerSecond), span(q.OldestAgeSeconds, q.Waiting+q.InFlight > 0), number(q.TenantsActive), number(q.Noisy.Tenants),
-		span(q.Quiet.WaitedSeconds, q.Quiet.Deliveries > 0), span(q.Noisy.WaitedSeconds, q.Noisy.Deliveries > 0),
-		failed(q.Work), ran(q.Work),
+		name, numberCell(q.Waiting), numberCell(q.InFlight), numberCell(q.Delayed), numberCell(q.Dead),
+		rateCell(q.DeliveredPerSecond), durationCell(q.OldestAgeSeconds, q.Waiting+q.InFlight > 0), numberCell(q.TenantsActive), numberCell(q.Noisy.Tenants),
+		durationCell(q.Quiet.WaitedSeconds, q.Quiet.Deliveries > 0), durationCell(q.Noisy.WaitedSeconds, q.Noisy.Deliveries > 0),
+		failureRateCell(q.Work), runTimeCell(q.Work),
 	}}
 }
 
 func levelRows(q *api.QueueOverview) (rows []row) {
 	for _, l := range q.LevelStats {
 		rows = append(rows, row{
-			word(q.Name), number(l.Priority), word(l.Name), number(l.Waiting), number(l.InFlight), number(l.Delayed), perSecond(l.DeliveredPerSecond),
-			span(l.OldestAgeSeconds, l.Waiting+l.InFlight > 0),
+			nameCell(q.Name), numberCell(l.Priority), nameCell(l.Name), numberCell(l.Waiting), numberCell(l.InFlight), numberCell(l.Delayed), rateCell(l.DeliveredPerSecond),
+			durationCell(l.OldestAgeSeconds, l.Waiting+l.InFlight > 0),
 		})
 	}
 	return rows
@@ -130,20 +130,20 @@ func atLimit(q *api.QueueOverview, key *string) bool {
 
 func tenantRows(q *api.QueueOverview) (rows []row) {
 	for _, t := range q.Tenants {
-		name := cell{text: word(plain.Key(t.Key)).text + note(t.Noisy, "noisy") + note(t.Paused, "paused") + note(atLimit(q, &t.Key), "limited")}
+		name := cell{text: nameCell(plain.Key(t.Key)).text + suffixIf(t.Noisy, "noisy") + suffixIf(t.Paused, "paused") + suffixIf(atLimit(q, &t.Key), "limited")}
 		got := t.PerSecond > 0
 		rows = append(rows, row{
-			word(q.Name), name, number(t.Waiting), number(t.InFlight), number(t.Weight),
-			perSecond(t.PerSecond), percent(t.Share), percent(t.Fair), span(t.WaitedSeconds, got), span(t.LongestSeconds, got), span(t.OldestAgeSeconds, true),
-			timeShare(q, t.Work), failed(t.Work), ran(t.Work),
+			nameCell(q.Name), name, numberCell(t.Waiting), numberCell(t.InFlight), numberCell(t.Weight),
+			rateCell(t.PerSecond), percentCell(t.Share), percentCell(t.Fair), durationCell(t.WaitedSeconds, got), durationCell(t.LongestSeconds, got), durationCell(t.OldestAgeSeconds, true),
+			timeShareCell(q, t.Work), failureRateCell(t.Work), runTimeCell(t.Work),
 		})
 	}
 	if r := q.Rest; r.Tenants > 0 {
-		none, got := span(0, false), r.Deliveries > 0
+		none, got := durationCell(0, false), r.Deliveries > 0
 		rows = append(rows, row{
-			word(q.Name), word(fmt.Sprintf("(%d more)", r.Tenants)), number(r.Waiting), none, none,
-			perSecond(r.PerSecond), percent(r.Share), percent(r.Fair), span(r.WaitedSeconds, got), span(r.LongestSeconds, got), none,
-			timeShare(q, r.Work), failed(r.Work), ran(r.Work),
+			nameCell(q.Name), nameCell(fmt.Sprintf("(%d more)", r.Tenants)), numberCell(r.Waiting), none, none,
+			rateCell(r.PerSecond), percentCell(r.Share), percentCell(r.Fair), durationCell(r.WaitedSeconds, got), durationCell(r.LongestSeconds, got), none,
+			timeShareCell(q, r.Work), failureRateCell(r.Work), runTimeCell(r.Work),
 		})
 	}
 	return rows
@@ -168,7 +168,7 @@ func capsuleRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 	if c.InFlight+c.Credit == 0 {
 		now = "nothing asked for"
 	}
-	return row{word(c.Name), word(q.Name), number(c.InFlight), number(c.Concurrency), number(c.Credit), number(c.Delivered), text(cmp.Or(q.Why, now))}
+	return row{nameCell(c.Name), nameCell(q.Name), numberCell(c.InFlight), numberCell(c.Concurrency), numberCell(c.Credit), numberCell(c.Delivered), textCell(cmp.Or(q.Why, now))}
 }
 
 func leaseRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
@@ -176,8 +176,8 @@ func leaseRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 		return nil
 	}
 	return row{
-		word(q.Name), word(cmp.Or(q.LeaseHolder, "nobody")), number(q.Fence), span(q.LeaseAgeSeconds, q.LeaseHolder != ""), word(c.Name),
-		word(strings.ReplaceAll(q.Lease, "_", " ")),
+		nameCell(q.Name), nameCell(cmp.Or(q.LeaseHolder, "nobody")), numberCell(q.Fence), durationCell(q.LeaseAgeSeconds, q.LeaseHolder != ""), nameCell(c.Name),
+		nameCell(strings.ReplaceAll(q.Lease, "_", " ")),
 	}
 }
 
@@ -187,7 +187,7 @@ func peerRows(o *api.Overview) (rows []row) {
 		if p.Demand {
 			role = "an app asks"
 		}
-		rows = append(rows, row{word(p.Agent), word(p.Capsule), number(p.ConsumerPriority), word(role), span(p.AgeSeconds, true), text(strings.Join(p.Queues, ", "))})
+		rows = append(rows, row{nameCell(p.Agent), nameCell(p.Capsule), numberCell(p.ConsumerPriority), nameCell(role), durationCell(p.AgeSeconds, true), textCell(strings.Join(p.Queues, ", "))})
 	}
 	return rows
 }
@@ -205,8 +205,8 @@ func (t *table) lines(o *api.Overview, filter string, column int) []string {
 			return cmp.Or(cmp.Compare(y.value, x.value), strings.Compare(x.text, y.text))
 		})
 	}
-	heads := make(row, len(t.heads))
-	for i, head := range t.heads {
+	heads := make(row, len(t.headers))
+	for i, head := range t.headers {
 		if i == column-1 {
 			head += "v"
 		}

@@ -28,20 +28,20 @@ const (
 	AbandonAfter = 2 * termGrace
 )
 
-// errVariable is the reason of a nack for a message whose metadata no environment can carry. To cut or replace it could turn one
+// errNULInMetadata is the reason of a nack for a message whose metadata no environment can carry. To cut or replace it could turn one
 // tenant's key into another's.
-var errVariable = errors.New("the job's metadata has a NUL byte, which cannot be passed in an environment variable")
+var errNULInMetadata = errors.New("the job's metadata has a NUL byte, which cannot be passed in an environment variable")
 
 // execute runs the command for m. The error says why it did not exit with 0. The command gets SIGTERM when ctx ends, and
 // SIGKILL when r.killed does.
 func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File) error {
-	variables := environ(m)
+	variables := jobEnv(m)
 	if strings.ContainsRune(strings.Join(variables, ""), 0) {
-		return errVariable
+		return errNULInMetadata
 	}
-	errs := &lastLine{to: r.stderr}
+	errs := &tailWriter{to: r.stderr}
 	command := &exec.Cmd{
-		Path: r.path, Args: r.command, Env: append(around(), variables...),
+		Path: r.path, Args: r.command, Env: append(inheritedEnv(), variables...),
 		Stdin: bytes.NewReader(m.Data), Stdout: r.stdout, Stderr: errs,
 		SysProcAttr: ProcAttr(), WaitDelay: pipeGrace, ExtraFiles: []*os.File{report},
 	}
@@ -52,12 +52,12 @@ func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File
 		return fmt.Errorf("it could not be started: %w", err)
 	}
 	// Signals go to the whole group: a shell's children are meant as well.
-	processes := group(command.Process.Pid)
-	defer processes.tie()()
+	processes := processGroup(command.Process.Pid)
+	defer processes.terminateOnParentDeath()()
 	ended := make(chan struct{})
 	stopTerm := context.AfterFunc(ctx, func() {
 		defer close(ended)
-		processes.end(r.grace)
+		processes.terminate(r.grace)
 	})
 	stopKill := context.AfterFunc(r.killed, func() { processes.signal(syscall.SIGKILL) })
 	err := command.Wait()
@@ -76,13 +76,13 @@ func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File
 	return fmt.Errorf("%w: %s", err, last)
 }
 
-// around is the environment of this process, without the variables of a message that this worker itself was started for.
-func around() []string {
+// inheritedEnv is the environment of this process, without the variables of a message that this worker itself was started for.
+func inheritedEnv() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "FAIRLEAD_HEADER_") })
 }
 
-// environ returns the variables that describe m.
-func environ(m *client.Message) []string {
+// jobEnv returns the variables that describe m.
+func jobEnv(m *client.Message) []string {
 	variables := []string{
 		"FAIRLEAD_TOKEN=" + m.Token,
 		"FAIRLEAD_QUEUE=" + m.Queue,

@@ -12,10 +12,10 @@ func ProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGTERM}
 }
 
-// tie has the kernel send SIGTERM to the whole group if this process dies before untie. Pdeathsig reaches only the command itself.
+// terminateOnParentDeath has the kernel send SIGTERM to the whole group if this process dies before untie. Pdeathsig reaches only the command itself.
 //
 // Closing one end of a pipe signals the owner of the other. Both ends are this process's, and either may be closed first.
-func (g group) tie() (untie func()) {
+func (g processGroup) terminateOnParentDeath() (cancel func()) {
 	var ends [2]int
 	if unix.Pipe2(ends[:], unix.O_CLOEXEC) != nil {
 		return func() {} // the command itself is still tied

@@ -62,7 +62,7 @@ func TestAKilledWorkerLeavesNoGrandchild(t *testing.T) {
 	// The script goes on when the worker holds the pipe that ties it, whose flags have O_ASYNC.
 	worker, pid := startWorker(t, `for i in $(seq 500); do grep -qs '^flags:.*20001$' /proc/$PPID/fdinfo/* && break; sleep 0.01; done; sleep 90 & echo $$; wait`, nil)
 	_ = worker.Process.Kill()
-	waitFor(t, "the end of the command's group", func() bool { return !group(pid).runs() })
+	waitFor(t, "the end of the command's group", func() bool { return !processGroup(pid).isAlive() })
 }
 
 func TestTheOrphansOfACommandAreReaped(t *testing.T) {

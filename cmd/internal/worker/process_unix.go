@@ -9,5 +9,5 @@ func ProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true}
 }
 
-// tie does nothing: only Linux can signal a group when this process dies.
-func (group) tie() (untie func()) { return func() {} }
+// terminateOnParentDeath does nothing: only Linux can signal a group when this process dies.
+func (processGroup) terminateOnParentDeath() (cancel func()) { return func() {} }

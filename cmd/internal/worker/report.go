@@ -37,7 +37,7 @@ type report struct {
 
 	output    []byte            // nil: none
 	continues bool              // the output is not JSON yet, and a line without a keyword belongs to it
-	verdict   func(error) error // nil: the exit code decides
+	outcome   func(error) error // nil: the exit code decides
 	snoozed   bool
 	warned    bool
 }
@@ -113,12 +113,12 @@ func (r *report) apply(line string) error {
 		r.output = append([]byte{}, rest...)
 		r.continues = !json.Valid(r.output)
 	case "cost":
-		return r.cost(rest)
+		return r.applyCost(rest)
 	case "reject":
 		r.snoozed = false
-		r.verdict = func(exit error) error { return client.Reject(reasonOr(rest, exit)) }
+		r.outcome = func(exit error) error { return client.Reject(reasonOr(rest, exit)) }
 	case "snooze":
-		r.snooze(line, strings.Fields(rest))
+		r.applySnooze(line, strings.Fields(rest))
 	default:
 		r.continues = continues
 		if continues {
@@ -130,8 +130,8 @@ func (r *report) apply(line string) error {
 	return nil
 }
 
-// cost rounds a fraction up.
-func (r *report) cost(text string) error {
+// applyCost rounds a fraction up.
+func (r *report) applyCost(text string) error {
 	if cost, err := parse.Int(text); err == nil {
 		return r.message.SetCost(cost)
 	}
@@ -141,8 +141,8 @@ func (r *report) cost(text string) error {
 	return fmt.Errorf("write a number from 0 to %d", api.MaxCost)
 }
 
-// snooze takes the longest run of words that is a duration. The scope and a reason may follow.
-func (r *report) snooze(line string, words []string) {
+// applySnooze takes the longest run of words that is a duration. The scope and a reason may follow.
+func (r *report) applySnooze(line string, words []string) {
 	for n := min(len(words), maxDurationWords); n > 0; n-- {
 		delay, err := parse.Duration(strings.Join(words[:n], " "))
 		if err != nil || delay < 0 {
@@ -155,11 +155,11 @@ func (r *report) snooze(line string, words []string) {
 			snooze, reason = client.SnoozeQueue, reason[1:]
 		}
 		r.snoozed = true
-		r.verdict = func(exit error) error { return snooze(delay, reasonOr(strings.Join(reason, " "), exit)) }
+		r.outcome = func(exit error) error { return snooze(delay, reasonOr(strings.Join(reason, " "), exit)) }
 		return
 	}
 	r.snoozed = false
-	r.verdict = func(exit error) error {
+	r.outcome = func(exit error) error {
 		return errors.Join(exit, fmt.Errorf("file descriptor 3: %.80q: %w", line, errSnooze))
 	}
 }
@@ -181,8 +181,8 @@ func (r *report) close(exit error) error {
 	_, _ = r.pipe.WriteString("\n" + endOfReport + "\n") // fails only if the reader has ended already
 	_ = r.pipe.Close()
 	<-r.done
-	if r.verdict != nil {
-		return r.verdict(exit)
+	if r.outcome != nil {
+		return r.outcome(exit)
 	}
 	return exit
 }

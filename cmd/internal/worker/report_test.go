@@ -34,7 +34,7 @@ func TestACommandReportsOnDescriptor3(t *testing.T) {
 	} {
 		agent := clienttest.New(t)
 		agent.Put(0, "k", "x")
-		start(t, agent, script).wait()
+		startTestWorker(t, agent, script).wait()
 		got := agent.Settled()[0]
 		got.Token = ""
 		if !reflect.DeepEqual(got, want) {
@@ -58,7 +58,7 @@ func TestARevokedCommandLeavesNoChild(t *testing.T) {
 	go func() { ended <- r.Handle(ctx, &client.Message{}) }()
 	waitFor(t, "the child", func() bool { return strings.HasSuffix(out.String(), "\n") })
 	pid, err := strconv.Atoi(strings.TrimSpace(out.String()))
-	if err != nil || !group(pid).runs() {
+	if err != nil || !processGroup(pid).isAlive() {
 		t.Fatalf("group %q does not run: %v", out.String(), err)
 	}
 	began := time.Now()
@@ -66,5 +66,5 @@ func TestARevokedCommandLeavesNoChild(t *testing.T) {
 	if err := <-ended; err == nil || time.Since(began) < r.grace {
 		t.Errorf("the handler returned %v after %v, while the child ran", err, time.Since(began))
 	}
-	waitFor(t, "the end of the child", func() bool { return !group(pid).runs() })
+	waitFor(t, "the end of the child", func() bool { return !processGroup(pid).isAlive() })
 }

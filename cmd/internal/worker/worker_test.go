@@ -33,18 +33,18 @@ func (o *output) String() string {
 	return o.buf.String()
 }
 
-// job is a worker in a test.
-type job struct {
+// testWorker is a worker in a test.
+type testWorker struct {
 	t         *testing.T
 	out, errs output
 	kill      context.CancelFunc
 	done      chan Summary
 }
 
-// start runs script for each message that waits at agent.
-func start(t *testing.T, agent *clienttest.Agent, script string) *job {
+// startTestWorker runs script for each message that waits at agent.
+func startTestWorker(t *testing.T, agent *clienttest.Agent, script string) *testWorker {
 	t.Helper()
-	j := &job{t: t, done: make(chan Summary, 1)}
+	j := &testWorker{t: t, done: make(chan Summary, 1)}
 	killed, kill := context.WithCancel(context.Background())
 	j.kill = kill
 	r, err := New(killed, []string{"sh", "-c", script}, &j.out, &j.errs)
@@ -68,7 +68,7 @@ func start(t *testing.T, agent *clienttest.Agent, script string) *job {
 }
 
 // wait waits for the worker's end.
-func (j *job) wait() Summary {
+func (j *testWorker) wait() Summary {
 	j.t.Helper()
 	select {
 	case sum := <-j.done:
@@ -92,13 +92,13 @@ func TestHowACommandEndsIsWhatBecomesOfItsMessage(t *testing.T) {
 			"k", "x", `head -c 100000 /dev/zero | tr '\0' x >&2; echo >&2; printf 'some\n last \377 words ' >&2; exit 1`,
 			api.Settlement{Result: api.Nack, Reason: "exit status 1: last \uFFFD words"},
 		},
-		"a key that no variable holds": {"a\x00b", "x", "exit 0", api.Settlement{Result: api.Nack, Reason: errVariable.Error()}},
+		"a key that no variable holds": {"a\x00b", "x", "exit 0", api.Settlement{Result: api.Nack, Reason: errNULInMetadata.Error()}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			agent := clienttest.New(t)
 			agent.Put(0, row.key, row.data)
-			start(t, agent, row.script).wait()
+			startTestWorker(t, agent, row.script).wait()
 			got := agent.Settled()[0]
 			got.Token = ""
 			if got != row.want {
@@ -117,7 +117,7 @@ func TestMetadataIsInTheEnvironment(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	j := start(t, agent, `env | grep ^FAIRLEAD_ | sort`)
+	j := startTestWorker(t, agent, `env | grep ^FAIRLEAD_ | sort`)
 	j.wait()
 	got := regexp.MustCompile(`ENQUEUED_AT=20[-0-9:.TZ]+`).ReplaceAllString(j.out.String(), "ENQUEUED_AT=now")
 	got = regexp.MustCompile(`TOKEN=t[0-9]+`).ReplaceAllString(got, "TOKEN=token")
@@ -147,7 +147,7 @@ FAIRLEAD_TOKEN=token
 func TestARevokedCommandGetsSIGTERMAndNoSettlement(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Put(0, "k", "x")
-	j := start(t, agent, `sh -c 'trap "echo child ends; exit 0" TERM; echo "started $FAIRLEAD_TOKEN"; while :; do sleep 0.02; done' & trap "" TERM; wait`)
+	j := startTestWorker(t, agent, `sh -c 'trap "echo child ends; exit 0" TERM; echo "started $FAIRLEAD_TOKEN"; while :; do sleep 0.02; done' & trap "" TERM; wait`)
 	waitFor(t, "the command", func() bool { return strings.Contains(j.out.String(), "started") })
 	agent.Revoke(strings.Fields(j.out.String())[1], "expired")
 	if sum := j.wait(); sum != (Summary{Lost: 1}) {
@@ -165,7 +165,7 @@ func TestKillGivesBack(t *testing.T) {
 	agent := clienttest.New(t)
 	agent.Put(0, "k", "x")
 	// It ignores SIGTERM, and so does its child.
-	j := start(t, agent, `trap "" TERM; echo started; while :; do sleep 0.05; done`)
+	j := startTestWorker(t, agent, `trap "" TERM; echo started; while :; do sleep 0.05; done`)
 	waitFor(t, "the command", func() bool { return strings.Contains(j.out.String(), "started") })
 	j.kill()
 	if sum := j.wait(); sum != (Summary{Killed: 1}) {

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// groups arrange the commands in --help by what the reader wants to do.
-var groups = []struct {
+// helpGroups arrange the commands in --help by what the reader wants to do.
+var helpGroups = []struct {
 	title    string
 	commands []string
 }{
@@ -22,7 +22,7 @@ var groups = []struct {
 
 // groupCommands assigns the groups. Cobra lists the rest as additional commands.
 func groupCommands(root *cobra.Command) {
-	for _, g := range groups {
+	for _, g := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, command := range root.Commands() {
 			if slices.Contains(g.commands, command.Name()) {

@@ -15,9 +15,9 @@ const (
 	neighbourWork  = 4 * time.Millisecond
 )
 
-// pullAfter acknowledges finished, and pulls messages that are known to wait.
-func pullAfter(ctx context.Context, app *client.Client, finished []api.Delivery, most int) ([]api.Delivery, error) {
-	got, err := app.Pull(ctx, client.PullRequest{Capsule: name, Max: most, Wait: patience, Settle: acks(finished)})
+// ackAndPull acknowledges finished, and pulls messages that are known to wait.
+func ackAndPull(ctx context.Context, app *client.Client, finished []api.Delivery, limit int) ([]api.Delivery, error) {
+	got, err := app.Pull(ctx, client.PullRequest{Capsule: defaultName, Max: limit, Wait: stallTimeout, Settle: acks(finished)})
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func acks(finished []api.Delivery) []api.Settlement {
 	return all
 }
 
-// takes measures pulls of one message from a backlog.
-func (b *bench) takes(ctx context.Context, c Case) (r Result, err error) {
+// measurePulls measures pulls of one message from a backlog.
+func (b *bench) measurePulls(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) (err error) {
 		if err := b.publish(ctx, apps[0], c, c.waiting); err != nil {
 			return err
@@ -45,34 +45,34 @@ func (b *bench) takes(ctx context.Context, c Case) (r Result, err error) {
 		all := make([]time.Duration, min(b.Samples, c.waiting))
 		for i := range all {
 			began := time.Now()
-			if held, err = pullAfter(ctx, apps[0], held, 1); err != nil {
+			if held, err = ackAndPull(ctx, apps[0], held, 1); err != nil {
 				return err
 			}
 			all[i] = time.Since(began)
 		}
-		r = b.latencies(c, all)
+		r = b.recordLatencies(c, all)
 		_, err = apps[0].Settle(ctx, acks(held))
 		return err
 	})
 	return r, err
 }
 
-// neighbour measures how long quiet tenants wait for one message each that was stored behind a flood.
-func (b *bench) neighbour(ctx context.Context, c Case) (r Result, err error) {
+// measureNoisyNeighbour measures how long quiet tenants wait for one message each that was stored behind a flood.
+func (b *bench) measureNoisyNeighbour(ctx context.Context, c Case) (r Result, err error) {
 	const quiet = "quiet"
 	err = b.withAgents(ctx, c, func(apps []*client.Client) (err error) {
 		if err := b.publish(ctx, apps[0], c, 0); err != nil {
 			return err
 		}
 		for i := range quietTenants {
-			if _, err := apps[0].Publish(ctx, name, client.Message{Data: []byte(quiet), Priority: "0", Key: fmt.Sprint(quiet, i)}); err != nil {
+			if _, err := apps[0].Publish(ctx, defaultName, client.Message{Data: []byte(quiet), Priority: "0", Key: fmt.Sprint(quiet, i)}); err != nil {
 				return err
 			}
 		}
 		var held []api.Delivery
 		var waits []time.Duration
 		for began := time.Now(); len(waits) < quietTenants; time.Sleep(neighbourWork) {
-			if held, err = pullAfter(ctx, apps[0], held, neighbourSlots); err != nil {
+			if held, err = ackAndPull(ctx, apps[0], held, neighbourSlots); err != nil {
 				return err
 			}
 			for i := range held {
@@ -81,7 +81,7 @@ func (b *bench) neighbour(ctx context.Context, c Case) (r Result, err error) {
 				}
 			}
 		}
-		r = b.latencies(c, waits)
+		r = b.recordLatencies(c, waits)
 		_, err = apps[0].Settle(ctx, acks(held))
 		return err
 	})

@@ -25,7 +25,7 @@ func TestErrorsDoNotRepeatSecrets(t *testing.T) {
 	}
 	s := newShell(t, nil)
 	s.env["OTEL_EXPORTER_OTLP_ENDPOINT"], s.env["OTEL_EXPORTER_OTLP_CLIENT_KEY"] = "http://127.0.0.1:1", "-----BEGIN PRIVATE KEY-----\nhunter2"
-	s.must(exitConfig, "run", "--dev", "--no-dashboard")
+	s.mustRun(exitConfig, "run", "--dev", "--no-dashboard")
 	if said := s.errs.String(); strings.Contains(said, "hunter2") || !strings.Contains(said, "CLIENT_KEY") {
 		t.Error(said)
 	}

@@ -31,9 +31,9 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 		last := i == len(numbers)-1
 		d := &Damage{File: s.file(number), Messages: x.blocks[number].messages}
 		if info, err := os.Stat(d.File); err != nil {
-			d.Kind = s.judgeMissing(x.blocks[number], last)
+			d.Kind = s.classifyMissing(x.blocks[number], last)
 		} else if info.Size() == 0 {
-			d.Kind = s.judgeEmpty(x, number, last)
+			d.Kind = s.classifyEmpty(x, number, last)
 		}
 		if d.Kind == 0 {
 			continue
@@ -47,11 +47,11 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 	return lost
 }
 
-// judgeMissing returns what the absence of a block means, or 0 if nothing is lost.
+// classifyMissing returns what the absence of a block means, or 0 if nothing is lost.
 //
 // The server removes a block with its last message, and often leaves no record of that until it writes the next index. So only the index
 // of a clean stop proves a loss. The last block is the exception, because the server creates its successor first.
-func (s *Stream) judgeMissing(b indexedBlock, last bool) Kind {
+func (s *Stream) classifyMissing(b indexedBlock, last bool) Kind {
 	switch {
 	case last:
 		return Missing
@@ -63,9 +63,9 @@ func (s *Stream) judgeMissing(b indexedBlock, last bool) Kind {
 	return Missing
 }
 
-// judgeEmpty returns what an empty block means, or 0 if nothing is lost. The server creates a block just before it writes to it, and
+// classifyEmpty returns what an empty block means, or 0 if nothing is lost. The server creates a block just before it writes to it, and
 // before it removes the previous one. Only the first block of a new stream stays empty.
-func (s *Stream) judgeEmpty(x *index, number int, last bool) Kind {
+func (s *Stream) classifyEmpty(x *index, number int, last bool) Kind {
 	switch {
 	case !last, x.blocks[number].messages > 0:
 		return Emptied
@@ -85,7 +85,7 @@ func (s *Stream) stoppedCleanly() bool {
 	root := s.serverFolder()
 	folders, _ := fs.Glob(os.DirFS(root), "*/streams/*")
 	for _, folder := range folders {
-		if other, err := open(filepath.Join(root, folder)); err == nil && !other.Encrypted && other.aheadOfIndex() {
+		if other, err := openStream(filepath.Join(root, folder)); err == nil && !other.Encrypted && other.aheadOfIndex() {
 			return false
 		}
 	}
