@@ -1,4 +1,4 @@
-// Command agent is the program fairlead under its older name; cmd/fairlead is the same.
+// Command agent is the fairlead program under its older name. It behaves exactly like cmd/fairlead.
 package main
 
 import "github.com/fairlead/fairlead/cmd/internal/command"

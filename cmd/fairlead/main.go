@@ -1,4 +1,5 @@
-// Command fairlead is the agent and the tools of its operators and shell scripts. "fairlead help" lists them.
+// Command fairlead runs the agent, and provides tools for operators and shell scripts. "fairlead help" lists the
+// commands.
 //
 //	go install ./cmd/fairlead
 package main

@@ -1,19 +1,25 @@
-// Package backup rewrites the folders that "nats backup stream" makes from nats-server 2.15 or later. It connects to nothing.
+// Package backup rewrites the folders that "nats backup stream" creates with nats-server 2.15 or later. It works only
+// on files, and does not connect to NATS.
 //
-// The server fixes a backup's last sequence first, and reads the messages later. A delayed job that falls due in between is stored
-// anew behind that sequence and removed before it, so the backup misses it. [Merge] takes such jobs from a second backup.
+// The server chooses a backup's last sequence first, and reads the messages later. If a delayed job becomes due in
+// between, the server stores it again after that sequence and deletes the original, so the backup misses the job.
+// [Merge] adds such jobs from a second backup.
 //
-// A restored stream goes on from its backup's last sequence, and so gives new jobs the sequences of those that were published since.
-// [Skip] raises that sequence.
+// A restored stream continues from the backup's last sequence. New jobs would therefore reuse the sequences of jobs
+// that were published after the backup. [Skip] prevents that by raising the last sequence.
 //
 // # Guarantees
 //
-//   - A source is never changed, and a target that exists is never overwritten. After an error there is no target.
+//   - A source is never changed, and an existing target is never overwritten. After an error, no partial target
+//     remains.
 //   - Messages keep their sequences, times, subjects, headers and payloads.
-//   - A merged backup has each job that was delayed when the first backup began and when the second one ended, once.
+//   - If a job was delayed from the start of the first backup to the end of the second, the merged backup contains it
+//     exactly once.
 //
 // # Non-guarantees
 //
-//   - A job that has entered its queue meanwhile may be in the merged backup or not. Back up the queue afterwards.
-//   - Merge keeps the subject of each job that fell due between the beginnings of the two backups in memory.
+//   - A job that entered its queue during that time may be missing from the merged backup. Back up the queue
+//     afterwards.
+//   - Merge's memory use is not bounded. It keeps the subject of each job that became due between the starts of the two
+//     backups.
 package backup

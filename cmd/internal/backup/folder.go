@@ -15,17 +15,17 @@ import (
 	"github.com/fairlead/fairlead/internal/streamfile"
 )
 
-// The files of a backup.
+// These are the names of the files in a backup's folder.
 const (
 	metaFile          = "backup.json"
 	archiveFile       = "stream.arc.s2"
-	legacyArchiveFile = "stream.tar.s2" // instead of archiveFile, from a server before 2.15
+	legacyArchiveFile = "stream.tar.s2" // written instead of archiveFile by servers before 2.15
 )
 
-// folder is a backup on the disk.
+// folder is a backup directory created by "nats backup stream", with its parsed metadata.
 type folder struct {
 	dir    string
-	meta   map[string]json.RawMessage // all of metaFile, so that unknown fields are passed on
+	meta   map[string]json.RawMessage // every field of metaFile, so that unknown ones are preserved
 	config server.StreamConfig
 	state  server.StreamState
 }
@@ -35,6 +35,7 @@ type (
 	entries = streamfile.Entries
 )
 
+// openFolder reads the metadata of the backup in dir. It fails for a backup from a server older than 2.15.
 func openFolder(dir string) (*folder, error) {
 	if _, err := os.Stat(filepath.Join(dir, legacyArchiveFile)); err == nil {
 		return nil, fmt.Errorf("%s cannot be rewritten, because a nats-server older than 2.15 created it: restore it unchanged", dir)
@@ -53,7 +54,8 @@ func openFolder(dir string) (*folder, error) {
 	return f, nil
 }
 
-// forEach implements entries. It leaves out the state and the mark at the end.
+// forEach calls visit for each entry in the backup's archive, except for the stream state and the end marker. It stops
+// at the first error.
 func (f *folder) forEach(visit func(entry) error) error {
 	file, err := os.Open(filepath.Join(f.dir, archiveFile))
 	if err != nil {
@@ -66,7 +68,8 @@ func (f *folder) forEach(visit func(entry) error) error {
 	return err
 }
 
-// write makes a backup like f in a new folder, with another state and other entries.
+// write creates a backup in the new folder target, with f's metadata but the given stream state and entries. It removes
+// target again if the write fails.
 func (f *folder) write(target string, state server.StreamState, all entries) (err error) {
 	if err := os.MkdirAll(filepath.Dir(filepath.Clean(target)), 0o700); err != nil {
 		return err
@@ -85,12 +88,12 @@ func (f *folder) write(target string, state server.StreamState, all entries) (er
 		return err
 	}
 	meta := maps.Clone(f.meta)
-	meta["state"], _ = json.Marshal(state) // cannot fail: numbers and times
-	// It comes last, because nats takes a folder without it for unfinished.
+	meta["state"], _ = json.Marshal(state) // cannot fail: the state has only numbers and times
+	// Write the metadata last, because the nats tool treats a folder without it as an unfinished backup.
 	return createSynced(filepath.Join(target, metaFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(meta) })
 }
 
-// createSynced writes a file through to the disk.
+// createSynced creates a new file at path, calls fill to write its content, and syncs it to disk.
 func createSynced(path string, fill func(io.Writer) error) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

@@ -8,11 +8,13 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// recordOverhead is what a file store counts for a message with headers, besides its subject and its body.
+// recordOverhead is the number of bytes that JetStream's file store adds to the subject and body of a message with
+// headers.
 const recordOverhead = 34
 
-// Merge writes the backup of a stream of delayed jobs into the new folder target: all of first, and the jobs of second that fell due
-// before first had read them. second must have begun after first had ended. Merge returns how many jobs it has added.
+// Merge combines two backups of a stream of delayed jobs into the new folder target. The result has everything in
+// first, plus the jobs in second that first missed because they became due while it was being taken. The second backup
+// must have started after the first one ended. Merge returns the number of jobs added from second.
 func Merge(first, second, target string) (added int, err error) {
 	a, err := openFolder(first)
 	if err != nil {
@@ -44,13 +46,15 @@ func Merge(first, second, target string) (added int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	// The stream has discard: old, so a restore would drop the excess without a word.
+	// The stream uses "discard: old", so a restore would silently drop the messages that exceed its limits.
 	if c := &a.config; c.MaxBytes > 0 && state.Bytes > uint64(c.MaxBytes) || c.MaxMsgs > 0 && state.Msgs > uint64(c.MaxMsgs) {
 		return 0, fmt.Errorf("the jobs of both backups together exceed the limits of stream %s. Raise those limits, and make a new backup of the stream", c.Name)
 	}
 	return len(missed), a.write(target, state, merged)
 }
 
+// checkMergeable returns an error unless a and b are backups of the same stream of delayed jobs, and b is not older
+// than a.
 func checkMergeable(a, b *folder) error {
 	switch {
 	case a.config.Name != b.config.Name || a.config.FirstSeq != b.config.FirstSeq:
@@ -63,7 +67,8 @@ func checkMergeable(a, b *folder) error {
 	return nil
 }
 
-// findMissed returns the subjects of the schedules that a lacks, and whose jobs b has as due behind the end of a.
+// findMissed returns the schedule subjects of the delayed jobs that backup a missed. These jobs appear in b as due
+// after a's last sequence, and a does not have their schedule messages.
 func findMissed(a, b *folder) (map[string]bool, error) {
 	missed := map[string]bool{}
 	err := b.forEach(func(e entry) error {
@@ -79,21 +84,23 @@ func findMissed(a, b *folder) (map[string]bool, error) {
 		return nil, err
 	}
 	return missed, a.forEach(func(e entry) error {
-		delete(missed, e.Name) // it falls due again after a restore
+		delete(missed, e.Name) // a has the schedule, so the job becomes due again after a restore
 		return nil
 	})
 }
 
-// scheduleOf returns the subject under which a due job waited for its time; "" for other messages.
+// scheduleOf returns the subject of the NATS schedule that produced e when a delayed job became due. It returns "" for
+// any other message.
 func scheduleOf(e entry) string {
 	h, err := nats.DecodeHeadersMsg(e.Headers())
 	if err != nil {
-		return "" // it has no headers
+		return "" // the message has no headers
 	}
 	return h.Get(server.JSScheduler)
 }
 
-// recount returns a state with the counts and the end of the entries.
+// recount returns state with its message and byte counts recomputed from the entries in all. It also advances the last
+// sequence and time to the newest entry.
 func recount(state server.StreamState, all entries) (server.StreamState, error) {
 	state.Msgs, state.Bytes = 0, 0
 	err := all(func(e entry) error {

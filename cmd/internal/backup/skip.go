@@ -2,11 +2,12 @@ package backup
 
 import "fmt"
 
-// MostSkipped bounds a skip. A queue's journal can span twice as many sequences, from its oldest unfinished job to its newest one.
+// MostSkipped is the largest number of sequences that [Skip] can skip. It is half of the range that a queue's journal
+// can cover between its oldest unfinished job and its newest job.
 const MostSkipped uint64 = 1 << 33
 
-// Skip copies a backup into the new folder target, with a last sequence that is higher by n, from 1 to [MostSkipped]. It returns the
-// sequence that the restored stream gives first.
+// Skip copies the backup in source to the new folder target, and raises its last sequence by n. n must be from 1 to
+// [MostSkipped]. Skip returns the sequence that the restored stream will give to its next message.
 func Skip(source, target string, n uint64) (next uint64, err error) {
 	if n == 0 || n > MostSkipped {
 		return 0, fmt.Errorf("the amount to skip cannot be %d: choose a number from 1 to %d", n, MostSkipped)
@@ -17,7 +18,7 @@ func Skip(source, target string, n uint64) (next uint64, err error) {
 	}
 	state := f.state
 	state.LastSeq += n
-	if state.Msgs == 0 { // an empty stream begins behind its end
+	if state.Msgs == 0 { // an empty stream's first sequence follows its last
 		state.FirstSeq = state.LastSeq + 1
 	}
 	return state.LastSeq + 1, f.write(target, state, f.forEach)

@@ -12,11 +12,11 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// defaultName is that of the first queue, and of the capsule that reads the queues.
+// defaultName is the name of the first benchmark queue, and of the capsule that serves all the queues.
 const defaultName = "default"
 
 const (
-	// configTemplate is the configuration of an agent.
+	// configTemplate is the format string for an agent's configuration file.
 	configTemplate = `
 nats: {url: %q, prefix: %s}
 log: {level: error, format: text}
@@ -25,19 +25,19 @@ coordination: {bucket: %[2]s, lead: %[5]t}
 queues: [%[6]s]
 capsules: [{name: default, queues: [%[7]s], concurrency: 1024}]
 `
-	// queueTemplate is one of the queues in file.
+	// queueTemplate is the format string for one queue in configTemplate.
 	queueTemplate = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
 )
 
-// agentSetup holds what an agent's configuration needs besides the case.
+// agentSetup holds the settings of one benchmark agent that do not come from the Case.
 type agentSetup struct {
-	url, prefix string // of NATS, and of the streams there
-	dir         string // for the configuration and the sockets
-	probes      string // the address of /readyz; "" is none
+	url, prefix string // the NATS URL, and the prefix of the stream names
+	dir         string // the folder for the configuration and the sockets
+	probes      string // the address that serves /readyz; "" disables it
 	lead        bool
 }
 
-// writeConfig writes the configuration of an agent of c, and returns its path.
+// writeConfig writes a configuration file for an agent of case c into a.dir, and returns the file's path.
 func (c Case) writeConfig(a agentSetup) (string, error) {
 	settings := c.settings
 	if c.history {
@@ -59,7 +59,7 @@ func (c Case) writeConfig(a agentSetup) (string, error) {
 	return path, nil
 }
 
-// startAgent starts an agent of c, and does not wait for it.
+// startAgent starts an agent process for case c. It does not wait for the agent to become ready.
 func (b *bench) startAgent(c Case, a agentSetup) (stop func(), err error) {
 	path, err := c.writeConfig(a)
 	if err != nil {
@@ -71,7 +71,8 @@ func (b *bench) startAgent(c Case, a agentSetup) (stop func(), err error) {
 	return b.Start("run", "--config", path)
 }
 
-// withSetups calls body with a setup for each agent of c, of which the first one leads. It then removes their folders and streams.
+// withSetups calls body with one agentSetup for each agent of case c. Only the first agent may lead queues. Afterwards,
+// it deletes the agents' folders and streams.
 func (b *bench) withSetups(ctx context.Context, c Case, body func([]agentSetup) error) (err error) {
 	s, err := b.serversFor(ctx, c)
 	if err != nil {
@@ -91,7 +92,8 @@ func (b *bench) withSetups(ctx context.Context, c Case, body func([]agentSetup) 
 	return body(setups)
 }
 
-// withAgents calls measure with a client of each agent of c. They share an empty queue, which the first one leads.
+// withAgents starts the agents of case c, calls measure with a client for each, and then stops them. The agents share
+// an empty queue, and the first agent is its leader.
 func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*client.Client) error) error {
 	return b.withSetups(ctx, c, func(setups []agentSetup) error {
 		var apps []*client.Client

@@ -5,34 +5,34 @@ import (
 	"regexp"
 )
 
-// Case is one measurement.
+// Case describes one benchmark: what it measures, and the workload and queue settings that it uses.
 type Case struct {
-	Name        string // in the results
-	Shows       string // for people
+	Name        string // the name in the results
+	Shows       string // a description for the help text
 	measure     func(*bench, context.Context, Case) (Result, error)
-	compareWith string // the name of a case before it: the result has its own rate or median time divided by that one's
+	compareWith string // an earlier case; the result includes the ratio to its rate or median time
 
-	tenants           int    // of the backlog, on each of three levels
-	flood             int    // messages of one more tenant, stored before all others
-	ids               bool   // every message has one
+	tenants           int    // tenants in the backlog, on each of three levels
+	flood             int    // jobs of one extra tenant, stored before all others
+	ids               bool   // every job has an id
 	history           bool   // the queue keeps a job history
-	batch             int    // messages in each request of a publisher; 0 is all of them
-	burst             int    // messages that are published at once where deliveries are timed; 0 is 1
-	queues            int    // of each agent; 0 is 1
-	locks             bool   // every message has a lock of its own
-	handlers          int    // at all agents together; 0 is 64, or 1 where deliveries are timed
-	waiting           int    // messages in the queue while takes are timed
-	publishDuringWork bool   // messages are published while handlers work
+	batch             int    // jobs per publish request; 0 means all in one request
+	burst             int    // jobs published at once in the Deliver cases; 0 means 1
+	queues            int    // queues per agent; 0 means 1
+	locks             bool   // every job has a different lock
+	handlers          int    // total over all agents; 0 means 64, or 1 in the Deliver cases
+	waiting           int    // jobs in the queue while pulls are timed
+	publishDuringWork bool   // jobs are published while the handlers run
 	noConsumer        bool   // the plain queue has no consumer
-	noAgent           bool   // no agent takes part
-	baseline          bool   // the agents run from the other binary
-	pull              int    // messages a request; 0: as package client does it
-	settings          string // more of the queue's
-	share             string // the setting fair_share; "" is true
-	agents            int    // that share the queue; 0 is 1
-	leaderOnly        bool   // only the leader has handlers
-	nonLeader         bool   // the app's agent is not the one that leads the queue
-	replicas          int    // of the streams; 0 is 1
+	noAgent           bool   // the case talks to NATS directly
+	baseline          bool   // the agents run the baseline binary
+	pull              int    // jobs per pull; 0 leaves pulling to client.Work
+	settings          string // extra queue settings, in YAML
+	share             string // the fair_share setting; "" means true
+	agents            int    // agents that share the queue; 0 means 1
+	leaderOnly        bool   // only the queue's leader has handlers
+	nonLeader         bool   // the app uses an agent that does not lead the queue
+	replicas          int    // stream replicas; 0 means 1
 }
 
 const (
@@ -40,7 +40,7 @@ const (
 	baselineSuffix = "/baseline"
 )
 
-// Cases are all there are, in their order.
+// Cases lists the standard benchmarks, in the order in which they run.
 var Cases = []Case{
 	{Name: "Work/plain", Shows: "a plain JetStream work queue", measure: (*bench).measurePlainQueue, noAgent: true},
 	{Name: "Work/tenants=10", Shows: "a Fairlead queue with 3 priority levels and 10 tenants per level", measure: (*bench).measureQueue, compareWith: "Work/plain", tenants: 10},
@@ -90,9 +90,11 @@ var Cases = []Case{
 	{Name: "Start/queues=50", Shows: "the time until an agent with 50 queues is ready", measure: (*bench).measureStarts, compareWith: "Start/queues=5", queues: 50},
 }
 
-// WithBaseline puts a twin before each case, whose agents run from the other binary. Early releases refuse a history and sharing by
-// time, so those cases get a twin only if accepts says that the binary can run a configuration file, which is written into dir.
-// Cases with locks get none, because no setting shows whether a binary knows them.
+// WithBaseline returns cases with a copy inserted before each case. The copy runs its agents from the baseline binary.
+//
+// Early releases support neither a history nor sharing by time. For a case that uses either, WithBaseline writes its
+// configuration into dir, and adds the copy only if accepts reports that the baseline can load that file. Cases without
+// an agent get no copy. Neither do cases with locks, because no setting reveals whether a binary supports locks.
 func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bool) ([]Case, error) {
 	var all []Case
 	for _, c := range cases {
@@ -114,12 +116,13 @@ func WithBaseline(cases []Case, dir string, accepts func(c Case, path string) bo
 	return all, nil
 }
 
-// Match is Filter for all of Cases.
+// Match returns the standard cases whose names match names. It is shorthand for calling [Filter] on [Cases].
 func Match(names *regexp.Regexp, externalServer bool) []Case {
 	return Filter(Cases, names, externalServer)
 }
 
-// Filter returns the cases whose names match. On a given server, there are none that need three.
+// Filter returns the cases whose names match names, with their default numbers of agents and replicas filled in. If
+// externalServer is true, it omits the cases that need a cluster of three servers.
 func Filter(cases []Case, names *regexp.Regexp, externalServer bool) []Case {
 	var chosen []Case
 	for _, c := range cases {

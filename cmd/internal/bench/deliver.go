@@ -9,15 +9,19 @@ import (
 )
 
 const (
-	// publishPause is the time from a delivery to the next publish: long enough for the next pull to be waiting.
+	// publishPause is the minimum time between a delivery and the next publish. It is long enough for the handler's
+	// next pull to be waiting.
 	publishPause = 3 * time.Millisecond
-	// idleRoundTrips is after how many round trips a handler is idle again: its ack is confirmed, and its next take has reached the leader.
+	// idleRoundTrips is the number of round trips until a handler is idle again after a delivery. By then its ack is
+	// confirmed, and its next request for a job has reached the leader.
 	idleRoundTrips = 8
-	// idleWrites is how many serial writes that can take: one to the history, one to the journal, and one that was under way.
+	// idleWrites is the number of consecutive disk writes until a handler is idle again: one to the history, one to the
+	// journal, and one that was already in progress.
 	idleWrites = 3
 )
 
-// measureDelivery measures single jobs or bursts with publisher and handler at one agent, that of the queue's leader or another one.
+// measureDelivery measures the latency from a publish to its handler, for single jobs or bursts. The publisher and the
+// handler use the same agent, which is the queue's leader unless c.nonLeader is set.
 func (b *bench) measureDelivery(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		app := apps[0]
@@ -35,7 +39,8 @@ func (b *bench) measureDelivery(ctx context.Context, c Case) (r Result, err erro
 	return r, err
 }
 
-// measurePlainDelivery measures singles without an agent.
+// measurePlainDelivery measures the latency from a publish to its handler on a plain JetStream work queue, without an
+// agent.
 func (b *bench) measurePlainDelivery(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withPlain(ctx, c, func(q plainQueue) error {
 		r, err = b.timeDeliveries(ctx, c, func(ctx context.Context, arrived func()) error { return q.work(ctx, 1, arrived, func() {}) }, q.publish)
@@ -44,7 +49,8 @@ func (b *bench) measurePlainDelivery(ctx context.Context, c Case) (r Result, err
 	return r, err
 }
 
-// timeUntilIdle returns how long the handlers of c need to become idle after a delivery.
+// timeUntilIdle returns how long the handlers of case c need to become idle after a delivery, given the simulated
+// network and disk delays.
 func (b *bench) timeUntilIdle(c Case) time.Duration {
 	write := b.SyncTime
 	if c.replicas > 1 {
@@ -53,9 +59,11 @@ func (b *bench) timeUntilIdle(c Case) time.Duration {
 	return publishPause + idleRoundTrips*b.RTT + idleWrites*write
 }
 
-// timeDeliveries measures the time from before a publish to the moment when an idle handler has the message. The jobs of a burst are
-// published at the same time, each in its own request, and each is timed from the start of the burst. One more job or burst goes first
-// and is not counted, because it may wait for the queue to get a leader.
+// timeDeliveries measures the time from the start of a publish until an idle handler receives the job. work runs the
+// handlers, and must call arrived for each job.
+//
+// The jobs of a burst are published concurrently in separate requests, and each is timed from the start of the burst.
+// The first job or burst is a warm-up and is not counted, because it may have to wait for the queue to get a leader.
 func (b *bench) timeDeliveries(ctx context.Context, c Case, work func(ctx context.Context, arrived func()) error, publish func(context.Context) error) (r Result, err error) {
 	ctx, done := context.WithCancel(ctx)
 	defer done()

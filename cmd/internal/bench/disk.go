@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// Disk says how the servers of a run write.
+// Disk describes how the NATS servers of a benchmark run sync their writes to disk.
 type Disk struct {
 	Sync     bool          `json:"sync,omitempty"`         // the servers sync every write
 	SyncTime time.Duration `json:"sync_time_ns,omitempty"` // added to each sync; see [SlowSyncs]
 }
 
-// note describes a disk that syncs, for tables and charts.
+// note returns a sentence about the sync settings, for use in tables and charts. Call it only if d.Sync is set.
 func (d Disk) note() string {
 	if d.SyncTime > 0 {
 		return fmt.Sprintf("The servers synced every write, and each sync was delayed by %s.", d.SyncTime)
@@ -26,15 +26,16 @@ func (d Disk) note() string {
 	return "The servers synced every write."
 }
 
-// SlowSyncs returns the start of a command line that runs a program with each fsync delayed by at least a microsecond. The program
-// remains the child of whoever starts it. SlowSyncs fails if strace is missing or may not trace.
+// SlowSyncs returns an strace command line that adds delay to every fsync of a program. The caller appends the program
+// and its arguments. delay must be at least a microsecond. The program stays a direct child of the process that starts
+// it. SlowSyncs fails if strace is missing or is not permitted to trace.
 func SlowSyncs(ctx context.Context, delay time.Duration) ([]string, error) {
 	flags := []string{"-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync", "-e", fmt.Sprint("inject=fsync:delay_enter=", delay.Microseconds())}
 	out, err := exec.CommandContext(ctx, "strace", slices.Concat(flags, []string{"true"})...).CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
 		return nil, errors.New("strace is not on the PATH; install it (it runs only on Linux)")
 	}
-	// Without seccomp, strace only warns, and then slows down every system call.
+	// Treat warnings as errors. Without seccomp, strace only warns, and then slows down every system call.
 	if out = bytes.TrimSpace(out); len(out) > 0 {
 		return nil, fmt.Errorf("strace cannot delay syncs on this machine: %s", out)
 	}
@@ -44,7 +45,8 @@ func SlowSyncs(ctx context.Context, delay time.Duration) ([]string, error) {
 	return slices.Concat([]string{"strace", "-D"}, flags), nil
 }
 
-// syncFlags returns the server's flags for b.Sync. The setting has no flag of its own, so it goes into a file.
+// syncFlags returns the nats-server flags that make it sync every write, or nil if b.Sync is false. The setting has no
+// flag, so syncFlags writes it into a configuration file.
 func (b *bench) syncFlags() ([]string, error) {
 	if !b.Sync {
 		return nil, nil

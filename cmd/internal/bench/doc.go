@@ -1,21 +1,23 @@
-// Package bench measures how many messages a second 64 handlers finish through an agent, beside those of a plain JetStream work queue,
-// how fast messages are published, how long a published message takes to its handler, and how long an agent takes to start.
+// Package bench measures how many jobs per second 64 handlers finish through an agent, compared with a plain JetStream
+// work queue. It also measures the publish rate, the latency from a publish to its handler, and an agent's start time.
 //
-// [Cases] is the table of what is measured. Handlers do nothing, and the end of each message of 256 bytes is confirmed. A [Result] is a
-// line of Go's benchmark format, so that benchstat sums up a run and compares two.
+// [Cases] lists the measurements. Each job has 256 bytes, handlers do no work, and every ack is confirmed. A [Result]
+// prints as a line of Go's benchmark format, so benchstat can summarise a run or compare two runs.
 //
 //	this process: publishers and handlers ──► agent ──► nats-server, one or three
 //	                        └──────────── plain ──────────┘
 //
 // # Guarantees
 //
-//   - Agents and servers are processes of their own, and all cases of a run use the same servers, with file storage.
-//   - A case that loses messages, or has too many, is an error and not a number.
+//   - Agents and servers run as separate processes. All cases of a run use the same servers, with file storage.
+//   - A case that loses or duplicates jobs returns an error instead of a result.
 //
 // # Non-guarantees
 //
-//   - Figures of two machines, or of two moments of one, cannot be compared. Ratios within one run can.
-//   - A slow disk delays only fsync. The few small files that the server writes with O_SYNC are as fast as the real disk.
-//   - With three replicas, NATS chooses the leader of each stream. A write takes one more round trip if that is not the agents' server,
-//     so rounds differ.
+//   - Results from different machines, or from different times on one machine, cannot be compared. Ratios within one
+//     run can.
+//   - The simulated slow disk delays only fsync. The few small files that the server writes with O_SYNC are as fast as
+//     the real disk.
+//   - With three replicas, NATS chooses the leader of each stream. A write takes an extra round trip if the leader is
+//     not the server that the agents connect to, so rounds can differ.
 package bench

@@ -14,7 +14,8 @@ const (
 	pings          = 50
 )
 
-// delayProxy listens on loopback and adds rtt to each round trip to target. A connection lasts until either end closes it.
+// delayProxy starts a TCP proxy to target on a loopback port. The proxy adds rtt to each round trip. A proxied
+// connection stays open until either end closes it.
 func delayProxy(target string, rtt time.Duration) (net.Listener, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -38,7 +39,8 @@ func delayProxy(target string, rtt time.Duration) (net.Listener, error) {
 	return l, nil
 }
 
-// forward delays each chunk from the moment it was read. Delays overlap as on a wire, so they do not limit bandwidth.
+// forward copies data from one connection to the other, and writes each chunk delay after it was read. The delays
+// overlap as on a real network, so they do not limit the bandwidth.
 func forward(from, to net.Conn, delay time.Duration) {
 	type chunk struct {
 		data []byte
@@ -46,7 +48,7 @@ func forward(from, to net.Conn, delay time.Duration) {
 	}
 	timer, err := newPreciseTimer()
 	if err != nil {
-		_ = to.Close() // the other direction then closes from
+		_ = to.Close() // the goroutine for the other direction then closes from
 		return
 	}
 	wire := make(chan chunk, chunksInFlight)
@@ -74,7 +76,8 @@ func forward(from, to net.Conn, delay time.Duration) {
 	}
 }
 
-// measurePing measures the actual round trip to the server: the proxy and the server add to the one that was asked for.
+// measurePing measures the actual round-trip time to the NATS server. It exceeds the configured RTT by the overhead of
+// the proxy and the server.
 func (b *bench) measurePing(ctx context.Context, c Case) (Result, error) {
 	s, err := b.serversFor(ctx, c)
 	if err != nil {

@@ -8,14 +8,15 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// plainQueue is what one would write without an agent: a work queue of JetStream, whose handlers wait until their acks are confirmed.
+// plainQueue is a JetStream work queue that is used without an agent, as the point of comparison. Its handlers wait
+// until the server confirms each ack.
 type plainQueue struct {
 	js       jetstream.JetStream
 	name     string
 	consumer jetstream.Consumer
 }
 
-// withPlain makes a plain queue for body.
+// withPlain creates a plain JetStream work queue, calls body with it, and then deletes it.
 func (b *bench) withPlain(ctx context.Context, c Case, body func(plainQueue) error) (err error) {
 	s, err := b.serversFor(ctx, c)
 	if err != nil {
@@ -44,7 +45,8 @@ func (q plainQueue) publish(ctx context.Context) error {
 	return nil
 }
 
-// work runs so many handlers until ctx ends. They call arrived with each message, and done when its ack is confirmed.
+// work runs the given number of handlers until ctx ends. A handler calls arrived when it receives a message, and done
+// when the message's ack is confirmed.
 func (q plainQueue) work(ctx context.Context, handlers int, arrived, done func()) error {
 	messages, err := q.consumer.Messages()
 	if err != nil {
@@ -69,7 +71,7 @@ func (q plainQueue) work(ctx context.Context, handlers int, arrived, done func()
 	})
 }
 
-// measurePlainQueue measures how many messages a second a plain queue does.
+// measurePlainQueue fills a plain JetStream work queue, and measures how many messages per second its handlers finish.
 func (b *bench) measurePlainQueue(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withPlain(ctx, c, func(q plainQueue) error {
 		if err := runConcurrently(handlers, func(i int) error {

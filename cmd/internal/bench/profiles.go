@@ -6,19 +6,19 @@ import (
 	"slices"
 )
 
-// Shape holds the parameters of the profiles.
+// Shape holds the parameters of the benchmark profiles. Each field comes from the command-line flag of the same name.
 type Shape struct {
 	Pull, Flood                  int
 	Connections, Waiting, Agents []int
 }
 
-// Profile is a named group of cases that depend on a Shape.
+// Profile is a named group of benchmark cases, which it builds from the parameters in a [Shape].
 type Profile struct {
 	Name, Shows string
 	cases       func(Shape) []Case
 }
 
-// Profiles are all there are, in their order.
+// Profiles lists the available profiles, in the order in which they run.
 var Profiles = []Profile{
 	{"one-tenant", "throughput with one tenant, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(1) }},
 	{"10-tenants", "throughput with 10 tenants, for the given --connections and --pull", func(s Shape) []Case { return s.pullCases(10) }},
@@ -28,7 +28,7 @@ var Profiles = []Profile{
 	{"many-agents", "throughput of one queue, for each number of agents in --agents", Shape.agentCountCases},
 }
 
-// Cases returns the cases of the named profiles, each once. The name "all" selects every profile.
+// Cases returns the benchmark cases of the named profiles, without duplicates. The name "all" selects every profile.
 func (s Shape) Cases(names []string) ([]Case, error) {
 	for _, name := range names {
 		if name != "all" && !slices.ContainsFunc(Profiles, func(p Profile) bool { return p.Name == name }) {

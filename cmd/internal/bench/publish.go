@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// publishAsync measures JetStream's asynchronous publishing, up to the last confirmation.
+// publishAsync measures the rate of plain JetStream's asynchronous publish, timed until the last message is confirmed.
 func (b *bench) publishAsync(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withPlain(ctx, c, func(q plainQueue) (err error) {
 		data, futures := make([]byte, payloadSize), make([]jetstream.PubAckFuture, b.Messages)
@@ -39,7 +39,8 @@ func (b *bench) publishAsync(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
-// measurePublishRate measures the rate at which send publishes n jobs through the socket, up to the last confirmation.
+// measurePublishRate starts the agents of case c, and measures the rate at which send publishes n jobs. send must
+// return only when all jobs are confirmed.
 func (b *bench) measurePublishRate(ctx context.Context, c Case, n int, send func(*client.Client) error) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		began := time.Now()
@@ -52,7 +53,7 @@ func (b *bench) measurePublishRate(ctx context.Context, c Case, n int, send func
 	return r, err
 }
 
-// publishBatches measures batches, one request after another.
+// publishBatches measures the publish rate with batches of c.batch jobs, sent one request after another.
 func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
 	size := cmp.Or(c.batch, b.Messages)
 	return b.measurePublishRate(ctx, c, b.Messages, func(app *client.Client) error {
@@ -65,17 +66,18 @@ func (b *bench) publishBatches(ctx context.Context, c Case) (Result, error) {
 	})
 }
 
-// publishConcurrent measures single publishes from many publishers.
+// publishConcurrent measures the publish rate of 64 concurrent publishers that each send one job per request.
 func (b *bench) publishConcurrent(ctx context.Context, c Case) (Result, error) {
 	return b.publishSingles(ctx, c, b.Messages, publishers)
 }
 
-// publishSerial measures single publishes from one publisher.
+// publishSerial measures the publish rate of a single publisher that sends one job per request.
 func (b *bench) publishSerial(ctx context.Context, c Case) (Result, error) {
 	return b.publishSingles(ctx, c, min(b.Samples, b.Messages), 1)
 }
 
-// publishSingles measures n single publishes. Each of the callers awaits its answer before it sends the next job.
+// publishSingles measures the rate at which the given number of callers publish n jobs in total, one job per request.
+// Each caller waits for the response before it sends its next job.
 func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Result, error) {
 	data := make([]byte, payloadSize)
 	return b.measurePublishRate(ctx, c, n, func(app *client.Client) error {
@@ -91,7 +93,8 @@ func (b *bench) publishSingles(ctx context.Context, c Case, n, callers int) (Res
 	})
 }
 
-// whilePublishing runs work beside the publisher of c. A publisher that fails ends the work.
+// whilePublishing calls work while it concurrently publishes the jobs of case c through app. If publishing fails, it
+// cancels work's context.
 func (b *bench) whilePublishing(ctx context.Context, app *client.Client, c Case, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

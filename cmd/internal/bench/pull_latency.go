@@ -15,7 +15,8 @@ const (
 	neighbourWork  = 4 * time.Millisecond
 )
 
-// ackAndPull acknowledges finished, and pulls messages that are known to wait.
+// ackAndPull acknowledges the jobs in finished, and pulls up to limit more in the same request. The caller knows that
+// jobs are waiting, so an empty pull returns ErrCount.
 func ackAndPull(ctx context.Context, app *client.Client, finished []api.Delivery, limit int) ([]api.Delivery, error) {
 	got, err := app.Pull(ctx, client.PullRequest{Capsule: defaultName, Max: limit, Wait: stallTimeout, Settle: acks(finished)})
 	if err != nil {
@@ -35,7 +36,7 @@ func acks(finished []api.Delivery) []api.Settlement {
 	return all
 }
 
-// measurePulls measures pulls of one message from a backlog.
+// measurePulls measures how long it takes to pull a single job from a backlog of c.waiting jobs.
 func (b *bench) measurePulls(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) (err error) {
 		if err := b.publish(ctx, apps[0], c, c.waiting); err != nil {
@@ -57,7 +58,8 @@ func (b *bench) measurePulls(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
-// measureNoisyNeighbour measures how long quiet tenants wait for one message each that was stored behind a flood.
+// measureNoisyNeighbour measures how long the jobs of quiet tenants wait when they are published after one tenant's
+// flood. Each quiet tenant publishes one job.
 func (b *bench) measureNoisyNeighbour(ctx context.Context, c Case) (r Result, err error) {
 	const quiet = "quiet"
 	err = b.withAgents(ctx, c, func(apps []*client.Client) (err error) {

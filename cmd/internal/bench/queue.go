@@ -13,7 +13,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// measureQueue measures the messages that handlers finish through agents.
+// measureQueue measures how many jobs per second the handlers finish through the agents of case c. It returns ErrCount
+// if the number of jobs left in the queue shows that some were lost or duplicated.
 func (b *bench) measureQueue(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withAgents(ctx, c, func(apps []*client.Client) error {
 		measure := func(ctx context.Context) (err error) {
@@ -37,7 +38,7 @@ func (b *bench) measureQueue(ctx context.Context, c Case) (r Result, err error) 
 	return r, err
 }
 
-// work runs the handlers of c until ctx ends.
+// work runs the handlers of case c on the clients in apps until ctx ends. Each handler calls done for every job.
 func (c Case) work(ctx context.Context, apps []*client.Client, done func()) error {
 	n := cmp.Or(c.handlers, handlers)
 	switch {
@@ -56,7 +57,8 @@ func (c Case) work(ctx context.Context, apps []*client.Client, done func()) erro
 	})
 }
 
-// pullLoop pulls up to most messages at a time until ctx ends, and finishes them with the next pull.
+// pullLoop pulls up to limit jobs at a time until ctx ends, and calls done for each job. Each pull also acknowledges
+// the jobs of the previous pull.
 func pullLoop(ctx context.Context, app *client.Client, limit int, done func()) error {
 	var settle []api.Settlement
 	for {
@@ -75,11 +77,12 @@ func pullLoop(ctx context.Context, app *client.Client, limit int, done func()) e
 	}
 }
 
-// publish stores the whale of c, and n more messages.
+// publish stores n jobs in one batch request, spread over the tenants of case c. If c.flood is set, that many jobs of
+// one extra tenant are stored first.
 func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) error {
 	data := strings.Repeat("x", payloadSize)
 	in, pipe := io.Pipe()
-	out := bufio.NewWriterSize(pipe, chunkSize) // or each line would be a write to the socket
+	out := bufio.NewWriterSize(pipe, chunkSize) // avoids a socket write for each line
 	defer in.Close()
 	go func() {
 		for range c.flood {
@@ -87,7 +90,7 @@ func (b *bench) publish(ctx context.Context, app *client.Client, c Case, n int) 
 		}
 		levels := 3
 		if c.flood > 0 {
-			levels = 1 // none but the whale's level
+			levels = 1 // use only the flooding tenant's level
 		}
 		for i := range n {
 			more := ""

@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// Report holds every round of a run.
+// Report holds the results of every round of a benchmark run.
 type Report struct {
 	Disk
 	Results  []Result `json:"results"`
 	Compared []Change `json:"compared,omitempty"`
 }
 
-// Change compares the medians of one figure in two runs.
+// Change compares the median of one metric of one case between an earlier run and the current run.
 type Change struct {
 	Name    string  `json:"name"`
 	Unit    string  `json:"unit"`
@@ -25,7 +25,7 @@ type Change struct {
 	Verdict string  `json:"verdict"`
 }
 
-// ParseReport reads a report in JSON.
+// ParseReport parses a report that "fairlead bench --json" wrote. It fails if the report has no results.
 func ParseReport(data []byte) (r Report, err error) {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return r, fmt.Errorf("not a report of bench --json: %w", err)
@@ -36,7 +36,7 @@ func ParseReport(data []byte) (r Report, err error) {
 	return r, nil
 }
 
-// CheckComparable returns an error if the servers of the two runs did not sync in the same way.
+// CheckComparable returns an error if r and earlier were measured with different disk sync settings.
 func (r Report) CheckComparable(earlier Report) error {
 	switch {
 	case earlier.SyncTime > 0 && r.SyncTime != earlier.SyncTime:
@@ -51,7 +51,7 @@ func (r Report) CheckComparable(earlier Report) error {
 	return nil
 }
 
-// firstRounds returns the first round of each case.
+// firstRounds returns the first result of each case, in the order in which the cases ran.
 func (r Report) firstRounds() []Result {
 	var all []Result
 	for _, result := range r.Results {
@@ -62,7 +62,7 @@ func (r Report) firstRounds() []Result {
 	return all
 }
 
-// sortedValues returns one figure of each round of a case, sorted.
+// sortedValues returns the values with the given unit from all rounds of the named case, in ascending order.
 func (r Report) sortedValues(name, unit string) []float64 {
 	var all []float64
 	for _, result := range r.Results {
@@ -80,7 +80,8 @@ func median(sorted []float64) float64 {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// Compare returns the figures that both runs have. A difference counts only if the rounds of the two do not overlap.
+// Compare returns a [Change] for each metric that both r and earlier measured. A change counts as better or worse only
+// if the two runs' ranges of values do not overlap.
 func (r Report) Compare(earlier Report) []Change {
 	var all []Change
 	for _, c := range r.firstRounds() {
@@ -94,6 +95,8 @@ func (r Report) Compare(earlier Report) []Change {
 	return all
 }
 
+// verdict classifies the change between two sorted lists of measurements as better, worse or within noise. Lower is
+// better for times and their ratios. Each list needs at least two rounds.
 func verdict(then, now []float64, unit string) string {
 	rose, fell := now[0] > slices.Max(then), slices.Max(now) < then[0]
 	switch {
@@ -108,7 +111,7 @@ func verdict(then, now []float64, unit string) string {
 	}
 }
 
-// Markdown returns a table of the medians.
+// Markdown returns a Markdown table with the median results of each case.
 func (r Report) Markdown() string {
 	var out strings.Builder
 	if r.Sync {
@@ -133,7 +136,7 @@ func (r Report) Markdown() string {
 	return out.String()
 }
 
-// Changes returns the comparison as a Markdown table.
+// Changes formats r.Compared, the comparison with an earlier run, as a Markdown table.
 func (r Report) Changes() string {
 	if len(r.Compared) == 0 {
 		return "The two runs have no case in common.\n"

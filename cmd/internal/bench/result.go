@@ -10,30 +10,31 @@ import (
 	"time"
 )
 
-// Result is one round of one measurement.
+// Result holds the measurements from one round of one benchmark case.
 type Result struct {
-	Name   string  `json:"name"`     // with parameters, as in Work/levels=3/tenants=10
-	N      int     `json:"messages"` // messages
+	Name   string  `json:"name"`     // includes parameters, as in Work/levels=3/tenants=10
+	N      int     `json:"messages"` // the number of jobs or samples
 	Values []Value `json:"values"`
 }
 
-// Value is one figure of a result.
+// Value is one measured number in a [Result], with its unit.
 type Value struct {
 	Amount float64 `json:"amount"`
 	Unit   string  `json:"unit"`
 }
 
-// The unit of a ratio is one of these prefixes and the last part of the other case's name.
+// A ratio's unit is one of these prefixes, followed by the last element of the compared case's name, as in "of-plain".
 const (
-	rateRatio = "of-"    // more is better
-	timeRatio = "times-" // less is better
+	rateRatio = "of-"    // higher is better
+	timeRatio = "times-" // lower is better
 )
 
-// higherIsBetterUnits are those of which more is better. benchstat takes less for better where it is not told.
+// higherIsBetterUnits lists the units in which a higher value is better. Unless it is told otherwise, benchstat assumes
+// that lower is better.
 var higherIsBetterUnits = []string{"msg/s", "of-plain", "of-tenants=10", "of-tenants=10000", "of-handlers=64", "of-handlers=512", "of-async", "of-batch", "of-baseline"}
 
-// WriteHeader writes what stands above the results: where they were measured, and what their units mean. If the disk syncs, it adds
-// lines by which benchstat keeps the run apart from those on other disks.
+// WriteHeader writes the header lines of Go's benchmark format: the platform, and the units in which higher is better.
+// If disk.Sync is set, it adds the sync settings, so that benchstat keeps runs with different settings apart.
 func WriteHeader(w io.Writer, disk Disk) error {
 	text := fmt.Sprintf("goos: %s\ngoarch: %s\npkg: github.com/fairlead/fairlead\n", runtime.GOOS, runtime.GOARCH)
 	if disk.Sync {
@@ -63,7 +64,7 @@ func (r Result) String() string {
 	return line.String()
 }
 
-// percentile returns the value at a percentage of all, by nearest rank, in nanoseconds.
+// percentile returns the given percentile of all, in nanoseconds. It uses the nearest-rank method.
 func percentile(all []time.Duration, percent int) float64 {
 	sorted := slices.Sorted(slices.Values(all))
 	return float64(sorted[max((len(sorted)*percent+99)/100, 1)-1])

@@ -16,49 +16,51 @@ const (
 	payloadSize = 256 // bytes
 )
 
-// stallTimeout is how long nothing may come while messages wait: longer than JetStream needs to notice a lost request, and to deliver
-// again. It is a variable for tests.
+// stallTimeout is how long a benchmark may go without progress before it fails. It is longer than JetStream needs to
+// notice a lost request and redeliver. It is a variable so that tests can shorten it.
 var stallTimeout = time.Minute
 
 var (
-	// ErrCount is returned when a case did not see every message once. There is no figure then.
+	// ErrCount is returned when a case did not receive every job exactly once. Such a case has no result.
 	ErrCount = errors.New("bench: some jobs were not delivered and finished exactly once")
 
 	errDone = errors.New("bench: done")
 )
 
-// Options say what to measure, and with what.
+// Options configures a benchmark run: the cases, the servers, and how to start processes.
 type Options struct {
-	URL string // of a NATS server; "": servers of this run, also with three replicas
+	URL string // an existing NATS server; "" makes the run start its own servers
 	Dir string // an empty folder for sockets and servers
-	// Start runs this program with arguments beside this process. The function returned ends it.
+	// Start starts the fairlead binary with args as a separate process. The returned function stops that process.
 	Start func(args ...string) (stop func(), err error)
-	// StartBaseline does the same with another binary; see WithBaseline.
+	// StartBaseline is like Start, but runs the baseline binary. See [WithBaseline].
 	StartBaseline func(args ...string) (stop func(), err error)
-	// StartServer does the same as Start, for the servers. With a SyncTime, it runs them under [SlowSyncs].
+	// StartServer is like Start, but is used for NATS servers. If SyncTime is set, it must run them under [SlowSyncs].
 	StartServer func(args ...string) (stop func(), err error)
-	RTT         time.Duration // added to each round trip to the servers of this run, and between them
-	Disk                      // of the servers of this run
+	RTT         time.Duration // delay added to each round trip to and between the run's own servers
+	Disk                      // sync settings of the run's own servers
 
 	Cases    []Case // what to measure; see Match
-	Messages int    // of one case, 2 or more
-	Samples  int    // how many single jobs, bursts or pulls a case times, 1 or more; Messages also limits the jobs and bursts
-	Rounds   int    // how often each case is measured, 1 or more
+	Messages int    // jobs per case; at least 2
+	// Samples is the number of single jobs, bursts or pulls that a case times. It must be at least 1. Messages also
+	// limits the number of jobs and bursts.
+	Samples int
+	Rounds  int // how often each case is measured; at least 1
 
-	Result   func(Result) error                 // called with each round of each case; its error ends the run
-	Progress func(done, total int, what string) // called before each, and once at the end
+	Result   func(Result) error                 // called after each round of each case; an error ends the run
+	Progress func(done, total int, what string) // called before each measurement, and once at the end
 }
 
-// bench is one run.
+// bench holds the state of one benchmark run: its servers, and the latest results for computing ratios.
 type bench struct {
 	Options
-	servers map[int]*servers   // by how many there are
-	rates   map[string]float64 // of the cases measured last, by name
-	medians map[string]float64 // likewise, of the cases that measure times
+	servers map[int]*servers   // keyed by cluster size
+	rates   map[string]float64 // the latest rate of each case, by name
+	medians map[string]float64 // the latest median time of each case, by name
 }
 
-// Run measures the cases round by round, because machines are noisy. It removes what it made on the server, also
-// when it fails.
+// Run measures every case in o.Cases, o.Rounds times. Each round runs all cases, so that noise on the machine affects
+// them alike. Run deletes the streams that it created, even if it fails.
 func Run(ctx context.Context, o Options) error {
 	b := &bench{Options: o, servers: map[int]*servers{}, rates: map[string]float64{}, medians: map[string]float64{}}
 	defer func() {
@@ -82,8 +84,9 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-// measureRate runs work until it has called done for b.Messages, or for none in a long time. The clock starts with the first one: to become
-// the single active consumer, for instance, takes seconds.
+// measureRate runs work until it has called done b.Messages times, and returns the rate of those calls. It fails with
+// ErrCount if done is not called for stallTimeout. Timing starts at the first call, because the setup can take seconds,
+// for example to become the single active consumer.
 func (b *bench) measureRate(ctx context.Context, c Case, work func(ctx context.Context, done func()) error) (Result, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -110,20 +113,23 @@ func (b *bench) measureRate(ctx context.Context, c Case, work func(ctx context.C
 	return b.recordThroughput(c, int(count.Load()), float64(b.Messages-1)/max(last.Sub(first), 1).Seconds()), nil
 }
 
-// recordThroughput records the rate of c, and returns it with its ratios to earlier cases of the round.
+// recordThroughput stores the rate of case c, in jobs per second, and returns it as a Result for n jobs. The result
+// includes the ratios to the earlier cases that c is compared with.
 func (b *bench) recordThroughput(c Case, n int, rate float64) Result {
 	b.rates[c.Name] = rate
 	return Result{Name: c.Name, N: n, Values: append([]Value{{1e9 / rate, "ns/op"}, {rate, "msg/s"}}, c.ratios(b.rates, rateRatio)...)}
 }
 
-// recordLatencies sums up the times that c has measured, with the ratios of their median to earlier cases of the round.
+// recordLatencies stores the median of the times in all, and returns a Result with their p50 and p99. The result
+// includes the ratios of the median to the earlier cases that c is compared with.
 func (b *bench) recordLatencies(c Case, all []time.Duration) Result {
 	b.medians[c.Name] = percentile(all, 50)
 	values := []Value{{b.medians[c.Name], "p50-ns"}, {percentile(all, 99), "p99-ns"}}
 	return Result{Name: c.Name, N: len(all), Values: append(values, c.ratios(b.medians, timeRatio)...)}
 }
 
-// ratios divides the figure of c by those of the case beside it and of its baseline, if they were measured.
+// ratios divides c's value in figures by the values of c.compareWith and of c's baseline case. It skips either one if
+// it was not measured.
 func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
 	var all []Value
 	for _, other := range []string{c.compareWith, c.Name + baselineSuffix} {
@@ -134,7 +140,8 @@ func (c Case) ratios(figures map[string]float64, unitPrefix string) []Value {
 	return all
 }
 
-// runConcurrently runs n calls at a time. A single call needs no goroutine, whose start would add to a measured latency.
+// runConcurrently runs call(0) to call(n-1) concurrently, waits for them, and joins their errors. If n is 1, it makes
+// the call directly, because starting a goroutine would add to the measured latency.
 func runConcurrently(n int, call func(i int) error) error {
 	if n == 1 {
 		return call(0)

@@ -20,9 +20,9 @@ import (
 	"github.com/fairlead/fairlead/agent"
 )
 
-// servers are one JetStream server, or a cluster of them.
+// servers is a single JetStream server or a cluster, with a client connection to it.
 type servers struct {
-	url   string // of one
+	url   string // the URL of the server that clients use
 	js    jetstream.JetStream
 	stops []func()
 }
@@ -33,7 +33,8 @@ func (s *servers) stop() {
 	}
 }
 
-// Serve is nats-server with its flags, but without its log. It returns when it was stopped.
+// Serve runs a NATS server in this process, with nats-server's command-line flags in args and with logging disabled. It
+// blocks until the server shuts down.
 func Serve(args []string) error {
 	o, err := server.ConfigureOptions(flag.NewFlagSet("nats-server", flag.ContinueOnError), args, nil, nil, nil)
 	if err != nil {
@@ -48,7 +49,8 @@ func Serve(args []string) error {
 	return nil
 }
 
-// serversFor returns those on which c is measured. They are started when they are first needed.
+// serversFor returns the server or cluster that has the size that case c needs. It starts and connects to them on first
+// use.
 func (b *bench) serversFor(ctx context.Context, c Case) (*servers, error) {
 	if s := b.servers[c.replicas]; s != nil {
 		return s, nil
@@ -71,7 +73,8 @@ func (b *bench) serversFor(ctx context.Context, c Case) (*servers, error) {
 	return s, s.waitReady(ctx, c.replicas, b.RTT)
 }
 
-// startServers starts n servers. Clients use only the first one.
+// startServers starts a cluster of n NATS servers, and records their URL and stop functions in s. Clients connect only
+// to the first server.
 func (b *bench) startServers(s *servers, n int) error {
 	ports, release, err := reservePorts(2 * n)
 	if err != nil {
@@ -91,7 +94,7 @@ func (b *bench) startServers(s *servers, n int) error {
 	if err != nil {
 		return err
 	}
-	release() // only now, or a proxy could have taken one of the ports
+	release() // not earlier, or a proxy could have taken one of the ports
 	for i := range n {
 		args := []string{"bench", "nats-server", "-js", "-sd", filepath.Join(b.Dir, "server-"+ports[i]), "-a", "127.0.0.1", "-p", ports[i], "-n", ports[i]}
 		stop, err := b.StartServer(slices.Concat(args, settings, cluster[i])...)
@@ -103,9 +106,11 @@ func (b *bench) startServers(s *servers, n int) error {
 	return nil
 }
 
-// clusterFlags returns the flags of each server of a cluster whose routes listen on ports. A single server gets none.
+// clusterFlags returns the nats-server flags for each member of a cluster whose routes listen on ports. A single server
+// gets no flags.
 //
-// The servers advertise no client addresses, and only the proxies of their routes, so no connection can avoid the round trip.
+// The servers advertise no client addresses, and for routes they advertise only their proxies. No connection can
+// therefore bypass the simulated network delay.
 func (b *bench) clusterFlags(s *servers, ports []string) (flags [][]string, err error) {
 	flags = make([][]string, len(ports))
 	if len(ports) == 1 {
@@ -127,7 +132,8 @@ func (b *bench) clusterFlags(s *servers, ports []string) (flags [][]string, err 
 	return flags, nil
 }
 
-// addressOf returns the address at which others reach a port of s. With b.RTT, that is a proxy, which stops with s.
+// addressOf returns the address that clients and peers should use to reach a server's port. If b.RTT is set, it starts
+// a delaying proxy and returns the proxy's address. The proxy stops when s does.
 func (b *bench) addressOf(s *servers, port string) (string, error) {
 	address := "127.0.0.1:" + port
 	if b.RTT == 0 {
@@ -141,7 +147,8 @@ func (b *bench) addressOf(s *servers, port string) (string, error) {
 	return proxy.Addr().String(), nil
 }
 
-// reservePorts returns free ports of the loopback, and holds them until release is called. Release can be called twice.
+// reservePorts listens on n free loopback ports, and keeps them reserved until release is called. It is safe to call
+// release twice.
 func reservePorts(n int) (ports []string, release func(), err error) {
 	var listeners []net.Listener
 	release = func() {
@@ -161,7 +168,8 @@ func reservePorts(n int) (ports []string, release func(), err error) {
 	return ports, release, nil
 }
 
-// waitReady waits until a stream can have so many replicas.
+// waitReady waits until the servers can create a stream with the given number of replicas. It gives up after
+// stallTimeout.
 func (s *servers) waitReady(ctx context.Context, replicas int, rtt time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
@@ -180,10 +188,10 @@ func (s *servers) waitReady(ctx context.Context, replicas int, rtt time.Duration
 	}
 }
 
-// newPrefix returns a name that nothing else on a server has.
+// newPrefix returns a random prefix for stream names, so that a benchmark's streams do not collide with any others.
 func newPrefix() string { return "bench-" + strings.ToLower(rand.Text()[:8]) }
 
-// deleteStreams deletes the streams whose names contain prefix.
+// deleteStreams deletes every stream whose lower-cased name contains prefix.
 func (s *servers) deleteStreams(prefix string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

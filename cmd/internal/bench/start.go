@@ -13,8 +13,8 @@ const (
 	probeInterval = time.Millisecond
 )
 
-// measureStarts measures how long an agent takes to become ready. The first start creates the streams, and is a figure of its own. The
-// percentiles and the ratios are those of the restarts, which find the streams.
+// measureStarts measures how long an agent takes to become ready. The first start creates the streams, so it is
+// reported separately as first-ns. The percentiles and ratios cover only the restarts.
 func (b *bench) measureStarts(ctx context.Context, c Case) (r Result, err error) {
 	err = b.withSetups(ctx, c, func(setups []agentSetup) (err error) {
 		all := make([]time.Duration, 1+restarts)
@@ -30,8 +30,8 @@ func (b *bench) measureStarts(ctx context.Context, c Case) (r Result, err error)
 	return r, err
 }
 
-// timeStart starts an agent, waits until it is ready, and stops it. It asks /readyz, because after a few seconds the socket answers
-// even if the queues are not set up.
+// timeStart starts an agent, and returns how long it took to become ready. It then stops the agent. It polls /readyz,
+// because after a few seconds the socket answers even if the queues are not set up.
 func (b *bench) timeStart(ctx context.Context, c Case, a agentSetup) (time.Duration, error) {
 	ports, release, err := reservePorts(1)
 	if err != nil {
@@ -49,7 +49,7 @@ func (b *bench) timeStart(ctx context.Context, c Case, a agentSetup) (time.Durat
 	return time.Since(began), err
 }
 
-// awaitReady returns when the probe at address reports that the agent is ready.
+// awaitReady polls /readyz at address until the agent reports that it is ready. It gives up after stallTimeout.
 func awaitReady(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
@@ -65,7 +65,7 @@ func awaitReady(ctx context.Context, address string) error {
 		if err != nil {
 			continue
 		}
-		body, _ := io.ReadAll(response.Body) // the status decides; the body only explains
+		body, _ := io.ReadAll(response.Body) // the body is only used in the error message
 		_ = response.Body.Close()
 		if response.StatusCode == http.StatusOK {
 			return nil

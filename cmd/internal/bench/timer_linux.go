@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// preciseTimer sleeps for fractions of a millisecond. Go's own timers cannot: an idle process waits for them in epoll, which counts
-// whole milliseconds. A timerfd wakes epoll when it is due, and unlike nanosleep it does not occupy one of Go's processors.
-// Only one goroutine may use a timer.
+// preciseTimer sleeps with sub-millisecond precision. Go's timers cannot do that on Linux, because an idle process
+// waits for them in epoll, whose timeout is in whole milliseconds. A timerfd wakes epoll on time and, unlike nanosleep,
+// does not occupy one of Go's processors. A preciseTimer is not safe for concurrent use.
 type preciseTimer struct {
 	fd   int
 	file *os.File // reads fd through Go's poller

@@ -4,7 +4,8 @@ package bench
 
 import "time"
 
-// preciseTimer uses Go's own timers, because kqueue, unlike epoll, can wait for fractions of a millisecond.
+// preciseTimer sleeps with sub-millisecond precision. Outside Linux, time.Sleep is enough, because kqueue can wait for
+// fractions of a millisecond.
 type preciseTimer struct{}
 
 func newPreciseTimer() (*preciseTimer, error) { return &preciseTimer{}, nil }

@@ -5,10 +5,12 @@ import (
 	"syscall"
 )
 
-// attributes has the kernel send SIGTERM to the command if this process dies, since the agent dies with it.
+// attributes returns process attributes that make the kernel send SIGTERM to the command if this process, and thus the
+// agent, dies.
 func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} }
 
-// systemSignals returns the signals to pass on that only Linux has. The C libraries keep the real-time signals below 35 for themselves.
+// systemSignals returns the Linux-specific signals that are relayed to the command. It omits the real-time signals
+// below 35, which C libraries reserve.
 func systemSignals() []os.Signal {
 	const firstRealTime, lastRealTime = 35, 64
 	signals := []os.Signal{syscall.SIGPWR}

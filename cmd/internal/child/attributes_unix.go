@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// attributes asks for nothing: only Linux can signal the command when this process dies.
+// attributes returns nil, because only Linux can signal the command when this process dies.
 func attributes() *syscall.SysProcAttr { return nil }
 
-// systemSignals returns no further signals to pass on.
+// systemSignals returns nil, because there are no platform-specific signals to relay outside Linux.
 func systemSignals() []os.Signal { return nil }

@@ -9,29 +9,33 @@ import (
 	"time"
 )
 
-// broadcastDelay is how long a sender may take to signal the other processes after this one.
+// broadcastDelay is how long to wait before relaying a signal. It gives a sender that signals processes one by one time
+// to reach the others.
 const broadcastDelay = 100 * time.Millisecond
 
-// appSignals are the signals that mean nothing to the agent, and that apps give a meaning. The others report a fault or a limit of
-// this process, belong to Go's runtime, or are handled by the caller.
+// appSignals lists the signals that are relayed automatically, because apps use them and the agent does not. The
+// remaining signals report a fault or a resource limit of this process, belong to Go's runtime, or are handled by the
+// caller of Start.
 var appSignals = append(systemSignals(), syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGVTALRM,
 	syscall.SIGWINCH, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGCONT)
 
-// Process is a command that was started. Its methods are safe for several goroutines.
+// Process is a running command. Its methods are safe for concurrent use.
 type Process struct {
 	relayed    chan syscall.Signal // written by Relay, read by supervise
 	terminated chan struct{}       // written by Terminate, read by supervise
 	done       chan struct{}
 	code       int // set before done is closed
 
-	// The goroutine that reaps is also the only one that signals, so no signal goes to a process id that was reused.
+	// Only the goroutine that reaps children uses these fields and sends signals, so no signal can go to a reused
+	// process id.
 	pid     int
 	witness witness
 	job     jobControl
 }
 
-// Start runs the program at path with this process's stdin, stdout and stderr. args begins with the program's name. Signals are
-// relayed to it until it exits, except for SIGTERM, SIGINT and SIGHUP: the caller handles those, and relays them itself.
+// Start runs the program at path with this process's stdin, stdout and stderr. args[0] is the program's name. Signals
+// are relayed to the program until it exits, except for SIGTERM, SIGINT and SIGHUP. The caller handles those three, and
+// can forward them with [Process.Relay].
 func Start(path string, args, env []string) (*Process, error) {
 	p := &Process{relayed: make(chan syscall.Signal), terminated: make(chan struct{}), done: make(chan struct{})}
 	started := make(chan error)
@@ -41,7 +45,7 @@ func Start(path string, args, env []string) (*Process, error) {
 		exits, others := make(chan os.Signal, 1), make(chan os.Signal, 32)
 		signal.Notify(exits, syscall.SIGCHLD)
 		defer signal.Stop(exits)
-		signal.Notify(others, appSignals...) // never stopped: a late SIGQUIT must not crash the agent
+		signal.Notify(others, appSignals...) // never unsubscribed, or a late SIGQUIT would crash the agent
 		p.witness.start()
 		var err error
 		p.pid, err = spawn(path, args, env)
@@ -59,17 +63,18 @@ func Start(path string, args, env []string) (*Process, error) {
 	return p, nil
 }
 
-// Done is closed when the command has exited.
+// Done returns a channel that is closed when the command has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// ExitCode waits for the command to exit. It returns the command's exit code, or 128 plus the signal that killed it.
+// ExitCode waits for the command to exit, and returns its exit code. If a signal killed the command, the code is 128
+// plus the signal's number.
 func (p *Process) ExitCode() int {
 	<-p.done
 	return p.code
 }
 
-// Relay passes on a signal that this process has received, unless the command has received it too. It blocks while an earlier signal
-// is being passed on.
+// Relay forwards a signal that this process has received to the command, unless the command received it directly. It
+// blocks while an earlier signal is being relayed.
 func (p *Process) Relay(s syscall.Signal) {
 	select {
 	case p.relayed <- s:
@@ -77,7 +82,7 @@ func (p *Process) Relay(s syscall.Signal) {
 	}
 }
 
-// Terminate sends SIGTERM to the command. It blocks like Relay.
+// Terminate sends SIGTERM to the command. It blocks while an earlier signal is being relayed.
 func (p *Process) Terminate() {
 	select {
 	case p.terminated <- struct{}{}:
@@ -85,10 +90,11 @@ func (p *Process) Terminate() {
 	}
 }
 
-// SignalCode is the exit code by which shells report that a signal ended a process.
+// SignalCode returns the exit code that shells report for a process that was killed by signal s.
 func SignalCode(s syscall.Signal) int { return 128 + int(s) }
 
-// supervise returns when the command has exited.
+// supervise relays signals and reaps children until the command exits. exits receives SIGCHLD, and others receives the
+// signals in appSignals.
 func (p *Process) supervise(exits, others <-chan os.Signal) {
 	for !p.reap() {
 		p.job.suspendIfCommandStopped(time.Now())
@@ -104,23 +110,27 @@ func (p *Process) supervise(exits, others <-chan os.Signal) {
 	}
 }
 
+// relay sends s to the command, unless the witness process shows that the command has already received it. It can block
+// for broadcastDelay.
 func (p *Process) relay(s syscall.Signal) {
 	received := time.Now()
 	if !p.job.recordSignal(s, received) {
 		return
 	}
-	if s == syscall.SIGWINCH || s == syscall.SIGCONT { // they leave no trace on the witness, and a second one does no harm
+	// The witness cannot detect these two signals, and a duplicate is harmless.
+	if s == syscall.SIGWINCH || s == syscall.SIGCONT {
 		_ = syscall.Kill(p.pid, s)
 		return
 	}
 	time.Sleep(broadcastDelay)
-	// A command that has left the group did not get a signal to the group, whatever happened to the witness.
+	// If the command has left the process group, it missed a signal to the group even though the witness got it.
 	if group, _ := syscall.Getpgid(p.pid); !p.witness.sawSignal(s, received) || group != syscall.Getpgrp() {
 		_ = syscall.Kill(p.pid, s)
 	}
 }
 
-// reap collects all children that have ended, and reports whether the command was among them. It also notes which have stopped.
+// reap collects all children that have exited, without blocking, and reports whether the command was one of them. It
+// also records which children have stopped or continued.
 func (p *Process) reap() (exited bool) {
 	for {
 		var status syscall.WaitStatus
@@ -137,14 +147,14 @@ func (p *Process) reap() (exited bool) {
 			p.code, exited = status.ExitStatus(), true
 		case pid == p.witness.pid:
 			p.witness.recordExit(status)
-			if status.Signaled() { // one that exits by itself would do so again
+			if status.Signaled() { // a witness that exited by itself would only exit again
 				p.witness.start()
 			}
 		}
 	}
 }
 
-// recordStop records the signal that has stopped a child, or 0 if the child has continued.
+// recordStop records that signal s has stopped the child pid. s is 0 if the child has continued.
 func (p *Process) recordStop(pid int, s syscall.Signal) {
 	switch {
 	case pid == p.pid:
@@ -154,7 +164,7 @@ func (p *Process) recordStop(pid int, s syscall.Signal) {
 	}
 }
 
-// stopSignal returns the signal that has stopped a process, or 0 if the status says something else.
+// stopSignal returns the signal that stopped a process, or 0 if status does not describe a stopped process.
 func stopSignal(status syscall.WaitStatus) syscall.Signal {
 	if status.Stopped() {
 		return status.StopSignal()

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// jobControl stops this process when job control has stopped the command. This process catches the signals of job control to pass
-// them on, so they do not stop it. But a shell watches only this process, and would wait for ever after Ctrl-Z.
+// jobControl suspends this process when shell job control, such as Ctrl-Z, has stopped the command. This process
+// catches job-control signals in order to relay them, so they do not stop it. But the shell watches only this process,
+// and would otherwise wait forever.
 type jobControl struct {
-	stoppedBy       syscall.Signal // what has stopped the command; 0 while it runs
-	stopRequestedAt time.Time      // when this process last received a signal of job control
+	stoppedBy       syscall.Signal // the signal that stopped the command; 0 while it runs
+	stopRequestedAt time.Time      // when this process last received a job-control stop signal
 	suspended       bool           // this process has stopped itself, and has not seen SIGCONT yet
 	resumedAt       time.Time
 }
@@ -20,8 +21,8 @@ func isJobControlStop(s syscall.Signal) bool {
 	return s == syscall.SIGTSTP || s == syscall.SIGTTIN || s == syscall.SIGTTOU
 }
 
-// recordSignal notes a signal to this process. It returns false for one that belongs to a stop that is over: passing that on would stop
-// the command again.
+// recordSignal records that this process received s, and reports whether s should be relayed. It returns false for a
+// late stop signal from a suspension that was already handled, because relaying it would stop the command again.
 func (j *jobControl) recordSignal(s syscall.Signal, now time.Time) (current bool) {
 	switch {
 	case s == syscall.SIGCONT && j.suspended:
@@ -34,8 +35,9 @@ func (j *jobControl) recordSignal(s syscall.Signal, now time.Time) (current bool
 	return true
 }
 
-// suspendIfCommandStopped stops this process if job control has stopped the command. Some programs handle Ctrl-Z and then send themselves SIGSTOP, so
-// that signal counts too if it comes right after. Without a terminal there is no shell to tell, and the agent keeps running.
+// suspendIfCommandStopped stops this process if job control has stopped the command. Some programs handle Ctrl-Z by
+// sending themselves SIGSTOP, so SIGSTOP also counts if it closely follows a job-control signal. Without a terminal, no
+// shell is waiting, and the agent keeps running.
 func (j *jobControl) suspendIfCommandStopped(now time.Time) {
 	stopped := isJobControlStop(j.stoppedBy) || j.stoppedBy == syscall.SIGSTOP && now.Sub(j.stopRequestedAt) < sameSignalWindow
 	if stopped && os.Getpid() != 1 && hasTerminal() { // process 1 cannot stop itself

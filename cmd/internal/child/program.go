@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// Find returns the path of a program by the rules of env(1): PATH may have relative entries, and has a default if it is not set.
+// Find returns the path of the named program, following the rules of env(1). PATH may contain relative entries, and
+// defaults to /bin and /usr/bin if it is unset.
 func Find(name string) (string, error) {
 	if _, set := os.LookupEnv("PATH"); !set && !strings.Contains(name, "/") {
 		for _, folder := range []string{"/bin", "/usr/bin"} {
@@ -19,13 +20,14 @@ func Find(name string) (string, error) {
 		}
 	}
 	path, err := exec.LookPath(name)
-	if errors.Is(err, exec.ErrDot) { // the user has chosen both the command and PATH
+	if errors.Is(err, exec.ErrDot) { // safe, because the user chose both the command and PATH
 		return path, nil
 	}
 	return path, err
 }
 
-// spawn starts a program. Like env(1), it has a shell run a file that the kernel cannot, such as a script without a #! line.
+// spawn starts the program at path, and returns its process id. Like env(1), it falls back to /bin/sh for a text file
+// that the kernel cannot execute, such as a script without a #! line.
 func spawn(path string, args, env []string) (pid int, err error) {
 	settings := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: attributes()}
 	pid, err = syscall.ForkExec(path, args, settings)
@@ -35,7 +37,8 @@ func spawn(path string, args, env []string) (pid int, err error) {
 	return pid, err
 }
 
-// isText tells a script from a binary for another processor, of which a shell would report only a syntax error.
+// isText reports whether the first 128 bytes of the file contain no NUL byte. This tells a script from a binary for
+// another architecture, for which a shell would only report a confusing syntax error.
 func isText(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

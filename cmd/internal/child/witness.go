@@ -8,20 +8,22 @@ import (
 	"time"
 )
 
-// sameSignalWindow is how long after the witness was hit a signal to this process still counts as part of the same broadcast.
+// sameSignalWindow is the maximum time between two signal events that count as one, such as a signal reaching the
+// witness process and then this process.
 const sameSignalWindow = time.Second
 
-// witness is an idle process that handles no signal, so its status tells which one was sent to more than this process. It reads
-// a pipe, and therefore ends when this process does. The zero value does not run, and has seen nothing.
+// witness is an idle cat process that detects signals sent to the whole process group. It handles no signals, so its
+// wait status shows which signal reached it. It reads from a pipe, and therefore exits when this process does. The zero
+// value has no running process and has seen no signal.
 type witness struct {
-	pid   int      // 0 while none runs
-	input *os.File // the writing end of its stdin
+	pid   int      // 0 while no process is running
+	input *os.File // the write end of the process's stdin
 
-	lastSignal   syscall.Signal // the last signal that has killed or stopped it
+	lastSignal   syscall.Signal // the last signal that killed or stopped the process
 	lastSignalAt time.Time
 }
 
-// start runs a new witness if it can. Without one, every signal is passed on.
+// start launches a new witness process. It ignores failures: without a witness, every signal is relayed to the command.
 func (w *witness) start() {
 	path, err := exec.LookPath("cat")
 	if err != nil {
@@ -44,15 +46,15 @@ func (w *witness) start() {
 	w.input = input
 }
 
-// sawSignal reports whether s, which this process received at the given time, also went to the witness. It ends the witness and starts
-// another: only the exit status shows a signal that is still pending on a busy machine.
+// sawSignal reports whether the witness also got signal s, which this process got at the time received. It restarts the
+// witness to find out, because on a busy machine the signal may still be pending, and only the exit status reveals it.
 func (w *witness) sawSignal(s syscall.Signal, received time.Time) bool {
 	w.stop()
 	w.start()
 	return w.lastSignal == s && received.Sub(w.lastSignalAt) < sameSignalWindow
 }
 
-// stop ends the witness, and waits for it.
+// stop closes the witness's stdin, and waits for the process to exit.
 func (w *witness) stop() {
 	if w.pid == 0 {
 		return
@@ -71,13 +73,14 @@ func (w *witness) stop() {
 	}
 }
 
-// recordStop records the signal that has stopped the witness, and lets it go on: a stopped process would never exit.
+// recordStop records that signal s has stopped the witness. It then sends SIGCONT, because a stopped process would
+// never exit.
 func (w *witness) recordStop(s syscall.Signal) {
 	w.lastSignal, w.lastSignalAt = s, time.Now()
 	_ = syscall.Kill(w.pid, syscall.SIGCONT)
 }
 
-// recordExit records the exit status of a witness that was reaped.
+// recordExit marks the reaped witness as no longer running. If a signal killed it, recordExit records that signal.
 func (w *witness) recordExit(status syscall.WaitStatus) {
 	_ = w.input.Close()
 	w.pid = 0

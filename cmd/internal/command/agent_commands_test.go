@@ -67,7 +67,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	s.signals <- syscall.SIGTERM
 	waitFor(t, "the drain", func() bool { return strings.HasSuffix(s.agents.log(), "drain") })
 	s.signals <- syscall.SIGHUP
-	s.signals <- syscall.SIGTERM // an echo, as timeout(1) makes it, is no second request
+	s.signals <- syscall.SIGTERM // a duplicate, as timeout(1) sends it, is not a second request
 	select {
 	case got := <-code:
 		t.Fatalf("exit code %d: it did not drain", got)
@@ -285,7 +285,7 @@ func TestDemo(t *testing.T) {
 	s.mustRun(exitUnavailable, "demo")
 }
 
-// A trial run shows its dashboard, and says where: at the usual address, or at a free port of loopback when that is taken; or
+// A dev agent shows its dashboard, and says where: at the usual address, or at a free port of loopback when that is taken; or
 // none, when that is asked for.
 func TestDevSaysWhereItsDashboardIs(t *testing.T) {
 	testport.Occupy(t, config.DefaultDashboardHTTP)
@@ -310,7 +310,7 @@ func TestDevSaysWhereItsDashboardIs(t *testing.T) {
 	}
 }
 
-// A trial run whose terminal was closed gets SIGHUP, and has no file to read again.
+// A dev agent whose terminal was closed gets SIGHUP, and has no file to read again.
 func TestDevEndsWithItsTerminal(t *testing.T) {
 	s := newShell(t, nil)
 	code := s.runInBackground("run", "--dev")

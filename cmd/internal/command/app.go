@@ -15,24 +15,26 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// app is one run of the command line, with all that it reads and writes, so that tests can stand in for it.
+// app is one invocation of the command line. It holds the standard streams, the environment, signals and the clock, so
+// that tests can replace them.
 type app struct {
 	stdin  io.Reader
 	stdout io.Writer
 	stderr io.Writer
-	lookup func(name string) (string, bool) // the environment
+	lookup func(name string) (string, bool) // reads an environment variable
 
-	// subscribe returns the signals that ask a command to end (and SIGHUP), and what ends the subscription.
+	// subscribe returns a channel of stop signals and SIGHUP, and a function that unsubscribes from them.
 	subscribe func() (<-chan os.Signal, func())
-	// now dates signals, to tell a second request from an echo.
+	// now returns the current time. It is used to tell a second stop request from a duplicate of the first.
 	now func() time.Time
 
 	agents agentFuncs
 
-	started bool // a command's own code was reached: its errors are no usage errors
+	// started is set once cobra has accepted the arguments and called a command. Until then, errors are usage errors.
+	started bool
 }
 
-// agentFuncs are the functions of package agent that commands call. Tests replace them.
+// agentFuncs holds the functions of package agent that commands call, so that tests can replace them.
 type agentFuncs struct {
 	new   func(*config.Config, agent.Options) instance
 	setup func(ctx context.Context, cfg *config.Config, log hclog.Logger, recreate []string) error
@@ -41,7 +43,7 @@ type agentFuncs struct {
 
 var realAgentFuncs = agentFuncs{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Recreate, check: agent.Check}
 
-// instance is an agent.Agent.
+// instance is the part of *agent.Agent that commands use. Tests substitute a fake.
 type instance interface {
 	Start(ctx context.Context) error
 	Drain(ctx context.Context) error
@@ -58,13 +60,13 @@ func newApp() *app {
 	return &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, now: time.Now, agents: realAgentFuncs}
 }
 
-// Main runs the command line of this process and exits with its code.
+// Main runs the command in os.Args, and exits the process with that command's exit code.
 func Main() { os.Exit(newApp().run(context.Background(), os.Args[1:])) }
 
-// run runs the command in args and returns its exit code.
+// run runs the command in args, prints its error if it fails, and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.rootCommand()
-	root.SetArgs(append([]string{}, args...)) // never nil: cobra would read os.Args
+	root.SetArgs(append([]string{}, args...)) // must not be nil, or cobra would read os.Args
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
@@ -75,6 +77,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	return a.reportError(command, err)
 }
 
+// rootCommand builds the "fairlead" command with all its subcommands.
 func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "fairlead",
@@ -112,8 +115,9 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 	return root
 }
 
-// wrapCommands makes commands, and those under them, note that their own code was reached. A command that only has others under
-// it says which.
+// wrapCommands recursively wraps each command so that it sets a.started when it runs, and so that argument errors show
+// its usage. A command that only groups subcommands is made to return a usage error, which lists them if none was
+// given.
 func (a *app) wrapCommands(commands []*cobra.Command) {
 	for _, command := range commands {
 		a.wrapCommands(command.Commands())
@@ -136,7 +140,7 @@ func (a *app) wrapCommands(commands []*cobra.Command) {
 	}
 }
 
-// subcommandNames lists the commands under a command.
+// subcommandNames returns the names of command's subcommands, separated by commas.
 func subcommandNames(command *cobra.Command) string {
 	var names []string
 	for _, c := range command.Commands() {
@@ -145,7 +149,7 @@ func subcommandNames(command *cobra.Command) string {
 	return strings.Join(names, ", ")
 }
 
-// helpCommand is cobra's help command, with an example and an error for unknown topics.
+// helpCommand returns a replacement for cobra's help command. It adds an example, and fails for an unknown topic.
 func helpCommand(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [COMMAND]",
@@ -159,7 +163,7 @@ func helpCommand(root *cobra.Command) *cobra.Command {
 			if err != nil {
 				return usageError(err)
 			}
-			command.InitDefaultHelpFlag() // as --help does
+			command.InitDefaultHelpFlag() // list --help among the flags, as "COMMAND --help" does
 			return command.Help()
 		},
 	}

@@ -20,30 +20,31 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// The exit codes of shells for a command that cannot be run.
+// Shells use these exit codes when a command cannot be executed or is not found.
 const (
 	exitCannotRun = 126
 	exitNotFound  = 127
 )
 
 const (
-	// readyPollInterval is how often a starting agent is asked whether it is ready.
+	// readyPollInterval is the time between two readiness checks of a starting agent.
 	readyPollInterval = 10 * time.Millisecond
-	// statusTimeout is how long an agent that is not ready may take to say why.
+	// statusTimeout limits the status request that fetches the warnings of an agent that did not become ready.
 	statusTimeout = 5 * time.Second
-	// exitGrace is how long the agent waits, after the command has exited, for the jobs that the command held. In that time it sees
-	// the command's sessions end, and treats their jobs as it does those of any worker that died.
+	// exitGrace is how long the agent drains after the app's command has exited. This gives the agent time to notice
+	// that the command's sessions have closed, and to handle their jobs like the jobs of any crashed worker.
 	exitGrace = 2 * time.Second
 )
 
-// appCommand is the COMMAND of "run -- COMMAND".
+// appCommand describes the user's program that "fairlead run -- COMMAND" starts beside the agent.
 type appCommand struct {
 	path         string
-	args         []string // beginning with its name, as typed
+	args         []string // args[0] is the program's name as typed
 	readyTimeout time.Duration
 }
 
-// commandAfterDash accepts no arguments, or a command after --.
+// commandAfterDash validates the positional arguments of "fairlead run". There must be either none, or a command that
+// follows "--".
 func commandAfterDash(command *cobra.Command, args []string) error {
 	switch dash := command.ArgsLenAtDash(); {
 	case len(args) > 0 && dash != 0:
@@ -54,7 +55,7 @@ func commandAfterDash(command *cobra.Command, args []string) error {
 	return nil
 }
 
-// runWithCommand runs an agent and an app, until the app exits.
+// runWithCommand runs an agent together with the user's program in args, and returns when that program exits.
 func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) error {
 	path, err := child.Find(args[0])
 	if err != nil {
@@ -67,7 +68,7 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 	case f.dev:
 		return tempDirErr
 	default:
-		dir = os.DevNull // it stands in until the file shows whether a folder is needed
+		dir = os.DevNull // a placeholder until the configuration shows whether a folder is needed
 	}
 	load := func(path string) (*config.Config, []config.Problem, error) { return config.LoadPrivate(path, dir) }
 	if f.dev {
@@ -90,7 +91,8 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 		terminalClosed: func() bool { return onTerminal && !isTerminal(a.stderr) },
 		command:        &appCommand{path: path, args: args, readyTimeout: f.readyTimeout},
 	}
-	if f.dev { // its log shows only warnings, and other terminals have no other way to find it
+	// A dev agent logs only warnings, and other terminals cannot discover this one, so print its addresses.
+	if f.dev {
 		r.ready = func(running instance) error {
 			a.warnf("dev agent: FAIRLEAD_SOCKET=%s", socketAddress(cfg.Listen.Socket))
 			if url := running.DashboardURL(); url != "" {
@@ -102,7 +104,8 @@ func (a *app) runWithCommand(ctx context.Context, f runFlags, args []string) err
 	return r.run(ctx)
 }
 
-// cannotRunError gives an error in starting the command the exit code that a shell would.
+// cannotRunError wraps an error from starting the user's program. It sets the exit code that a shell would use: 127 if
+// the program was not found, and otherwise 126.
 func cannotRunError(err error) error {
 	code := exitCannotRun
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
@@ -111,7 +114,8 @@ func cannotRunError(err error) error {
 	return &exitError{code: code, err: fmt.Errorf("the command cannot be run: %w", err)}
 }
 
-// serveCommand starts the agent and then the command, and stops the agent when the command has exited.
+// serveCommand starts the agent, waits until it is ready, and then starts the user's program. When the program exits,
+// it drains and stops the agent. The returned error carries the program's exit code if that is not 0.
 func (r *runner) serveCommand(ctx context.Context, running instance, signals <-chan os.Signal) error {
 	defer r.stop(running)
 	stopSignal, err := r.start(ctx, func(ctx context.Context) error { return r.startUntilReady(ctx, running) }, signals)
@@ -133,16 +137,16 @@ func (r *runner) serveCommand(ctx context.Context, running instance, signals <-c
 	if failure == nil {
 		grace, cancel := context.WithTimeout(context.Background(), exitGrace)
 		defer cancel()
-		_ = running.Drain(grace) // stopping gives back what is left
+		_ = running.Drain(grace) // Stop returns any remaining jobs to their queues
 	}
 	if code := process.ExitCode(); code != 0 {
 		return &exitError{code: code, err: errReported}
 	}
-	return failure // a platform must not take the agent's death for a clean end
+	return failure // if the agent died, a supervisor must not see a clean exit
 }
 
-// startUntilReady starts the agent, and waits until it is ready by the rule of /readyz. Start alone returns also without NATS, when the
-// command's first publish would fail.
+// startUntilReady starts the agent, and waits until it passes the same check as /readyz. Start alone is not enough: it
+// also returns while NATS is unreachable, and the app's first publish would then fail.
 func (r *runner) startUntilReady(ctx context.Context, running instance) error {
 	if err := running.Start(ctx); err != nil {
 		return err
@@ -166,8 +170,8 @@ func (r *runner) startUntilReady(ctx context.Context, running instance) error {
 	}
 }
 
-// notReadyError returns the error for an agent that has not become ready in time. It includes the agent's warnings, because nobody can ask
-// for them once the agent has stopped.
+// notReadyError returns the error for an agent that did not become ready within --ready-timeout. The error includes the
+// agent's warnings, because they cannot be queried once the agent has stopped.
 func (r *runner) notReadyError(ctx context.Context, reason error) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -184,8 +188,9 @@ func (r *runner) notReadyError(ctx context.Context, reason error) error {
 		r.command.readyTimeout, reason, details.String()))
 }
 
-// awaitExit returns when the command has exited. No signal stops the agent before that, because the command may still publish and
-// settle. The error is why the agent died in the meantime, if it did.
+// awaitExit handles signals until the user's program exits. A stop signal starts a drain and is relayed to the program,
+// but the agent keeps running, because the program may still publish and settle jobs. If the agent fails first,
+// awaitExit sends SIGTERM to the program, and returns the agent's error once the program has exited.
 func (r *runner) awaitExit(running instance, process *child.Process, signals <-chan os.Signal) (failure error) {
 	var drains sync.WaitGroup
 	defer drains.Wait()
@@ -222,14 +227,16 @@ func (r *runner) awaitExit(running instance, process *child.Process, signals <-c
 	}
 }
 
-// commandEnvironment is this process's environment, with the agent's sockets in place of any that it names.
+// commandEnvironment returns this process's environment, with FAIRLEAD_SOCKET and FAIRLEAD_ADMIN_SOCKET set to the
+// sockets in l.
 func commandEnvironment(l config.Listen) []string {
 	const app, admin = "FAIRLEAD_SOCKET=", "FAIRLEAD_ADMIN_SOCKET="
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, app) || strings.HasPrefix(v, admin) })
 	return append(env, app+socketAddress(l.Socket), admin+socketAddress(l.AdminSocket))
 }
 
-// socketAddress names a socket so that a command still finds it after changing its directory, unless that makes the path too long.
+// socketAddress returns an absolute unix:// address for path, so that a program still finds the socket after changing
+// its directory. It returns path unchanged if the absolute path would be too long for a socket.
 func socketAddress(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil && len(absolute) <= maxSocketPath {
 		return "unix://" + absolute

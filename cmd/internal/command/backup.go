@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// defaultSkip is more jobs than most queues get between two backups, and small enough for a journal to span many restores.
+// defaultSkip is the default of "backup skip --by". It exceeds the number of jobs that most queues receive between two
+// backups. It is also small enough that a queue's journal can span the gaps of many restores.
 const defaultSkip = 100_000_000
 
 func (a *app) backupCommand() *cobra.Command {
@@ -81,7 +82,8 @@ lists the NATS permissions that this command needs.`,
 	return command
 }
 
-// runBackup runs create or restore until it ends or a signal arrives, and prints the result.
+// runBackup loads the configuration at path, runs operation (a backup or a restore of dir), and prints a summary. A
+// signal cancels the operation. verb is the summary's word for the operation, such as "saved".
 func (a *app) runBackup(ctx context.Context, path, dir, verb string, operation func(context.Context, *config.Config) (agent.BackupSummary, error)) error {
 	cfg, err := a.loadConfig(path)
 	if err != nil {

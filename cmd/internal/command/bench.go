@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/worker"
 )
 
-// benchHelp returns the command's description, with the list of cases.
+// benchHelp returns the long help text of "fairlead bench", including the list of benchmark cases.
 func benchHelp() string {
 	width := 0
 	for _, c := range bench.Cases {
@@ -79,7 +79,7 @@ func (a *app) benchCommand() *cobra.Command {
 			}
 		}
 		o.Sync = o.Sync || o.SyncTime > 0
-		o.Messages, o.Samples, o.Rounds = max(*messages, 2), *samples, *rounds // a rate needs two
+		o.Messages, o.Samples, o.Rounds = max(*messages, 2), *samples, *rounds // a rate needs at least two jobs
 		return a.runBench(command.Context(), o, *baseline, output)
 	}
 	command.AddCommand(&cobra.Command{
@@ -89,7 +89,8 @@ func (a *app) benchCommand() *cobra.Command {
 	return command
 }
 
-// checkBenchServers refuses the flags that cannot apply to a server that is already running.
+// checkBenchServers returns a usage error if --nats is combined with a flag that only applies to servers that bench
+// starts itself.
 func checkBenchServers(o bench.Options) error {
 	switch {
 	case o.URL == "":
@@ -104,7 +105,8 @@ func checkBenchServers(o bench.Options) error {
 	return nil
 }
 
-// runBench measures in a temporary folder, with a progress bar.
+// runBench runs the benchmarks in a temporary folder, shows a progress bar, and writes the results to output. baseline
+// is the path of another fairlead binary to compare with, or "".
 func (a *app) runBench(ctx context.Context, o bench.Options, baseline string, output *benchOutput) error {
 	return a.withTempDir(ctx, func(ctx context.Context, dir string) error {
 		o.Dir = dir
@@ -126,11 +128,12 @@ func (a *app) runBench(ctx context.Context, o bench.Options, baseline string, ou
 		if len(output.report.Results) == 0 {
 			return err
 		}
-		return errors.Join(err, output.finish(a.stdout)) // a case that fails does not discard those before it
+		return errors.Join(err, output.finish(a.stdout)) // if a case fails, still report the earlier results
 	})
 }
 
-// setBenchPrograms sets how o starts its servers and agents. With a baseline, it also adds the cases for that binary.
+// setBenchPrograms sets the functions with which o starts its servers and agents. If baseline names another fairlead
+// binary, it also adds the cases that measure that binary.
 func (a *app) setBenchPrograms(ctx context.Context, o *bench.Options, baseline string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -158,7 +161,8 @@ func (a *app) setBenchPrograms(ctx context.Context, o *bench.Options, baseline s
 	return err
 }
 
-// processStarter returns a function that runs a program until stop is called. Its arguments follow the first ones.
+// processStarter returns a function that starts the program at path, with leadingArgs followed by args. The stop
+// function that it returns sends SIGTERM to the process and waits for it to exit.
 func (a *app) processStarter(path string, leadingArgs ...string) func(args ...string) (stop func(), err error) {
 	return func(args ...string) (func(), error) {
 		command := exec.Command(path, slices.Concat(leadingArgs, args)...)

@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/bench"
 )
 
-// addBenchSelection adds the flags that say what to measure. The function returned reads them.
+// addBenchSelection adds the flags that select benchmark cases. Call the returned function after parsing to get those
+// cases. Its argument, externalServer, is true if the user supplied a NATS server with --nats.
 func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]bench.Case, error) {
 	const maxPull = 1000
 	flags := command.Flags()
@@ -46,7 +47,8 @@ func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]benc
 	}
 }
 
-// impliedProfiles returns the profiles whose parameters were given.
+// impliedProfiles returns the benchmark profiles that the user selected implicitly, by setting one of their flags, such
+// as --flood.
 func impliedProfiles(command *cobra.Command) []string {
 	var profiles []string
 	if slices.ContainsFunc([]string{"pull", "connections"}, command.Flags().Changed) {

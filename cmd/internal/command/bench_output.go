@@ -13,10 +13,10 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/bench"
 )
 
-// benchOutput collects the results of a run, and writes them where the flags say.
+// benchOutput collects the results of a benchmark run, and writes them to stdout and to the files that the flags name.
 type benchOutput struct {
 	format                          *choiceFlag
-	svg, json, compare, cpu, memory string // paths; "" is none
+	svg, json, compare, cpu, memory string // file paths; "" if the flag was not given
 	report, earlier                 bench.Report
 }
 
@@ -31,7 +31,8 @@ func addBenchOutput(command *cobra.Command) *benchOutput {
 	return o
 }
 
-// begin reads the earlier report first, so that a wrong path does not cost a run.
+// begin loads the --compare report and, for text output, writes the header to w. It runs before the benchmarks, so that
+// a wrong path does not waste a whole run.
 func (o *benchOutput) begin(w io.Writer, disk bench.Disk) error {
 	o.report.Disk = disk
 	if o.compare != "" {
@@ -52,6 +53,7 @@ func (o *benchOutput) begin(w io.Writer, disk bench.Disk) error {
 	return bench.WriteHeader(w, disk)
 }
 
+// add records a result. For text output, it also prints the result to w at once.
 func (o *benchOutput) add(w io.Writer, r bench.Result) (err error) {
 	o.report.Results = append(o.report.Results, r)
 	if o.format.value == "text" {
@@ -60,7 +62,7 @@ func (o *benchOutput) add(w io.Writer, r bench.Result) (err error) {
 	return err
 }
 
-// withCPUProfile runs body, under the CPU profiler if that was asked for.
+// withCPUProfile calls body. If --cpuprofile was given, it writes a CPU profile of the call to that file.
 func (o *benchOutput) withCPUProfile(body func() error) error {
 	if o.cpu == "" {
 		return body()
@@ -74,7 +76,8 @@ func (o *benchOutput) withCPUProfile(body func() error) error {
 	})
 }
 
-// finish writes every output, even if one of them fails.
+// finish writes the requested files, and prints the final report to w. It attempts every output even if one fails, and
+// joins the errors.
 func (o *benchOutput) finish(w io.Writer) error {
 	o.report.Compared = o.report.Compare(o.earlier)
 	return errors.Join(
@@ -84,7 +87,7 @@ func (o *benchOutput) finish(w io.Writer) error {
 			return err
 		}),
 		writeBenchFile(o.memory, func(w io.Writer) error {
-			runtime.GC() // the profile is as of the last collection
+			runtime.GC() // the profile only covers allocations up to the last collection
 			return pprof.Lookup("allocs").WriteTo(w, 0)
 		}),
 		o.print(w),
@@ -106,6 +109,7 @@ func (o *benchOutput) print(w io.Writer) error {
 	return err
 }
 
+// writeBenchFile creates the file at path and passes it to write. It does nothing if path is empty.
 func writeBenchFile(path string, write func(io.Writer) error) error {
 	if path == "" {
 		return nil

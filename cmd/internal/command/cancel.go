@@ -55,7 +55,8 @@ same id.`,
 	return command
 }
 
-// cancelAll cancels a whole tenant in batches, and anything else in one call.
+// cancelAll cancels the jobs that r selects, and returns the totals. It cancels a whole tenant's jobs in batches, and a
+// job id or sequence in a single request.
 func (a *app) cancelAll(ctx context.Context, c *client.Client, queue string, r api.CancelRequest) (sum api.Cancelled, err error) {
 	if r.ID == "" && r.Seq == 0 {
 		r.Max = purgeBatchSize

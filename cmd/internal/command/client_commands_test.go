@@ -269,13 +269,13 @@ func TestWorkAndSignals(t *testing.T) {
 	waitFor(t, "the command", func() bool { return strings.Contains(s.out.String(), "started") })
 	s.signals <- syscall.SIGHUP // of no meaning here
 	s.signals <- syscall.SIGTERM
-	s.signals <- syscall.SIGTERM // an echo, as timeout(1) makes it, is no second request
+	s.signals <- syscall.SIGTERM // a duplicate, as timeout(1) sends it, is not a second request
 	select {
 	case got := <-code:
 		t.Fatalf("it ended with exit code %d, and did not wait for the command", got)
 	case <-time.After(2 * workDuplicateSignalWindow):
 	}
-	pass(workDuplicateSignalWindow) // a request comes later than an echo
+	pass(workDuplicateSignalWindow) // a second request comes later than a duplicate
 	s.signals <- syscall.SIGTERM
 	if got := <-code; got != exitFailure {
 		t.Errorf("exit code %d", got)

@@ -39,7 +39,8 @@ command ends such a delay early.`,
 	})
 }
 
-// pauseOrResumeCommand completes a command that pauses or resumes.
+// pauseOrResumeCommand adds the flags and the body that "pause" and "resume" share to command, and returns it. call is
+// the client method to invoke.
 func (a *app) pauseOrResumeCommand(call func(c *client.Client, ctx context.Context, queue string, key *string) (*api.Paused, error), command *cobra.Command) *cobra.Command {
 	command.Args = cobra.ExactArgs(1)
 	socket, key := a.addAdminFlag(command), addKeyFlag(command)
@@ -63,7 +64,7 @@ func printPaused(w io.Writer, p *api.Paused) {
 	}
 }
 
-// describeTarget names a queue, or a key of it, at the beginning of a sentence.
+// describeTarget returns "queue Q", or "tenant T of queue Q" if key is not nil, for use in a sentence.
 func describeTarget(queue string, key *string) string {
 	if key == nil {
 		return "queue " + printable(queue)
@@ -115,7 +116,7 @@ remove it with --unset.`,
 	return command
 }
 
-// weightSource says where a weight comes from.
+// weightSource returns a phrase that explains where a tenant's weight was set, such as "set by an operator".
 func weightSource(w *api.KeyWeight) string {
 	switch w.From {
 	case api.WeightOverride:

@@ -58,7 +58,8 @@ func (a *app) deadListCommand() *cobra.Command {
 	return command
 }
 
-// printDead prints a page. Only for the first of an unfiltered list is it known how many follow.
+// printDead prints one page of dead letters as a table. first must be true only for the first page of an unfiltered
+// list, because the number of remaining dead letters is known only then.
 func printDead(w io.Writer, list *api.DeadList, first bool) {
 	t := newLockTable(w, list.Dead, func(d *api.DeadLetter) string { return d.Kind }, func(d *api.DeadLetter) string { return d.Lock },
 		"SEQ", "LEVEL", "TENANT", "ID", "KIND", "LOCK", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
@@ -143,13 +144,14 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	}
 }
 
-// printLines prints a name in a column of that width, and beside it a value whose further lines are indented under its first.
+// printLines prints name, padded to width, followed by value. If value has several lines, they are aligned under its
+// first line.
 func printLines(w io.Writer, width int, name, value string) {
 	indent := "\n" + strings.Repeat(" ", width+1)
 	fmt.Fprintf(w, "%-*s %s\n", width, name, strings.ReplaceAll(printableText(strings.TrimRight(value, "\n")), "\n", indent))
 }
 
-// printableText is printable for text of several lines.
+// printableText escapes the control characters in s, but keeps its line breaks and expands its tabs to spaces.
 func printableText(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, l := range lines {
@@ -158,7 +160,8 @@ func printableText(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// retryPageSize is how many dead letters one call of retry --all puts back.
+// retryPageSize is the maximum number of dead letters that "dead retry" retries in one request when it selects them by
+// filter or with --all.
 const retryPageSize = 500
 
 func (a *app) deadRetryCommand() *cobra.Command {
@@ -211,7 +214,7 @@ prints the reason and exits with 1.`,
 	return command
 }
 
-// parseSequences reads numbers of dead letters.
+// parseSequences parses args as the sequence numbers of dead letters. It returns a usage error for an invalid number.
 func parseSequences(args []string) ([]uint64, error) {
 	var seqs []uint64
 	for _, arg := range args {
@@ -224,13 +227,14 @@ func parseSequences(args []string) ([]uint64, error) {
 	return seqs, nil
 }
 
-// retriedSummary is the output of dead retry.
+// retriedSummary is the JSON output of "fairlead dead retry".
 type retriedSummary struct {
 	Retried int `json:"retried"`
 	Failed  int `json:"failed"`
 }
 
-// retryDead puts dead letters back, page by page, and reports those that stay.
+// retryDead retries the dead letters that r selects, one page at a time, and prints the totals. It reports each failed
+// retry on stderr, and stops early if the queue is full.
 func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r api.DeadRetry) error {
 	total := int64(len(r.Seqs))
 	if total == 0 {

@@ -16,8 +16,10 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// addDeadFilter adds the flags that select dead letters. An empty value is refused: it is likely an unset variable, and would select
-// everything. Durations become times at once, so every call of one command selects the same period.
+// addDeadFilter adds the flags that select dead letters, and returns a function that builds the query after parsing.
+// The flags --kind, --error and --group reject an empty value, which is probably an unset shell variable and would
+// select everything. Durations such as "2h" are converted to times once, so that all requests of a command cover the
+// same period.
 func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	var q api.DeadQuery
 	flags, now := command.Flags(), time.Now()
@@ -42,6 +44,7 @@ func addDeadFilter(command *cobra.Command) func() api.DeadQuery {
 	}
 }
 
+// setNonEmpty returns a flag setter that stores its value in target, and rejects an empty value.
 func setNonEmpty(target *string) func(string) error {
 	return func(value string) error {
 		if value == "" {
@@ -52,6 +55,7 @@ func setNonEmpty(target *string) func(string) error {
 	}
 }
 
+// setTimeOrAgo returns a flag setter that stores a time in target. The value is a timestamp, or a duration before now.
 func setTimeOrAgo(target *time.Time, now time.Time) func(string) error {
 	return func(value string) (err error) {
 		*target, err = parse.TimeOrAgo(value, now)
@@ -59,11 +63,13 @@ func setTimeOrAgo(target *time.Time, now time.Time) func(string) error {
 	}
 }
 
-// olderAgentRefusal matches the refusals of an agent that lacks a filter or the summary.
+// olderAgentRefusal matches the error messages of an older agent that does not support a dead-letter filter or the
+// summary.
 var olderAgentRefusal = regexp.MustCompile(
 	`^parameter "\w+"( is unknown here|: this call takes none)|^the body cannot be read \((.*unknown|until cannot be)|^"summary" is no dead letter`)
 
-// explainOlderAgent adds the cause to the error of an agent that is older than this command. It passes other errors through.
+// explainOlderAgent wraps err with advice to upgrade if it shows that the agent is too old for the request. It returns
+// other errors unchanged.
 func explainOlderAgent(err error) error {
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Code == api.CodeBadRequest && olderAgentRefusal.MatchString(refusal.Message) {
 		return fmt.Errorf("nothing was changed, because the agent runs an older version than this command. Upgrade the agent first (%w)", err)
@@ -71,7 +77,9 @@ func explainOlderAgent(err error) error {
 	return err
 }
 
-// resolveDeadLetter returns the sequence of the dead letter that a command line names: of one tenant's with an id, the latest.
+// resolveDeadLetter returns the sequence of the single dead letter that the command line selects, either by a sequence
+// in args[1] or by the id in q. If one tenant has several dead letters with that id, it picks the latest. If several
+// tenants have the id, it returns a usage error.
 func resolveDeadLetter(ctx context.Context, c *client.Client, args []string, q api.DeadQuery) (uint64, error) {
 	seqs, err := parseSequences(args[1:])
 	switch {

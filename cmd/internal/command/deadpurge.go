@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// deadPurgePageSize is how many dead letters one call of a filtered purge deletes.
+// deadPurgePageSize is the maximum number of dead letters that a filtered purge deletes in one request.
 const deadPurgePageSize = 1000
 
 func (a *app) deadPurgeCommand() *cobra.Command {
@@ -59,7 +59,8 @@ deletes nothing.`,
 	return command
 }
 
-// deadPurge is one run of dead purge. It has sequences or a filter, or neither.
+// deadPurge holds the arguments of one "dead purge" command. At most one of seqs and filter is set. If neither is, all
+// of the queue's dead letters are deleted.
 type deadPurge struct {
 	client *client.Client
 	queue  string
@@ -67,10 +68,12 @@ type deadPurge struct {
 	filter api.DeadQuery
 }
 
-// hasFilter reports whether the purge has a filter other than the tenant.
+// hasFilter reports whether the purge filters by anything other than the tenant.
 func (p *deadPurge) hasFilter() bool { return p.filter != api.DeadQuery{Key: p.filter.Key} }
 
-// describe says what the purge would delete. If it counts dead letters, it also spares those that die while the operator decides.
+// describe returns a phrase for the confirmation prompt, such as "3 matching dead letters". When it counts the matches
+// of a filter, it also caps the filter at the current time, so that jobs that fail while the prompt is open are not
+// deleted.
 func (p *deadPurge) describe(ctx context.Context) (string, error) {
 	switch {
 	case len(p.seqs) > 0:
@@ -92,7 +95,7 @@ func (p *deadPurge) describe(ctx context.Context) (string, error) {
 	return "all dead letters", nil
 }
 
-// run deletes the dead letters, and returns how many.
+// run deletes the selected dead letters, and returns the number deleted.
 func (p *deadPurge) run(ctx context.Context) (uint64, error) {
 	if p.hasFilter() {
 		return p.runInPages(ctx)
@@ -113,6 +116,7 @@ func (p *deadPurge) run(ctx context.Context) (uint64, error) {
 	return uint64(len(p.seqs)), nil
 }
 
+// runInPages deletes the dead letters that match the filter, one page per request, and returns the number deleted.
 func (p *deadPurge) runInPages(ctx context.Context) (total uint64, _ error) {
 	q := p.filter
 	q.Max = deadPurgePageSize

@@ -55,7 +55,8 @@ func printDeadSummary(w io.Writer, summary *api.DeadSummary) {
 	}
 }
 
-// groupTenants returns the number of a group's tenants with some of their names, such as "5 (acme, globex, initech, …)".
+// groupTenants formats the number of tenants in a group of dead letters, with some of their names: "5 (acme, globex,
+// initech, …)".
 func groupTenants(g *api.DeadGroup) string {
 	var names []string
 	for _, key := range g.Keys {

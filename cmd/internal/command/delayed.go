@@ -60,7 +60,7 @@ func printDelayed(w io.Writer, list *api.DelayedList) {
 	}
 }
 
-// cancelledHandles is the output of delayed cancel.
+// cancelledHandles is the JSON output of "fairlead delayed cancel".
 type cancelledHandles struct {
 	Cancelled []string `json:"cancelled"`
 }

@@ -59,16 +59,18 @@ worker time.`,
 	return command
 }
 
-// timedQueue names the demo's queue that shares by time, and its capsule.
+// timedQueue is the name of the demo queue that shares worker time equally between tenants. Its capsule has the same
+// name.
 const timedQueue = "timed"
 
+// demoTime runs the --time demo, which compares the default queue of byTurns with timedQueue.
 func demoTime(ctx context.Context, byTurns *demo.Stage) error {
 	byTime := *byTurns
 	byTime.Queue, byTime.Capsule = timedQueue, timedQueue
 	return demo.Time(ctx, byTurns, &byTime)
 }
 
-// runDemo runs show on an agent of its own.
+// runDemo starts a temporary agent in this process, and calls show with a stage that is connected to that agent.
 func (a *app) runDemo(ctx context.Context, show func(context.Context, *demo.Stage) error) error {
 	return a.withTempDir(ctx, func(ctx context.Context, dir string) error {
 		cfg := config.Dev(dir)
@@ -87,8 +89,9 @@ func (a *app) runDemo(ctx context.Context, show func(context.Context, *demo.Stag
 	})
 }
 
-// withTempDir runs a command that has agents of its own in a temporary folder. A signal ends its context, so that the agents are
-// stopped and the folder removed. That nobody reads the output any more is an error of the write, and no signal.
+// withTempDir creates a temporary folder, calls body with it, and removes it afterwards. A stop signal cancels body's
+// context, so that body can stop its agents before the folder is removed. SIGPIPE is ignored for the same reason: a
+// closed stdout causes a write error and does not kill the process.
 func (a *app) withTempDir(ctx context.Context, body func(ctx context.Context, dir string) error) error {
 	dir, remove, err := a.makeTempDir()
 	if err != nil {
@@ -100,12 +103,13 @@ func (a *app) withTempDir(ctx context.Context, body func(ctx context.Context, di
 	defer stop()
 	err = body(ctx, dir)
 	if cause := context.Cause(ctx); err != nil && cause != nil {
-		return cause // what failed did so because of it
+		return cause // the cancellation caused the error, so report its cause
 	}
 	return err
 }
 
-// startInProcessAgent starts an agent in this process. It logs only errors.
+// startInProcessAgent starts an agent in this process, and returns a function that stops it. The agent logs only
+// errors.
 func (a *app) startInProcessAgent(ctx context.Context, cfg *config.Config) (stop func(), err error) {
 	log := a.logger(config.Log{Level: "error", Format: "text"})
 	running := a.agents.new(cfg, agent.Options{Logger: log, Version: thisBuild().Version})

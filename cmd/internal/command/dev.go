@@ -15,10 +15,11 @@ import (
 	"github.com/fairlead/fairlead/internal/devagent"
 )
 
-// maxSocketPath is how long the path of a socket may be, see config.
+// maxSocketPath is the maximum length of a Unix socket's path, in bytes. Package config applies the same limit.
 const maxSocketPath = 107
 
-// makeTempDir makes a temporary folder for sockets and data.
+// makeTempDir creates a temporary folder for sockets and data, and returns a function that removes it. It falls back to
+// /tmp if TMPDIR is relative, or too long for a socket's path.
 func (a *app) makeTempDir() (dir string, remove func(), err error) {
 	dir, err = os.MkdirTemp("", "fairlead-")
 	if err == nil && (!filepath.IsAbs(dir) || len(filepath.Join(dir, "agent.sock")) > maxSocketPath) {
@@ -35,15 +36,16 @@ func (a *app) makeTempDir() (dir string, remove func(), err error) {
 	}, nil
 }
 
-// devOptions holds the flags of a trial run.
+// devOptions holds the settings of "fairlead run --dev".
 type devOptions struct {
-	file      string // "" is none
-	listen    string // host:port for NATS clients; "" is none
-	dashboard string // host:port; "" is none
+	file      string // the configuration file, or ""
+	listen    string // host:port for NATS clients; "" opens no port
+	dashboard string // host:port of the dashboard; "" disables it
 }
 
-// devDashboardAddress is where a trial run shows its dashboard: at the usual address, or, when that is taken, at a free port. When
-// somebody takes it in between, there is no dashboard, and the log says so.
+// devDashboardAddress returns the address for a dev agent's dashboard: the default address if it is free, and otherwise
+// any free loopback port. If another process takes the port before the agent binds it, the agent logs that and runs
+// without a dashboard.
 func devDashboardAddress() string {
 	l, err := net.Listen("tcp", config.DefaultDashboardHTTP)
 	if err != nil {
@@ -53,7 +55,8 @@ func devDashboardAddress() string {
 	return config.DefaultDashboardHTTP
 }
 
-// runDev runs an agent on an embedded server until a signal, and leaves nothing behind.
+// runDev runs an agent with an embedded NATS server until a stop signal arrives. It then deletes the agent's temporary
+// folder.
 func (a *app) runDev(ctx context.Context, dev devOptions) error {
 	dir, remove, err := a.makeTempDir()
 	if err != nil {
@@ -80,7 +83,8 @@ func (a *app) runDev(ctx context.Context, dev devOptions) error {
 	return r.run(ctx)
 }
 
-// loader makes the configuration of a trial run in dir, from a file or without one.
+// loader returns a function that builds a dev agent's configuration, with its sockets and data in dir. That function
+// reads the file at its path argument, or uses the dev defaults if the path is empty.
 func (o devOptions) loader(dir string) loader {
 	return func(path string) (cfg *config.Config, warnings []config.Problem, err error) {
 		if path == "" {
@@ -95,7 +99,8 @@ func (o devOptions) loader(dir string) loader {
 	}
 }
 
-// checkDevAgentShadowed says what commands and clients would use in place of a dev agent; nil if nothing.
+// checkDevAgentShadowed returns an error if clients would connect to another socket instead of discovering the dev
+// agent. That happens if FAIRLEAD_SOCKET is set or the default socket exists.
 func (a *app) checkDevAgentShadowed() error {
 	if address, _ := a.lookup("FAIRLEAD_SOCKET"); address != "" {
 		return errors.New("FAIRLEAD_SOCKET names another socket")
@@ -106,10 +111,11 @@ func (a *app) checkDevAgentShadowed() error {
 	return nil
 }
 
-// goRunPath matches where "go run" puts a binary: a temporary folder, or, since Go 1.24, the build cache.
+// goRunPath matches the path of a binary that "go run" built. It is in a temporary folder or, since Go 1.24, in the
+// build cache.
 var goRunPath = regexp.MustCompile(`/(go-build[0-9]+/b[0-9]+/exe|[0-9a-f]{2}/[0-9a-f]{64}-d)/[^/]+$`)
 
-// selfCommand returns the command that runs this binary again.
+// selfCommand returns the shell command that a user would type to run this binary again.
 func selfCommand() string {
 	path, err := os.Executable()
 	if err != nil {
@@ -118,6 +124,7 @@ func selfCommand() string {
 	return selfCommandFor(path, os.Args[0])
 }
 
+// selfCommandFor implements selfCommand, given the binary's path and the name under which it was invoked.
 func selfCommandFor(executable, typed string) string {
 	if goRunPath.MatchString(filepath.ToSlash(executable)) {
 		return "go run ./cmd/agent"
@@ -130,7 +137,7 @@ func selfCommandFor(executable, typed string) string {
 
 var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_./:=@%+,-]+$`)
 
-// shellQuote returns s as one word of a POSIX shell.
+// shellQuote quotes s, if necessary, so that a POSIX shell reads it as a single word.
 func shellQuote(s string) string {
 	if shellSafe.MatchString(s) {
 		return s

@@ -1,16 +1,16 @@
-// Package command is the command line of fairlead: the agent and the tools of its operators and shell scripts.
+// Package command implements fairlead's command line: the agent, and the tools for operators and shell scripts.
 //
-// The agent itself is "fairlead run". Every other command either is a client of a running agent's sockets (publish, pull,
-// work, status, …), or reads a configuration file (validate, setup, schema), or starts an agent of its own for a moment
-// (demo, bench).
+// "fairlead run" runs the agent. Most other commands are clients of a running agent's sockets (publish, pull, work,
+// status, …). Some read a configuration file (validate, setup, schema), and some start a temporary agent (demo, bench).
 //
 // # Guarantees
 //
-//   - Exit codes: 0 done or drained, 1 failure, 2 usage, 69 no agent or no broker, 78 bad configuration. "run -- COMMAND" exits with
-//     the code of its command.
-//   - stdout carries data only. Errors go to stderr and begin with "fairlead: ". Tables have a JSON form, -o json.
-//   - No escape sequence is written to what is not a terminal, none with NO_COLOR set, and none that came in a message:
-//     control characters of keys and payloads are shown escaped.
+//   - The exit code is 0 for success or a finished drain, 1 for a failure, 2 for a usage error, 69 if the agent or NATS
+//     is unreachable, and 78 for a bad configuration. "run -- COMMAND" exits with the code of its command.
+//   - Only data goes to stdout. Errors go to stderr and begin with "fairlead: ". With -o json, tables are printed as
+//     JSON.
+//   - Escape sequences are written only to a terminal, and never if NO_COLOR is set. Control characters in tenant names
+//     and payloads are shown escaped, so a job cannot send escape sequences to the terminal.
 //
 // # Non-guarantees
 //

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// eventFlags are the flags of publish that emit has too.
+// eventFlags lists the flags that "emit" shares with "publish".
 var eventFlags = []string{"key", "id", "weight", "cost", "lock", "lock-limit", "content-type", "header"}
 
 func (a *app) emitCommand() *cobra.Command {
@@ -52,7 +52,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 	return command
 }
 
-// subscriptionLine describes a queue's subscription and its lag.
+// subscriptionLine formats the topics that a queue subscribes to, and how far the queue lags behind their events.
 func subscriptionLine(s *api.Subscription) string {
 	line := strings.Join(s.Topics, ", ") + "; no lag"
 	if s.Lag > 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/safetext"
 )
 
-// The exit codes. 69 and 78 are EX_UNAVAILABLE and EX_CONFIG of sysexits.h.
+// These are the process's exit codes. 69 and 78 are EX_UNAVAILABLE and EX_CONFIG in sysexits.h.
 const (
 	exitFailure     = 1
 	exitUsage       = 2
@@ -24,7 +24,7 @@ const (
 	exitConfig      = 78
 )
 
-// exitError is an error with its own exit code.
+// exitError is an error that sets the process's exit code.
 type exitError struct {
 	code int
 	err  error
@@ -39,10 +39,11 @@ func usagef(format string, args ...any) error { return usageError(fmt.Errorf(for
 
 func unavailableError(err error) error { return &exitError{code: exitUnavailable, err: err} }
 
-// errReported ends a command with code 1 when all there is to say was said.
+// errReported makes a command exit with code 1 without printing an error. Return it when the failure has already been
+// printed.
 var errReported = errors.New("reported")
 
-// exitCode maps an error to the code of the process.
+// exitCode returns the process's exit code for err, which is 0 for nil.
 func exitCode(err error) int {
 	var exitErr *exitError
 	var invalid *config.Invalid
@@ -62,7 +63,8 @@ func exitCode(err error) int {
 	return exitFailure
 }
 
-// reportError writes err to stderr and returns the exit code.
+// reportError prints err to stderr, unless it is nil or errReported, and returns the exit code. After a usage error, it
+// also points to command's help.
 func (a *app) reportError(command *cobra.Command, err error) int {
 	code := exitCode(err)
 	var invalid *config.Invalid
@@ -71,7 +73,7 @@ func (a *app) reportError(command *cobra.Command, err error) int {
 	case errors.As(err, &invalid):
 		a.warnf("bad configuration, %s", countOf(len(invalid.Problems), "problem"))
 		for _, p := range invalid.Problems {
-			fmt.Fprintln(a.stderr, p) // file:line:column first: editors and terminals make links of it
+			fmt.Fprintln(a.stderr, p) // starts with file:line:column, which editors and terminals turn into a link
 		}
 	default:
 		a.warnf("%s", strings.TrimRight(err.Error(), "\n"))
@@ -82,12 +84,13 @@ func (a *app) reportError(command *cobra.Command, err error) int {
 	return code
 }
 
-// warnf writes one message to stderr. Messages repeat arguments and file names, so it escapes them and hides passwords in URLs.
+// warnf prints a message to stderr with the prefix "fairlead:". Messages can contain user input, so it escapes control
+// characters and hides the passwords in URLs.
 func (a *app) warnf(format string, args ...any) {
 	fmt.Fprintln(a.stderr, "fairlead:", safetext.EscapeLines(safetext.HideUserinfo(fmt.Sprintf(format, args...))))
 }
 
-// countOf says how many: "1 problem", "2 problems".
+// countOf formats n with noun in the singular or plural: "1 problem", "2 problems".
 func countOf(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// choiceFlag is a flag with few values. The first is its default.
+// choiceFlag is a flag that accepts one of a fixed list of values. The first value is the default.
 type choiceFlag struct {
 	value  string
 	values []string
@@ -28,12 +28,12 @@ func addChoiceFlag(command *cobra.Command, name, short string, values ...string)
 	return f
 }
 
-// addOutputFlag adds -o, the form of a command's output.
+// addOutputFlag adds --output (-o), which selects one of the output formats in values. The first is the default.
 func addOutputFlag(command *cobra.Command, values ...string) *choiceFlag {
 	return addChoiceFlag(command, "output", "o", values...)
 }
 
-// String, Set and Type implement pflag.Value, here and below.
+// String implements pflag.Value, together with Type and Set.
 func (f *choiceFlag) String() string { return f.value }
 func (f *choiceFlag) Type() string   { return "string" }
 func (f *choiceFlag) Set(s string) error {
@@ -45,7 +45,7 @@ func (f *choiceFlag) Set(s string) error {
 	return nil
 }
 
-// numberFlag is a flag from 1 up to most.
+// numberFlag is a flag that accepts an integer from 1 to limit.
 type numberFlag struct{ value, limit int }
 
 func addNumberFlag(command *cobra.Command, name string, value, limit int, usage string) *int {
@@ -56,7 +56,7 @@ func addNumberFlag(command *cobra.Command, name string, value, limit int, usage 
 
 func (f *numberFlag) String() string {
 	if f.value == math.MaxInt {
-		return "" // no limit: help shows no default
+		return "" // unlimited, so the help shows no default
 	}
 	return strconv.Itoa(f.value)
 }
@@ -76,10 +76,10 @@ func (f *numberFlag) Set(s string) error {
 	return fmt.Errorf("the value must be from 1 to %d", f.limit)
 }
 
-// numbersFlag is a flag with a list of whole numbers, separated by commas. Repeating the flag extends the list.
+// numbersFlag is a flag that accepts a comma-separated list of integers. Repeating the flag extends the list.
 type numbersFlag struct {
 	values *[]int
-	given  bool // the default has been replaced
+	given  bool // true once the default has been replaced
 }
 
 func addNumbersFlag(command *cobra.Command, values *[]int, name string, defaults []int, usage string) {
@@ -103,7 +103,7 @@ func (f *numbersFlag) Set(s string) error {
 	return nil
 }
 
-// uint64Flag is a flag with a whole number that need not fit into an int.
+// uint64Flag is a flag that holds a uint64, which it parses with read.
 type uint64Flag struct {
 	value *uint64
 	read  func(string) (uint64, error)
@@ -116,7 +116,7 @@ func (f uint64Flag) Set(s string) (err error) {
 	return err
 }
 
-// parseAmount reads a whole number that is not negative.
+// parseAmount parses a non-negative integer.
 func parseAmount(s string) (uint64, error) {
 	n, err := parse.Int(s)
 	if n < 0 {
@@ -125,7 +125,7 @@ func parseAmount(s string) (uint64, error) {
 	return uint64(n), err
 }
 
-// boolFlag wraps a boolean flag of pflag, so that it takes yes, no, on and off too.
+// boolFlag wraps a pflag boolean so that it also accepts yes, no, on and off.
 type boolFlag struct{ pflag.Value }
 
 func (f boolFlag) IsBoolFlag() bool { return true }
@@ -137,7 +137,7 @@ func (f boolFlag) Set(s string) error {
 	return f.Value.Set(strconv.FormatBool(on))
 }
 
-// acceptBooleanWords wraps the boolean flags of command and of all commands under it.
+// acceptBooleanWords makes every boolean flag of command and its subcommands accept yes, no, on and off.
 func acceptBooleanWords(command *cobra.Command) {
 	for _, child := range command.Commands() {
 		acceptBooleanWords(child)
@@ -149,7 +149,7 @@ func acceptBooleanWords(command *cobra.Command) {
 	})
 }
 
-// durationFlag is a flag with a time span that is not less than least.
+// durationFlag is a flag that accepts a duration of at least minimum.
 type durationFlag struct {
 	value   *time.Duration
 	minimum time.Duration
@@ -162,7 +162,7 @@ func addDurationFlag(command *cobra.Command, value *time.Duration, name string, 
 func (f *durationFlag) Type() string { return "duration" }
 func (f *durationFlag) String() string {
 	if f.value == nil || *f.value == 0 {
-		return "" // help then shows no default
+		return "" // so that the help shows no default
 	}
 	return f.value.String()
 }
@@ -179,7 +179,8 @@ func (f *durationFlag) Set(s string) error {
 	return nil
 }
 
-// addKeyFlag adds --key. The key is nil unless the flag is given: ” are the messages without one.
+// addKeyFlag adds --key, which selects a tenant, and returns a function that reads it. That function returns nil if the
+// flag was not given. An empty key selects the jobs without a tenant.
 func addKeyFlag(command *cobra.Command) (key func() *string) {
 	value := command.Flags().String("key", "", "only this tenant; '' selects the jobs without a tenant")
 	return func() *string {
@@ -190,7 +191,7 @@ func addKeyFlag(command *cobra.Command) (key func() *string) {
 	}
 }
 
-// acceptTenantFlag makes --tenant another name of --key, in command and in all commands under it that have --key.
+// acceptTenantFlag makes --tenant an alias of --key, in command and all its subcommands that have --key.
 func acceptTenantFlag(command *cobra.Command) {
 	for _, child := range command.Commands() {
 		acceptTenantFlag(child)
@@ -208,7 +209,8 @@ func acceptTenantFlag(command *cobra.Command) {
 	})
 }
 
-// addKindFlag adds --kind. It refuses an empty one, which is likely an unset variable and would select every kind.
+// addKindFlag adds --kind, which filters jobs by their kind. It rejects an empty value, which is probably an unset
+// shell variable and would select every kind.
 func addKindFlag(command *cobra.Command, kind *string) {
 	command.Flags().Func("kind", "only jobs of this `kind`", func(value string) error {
 		if *kind = strings.TrimSpace(value); *kind == "" {

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// helpGroups arrange the commands in --help by what the reader wants to do.
+// helpGroups lists the sections of "fairlead --help", which group the commands by task.
 var helpGroups = []struct {
 	title    string
 	commands []string
@@ -20,7 +20,8 @@ var helpGroups = []struct {
 	{"Probes and hooks:", []string{"health", "wait", "drain"}},
 }
 
-// groupCommands assigns the groups. Cobra lists the rest as additional commands.
+// groupCommands assigns root's subcommands to the sections in helpGroups. Cobra lists all others under "Additional
+// Commands".
 func groupCommands(root *cobra.Command) {
 	for _, g := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

@@ -41,7 +41,8 @@ overwritten.`,
 	return command
 }
 
-// createFile writes a new file whole, or leaves none.
+// createFile creates a file that contains text. It fails if the file exists, and removes the file again if the write
+// fails.
 func createFile(path, text string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {

@@ -16,7 +16,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// indexTimeout bounds a call for which the queue's leader may first have to index a deep backlog.
+// indexTimeout is the timeout for requests that can be slow because the queue's leader must first index a large
+// backlog.
 const indexTimeout = 3 * time.Minute
 
 func (a *app) jobCommand() *cobra.Command {
@@ -59,7 +60,8 @@ so it prints a list: {"jobs": […]}.`,
 	return command
 }
 
-// parseJobRef reads which job a command line names.
+// parseJobRef builds a job reference from either a sequence number in args or the --id and --key flags. It returns a
+// usage error if both or neither are given.
 func parseJobRef(args []string, id string, key *string) (client.JobRef, error) {
 	ref := client.JobRef{ID: id, Key: key}
 	if (len(args) == 0) == (id == "") || len(args) > 0 && key != nil {
@@ -74,7 +76,8 @@ func parseJobRef(args []string, id string, key *string) (client.JobRef, error) {
 	return ref, nil
 }
 
-// findJobs returns at least one job.
+// findJobs returns the jobs that ref selects, or an error if there are none. An id can match several jobs. If wait is
+// true, findJobs first waits for the job to end.
 func findJobs(ctx context.Context, c *client.Client, queue string, ref client.JobRef, wait bool) (*api.JobList, error) {
 	find := c.Wait
 	if !wait {
@@ -89,7 +92,8 @@ func findJobs(ctx context.Context, c *client.Client, queue string, ref client.Jo
 	}
 	if ref.ID != "" {
 		list, err := c.Jobs(ctx, queue, api.JobQuery{ID: ref.ID, Key: ref.Key})
-		// Without a history, only the caller that waited knows how the job ended.
+		// If the queue keeps no history, the list lacks an ended job. Then only the result of Wait shows how the job
+		// ended.
 		if err != nil || len(list.Jobs) > 0 && !list.Jobs[0].EnqueuedAt.Before(job.EnqueuedAt) {
 			return list, err
 		}
@@ -156,7 +160,7 @@ func describeAttempt(a api.JobAttempt) string {
 	return text
 }
 
-// formatTime shows a time to the millisecond; "" for the zero time.
+// formatTime formats t in UTC with millisecond precision. It returns "" for the zero time.
 func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -171,6 +175,7 @@ func formatSeq(j *api.Job) string {
 	return strconv.FormatUint(j.Seq, 10)
 }
 
+// formatAhead formats the number of jobs that wait ahead of j. It returns "" if the agent did not report a number.
 func formatAhead(j *api.Job) string {
 	switch {
 	case j.Ahead == nil:
@@ -232,7 +237,8 @@ func printJobs(w io.Writer, list *api.JobList) {
 	}
 }
 
-// jobDetail returns what matters most about a job in its state.
+// jobDetail returns the DETAIL column of "fairlead jobs". Depending on the job's state, this is its place in the queue,
+// its next attempt, its progress, or its output or error.
 func jobDetail(j *api.Job) string {
 	var last api.JobAttempt
 	if n := len(j.Attempts); n > 0 {
@@ -252,7 +258,7 @@ func jobDetail(j *api.Job) string {
 	}
 }
 
-// firstLine returns an error without its traceback.
+// firstLine returns the first line of text. For a job's error, this omits the stack trace.
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line

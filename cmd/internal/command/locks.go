@@ -11,7 +11,8 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// addLockFlags adds --lock and --lock-limit. It refuses an empty lock, which is likely an unset variable and would exclude nothing.
+// addLockFlags adds --lock and --lock-limit, which set the lock of m. It rejects an empty lock name, which is probably
+// an unset shell variable and would give no mutual exclusion.
 func addLockFlags(command *cobra.Command, m *client.Message) {
 	command.Flags().Func("lock", "the `name` of a lock, such as doc-17; jobs with the same lock run one at a time, and a job keeps its lock between retries", func(value string) error {
 		if value == "" {
@@ -27,7 +28,8 @@ func addLockFlags(command *cobra.Command, m *client.Message) {
 	})
 }
 
-// formatLock returns a job's lock with its limit, or "" if it has none.
+// formatLock formats a job's lock name, followed by its limit if that is above 1. It returns "" for a job without a
+// lock.
 func formatLock(name string, limit int) string {
 	if name != "" && limit > 1 {
 		return fmt.Sprintf("%s (limit %d)", name, limit)
@@ -35,7 +37,8 @@ func formatLock(name string, limit int) string {
 	return name
 }
 
-// heldBackBy names the rule that keeps a job waiting, and the holder if that rule is its lock.
+// heldBackBy returns the name of the rule that keeps a job waiting. If the job waits for a lock, it adds the job that
+// holds the lock.
 func heldBackBy(held *api.HeldBack) string {
 	if held.Holder != 0 {
 		return fmt.Sprintf("%s, which job %d holds", held.Because, held.Holder)

@@ -16,13 +16,14 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/plain"
 )
 
-// isTerminal reports whether w is a terminal. Nothing that is not an *os.File is one.
+// isTerminal reports whether w is an *os.File that refers to a terminal.
 func isTerminal(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// useColour reports whether escape sequences may be written to w.
+// useColour reports whether colours may be written to w. That requires a terminal, an empty NO_COLOR, and a TERM other
+// than "dumb".
 func (a *app) useColour(w io.Writer) bool {
 	if v, _ := a.lookup("NO_COLOR"); v != "" {
 		return false
@@ -33,7 +34,7 @@ func (a *app) useColour(w io.Writer) bool {
 	return isTerminal(w)
 }
 
-// printResult writes an answer: as JSON if that was asked for, else by people.
+// printResult writes result to stdout. It prints JSON if output is "json", and otherwise formats result with printText.
 func printResult[T any](a *app, output *choiceFlag, result T, printText func(io.Writer, T)) error {
 	if output.value == "json" {
 		return writeJSON(a.stdout, result, "  ")
@@ -44,7 +45,7 @@ func printResult[T any](a *app, output *choiceFlag, result T, printText func(io.
 	return err
 }
 
-// writeJSONLine writes v as one line of NDJSON.
+// writeJSONLine writes v as a single line of JSON.
 func writeJSONLine(w io.Writer, v any) error { return writeJSON(w, v, "") }
 
 func writeJSON(w io.Writer, v any, indent string) error {
@@ -54,27 +55,31 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	return encoder.Encode(v)
 }
 
-// table writes rows in aligned columns. Cells are made printable, so that no key or payload can move the cursor.
+// table writes rows in aligned columns. It escapes control characters, so that a tenant name or a payload cannot move
+// the terminal's cursor.
 type table struct {
 	columns *tabwriter.Writer
-	hidden  []int // the indexes of the columns that are left out
+	hidden  []int // indexes of the omitted columns
 }
 
 func newTable(w io.Writer, heads ...any) *table {
 	return newTableWithout(w, nil, heads)
 }
 
-// newJobTable is newTable for jobs. It leaves the column KIND out unless one of them has a kind.
+// newJobTable returns a table for listing jobs, with the column headers in heads. It omits the KIND column if kind
+// returns "" for every job.
 func newJobTable[T any](w io.Writer, jobs []T, kind func(*T) string, heads ...any) *table {
 	return newTableWithout(w, emptyColumn(jobs, kind, "KIND", heads), heads)
 }
 
-// newLockTable is newJobTable with a column LOCK, which it leaves out unless one of the jobs has a lock.
+// newLockTable returns a table for listing jobs, with the column headers in heads. It omits the KIND column if no job
+// has a kind, and the LOCK column if no job has a lock.
 func newLockTable[T any](w io.Writer, jobs []T, kind, lock func(*T) string, heads ...any) *table {
 	return newTableWithout(w, append(emptyColumn(jobs, kind, "KIND", heads), emptyColumn(jobs, lock, "LOCK", heads)...), heads)
 }
 
-// emptyColumn returns the index of a column if no row has a value for it, and otherwise nothing.
+// emptyColumn returns the index of head in heads, as a one-element slice, if value returns "" for every row. Otherwise
+// it returns nil.
 func emptyColumn[T any](rows []T, value func(*T) string, head any, heads []any) []int {
 	for i := range rows {
 		if value(&rows[i]) != "" {
@@ -105,13 +110,14 @@ func (t *table) row(cells ...any) {
 
 func (t *table) flush() { _ = t.columns.Flush() }
 
-// printable returns s with everything that is not to be printed escaped.
+// printable escapes the control characters and other unprintable characters in s, so that it is safe to print on a
+// terminal.
 func printable(s string) string { return plain.Text(s) }
 
-// quote names something that the user wrote.
+// quote puts user input in double quotes, with Go escapes, for use in a message.
 func quote(s string) string { return strconv.Quote(s) }
 
-// truncate cuts s to at most limit characters.
+// truncate shortens s to at most limit characters. If it cuts s, the last character is an ellipsis.
 func truncate(s string, limit int) string {
 	if utf8.RuneCountInString(s) <= limit {
 		return s
@@ -125,10 +131,10 @@ func truncate(s string, limit int) string {
 	return s
 }
 
-// formatSeconds shows a time span in the largest two units.
+// formatSeconds formats a duration of s seconds in its two largest units, such as "2h5m".
 func formatSeconds(s float64) string { return plain.Seconds(s) }
 
-// formatSize shows a number of bytes.
+// formatSize formats n bytes with a binary unit, such as "1.5 MiB".
 func formatSize(n uint64) string {
 	const unit = 1024
 	if n < unit {

@@ -70,7 +70,7 @@ NATS.`,
 	return command
 }
 
-// printPermissions writes permissions as nats-server's configuration has them.
+// printPermissions writes list as a "permissions" block for nats-server's configuration file.
 func printPermissions(w io.Writer, list []rights.Permission) {
 	widest := 0
 	for _, p := range list {
@@ -89,7 +89,8 @@ func printPermissions(w io.Writer, list []rights.Permission) {
 	fmt.Fprintln(w, "}")
 }
 
-// userPermissions are permissions as a user's JWT has them: by pub or sub, and then by allow.
+// userPermissions holds NATS permissions in the JSON layout of a user JWT: {"pub": {"allow": [...]}, "sub": {"allow":
+// [...]}}.
 type userPermissions map[string]map[string][]string
 
 func toUserPermissions(list []rights.Permission) userPermissions {

@@ -40,7 +40,7 @@ admin socket.`,
 			_, err = fmt.Fprintln(a.stdout, "draining")
 			return err
 		}
-		// The agent's own patience, drain_timeout, may have ended before.
+		// The agent may have stopped waiting after its drain_timeout, so check whether jobs are still running.
 		status, err := c.Status(ctx)
 		if err != nil {
 			return err
@@ -78,7 +78,8 @@ func (a *app) healthCommand() *cobra.Command {
 		if !status.Broker.Connected {
 			return unavailableError(fmt.Errorf("agent %s is not healthy, because NATS is unreachable: %s", status.Agent, brokerLine(&status.Broker)))
 		}
-		// A draining agent does its work: a probe that kills it would lose what it still waits for.
+		// A draining agent counts as healthy. If a failed probe killed it, the jobs that it is waiting for would be cut
+		// off.
 		health := "healthy"
 		if status.State == api.StateDraining {
 			health = "healthy, draining"

@@ -21,10 +21,10 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// maxPayload is the largest payload that any queue may take, in bytes.
+// maxPayload is the largest payload that any queue can accept, in bytes.
 const maxPayload = 64 << 20
 
-// publishFlags are the flags of publish.
+// publishFlags holds the flag values of "fairlead publish".
 type publishFlags struct {
 	message client.Message
 	at      string
@@ -55,7 +55,7 @@ any lines fail, the command reports them on stderr and exits with 1.`,
 	flags.StringVar(&f.batch, "batch", "", "a file of jobs (NDJSON), or - for stdin")
 	command.MarkFlagsMutuallyExclusive("delay", "at")
 	for _, name := range []string{"priority", "key", "plan", "weight", "id", "dedup", "kind", "lock", "lock-limit", "replace", "delay", "at", "ttl", "cost", "timeout", "compress", "content-type", "header"} {
-		command.MarkFlagsMutuallyExclusive("batch", name) // each line carries its own
+		command.MarkFlagsMutuallyExclusive("batch", name) // each line of a batch sets its own options
 	}
 	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if command.Flags().Changed("batch") {
@@ -69,7 +69,8 @@ any lines fail, the command reports them on stderr and exits with 1.`,
 	return command
 }
 
-// addPublishFlags adds the flags that describe one message.
+// addPublishFlags adds the flags that set the options of a single job, and returns the struct that receives their
+// values.
 func addPublishFlags(command *cobra.Command) *publishFlags {
 	f := &publishFlags{}
 	flags := command.Flags()
@@ -94,7 +95,7 @@ func addPublishFlags(command *cobra.Command) *publishFlags {
 	return f
 }
 
-// publishOne stores one message.
+// publishOne publishes a single job to the queue args[0], and prints the agent's response as JSON.
 func (a *app) publishOne(ctx context.Context, c *client.Client, args []string, f *publishFlags) error {
 	m, err := a.readMessage(f, args[1:])
 	if err != nil {
@@ -107,7 +108,8 @@ func (a *app) publishOne(ctx context.Context, c *client.Client, args []string, f
 	return writeJSONLine(a.stdout, stored)
 }
 
-// readMessage returns the message of the flags. Its payload is the argument, or stdin if that is - or missing.
+// readMessage builds the job to publish from the flags in f. The payload is args[0], or is read from stdin if args is
+// empty or args[0] is "-".
 func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error) {
 	m := f.message
 	if f.cost != "" {
@@ -126,7 +128,7 @@ func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error
 	}
 	for _, h := range f.headers {
 		name, value, ok := strings.Cut(h, "=")
-		if strings.Contains(name, ":") { // as curl has it
+		if strings.Contains(name, ":") { // also accept curl's "Name: value"
 			name, value, ok = strings.Cut(h, ":")
 			value = strings.TrimSpace(value)
 		}
@@ -156,14 +158,15 @@ func (a *app) readMessage(f *publishFlags, args []string) (client.Message, error
 	return m, nil
 }
 
-// batchSummary is the output of publish --batch.
+// batchSummary is the JSON output of "fairlead publish --batch".
 type batchSummary struct {
 	Stored     int `json:"stored"`
 	Duplicates int `json:"duplicates"`
 	Failed     int `json:"failed"`
 }
 
-// publishBatch stores the messages of a file.
+// publishBatch publishes the jobs in the NDJSON file at path, or on stdin if path is "-". It reports each failed line
+// on stderr, and prints the totals.
 func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path string) error {
 	in, size := a.stdin, int64(-1)
 	if path != "-" {
@@ -207,7 +210,8 @@ func (a *app) publishBatch(ctx context.Context, c *client.Client, queue, path st
 	return err
 }
 
-// batchLines returns a file as UTF-8. It refuses a JSON array once, where the agent would refuse each of its lines.
+// batchLines returns a reader that decodes file to UTF-8. It fails if the file starts with a JSON array, so that the
+// user gets one clear error instead of an error for every line.
 func batchLines(file io.Reader) (io.Reader, error) {
 	in := bufio.NewReader(textfile.Reader(file))
 	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
@@ -220,7 +224,8 @@ func batchLines(file io.Reader) (io.Reader, error) {
 	return in, nil
 }
 
-// newProgressBar returns a bar on stderr if that is a terminal, else one that shows nothing. total is -1 when it is not known.
+// newProgressBar returns a progress bar on stderr. The bar is invisible if stderr is not a terminal. Pass -1 as total
+// if the total is unknown.
 func (a *app) newProgressBar(total int64, description string, options ...progressbar.Option) *progressbar.ProgressBar {
 	out := a.stderr
 	if !isTerminal(a.stderr) {

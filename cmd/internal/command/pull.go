@@ -42,7 +42,8 @@ If no job arrives within --wait, the command prints nothing and exits with 0.`,
 	return command
 }
 
-// pull prints deliveries. Only what was printed is acknowledged.
+// pull takes jobs from the agent, and prints each as a line of JSON. If ack is true, it acknowledges the jobs that it
+// printed. Jobs that could not be printed are always nacked.
 func (a *app) pull(ctx context.Context, c *client.Client, r client.PullRequest, ack bool) error {
 	got, err := c.Pull(ctx, r)
 	if err != nil {
@@ -81,7 +82,8 @@ func (a *app) pull(ctx context.Context, c *client.Client, r client.PullRequest, 
 	return failed
 }
 
-// setTextPayload moves the payload to where NDJSON has it.
+// setTextPayload moves d's payload into the Data field if it is valid UTF-8, so that it is printed as text instead of
+// base64.
 func setTextPayload(d *api.Delivery) {
 	payload := d.Payload()
 	if utf8.Valid(payload) {

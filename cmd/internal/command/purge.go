@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// purgeBatchSize is how many messages one call removes, so that progress can be shown and Ctrl-C ends it soon.
+	// purgeBatchSize is the maximum number of jobs that one request removes. Small batches let the command show
+	// progress and react quickly to Ctrl-C.
 	purgeBatchSize = 2000
-	// purgeTimeout bounds one call.
+	// purgeTimeout is the timeout for each request of a purge.
 	purgeTimeout = 2 * time.Minute
 )
 
-// errNotConfirmed ends a purge that was not wanted.
+// errNotConfirmed is returned when the user declines the confirmation prompt of a destructive command.
 var errNotConfirmed = errors.New("nothing was removed")
 
 func (a *app) purgeCommand() *cobra.Command {
@@ -59,7 +60,8 @@ published after the purge starts are not deleted either.`,
 	return command
 }
 
-// countWaiting is how many messages a purge has before it; -1 is not known.
+// countWaiting returns the approximate number of jobs that a purge will remove from queue, or from one tenant if key is
+// not nil. It returns -1 if the number is unknown.
 func countWaiting(ctx context.Context, c *client.Client, queue string, key *string) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errAgentTimeout)
 	defer cancel()
@@ -89,7 +91,8 @@ func purgeQuestion(queue string, key *string, waiting int64) string {
 	return fmt.Sprintf("Remove %s of %s permanently?", what, describeTarget(queue, key))
 }
 
-// confirm asks a question on out and reads the answer; all but yes is no.
+// confirm prints question to out, and reads a line from in. It returns true only if the answer is "y" or "yes", in any
+// case.
 func confirm(in io.Reader, out io.Writer, question string) bool {
 	fmt.Fprint(out, question+" [y/N] ")
 	line, _ := bufio.NewReader(in).ReadString('\n')
@@ -100,7 +103,8 @@ func confirm(in io.Reader, out io.Writer, question string) bool {
 	return false
 }
 
-// purgeAll removes piece by piece.
+// purgeAll repeats the purge request r until no jobs remain, and returns the totals. waiting is the expected number of
+// jobs, for the progress bar.
 func (a *app) purgeAll(ctx context.Context, c *client.Client, r client.PurgeRequest, waiting int64) (*api.Purged, error) {
 	bar := a.newProgressBar(waiting, "removing")
 	defer func() { _ = bar.Finish() }()

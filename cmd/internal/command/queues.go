@@ -141,10 +141,12 @@ func printSchedules(w io.Writer, q *api.QueueStatus) {
 	t.flush()
 }
 
-// maxControls is how many keys that operators have set something for are shown; -o json has all.
+// maxControls is the maximum number of paused tenants, and of weight overrides, that the text output lists. The JSON
+// output lists all of them.
 const maxControls = 20
 
-// printKeyControls prints the pauses and weights of keys, also of those without messages.
+// printKeyControls prints the tenants that an operator has paused or given a weight, including tenants that have no
+// jobs.
 func printKeyControls(w io.Writer, q *api.QueueStatus) {
 	paused, weights := q.Controls.PausedKeys, q.Controls.Weights
 	if len(paused)+len(weights) == 0 {
@@ -164,7 +166,8 @@ func printKeyControls(w io.Writer, q *api.QueueStatus) {
 	}
 }
 
-// formatSetBy says through which agent an operator set something, and when.
+// formatSetBy returns ", through agent A at TIME" for a setting that an operator made. It returns "" if the agent is
+// unknown.
 func formatSetBy(s api.Said) string {
 	if s.Agent == "" {
 		return ""
@@ -172,5 +175,5 @@ func formatSetBy(s api.Said) string {
 	return ", through agent " + printable(s.Agent) + " at " + s.At.UTC().Format("2006-01-02 15:04:05Z")
 }
 
-// keyName returns a key as it is shown.
+// keyName returns the display name of a tenant: its key, or "(unkeyed)" for the empty key.
 func keyName(key string) string { return plain.Key(key) }

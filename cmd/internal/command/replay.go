@@ -58,7 +58,8 @@ tenants, whose many jobs would otherwise dominate the figures.`,
 	return command
 }
 
-// addFormatFlags adds the flags that say how to read a trace. The function that it returns reads them.
+// addFormatFlags adds the flags that describe the format of a replay's input file. Call the returned function after
+// parsing to get the validated format.
 func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
 	var f replay.Format
 	flags := command.Flags()
@@ -85,6 +86,7 @@ func addFormatFlags(command *cobra.Command) func() (replay.Format, error) {
 	}
 }
 
+// setUnit returns a flag setter that parses the name of a time unit, such as "ms", into unit.
 func setUnit(unit *time.Duration) func(string) error {
 	return func(name string) (err error) {
 		if *unit, err = parse.Duration("1" + name); err != nil || strings.ContainsAny(name, "0123456789.") {
@@ -94,8 +96,11 @@ func setUnit(unit *time.Duration) func(string) error {
 	}
 }
 
+// replay reads the trace at path, simulates it in arrival order and with both kinds of fair share, and prints a table
+// of the results.
 func (a *app) replay(path string, f replay.Format, o replay.Options) error {
-	// The trace is most of the heap and has no pointers, so collecting often is cheap, and halves the memory.
+	// The trace takes most of the heap and has no pointers. Frequent garbage collection is therefore cheap, and halves
+	// the memory use.
 	defer debug.SetGCPercent(debug.SetGCPercent(20))
 	file, err := os.Open(path)
 	if err != nil {

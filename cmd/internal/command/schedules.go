@@ -58,7 +58,8 @@ func (a *app) schedulesListCommand() *cobra.Command {
 	return command
 }
 
-// fetchSchedules reads pages until it has q.Max schedules, or there are no more.
+// fetchSchedules requests pages of schedules until it has q.Max of them or reaches the end. If onlyFailing is true, it
+// keeps only the schedules that have an error.
 func fetchSchedules(ctx context.Context, c *client.Client, queue string, q api.ScheduleQuery, onlyFailing bool) (*api.ScheduleList, error) {
 	all := &api.ScheduleList{Schedules: []api.Schedule{}}
 	for most := q.Max; ; q.After = all.Next {
@@ -133,7 +134,7 @@ func printSchedule(w io.Writer, s *api.Schedule) {
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
 		value := s.Options[name]
 		if name == "fairlead-lock" {
-			value, _ = headers.ParseLock(value) // a name that cannot be decoded is used as it stands
+			value, _ = headers.ParseLock(value) // a name that cannot be decoded is printed unchanged
 		}
 		line(strings.TrimPrefix(name, "fairlead-"), value)
 	}
@@ -156,7 +157,7 @@ changed, the next jobs are still published at their original times.`,
 	var when client.When
 	f, flags := addPublishFlags(command), command.Flags()
 	for _, name := range []string{"id", "replace", "delay", "at"} {
-		flags.Lookup(name).Hidden = true // the agent says why a schedule cannot have them
+		flags.Lookup(name).Hidden = true // schedules do not support these; the agent's error explains why
 	}
 	flags.Lookup("dedup").Usage = `pass "unfinished" to skip a scheduled job if the previous job has not ended`
 	flags.Lookup("ttl").Usage = "each job expires this long after its scheduled time"
@@ -191,7 +192,7 @@ changed, the next jobs are still published at their original times.`,
 	return command
 }
 
-// deletedSchedule is the output of schedules delete.
+// deletedSchedule is the JSON output of "fairlead schedules delete".
 type deletedSchedule struct {
 	Deleted string `json:"deleted"`
 	Key     string `json:"key"`

@@ -10,10 +10,12 @@ import (
 	"time"
 )
 
-// underNohup is true if this process was started with SIGHUP ignored. It is read before anything subscribes to that signal.
+// underNohup is true if this process was started with SIGHUP ignored. It is evaluated at startup, because subscribing
+// to SIGHUP changes the result.
 var underNohup = signal.Ignored(syscall.SIGHUP)
 
-// subscribe returns the signals that ask to end, and SIGHUP. Under nohup, SIGHUP stays ignored, so that children inherit that.
+// subscribe returns a channel that receives SIGINT, SIGTERM and SIGHUP, and a function that unsubscribes. Under nohup
+// it leaves SIGHUP ignored, so that child processes ignore it too.
 func subscribe() (<-chan os.Signal, func()) {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -23,8 +25,9 @@ func subscribe() (<-chan os.Signal, func()) {
 	return signals, func() { signal.Stop(signals) }
 }
 
-// reloadsUnderNohup returns the SIGHUPs that subscribe leaves out, if the agent has a file to reload. A child that is started
-// afterwards does not ignore SIGHUP.
+// reloadsUnderNohup subscribes to SIGHUP if the process runs under nohup and has a configuration file to reload.
+// Otherwise the returned channel never receives. Call it after starting any child process, because children that start
+// later no longer ignore SIGHUP.
 func (r *runner) reloadsUnderNohup() (_ <-chan os.Signal, unsubscribe func()) {
 	reloads := make(chan os.Signal, 1)
 	if underNohup && r.path != "" {
@@ -33,7 +36,8 @@ func (r *runner) reloadsUnderNohup() (_ <-chan os.Signal, unsubscribe func()) {
 	return reloads, func() { signal.Stop(reloads) }
 }
 
-// untilSignal returns a context that ends at the first signal, which is its cause.
+// untilSignal returns a context that is cancelled by the first signal from a.subscribe. The context's cause names the
+// signal. Call stop to unsubscribe.
 func (a *app) untilSignal(ctx context.Context) (_ context.Context, stop func()) {
 	signals, unsubscribe := a.subscribe()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -53,17 +57,18 @@ func (a *app) untilSignal(ctx context.Context) (_ context.Context, stop func()) 
 	}
 }
 
-// duplicateSignalWindow is how soon after a request to end another one is taken for the same. timeout(1), and whoever else signals a process and
-// then its group, says everything twice.
+// duplicateSignalWindow is the time after a stop signal during which another one counts as a duplicate. Tools such as
+// timeout(1) signal a process and then its group, so the process gets each signal twice.
 const duplicateSignalWindow = 50 * time.Millisecond
 
-// signalDebouncer recognizes a repeated stop signal.
+// signalDebouncer tells a duplicate of a stop signal from a deliberate second signal, by the time between them.
 type signalDebouncer struct {
-	last   time.Time     // the last request
-	window time.Duration // 0 is echo
+	last   time.Time     // when the last signal that was not a duplicate arrived
+	window time.Duration // 0 means duplicateSignalWindow
 }
 
-// isDuplicate reports whether a request is the echo of the last one.
+// isDuplicate reports whether a signal that arrives at now is within the window of the previous signal. If it is not, a
+// new window starts at now.
 func (d *signalDebouncer) isDuplicate(now time.Time) bool {
 	duplicate := !d.last.IsZero() && now.Sub(d.last) < cmp.Or(d.window, duplicateSignalWindow)
 	if !duplicate {

@@ -15,10 +15,12 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// socketResolver returns the path of an agent's socket; "" lets the client look for it whenever it connects. A bad address is a usage error.
+// socketResolver returns the path of the agent's socket that the flags and the environment select. An empty path makes
+// the client search for the socket each time it connects. An invalid address is a usage error.
 type socketResolver func() (path string, err error)
 
-// addSocketFlag adds the choice of the app socket: --socket, else FAIRLEAD_SOCKET, else the default path, else a dev agent.
+// addSocketFlag adds --socket, and returns a resolver for the agent's app socket. The order of precedence is --socket,
+// FAIRLEAD_SOCKET, the default path, and a running dev agent.
 func (a *app) addSocketFlag(command *cobra.Command) socketResolver {
 	address := command.Flags().String("socket", "", "socket of the agent: a path or unix:///path (default: $FAIRLEAD_SOCKET, else "+client.DefaultSocket+", else the socket of your \"fairlead run --dev\" agent)")
 	return func() (string, error) { return a.socketPath(*address, "FAIRLEAD_SOCKET", "") }
@@ -29,7 +31,8 @@ func defaultSocketMissing() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// addAdminFlag adds the choice of the admin socket: --admin-socket, else FAIRLEAD_ADMIN_SOCKET, else admin.sock in the same folder as the agent's main socket.
+// addAdminFlag adds --admin-socket and --socket, and returns a resolver for the agent's admin socket. The order of
+// precedence is --admin-socket, FAIRLEAD_ADMIN_SOCKET, and admin.sock in the folder of the app socket.
 func (a *app) addAdminFlag(command *cobra.Command) socketResolver {
 	appSocket := a.addSocketFlag(command)
 	address := command.Flags().String("admin-socket", "", "admin socket of the agent (default: $FAIRLEAD_ADMIN_SOCKET, else admin.sock in the same folder as the agent's main socket)")
@@ -49,7 +52,8 @@ func (a *app) addAdminFlag(command *cobra.Command) socketResolver {
 	}
 }
 
-// socketPath returns the path in address, else in an environment variable, else fallback.
+// socketPath parses address as a socket's path. If address is empty, it uses the named environment variable instead. If
+// that is empty too, it returns fallback.
 func (a *app) socketPath(address, variable, fallback string) (string, error) {
 	if address == "" {
 		address, _ = a.lookup(variable)
@@ -64,7 +68,8 @@ func (a *app) socketPath(address, variable, fallback string) (string, error) {
 	return path, nil
 }
 
-// withClient returns the code of a command that talks with an agent.
+// withClient returns a cobra RunE function that creates a client for the resolved socket, calls body, and closes the
+// client.
 func (s socketResolver) withClient(body func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		path, err := s()
@@ -77,12 +82,14 @@ func (s socketResolver) withClient(body func(ctx context.Context, c *client.Clie
 	}
 }
 
-// requestTimeout is how long an agent may take for what any agent answers in a moment, so that no script hangs on one that is stopped.
+// requestTimeout is the timeout for requests that an agent normally answers at once. It keeps scripts from hanging on a
+// frozen agent.
 const requestTimeout = 30 * time.Second
 
 var errAgentTimeout = unavailableError(errors.New("the agent does not answer"))
 
-// setQuery makes command put one question to an agent, and print the answer: by people, or as JSON.
+// setQuery makes command call query with a client of the agent, under requestTimeout, and print the result. It adds the
+// -o flag, which selects between JSON and the output of printText.
 func setQuery[T any](a *app, command *cobra.Command, s socketResolver, query func(ctx context.Context, c *client.Client, args []string) (T, error), printText func(io.Writer, T)) {
 	output := addOutputFlag(command, "table", "json")
 	command.RunE = s.withClient(func(ctx context.Context, c *client.Client, args []string) error {
@@ -96,7 +103,7 @@ func setQuery[T any](a *app, command *cobra.Command, s socketResolver, query fun
 	})
 }
 
-// completeQueue completes the first argument with the names of the agent's queues.
+// completeQueue returns a shell completion function that offers the agent's queue names for the first argument.
 func completeQueue(s socketResolver) cobra.CompletionFunc {
 	return func(command *cobra.Command, args []string, _ string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
 		if len(args) == 0 {

@@ -32,13 +32,15 @@ func (a *app) statusCommand() *cobra.Command {
 	return command
 }
 
-// statusWithAdvice is an agent's status with its queues' advice, which JSON leaves out.
+// statusWithAdvice is an agent's status together with the advice messages of its queues. Only the text output shows the
+// advice.
 type statusWithAdvice struct {
 	*api.AgentStatus
 	advice []string
 }
 
-// fetchQueueAdvice returns none if the leaders do not answer at once: the status matters most when they cannot.
+// fetchQueueAdvice returns the advice messages of the agent's queues. It returns nil if the request fails or takes more
+// than a second, because "fairlead status" is needed most when the queues' leaders cannot answer.
 func fetchQueueAdvice(ctx context.Context, c *client.Client) (advice []string) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -91,7 +93,7 @@ func printStatus(w io.Writer, s statusWithAdvice) {
 	t.flush()
 }
 
-// joinFirstFew lists the first few names.
+// joinFirstFew joins the first five names with commas, and adds an ellipsis if there are more.
 func joinFirstFew(names []string) string {
 	const most = 5
 	if len(names) > most {
@@ -100,6 +102,7 @@ func joinFirstFew(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// brokerLine formats the state of the agent's NATS connection as one line.
 func brokerLine(b *api.BrokerStatus) string {
 	var s strings.Builder
 	if b.Connected {
@@ -125,7 +128,8 @@ func brokerLine(b *api.BrokerStatus) string {
 	return s.String()
 }
 
-// capsuleQueues lists queues in their order, each with its state if that is not normal.
+// capsuleQueues formats a capsule's queues in the order in which they are served, such as "high > low (paused)". Any
+// unusual state follows the queue's name in parentheses.
 func capsuleQueues(queues []api.CapsuleQueue) string {
 	names := make([]string, len(queues))
 	for i, q := range queues {
@@ -157,7 +161,8 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-// leaseNote is the capsule's part in a queue with a single active consumer.
+// leaseNote describes a capsule's state in the lease of a queue with a single active consumer. If the capsule holds the
+// lease, it adds the fencing token and the lease's age.
 func leaseNote(q *api.CapsuleQueue) string {
 	if q.Lease != api.LeaseHolder && q.Lease != api.LeaseHandingOver {
 		return strings.ReplaceAll(q.Lease, "_", " ")
@@ -165,7 +170,7 @@ func leaseNote(q *api.CapsuleQueue) string {
 	return fmt.Sprintf("%s, fence %d, for %s", strings.ReplaceAll(q.Lease, "_", " "), q.Fence, formatSeconds(q.LeaseAgeSeconds))
 }
 
-// printLeaders says which agent decides for each queue.
+// printLeaders prints a table of the capsules' queues and the agent that leads each one.
 func printLeaders(w io.Writer, capsules []api.CapsuleStatus) {
 	fmt.Fprintln(w)
 	t := newTable(w, "QUEUE", "LED BY")
@@ -181,7 +186,8 @@ func printLeaders(w io.Writer, capsules []api.CapsuleStatus) {
 	t.flush()
 }
 
-// printIdleReasons says, a line each, why capsules do not work on queues.
+// printIdleReasons prints a table of the queues that a capsule is not serving, with the reason for each. It prints
+// nothing if there are none.
 func printIdleReasons(w io.Writer, capsules []api.CapsuleStatus) {
 	var lines [][]any
 	for _, c := range capsules {

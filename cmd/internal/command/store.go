@@ -80,7 +80,8 @@ of a damaged file. It cannot detect every running server.`,
 	return command
 }
 
-// repairStreams checks everything before it changes anything, so that a refusal leaves the store as it was.
+// repairStreams repairs the damaged files of streams. It first checks that every stream and file can be repaired, so
+// that a refusal leaves the store unchanged.
 func (a *app) repairStreams(streams []store.Stream) error {
 	release, err := store.Reserve(streams)
 	if err != nil {
@@ -100,7 +101,8 @@ func (a *app) repairStreams(streams []store.Stream) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range slices.Compact(damaged) { // read again, because all damaged blocks together may not fit in memory
+	// Read the blocks a second time, because keeping all damaged blocks from the check might not fit in memory.
+	for _, s := range slices.Compact(damaged) {
 		err := visitDamage(s, func() {}, func(d *store.Damage) error {
 			if d.Kind == store.Doubtful {
 				return nil
@@ -122,7 +124,8 @@ func (a *app) repairStreams(streams []store.Stream) error {
 	return nil
 }
 
-// findStreams returns the streams of a store that have one of some names; all of them if there are no names.
+// findStreams returns the streams in folder that have the given names, or all streams if names is empty. It returns a
+// usage error if a name is not found or the folder has no streams.
 func findStreams(folder string, names []string) ([]store.Stream, error) {
 	streams, err := store.Find(folder)
 	if err != nil {
@@ -139,7 +142,8 @@ func findStreams(folder string, names []string) ([]store.Stream, error) {
 	return slices.DeleteFunc(streams, func(s store.Stream) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
 }
 
-// checkStreams prints the damage of each file, calls found for it, and returns the number of damaged files.
+// checkStreams checks all files of streams, and returns the number of damaged files. It prints each damaged file and
+// passes it to found. An error from found stops the check.
 func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *store.Damage) error) (damaged int, err error) {
 	blocks, checked := 0, 0
 	for _, s := range streams {
@@ -174,7 +178,8 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 	return damaged, nil
 }
 
-// visitDamage calls visit for each finding in a stream, in the order in which they can be repaired. It calls advance after each block.
+// visitDamage calls visit for each damaged or doubtful file of s, in the order in which the files must be repaired. It
+// calls advance after each block, to report progress.
 func visitDamage(s *store.Stream, advance func(), visit func(*store.Damage) error) error {
 	files, err := s.CheckFiles()
 	for i := 0; i < len(files) && err == nil; i++ {
@@ -199,7 +204,7 @@ func visitDamage(s *store.Stream, advance func(), visit func(*store.Damage) erro
 	return nil
 }
 
-// damageTexts explain the kinds of damage that concern a whole file.
+// damageTexts holds the description of each kind of damage that affects a whole file.
 var damageTexts = map[store.Kind]string{
 	store.UnknownFormat: "the block's format is unknown: a newer nats-server wrote the block, or something has overwritten it",
 	store.Emptied:       "the block is empty",

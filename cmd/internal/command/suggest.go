@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
-// flagError converts an error about a flag into a usage error, and names the flag that was probably meant: cobra
-// does that for commands only.
+// flagError converts a flag parsing error into a usage error. For an unknown flag, it suggests a similar one, because
+// cobra only makes suggestions for commands.
 func flagError(command *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) && len(unknown.GetSpecifiedName()) > 1 {
@@ -23,7 +23,8 @@ func flagError(command *cobra.Command, err error) error {
 	return usageError(err)
 }
 
-// withUsageHint adds the command's usage to an error about its arguments: cobra only counts them.
+// withUsageHint wraps an argument validator so that its errors show the command's usage line. Cobra's own errors only
+// give the number of arguments.
 func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
 	if check == nil {
 		return nil
@@ -34,15 +35,16 @@ func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
 			return err
 		}
 		written := command.Parent().CommandPath() + " " + command.Use
-		if strings.HasPrefix(err.Error(), "unknown command") { // cobra's word for an argument where there are none
+		if strings.HasPrefix(err.Error(), "unknown command") { // cobra's message for arguments to a command that takes none
 			return usagef("the command takes no arguments, but got %s; write: %s", quote(args[0]), written)
 		}
 		return usagef("%w; write: %s", err, written)
 	}
 }
 
-// closestFlag returns the flag whose name is at most two edits away, the first of them in alphabetical order. It never names one that
-// skips a question or selects everything: whoever meant a filter would delete or retry far more with it.
+// closestFlag returns the flag of command that is most similar to name, or "" if none is within two edits. Ties go to
+// the first flag in alphabetical order. It never suggests --yes or --all, because a user who mistyped a filter would
+// then delete or retry far more than intended.
 func closestFlag(command *cobra.Command, name string) string {
 	best, found := 3, ""
 	command.Flags().VisitAll(func(f *pflag.Flag) {

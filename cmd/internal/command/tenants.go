@@ -53,6 +53,7 @@ func printTenant(w io.Writer, t *api.Tenant) {
 	}
 }
 
+// budgetState describes how much of a tenant's rate or cost budget is left, and when the budget will be full again.
 func budgetState(b api.Budget) string {
 	state := fmt.Sprintf("%d of %d left", b.Left, b.Most)
 	if b.Name == api.HeldByRate {
@@ -145,7 +146,7 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 				return err
 			}
 		}
-		erased, err := c.Erase(ctx, args[0], args[1]) // it takes as long as the tenant is large, so it has no time limit
+		erased, err := c.Erase(ctx, args[0], args[1]) // no timeout: the time depends on the tenant's size
 		if err != nil {
 			return err
 		}
@@ -163,6 +164,8 @@ Stop publishing for the tenant first. If the command fails or is interrupted, ru
 	return command
 }
 
+// confirmErase shows how many jobs the tenant has, and asks the user to confirm the erasure. It returns an error if the
+// user declines or stdin is not a terminal.
 func (a *app) confirmErase(ctx context.Context, c *client.Client, queue, key string) error {
 	if !isTerminal(a.stdin) {
 		return usagef("erasing cannot be undone, and stdin is not a terminal: confirm with --yes")

@@ -42,7 +42,7 @@ implied.`,
 			defer cancel()
 			return c.Overview(ctx)
 		}
-		o, err := overview(ctx) // who is not there at all is not waited for
+		o, err := overview(ctx) // fail at once if there is no agent at the start
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ implied.`,
 		if command.Flags().Changed("interval") {
 			until = until.Add(interval)
 		}
-		for at := o.At; err == nil && (!o.At.After(at) || time.Now().Before(until)); o, err = overview(ctx) { // rates need two looks
+		for at := o.At; err == nil && (!o.At.After(at) || time.Now().Before(until)); o, err = overview(ctx) { // rates need two samples
 			time.Sleep(100 * time.Millisecond)
 		}
 		if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// loadConfig reads the file of --config. Warnings go to stderr; what is wrong is in the error, all of it.
+// loadConfig loads the configuration file at path, and prints its warnings to stderr. If the file is invalid, the error
+// lists every problem.
 func (a *app) loadConfig(path string) (*config.Config, error) {
 	if path == "" {
 		return nil, usagef("give a configuration file with --config FILE")
@@ -20,9 +21,10 @@ func (a *app) loadConfig(path string) (*config.Config, error) {
 	return a.loadWith(config.Load, path)
 }
 
-// loader reads a configuration, as config.Load does.
+// loader loads the configuration at path, and returns it with its warnings. It has the signature of config.Load.
 type loader func(path string) (*config.Config, []config.Problem, error)
 
+// loadWith calls load with path, and prints the warnings to stderr. Any error makes the process exit with exitConfig.
 func (a *app) loadWith(load loader, path string) (*config.Config, error) {
 	cfg, warnings, err := load(path)
 	if err != nil {
@@ -37,8 +39,8 @@ func (a *app) loadWith(load loader, path string) (*config.Config, error) {
 	return cfg, nil
 }
 
-// checkSocketPaths refuses a network address in place of a socket. The loader only
-// warns of it, so that an agent that ran with such a file still starts.
+// checkSocketPaths returns an error if a socket setting holds a network address instead of a path. Loading the
+// configuration only warns about this, so that agents that already run with such a file still start.
 func checkSocketPaths(l config.Listen) error {
 	for _, s := range [][2]string{{"listen.socket", l.Socket}, {"listen.admin_socket", l.AdminSocket}} {
 		if parse.IsNetworkAddress(s[1]) {
@@ -48,7 +50,8 @@ func checkSocketPaths(l config.Listen) error {
 	return nil
 }
 
-// checkConnection checks the identity's rights at the server, and reports all that are missing.
+// checkConnection connects to NATS and checks cfg against the server, including the user's permissions. It prints every
+// problem and warning, and returns errReported if there were problems.
 func (a *app) checkConnection(ctx context.Context, cfg *config.Config, timeout time.Duration) error {
 	if cfg.NATS.Embedded != nil {
 		a.warnf("there is nothing to connect to, because the server is embedded in the agent")

@@ -11,16 +11,16 @@ import (
 	"github.com/fairlead/fairlead/internal/version"
 )
 
-// build describes this binary.
+// build holds the version and build details of this binary, as "fairlead version" prints them.
 type build struct {
-	Version  string `json:"version"` // 0.1.0 at the tag v0.1.0; between tags it names the commit
+	Version  string `json:"version"` // 0.1.0 at the tag v0.1.0; between tags, it includes the commit
 	Revision string `json:"revision,omitempty"`
-	Modified bool   `json:"modified"` // built from files that were not committed
+	Modified bool   `json:"modified"` // built with uncommitted changes
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 }
 
-// thisBuild reads the build information of this binary: it takes the version from the tag in git, or from the module.
+// thisBuild returns the build details of the running binary. The version comes from the git tag or the module version.
 func thisBuild() build {
 	b := build{Version: version.Of(""), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()

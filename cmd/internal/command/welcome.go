@@ -44,11 +44,11 @@ The same with curl:
   curl --unix-socket {{quote .Socket}} -d '[{"token":"TOKEN","result":"ack"}]' http://localhost/v1/settle
 `
 
-// printWelcome prints the agent's socket, in a line that scripts read, and the commands to type next.
-// hidden says why clients will not find the agent by themselves; nil if they will.
+// printWelcome prints a dev agent's greeting: a FAIRLEAD_SOCKET line for scripts to read, followed by example commands.
+// discoveryErr is the reason why clients cannot find the agent automatically, or nil if they can.
 func (a *app) printWelcome(cfg *config.Config, file, dashboard string, discoveryErr error) error {
 	page := template.Must(template.New("welcome").Funcs(template.FuncMap{"quote": shellQuote}).Parse(welcomeText))
-	var text bytes.Buffer // written at once, so that no script reads half a line
+	var text bytes.Buffer // buffered, so that a script never reads a partial line
 	err := page.Execute(&text, map[string]any{
 		"Socket": cfg.Listen.Socket, "Folder": filepath.Dir(cfg.Listen.Socket), "File": file, "Dashboard": dashboard, "Hidden": discoveryErr,
 		"Me": selfCommand(), "Queue": cfg.Capsules[0].Queues[0], "Capsule": cfg.Capsules[0].Name, "NATS": cfg.NATS,

@@ -13,10 +13,12 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/worker"
 )
 
-// killTimeout is how long a second signal lets the worker tell the agent that its commands were killed.
+// killTimeout is how long "fairlead work" waits, after a second signal has killed its commands, for their jobs to be
+// returned to the agent.
 const killTimeout = 3 * time.Second
 
-// workDuplicateSignalWindow is how long a worker takes another signal for the same request. Launchers such as npm forward one that their group got too.
+// workDuplicateSignalWindow is the time after a stop signal during which "fairlead work" ignores another one. Launchers
+// such as npm forward a signal that the whole process group has already received.
 const workDuplicateSignalWindow = 500 * time.Millisecond
 
 func (a *app) workCommand() *cobra.Command {
@@ -91,7 +93,7 @@ goes down, the worker reconnects.`,
 			return usageError(err)
 		}
 		if _, err := c.Status(ctx); err != nil {
-			return err // Work would wait for an agent
+			return err // fail now, because Work would wait for an agent to appear
 		}
 		return a.work(ctx, runner, kill, func(ctx context.Context) error {
 			return c.Work(ctx, args[0], *concurrency, runner.Handle, options...)
@@ -100,7 +102,8 @@ goes down, the worker reconnects.`,
 	return command
 }
 
-// work runs a worker until it ends. The first signal ends its context, and the second one kills its commands.
+// work calls run, and prints runner's summary when it returns. The first stop signal cancels run's context, which lets
+// the running commands finish. A second signal calls kill.
 func (a *app) work(ctx context.Context, runner *worker.Runner, kill func(), run func(context.Context) error) error {
 	signals, unsubscribe := a.subscribe()
 	defer unsubscribe()
@@ -130,10 +133,11 @@ func (a *app) work(ctx context.Context, runner *worker.Runner, kill func(), run 
 			stop()
 		case err := <-ended:
 			if err == nil && killDeadline != nil {
-				err = errReported // the summary says it
+				err = errReported // the summary reports the killed commands
 			}
 			return printSummary(err)
-		case <-killDeadline: // the agent is away; the end of this process gives everything back as well
+		// The agent is not answering. Exiting also returns the jobs to their queues.
+		case <-killDeadline:
 			return printSummary(errReported)
 		}
 	}

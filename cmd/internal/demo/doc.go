@@ -1,15 +1,16 @@
-// Package demo shows what Fairlead does: it publishes a backlog through an agent's socket, takes it through the socket, and
-// says what came in what order.
+// Package demo demonstrates Fairlead's scheduling. It publishes a backlog through an agent's socket, pulls the jobs,
+// and prints the order in which they arrived.
 //
-// [Tour] mixes three tenants over three levels. [Weights] has two tenants with given weights on one level, and checks that
-// every window of the order has exactly their proportion. [Time] compares sharing by turns with sharing by worker time.
+// [Tour] mixes three tenants on three priority levels. [Weights] runs two tenants with given weights on one level, and
+// checks that every window of consecutive deliveries has exactly their ratio. [Time] compares sharing by turns with
+// sharing by worker time.
 //
 // # Guarantees
 //
-//   - What is printed was measured: orders are those of the agent's answers, shares are counted from them.
-//   - Messages are acknowledged, so Tour and Weights leave their queue as it was.
+//   - All printed results are measured. The order is that of the agent's responses, and the shares are counted from it.
+//   - Jobs are acknowledged, so Tour and Weights leave their queue as they found it.
 //
 // # Non-guarantees
 //
-//   - The queue has to be empty, with three levels and fair share, and nobody else may use it meanwhile.
+//   - The queue must be empty, and have three levels and fair share. No other program may use it during a demo.
 package demo

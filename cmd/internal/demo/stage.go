@@ -14,33 +14,34 @@ import (
 )
 
 var (
-	// ErrNotExact is returned when an order is not as promised. The order was printed.
+	// ErrNotExact is returned when jobs were not delivered in the order that priorities and weights require. The actual
+	// order has already been printed.
 	ErrNotExact = errors.New("demo: the jobs did not run in the expected order")
 
-	// ErrMissing is returned when messages that were stored did not come.
+	// ErrMissing is returned when some published jobs were not delivered.
 	ErrMissing = errors.New("demo: some published jobs were not delivered")
 )
 
-// Stage is where a demo happens.
+// Stage holds what a demo needs to run: a client of the agent, the queue and capsule to use, and the output.
 type Stage struct {
 	Client  *client.Client
 	Queue   string
 	Capsule string
 	Out     io.Writer
-	Colour  bool // escape sequences may be written
+	Colour  bool // whether to write colours to Out
 }
 
-// tenant is one of the publishers.
+// tenant is a tenant that publishes jobs in a demo.
 type tenant struct {
 	name   string
 	weight int
-	colour string // a parameter of an escape sequence
+	colour string // an ANSI colour code, such as "36"
 }
 
-// message is one of the backlog. tenant is an index.
+// message is one job of a demo's backlog. tenant is an index into the demo's list of tenants.
 type message struct{ level, tenant int }
 
-// publish stores messages in their order, in one batch.
+// publish publishes messages in order, in a single batch.
 func (s *Stage) publish(ctx context.Context, tenants []tenant, messages []message) error {
 	var lines bytes.Buffer
 	for i, m := range messages {
@@ -55,7 +56,7 @@ func (s *Stage) publish(ctx context.Context, tenants []tenant, messages []messag
 	})
 }
 
-// work takes n messages with pulls of size, acknowledges them, and returns them in the order of delivery.
+// work pulls n jobs, at most size per pull, and acknowledges them. It returns the jobs in the order of delivery.
 func (s *Stage) work(ctx context.Context, tenants []tenant, n, size int) ([]message, error) {
 	index := map[string]int{}
 	for i, t := range tenants {
@@ -95,7 +96,7 @@ func (s *Stage) work(ctx context.Context, tenants []tenant, n, size int) ([]mess
 
 func (s *Stage) printf(format string, args ...any) { fmt.Fprintf(s.Out, format, args...) }
 
-// paint colours text of a tenant on a terminal.
+// paint returns text in tenant t's colour, or unchanged if colours are off.
 func (s *Stage) paint(t tenant, text string) string {
 	if !s.Colour {
 		return text
@@ -103,7 +104,7 @@ func (s *Stage) paint(t tenant, text string) string {
 	return "\x1b[" + t.colour + "m" + text + "\x1b[0m"
 }
 
-// bar draws value of 1 as width cells.
+// bar returns a bar of width characters, filled in proportion to value, which is from 0 to 1.
 func bar(value float64, width int) string {
 	n := min(int(value*float64(width)+0.5), width)
 	return strings.Repeat("█", n) + strings.Repeat("·", width-n)

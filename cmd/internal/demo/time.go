@@ -16,11 +16,12 @@ const (
 
 var (
 	timeTenants = []tenant{{"acme", 1, "36"}, {"globex", 1, "33"}}
-	jobTimes    = []time.Duration{200 * time.Millisecond, 10 * time.Millisecond} // by tenant
+	jobTimes    = []time.Duration{200 * time.Millisecond, 10 * time.Millisecond} // indexed like timeTenants
 )
 
-// Time runs a tenant with slow jobs beside one with quick jobs, first on a queue that shares by turns and then on one that shares by
-// time, and prints each tenant's part of the time spent in handlers. It leaves a backlog in both queues.
+// Time runs one tenant with slow jobs and one with quick jobs, and prints each tenant's share of the worker time. It
+// does this twice: on byTurns, whose queue shares by turns, and on byTime, whose queue shares by time. It leaves a
+// backlog in both queues.
 func Time(ctx context.Context, byTurns, byTime *Stage) error {
 	byTurns.printf("acme's jobs take %v and globex's %v. Both have a backlog and the same weight, on %d handlers.\n",
 		jobTimes[0], jobTimes[1], timeHandlers)
@@ -30,9 +31,11 @@ func Time(ctx context.Context, byTurns, byTime *Stage) error {
 	return byTime.measureTimeShares(ctx, "time")
 }
 
+// measureTimeShares runs both tenants' jobs on s for about timeDuration, and prints each tenant's share of the worker
+// time. mode is the label for the output.
 func (s *Stage) measureTimeShares(ctx context.Context, mode string) error {
 	var backlog []message
-	for t, d := range jobTimes { // enough to fill all handlers alone
+	for t, d := range jobTimes { // enough jobs for either tenant to keep all handlers busy
 		backlog = append(backlog, slices.Repeat([]message{{level: 1, tenant: t}}, timeHandlers*int(timeDuration/d+1))...)
 	}
 	if err := s.publish(ctx, timeTenants, backlog); err != nil {

@@ -9,17 +9,18 @@ import (
 
 const (
 	levelLetters          = "HML"
-	jobsPerTenantAndLevel = 15 // messages of each tenant on each level
+	jobsPerTenantAndLevel = 15
 
-	// contestedDeliveries is how many deliveries of a level all tenants have work for: a round gives them 3, 1 and 1, so acme runs dry after five.
+	// contestedDeliveries is the number of deliveries on each level during which all three tenants still have jobs.
+	// Each round delivers 3, 1 and 1 jobs, so acme runs out after five rounds.
 	contestedDeliveries = 5 * (3 + 1 + 1)
 )
 
 var tourTenants = []tenant{{"acme", 3, "36"}, {"globex", 1, "33"}, {"initech", 1, "35"}}
 
-// Tour publishes a mixed backlog of three tenants on three levels, takes it, and prints the backlog, the order and each
-// tenant's share against its weight. Its error is ErrNotExact when a lower level came before a higher one, or a share was
-// not as the weights say.
+// Tour publishes a shuffled backlog for three tenants on three priority levels, and pulls it. It prints the backlog,
+// the delivery order, and each tenant's share beside its weight. It returns ErrNotExact if a lower level ran before a
+// higher one, or if a share did not match its weight.
 func Tour(ctx context.Context, s *Stage) error {
 	backlog := shuffledBacklog()
 	if err := s.publish(ctx, tourTenants, backlog); err != nil {
@@ -44,7 +45,7 @@ func Tour(ctx context.Context, s *Stage) error {
 
 	inversions := 0
 	seen := make([]int, len(levelLetters))
-	counts := make([]int, len(tourTenants)) // of contested deliveries
+	counts := make([]int, len(tourTenants)) // each tenant's number of contested deliveries
 	for i, m := range order {
 		if i > 0 && m.level < order[i-1].level {
 			inversions++
@@ -67,7 +68,7 @@ func Tour(ctx context.Context, s *Stage) error {
 	return nil
 }
 
-// shuffledBacklog returns the backlog: the same one every time.
+// shuffledBacklog returns the tour's jobs in a shuffled order. The seed is fixed, so the order is always the same.
 func shuffledBacklog() []message {
 	var out []message
 	for level := range levelLetters {
@@ -82,7 +83,7 @@ func shuffledBacklog() []message {
 	return out
 }
 
-// printJobs prints messages, level and tenant in two letters.
+// printJobs prints each job as two letters: the initials of its priority level and of its tenant.
 func (s *Stage) printJobs(messages []message) {
 	for i, m := range messages {
 		if i%27 == 0 {

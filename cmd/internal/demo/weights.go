@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// Ratio is a proportion of two weights, each at least 1.
+// Ratio holds the weights of two tenants. Each weight is at least 1.
 type Ratio [2]int
 
-// ParseRatio reads "3:1". The weights are at most 100 together, so that a demo can show several rounds.
+// ParseRatio parses two weights such as "3:1". Their sum must be at most 100, so that a demo can show several rounds.
 func ParseRatio(s string) (r Ratio, err error) {
 	if n, err := fmt.Sscanf(s+"\n", "%d:%d\n", &r[0], &r[1]); n < 2 || err != nil || r[0] < 1 || r[1] < 1 || r[0]+r[1] > 100 {
 		return r, fmt.Errorf("demo: %q: write two weights, such as 3:1, that add up to at most 100", s)
@@ -16,14 +16,14 @@ func ParseRatio(s string) (r Ratio, err error) {
 	return r, nil
 }
 
-// Weights publishes about n messages of two tenants with the weights of r, takes them with pulls of size, and prints the
-// order and whether every window of it has exactly that proportion. If not, the error is ErrNotExact.
+// Weights publishes about n jobs for two tenants with the weights in r, pulls them size at a time, and prints their
+// order. It returns ErrNotExact unless every window of r[0]+r[1] consecutive jobs has exactly that ratio.
 func Weights(ctx context.Context, s *Stage, r Ratio, size, n int) error {
 	tenants := []tenant{{"acme", r[0], "36"}, {"globex", r[1], "33"}}
 	window := r[0] + r[1]
 	rounds := max(n/window, 2)
-	// Both run dry at the same moment, so that all of the order is contested. One publishes everything before the other:
-	// what came first must not matter.
+	// Both tenants run out of jobs in the same round, so they compete throughout. The first tenant publishes all its
+	// jobs before the second, to show that the order of arrival does not matter.
 	var backlog []message
 	for t := range tenants {
 		for range rounds * r[t] {
@@ -58,7 +58,8 @@ func Weights(ctx context.Context, s *Stage, r Ratio, size, n int) error {
 	return nil
 }
 
-// countInexactWindows counts the windows, at every offset, that do not have r's proportion, and says where the first begins.
+// countInexactWindows slides a window of r[0]+r[1] jobs over order. It returns the number of positions at which the two
+// tenants' jobs are not in the ratio r, and the first such position.
 func countInexactWindows(order []message, r Ratio) (bad, first int) {
 	window := r[0] + r[1]
 	for i := len(order) - window; i >= 0; i-- {

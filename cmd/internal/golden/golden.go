@@ -1,4 +1,5 @@
-// Package golden compares what tests get with files that hold what they want. go test -update writes these anew.
+// Package golden compares a test's output with the expected output in a golden file. "go test -update" rewrites the
+// files.
 package golden
 
 import (
@@ -10,7 +11,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files")
 
-// Check compares got with a file in testdata.
+// Check fails the test if got differs from the file testdata/name. With -update, it first writes got to that file.
 func Check(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)

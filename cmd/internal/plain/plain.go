@@ -1,5 +1,5 @@
-// Package plain makes text of keys, times and sizes that is safe to print on a terminal: whatever others wrote into a key or an
-// error, it cannot move the cursor, change colours, or turn the direction of what follows.
+// Package plain formats tenant keys, errors and durations for a terminal. It escapes untrusted text, so that the text
+// cannot move the cursor, change colours or reverse the writing direction.
 package plain
 
 import (
@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/safetext"
 )
 
-// Text returns s with everything that is not to be printed escaped as in Go: newlines, escape sequences, text that
-// runs from right to left by an invisible mark.
+// Text returns s with its unprintable characters escaped as in a Go string. These include newlines, escape sequences
+// and invisible right-to-left marks.
 func Text(s string) string {
 	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return s
@@ -21,8 +21,8 @@ func Text(s string) string {
 	return safetext.Escape(strings.ReplaceAll(s, `\`, `\\`))
 }
 
-// Key returns a key as it is shown. The absent key gets a text that no key can have. Make the result printable before you
-// print it.
+// Key returns the display name of a tenant: its key, or "(unkeyed)" for the empty key. No real key can have that name.
+// Pass the result through [Text] before printing it.
 func Key(key string) string {
 	if key == "" {
 		return "(unkeyed)"
@@ -30,7 +30,8 @@ func Key(key string) string {
 	return key
 }
 
-// Seconds shows a time span in the largest two units.
+// Seconds formats a duration of s seconds in its two largest units, such as "2h5m". A negative duration is shown as
+// "0s".
 func Seconds(s float64) string {
 	d := time.Duration(s * float64(time.Second))
 	switch {

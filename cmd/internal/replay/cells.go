@@ -12,10 +12,11 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// maxSeconds bounds the numbers in a trace. It allows Unix times as arrivals.
+// maxSeconds is the largest time or duration that a trace may contain, in seconds. It is large enough for Unix
+// timestamps.
 const maxSeconds = 1e10
 
-// The values of [Format.Decimal] and [Format.Dates].
+// These are the valid values of [Format.Decimal] and [Format.Dates].
 const (
 	DecimalPoint = "point"
 	DecimalComma = "comma"
@@ -29,14 +30,15 @@ var (
 
 	numberForm = regexp.MustCompile(`^[-+]?[0-9.,][0-9.,]*(?:[eE][-+]?[0-9]+)?$`)
 	spacedForm = regexp.MustCompile(`^[0-9]{1,3}(?:[ '’\x{a0}\x{202f}][0-9]{3})+(?:[.,][0-9]+)?$`)
-	// groupedForms are the numbers with thousands separators, by decimal mark.
+	// groupedForms maps each decimal mark to the pattern of a number with thousands separators.
 	groupedForms = map[string]*regexp.Regexp{
 		DecimalPoint: regexp.MustCompile(`^[1-9][0-9]{0,2}(?:,[0-9]{3})+(?:\.[0-9]*)?$`),
 		DecimalComma: regexp.MustCompile(`^[1-9][0-9]{0,2}(?:\.[0-9]{3})+(?:,[0-9]*)?$`),
 	}
 	groupSpaces = strings.NewReplacer(" ", "", "'", "", "’", "", "\u00a0", "", "\u202f", "")
 
-	// sheetForm is a time as spreadsheets show it: a date in any order, and a clock that may have 12 hours.
+	// sheetForm matches a timestamp as spreadsheets display it: a date in any order, followed by a 12-hour or 24-hour
+	// time.
 	sheetForm   = regexp.MustCompile(`^(.+?),? +([0-9]{1,2}:[0-9]{2}(?::[0-9]{2}(?:[.,][0-9]+)?)?)[ \x{202f}]?([AP]M)?$`)
 	localDate   = regexp.MustCompile(`^[0-9]{1,2}([./-])[0-9]{1,2}[./-][0-9]{2,4}$`)
 	dateMarks   = strings.NewReplacer("/", " ", "-", " ", ".", " ", ",", "")
@@ -45,12 +47,12 @@ var (
 		DayFirst:   {"2 1 2006", "2 1 06"},
 		MonthFirst: {"1 2 2006", "1 2 06"},
 	}
-	// bareDays is a duration whose days have no unit, as Django and Oracle print it.
+	// bareDays matches a duration that starts with a number of days without a unit, as Django and Oracle print it.
 	bareDays   = regexp.MustCompile(`^\+?([0-9]+)[ .]([0-9]{2}:[0-9]{2}:)`)
 	clockComma = regexp.MustCompile(`(:[0-9]{2}),`)
 )
 
-// isNull reports whether a cell is how some exporter writes that there is no value.
+// isNull reports whether cell is empty or is a common marker for a missing value, such as "NULL" or "n/a".
 func isNull(cell string) bool {
 	switch strings.ToLower(cell) {
 	case "", "null", `\n`, "na", "n/a", "nat", "none", "nil":
@@ -59,7 +61,8 @@ func isNull(cell string) bool {
 	return false
 }
 
-// A notation is how a column writes its times. Times of two notations cannot be compared.
+// A notation is the way in which a column writes its times: as numbers, or as timestamps with or without a zone. Times
+// in different notations cannot be compared.
 type notation string
 
 const (
@@ -68,14 +71,18 @@ const (
 	noZone   notation = "a time without a zone"
 )
 
-// cellParser reads the values of one table. It learns the decimal mark from the first number that has one.
+// cellParser parses the numbers, durations and times in one table. Unless the Format sets the decimal mark, the parser
+// infers it from the first number that has one.
 type cellParser struct {
 	Format
-	semicolons bool // the table's separator, which spreadsheets use where the comma is the decimal mark
-	// ambiguous is the first number of such a table whose point may separate thousands, until another number shows the mark.
+	semicolons bool // the table uses semicolons, which suggests a decimal comma
+	// ambiguous holds the first number of a semicolon-separated table if its point could be a thousands separator. It
+	// is cleared once another number shows the decimal mark.
 	ambiguous string
 }
 
+// parseNumber parses a number that may have thousands separators, and a decimal point or comma. It returns
+// errNotANumber if text does not look like a number.
 func (c *cellParser) parseNumber(text string) (float64, error) {
 	if spacedForm.MatchString(text) {
 		text = groupSpaces.Replace(text)
@@ -113,7 +120,8 @@ func (c *cellParser) parseNumber(text string) (float64, error) {
 	return n, nil
 }
 
-// parseDuration returns seconds. unit is that of the column's name.
+// parseDuration parses a duration, and returns it in seconds. A plain number is read in c.DurationUnit if that is set,
+// else in unit, which comes from the column's name, and else in seconds.
 func (c *cellParser) parseDuration(text string, unit time.Duration) (float64, error) {
 	n, err := c.parseNumber(text)
 	if !errors.Is(err, errNotANumber) {
@@ -126,8 +134,9 @@ func (c *cellParser) parseDuration(text string, unit time.Duration) (float64, er
 	return checkRange(d.Seconds(), nil)
 }
 
-// parseInstant returns seconds since any fixed time. A time without a zone counts as UTC, since only differences matter.
-// unit is that of the column's name. guess gives the unit of a number if neither the name nor a flag does.
+// parseInstant parses a point in time, and returns it in seconds since a fixed epoch, with the notation that text uses.
+// A time without a zone is read as UTC, since only differences matter. A plain number is read in c.TimeUnit if that is
+// set, else in unit, which comes from the column's name, and else in the unit that guess returns.
 func (c *cellParser) parseInstant(text string, unit time.Duration, guess func(float64) (time.Duration, error)) (float64, notation, error) {
 	n, err := c.parseNumber(text)
 	if !errors.Is(err, errNotANumber) {
@@ -138,13 +147,15 @@ func (c *cellParser) parseInstant(text string, unit time.Duration, guess func(fl
 		return n, asNumber, err
 	}
 	written := noZone
-	t, err := time.Parse(time.DateTime, text) // the most common one, which the rest reads slowly
+	t, err := time.Parse(time.DateTime, text) // a fast path for the most common layout
 	if err != nil {
 		t, written, err = c.parseTimestamp(text)
 	}
 	return float64(t.Unix()) + float64(t.Nanosecond())/float64(time.Second), written, err
 }
 
+// parseTimestamp parses a date and time in a standard or spreadsheet layout. It returns errDateOrder if it needs
+// c.Dates to tell the day from the month.
 func (c *cellParser) parseTimestamp(text string) (time.Time, notation, error) {
 	t, problem := parse.Time(text)
 	if problem == nil {
@@ -183,6 +194,8 @@ func (c *cellParser) parseTimestamp(text string) (time.Time, notation, error) {
 	return t, "", errors.New("there is no such date or time of day")
 }
 
+// checkRange returns an error if seconds is negative or above maxSeconds. If err is not nil, it returns its arguments
+// unchanged.
 func checkRange(seconds float64, err error) (float64, error) {
 	if err == nil && (seconds < 0 || seconds > maxSeconds) {
 		return 0, fmt.Errorf("the value must be between 0 and %g seconds", maxSeconds)

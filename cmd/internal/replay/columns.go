@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// A role is what a column means for a replay.
+// A role identifies the job attribute that a column provides, such as the arrival time or the tenant.
 type role int
 
 const (
@@ -25,7 +25,8 @@ const (
 
 func (r role) String() string { return usualNames[r][0] }
 
-// usualNames are the names by which a column is found without a flag, the best first, as squeeze writes them.
+// usualNames lists the column names that are recognised for each role without a flag, in order of preference. They are
+// in the form that normalizeName returns.
 var usualNames = [numRoles][]string{
 	roleArrival: strings.Fields("arrival arrivaltime arrivedat enqueuedat enqueued queuedat submittedat submittime createdat created insertedat datecreated receivedat received timestamp time"),
 	roleTenant: strings.Fields("tenant tenantid key account accountid customer customerid organization organizationid organisation org orgid " +
@@ -37,32 +38,34 @@ var usualNames = [numRoles][]string{
 
 var (
 	notAlphanumeric = regexp.MustCompile(`[^\pL\pN]`)
-	// lastWord splits duration_ms, "Duration (ms)" and durationMs.
+	// lastWord splits the last word, which may be a unit, from a column name such as duration_ms, "Duration (ms)" or
+	// durationMs.
 	lastWord = regexp.MustCompile(`^(.*?)(?:[ _]in)?(?:[^\pL\pN]+(\pL+)[^\pL\pN]*|(\p{Lu}\p{Ll}+))$`)
 )
 
 type column struct {
-	index int           // -1: the table lacks it, or it is not needed
-	name  string        // for people
-	unit  time.Duration // that its name ends with; 0: none
+	index int           // -1 if the column is missing or not needed
+	name  string        // the name to show in messages
+	unit  time.Duration // the unit at the end of the name, or 0
 }
 
-// columns are the places of the roles in a table's rows.
+// columns records which column of a table provides each job attribute.
 type columns struct {
-	header   []string // without empty cells at its end
-	numbered bool     // the flags give positions, and the header is the first row of data
+	header   []string // without trailing empty cells
+	numbered bool     // the flags give column numbers, and header is really the first data row
 	byRole   [numRoles]column
-	problem  error // why this row is not the header
+	problem  error // why this row cannot be the header, or nil
 }
 
 func (c *columns) has(r role) bool { return c.byRole[r].index >= 0 }
 
-// lastIndex returns the highest index that is used.
+// lastIndex returns the highest index among the columns that the replay uses.
 func (c *columns) lastIndex() int {
 	return slices.MaxFunc(c.byRole[:], func(a, b column) int { return a.index - b.index }).index
 }
 
-// findColumns reads a row as the header.
+// findColumns treats row as the header, and finds the column for each job attribute. If a required column is missing,
+// the result's problem field says which.
 func findColumns(row []string, f Format) columns {
 	var c columns
 	for _, name := range row {
@@ -86,7 +89,8 @@ func findColumns(row []string, f Format) columns {
 	return c
 }
 
-// find returns the column with a given name or position, or else with one of a role's usual names.
+// find returns the column for role r. given is the column name or 1-based number from a flag; if it is empty, find
+// tries the role's usual names. The result's index is -1 if no column matches.
 func (c *columns) find(r role, given string) column {
 	if n, err := strconv.Atoi(given); err == nil && n >= 1 && n <= len(c.header) {
 		return column{index: n - 1, name: "column " + given}
@@ -106,7 +110,9 @@ func (c *columns) find(r role, given string) column {
 	return column{index: -1}
 }
 
-// selectNeeded drops the columns that are not needed, and notes what is missing. What a flag names wins over a usual name.
+// selectNeeded discards the redundant time columns, and sets c.problem if a required column is missing. given holds the
+// column names from the flags. An end column that a flag names takes precedence over a duration column that was found
+// automatically.
 func (c *columns) selectNeeded(given [numRoles]string) {
 	hasStartAndEnd := c.has(roleStart) && c.has(roleEnd)
 	if hasStartAndEnd && given[roleDuration] == "" && given[roleEnd] != "" {
@@ -131,7 +137,8 @@ func (c *columns) selectNeeded(given [numRoles]string) {
 	}
 }
 
-// closerThan reports whether this row looks more like the header than another one.
+// closerThan reports whether c is a better candidate for the header row than other. The row with more recognised
+// columns wins, and then the row with more cells.
 func (c *columns) closerThan(other *columns) bool {
 	found := func(c *columns) (n int) {
 		for r := range numRoles {
@@ -146,7 +153,8 @@ func (c *columns) closerThan(other *columns) bool {
 
 func (c *columns) list() string { return fmt.Sprintf("%.400q", strings.Join(c.header, ", ")) }
 
-// describe says where the jobs come from, or nothing if the columns have the names arrival, tenant and duration.
+// describe returns a note that names the columns used for each job's arrival, tenant and duration. It returns "" if the
+// columns have exactly those names.
 func (c *columns) describe() string {
 	arrival, duration := c.byRole[roleArrival].name, c.byRole[roleDuration].name
 	if !c.has(roleDuration) {
@@ -165,11 +173,14 @@ func (c *columns) describe() string {
 	return fmt.Sprintf("arrival is %q, tenant is %q, duration is %q", arrival, c.byRole[roleTenant].name, duration)
 }
 
-// normalizeName makes created_at, "Created At" and createdAt the same.
+// normalizeName lower-cases a column name and removes everything but letters and digits, so that created_at, "Created
+// At" and createdAt are equal.
 func normalizeName(name string) string {
 	return strings.ToLower(notAlphanumeric.ReplaceAllString(name, ""))
 }
 
+// splitUnit splits a column name such as duration_ms into its base name and time unit. If there is no unit, it returns
+// name and 0.
 func splitUnit(name string) (string, time.Duration) {
 	if m := lastWord.FindStringSubmatch(name); m != nil {
 		if unit, err := parse.Duration("1" + strings.ToLower(m[2]+m[3])); err == nil {

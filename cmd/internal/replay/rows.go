@@ -9,19 +9,21 @@ import (
 	"strings"
 )
 
-// maxRowSize limits the bytes of one row. Without it, an unclosed quote would load the rest of the file as one cell.
+// maxRowSize is the maximum size of one row, in bytes. Without a limit, an unclosed quote would load the rest of the
+// file as one cell.
 const maxRowSize = 8 << 20
 
 var errRowTooLong = fmt.Errorf("the row is longer than %d MiB: check it for an unclosed quote, or export fewer columns", maxRowSize>>20)
 
 // rowReader splits text into rows of cells.
 type rowReader interface {
-	// read returns the next row and the number of its first line, from 1. The row is valid until the next call.
-	// The line is also set with an error about the row's text. At the end the error is io.EOF.
+	// read returns the next row and the 1-based number of its first line. The row is valid until the next call. If the
+	// row is malformed, line is returned with the error. At the end of the text, the error is io.EOF.
 	read() (row []string, line int, err error)
 }
 
-// newRowReader returns the reader for a separator. width is the number of cells in the header, or 0 if that is not known yet.
+// newRowReader returns a rowReader for text whose cells are separated by separator. width is the number of cells in the
+// header, or 0 if that is not known yet.
 func newRowReader(in io.Reader, separator rune, width int) rowReader {
 	limited := &limitedRows{in: in}
 	if separator == '\t' || separator == '|' {
@@ -37,7 +39,8 @@ func newRowReader(in io.Reader, separator rune, width int) rowReader {
 	return limited
 }
 
-// limitedRows refuses a row that is longer than maxRowSize. Its rows read their text through it.
+// limitedRows wraps a rowReader, and returns errRowTooLong for a row that exceeds maxRowSize. The wrapped reader gets
+// its input from the Read method, which counts the bytes.
 type limitedRows struct {
 	in       io.Reader
 	rows     rowReader
@@ -45,7 +48,8 @@ type limitedRows struct {
 	exceeded bool
 }
 
-// Read ends the text at the limit. Unlike another error, that makes encoding/csv say where the row began.
+// Read reads from the input, and returns io.EOF once the current row exceeds maxRowSize. Unlike other errors, io.EOF
+// makes encoding/csv report the line on which the row began.
 func (l *limitedRows) Read(p []byte) (int, error) {
 	if l.used > maxRowSize {
 		l.exceeded = true
@@ -65,7 +69,7 @@ func (l *limitedRows) read() ([]string, int, error) {
 	return row, line, err
 }
 
-// csvRows reads comma- and semicolon-separated text, in which every quote must follow the rules of CSV.
+// csvRows reads comma- or semicolon-separated text with strict CSV quoting.
 type csvRows struct{ in *csv.Reader }
 
 func (r csvRows) read() ([]string, int, error) {
@@ -79,21 +83,23 @@ func (r csvRows) read() ([]string, int, error) {
 	return row, line, nil
 }
 
-// printedRows reads tab- and bar-separated text. Spreadsheets quote its cells as in CSV, but databases print them as they are.
-// So quotes count only if they enclose a whole cell and do not join what looks like separate cells or rows. Other quotes are text.
+// printedRows reads text that is separated by tabs or vertical bars. Spreadsheets quote such cells as in CSV, but
+// databases print them verbatim. A pair of quotes therefore counts as quoting only if it encloses a whole cell, and
+// does not join what look like separate cells or rows. All other quotes are literal text.
 //
-// The lazy quotes of encoding/csv cannot do this: a cell that only begins with a quote takes in all the rows that follow.
+// The LazyQuotes option of encoding/csv cannot do this: a cell that merely begins with a quote would swallow all
+// following rows.
 type printedRows struct {
 	in        *bufio.Reader
 	separator string
 	width     int
 
-	ahead    []string // the lines that were read but not yet returned, without their line breaks
-	returned int      // how many lines came before those
+	ahead    []string // lines that were read but not yet returned, without line breaks
+	returned int      // the number of lines already returned
 	row      []string
 }
 
-// A position is the text that remains of one of the lines in printedRows.ahead.
+// A position is a parsing position: the index of a line in printedRows.ahead, and the unparsed rest of that line.
 type position struct {
 	line int
 	rest string
@@ -110,7 +116,7 @@ func (r *printedRows) read() ([]string, int, error) {
 	return r.row, number, nil
 }
 
-// split puts the next row into r.row, and returns how many lines it has.
+// split parses the next row into r.row, and returns the number of lines that the row spans.
 func (r *printedRows) split() (int, error) {
 	first, err := r.line(0)
 	if err != nil {
@@ -138,7 +144,8 @@ func (r *printedRows) split() (int, error) {
 	return at.line + 1, nil
 }
 
-// quotedCell returns the value of the cell that begins at a position, and where it ends. The end is nil if the cell is not quoted.
+// quotedCell parses the quoted cell that starts at the position at. It returns the cell's value and the position after
+// it. The returned position is nil if the cell is not quoted.
 func (r *printedRows) quotedCell(at position) (string, *position, error) {
 	rest, quoted := strings.CutPrefix(strings.TrimLeft(at.rest, " "), `"`)
 	if !quoted {
@@ -174,12 +181,12 @@ func (r *printedRows) quotedCell(at position) (string, *position, error) {
 	}
 }
 
-// isWholeRow reports whether a line has enough cells for a row, if its quotes are text.
+// isWholeRow reports whether line has at least as many cells as the header when quotes are treated as literal text.
 func (r *printedRows) isWholeRow(line string) bool {
 	return strings.Count(line, r.separator)+1 >= r.width
 }
 
-// line returns r.ahead[i], and reads it first if it is the next line of the text.
+// line returns the buffered line r.ahead[i]. If i equals len(r.ahead), it first reads one more line from the input.
 func (r *printedRows) line(i int) (string, error) {
 	if i == len(r.ahead) {
 		text, err := r.in.ReadString('\n')

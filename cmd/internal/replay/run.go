@@ -13,26 +13,31 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// Options describe the fleet and the queue.
+// Options configures a replay: the number of workers, their load, and the queue's fair share settings.
 type Options struct {
-	Slots int     // handlers; at least 1
-	Load  float64 // arrivals are stretched or compressed until the trace needs this part of the slots' time; above 0
+	Slots int // how many jobs can run at once; at least 1
+	// Load is the fraction of the slots' time that the trace should need. Arrival times are scaled to produce it. It
+	// must be above 0.
+	Load  float64
 	Share config.FairShare
 }
 
-// Result is what a replay measured, from the first arrival to the last.
+// Result holds the fairness and wait times that a replay measured between the first and the last arrival.
 type Result struct {
-	// Misplaced is the part of worker time, from 0 to 1, that went to another tenant than under max-min fairness.
+	// Misplaced is the fraction of worker time, from 0 to 1, that went to a different tenant than max-min fairness
+	// would have chosen.
 	Misplaced float64
-	// P50 and P99 are waits of the light tenants' jobs. A tenant is light if it brings less work than the average one.
+	// P50 and P99 are percentiles of how long the jobs of light tenants waited. A tenant is light if its total work is
+	// below the average tenant's.
 	P50, P99 time.Duration
 }
 
 const (
-	// Surplus and deficit cancel within a window, which is long enough for each slot and each tenant to run so many average jobs.
-	// Slots cannot be divided, so a much shorter window would count taking turns as unfair.
+	// windowJobs sets the length of the windows in which fairness is measured: each slot and each tenant can run this
+	// many average jobs in one window. A tenant's surplus and deficit cancel out within a window. Slots cannot be
+	// divided, so a much shorter window would count taking turns as unfair.
 	windowJobs = 20
-	// maxWork bounds the sum of all durations, in seconds, so that a replay fits the clock.
+	// maxWork is the maximum sum of all job durations, in seconds. It keeps the simulated clock from overflowing.
 	maxWork = 1e9
 )
 
@@ -46,13 +51,13 @@ type tenant struct {
 	light   bool
 }
 
-// runningJob is a running job.
+// runningJob is a job that is running in the simulation. at is the time at which it will finish.
 type runningJob struct {
 	at  time.Duration
 	seq uint64
 }
 
-// run is one replay. A job's sequence is its position in the trace, from 1.
+// run holds the state of one simulation. A job's sequence number is its 1-based position in the trace.
 type run struct {
 	*Trace
 	q       *queue.Queue
@@ -60,12 +65,13 @@ type run struct {
 	span    time.Duration
 	tenants []*tenant
 	stored  int          // how many jobs have arrived
-	running []runningJob // the earliest first
+	running []runningJob // sorted by finish time
 	waits   []time.Duration
 	shares  *shareMeter
 }
 
-// Run replays a trace that has at least one job.
+// Run simulates trace with the options in o, and returns its fairness and wait times. The trace must have at least one
+// job.
 func Run(trace *Trace, o Options) (Result, error) {
 	r := &run{Trace: trace, shares: newShareMeter(trace.Tenants, o.Slots)}
 	work, total := make([]float64, trace.Tenants), 0.0
@@ -95,7 +101,8 @@ func duration(seconds float64) time.Duration {
 	return max(time.Duration(seconds*float64(time.Second)), time.Microsecond)
 }
 
-// nextArrival returns when the next job is published.
+// nextArrival returns the simulated time at which the next job is published, or the maximum duration if all jobs have
+// arrived.
 func (r *run) nextArrival() time.Duration {
 	if r.stored == len(r.Jobs) {
 		return math.MaxInt64
@@ -103,12 +110,14 @@ func (r *run) nextArrival() time.Duration {
 	return r.arrival(r.Jobs[r.stored])
 }
 
+// arrival returns the simulated time at which j is published. The trace's arrival times are scaled to fill r.span.
 func (r *run) arrival(j Job) time.Duration {
 	first, last := r.Jobs[0].Arrival, r.Jobs[len(r.Jobs)-1].Arrival
 	return time.Duration(float64(r.span) * (j.Arrival - first) / cmp.Or(last-first, 1))
 }
 
-// runUntil plays all arrivals and endings up to a time.
+// runUntil advances the simulation to the time end. It publishes and finishes jobs in time order, and starts waiting
+// jobs whenever fewer than slots are running.
 func (r *run) runUntil(end time.Duration, slots int) {
 	for {
 		next := r.nextArrival()
@@ -150,7 +159,8 @@ func (r *run) publish(now time.Time) {
 	r.q.Stored(t.subject, journal.Mark{Seq: uint64(r.stored), At: now}, "")
 }
 
-// serveReads answers the queue's reads as a stream would. Only the queue keeps messages, which are ten times the size of a Job.
+// serveReads answers the queue's pending stream reads from the trace. It builds the messages on demand, because a
+// message takes ten times the memory of a Job.
 func (r *run) serveReads() {
 	for _, read := range r.q.Reads() {
 		var found []*queue.Message
@@ -171,6 +181,7 @@ func (r *run) start(seq uint64) {
 	r.running = slices.Insert(r.running, i, e)
 }
 
+// recordWait records how long job seq has waited so far, if it belongs to a tenant with less work than the average.
 func (r *run) recordWait(seq uint64) {
 	if r.tenantOf(seq).light {
 		r.waits = append(r.waits, r.now-r.arrival(r.Jobs[seq-1]))
@@ -179,7 +190,7 @@ func (r *run) recordWait(seq uint64) {
 
 func (r *run) result() Result {
 	for seq := uint64(1); seq <= uint64(r.stored); seq++ {
-		if r.q.Waits(seq) { // it has waited at least this long
+		if r.q.Waits(seq) { // still waiting, so count its wait so far
 			r.recordWait(seq)
 		}
 	}

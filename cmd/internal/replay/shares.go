@@ -5,25 +5,28 @@ import (
 	"time"
 )
 
-// shareMeter compares the worker time that each tenant used with what max-min fairness owed it at every instant.
+// shareMeter compares the worker time that each tenant used with the time that max-min fairness would have given it.
 //
-// Layer k holds one job of each tenant that has more than k unfinished jobs. Max-min fairness gives a slot to every job in the lowest
-// layers, divides the remaining slots equally in the next layer, the edge, and gives nothing to those above. So all jobs in a layer are
-// due the same, and one clock for each layer meters them: a job costs constant time, however many tenants there are.
+// It arranges the unfinished jobs in layers: layer k holds one job of each tenant that has more than k unfinished jobs.
+// Max-min fairness gives a whole slot to every job in the lowest layers. It divides the remaining slots equally among
+// the jobs of the next layer, which is called the edge, and gives nothing to higher layers. All jobs in a layer are
+// thus owed the same time, so one clock per layer is enough. Each job therefore costs constant time, however many
+// tenants there are.
 //
-// Times are on the replay's clock and never go back. The scheduler must leave no slot free while a job waits.
+// Times are on the simulated clock, and must not decrease. The scheduler must not leave a slot free while a job waits.
 type shareMeter struct {
 	slots    int
-	accounts []account // by tenant
-	layers   []layer   // slots+1 of them: the edge never gets higher
+	accounts []account // indexed by tenant
+	layers   []layer   // slots+1 layers, because the edge never rises higher
 	edge     int
 	below    int // jobs in the layers below the edge; at most slots
 
-	windowStart, now  time.Duration // when the window began, and up to when the edge is metered
+	windowStart, now  time.Duration // the start of the window, and the time up to which the edge's clock is current
 	worked, misplaced float64       // seconds
 }
 
-// account is a tenant's part in the current window. A job subtracts a clock's reading when it begins to count, and adds it when it stops.
+// account holds the worker time that one tenant used and was owed in the current window. Both sums are kept
+// incrementally: the reading of a clock is subtracted when a job starts to count, and added when it stops counting.
 type account struct {
 	unfinished, running int
 	used, due           float64 // seconds
@@ -31,7 +34,7 @@ type account struct {
 
 type layer struct {
 	jobs  int
-	clock float64 // seconds due to each job in this window; below the edge, less the window's age
+	clock float64 // seconds owed to each job in this window; below the edge, minus the window's age
 }
 
 func newShareMeter(tenants, slots int) *shareMeter {
@@ -61,10 +64,11 @@ func (s *shareMeter) finish(now time.Duration, tenant int) {
 	a.due += s.resize(a.unfinished, -1)
 }
 
-// closeWindow ends a window and begins the next. One tenant's surplus is another's deficit, so each counts half.
+// closeWindow ends the current measurement window at now, adds its results to the totals, and starts the next window.
+// One tenant's surplus is another's deficit, so each counts half towards the misplaced time.
 func (s *shareMeter) closeWindow(now time.Duration) {
 	s.advance(now)
-	// For a moment, each clock holds the sum of its own reading and those below it.
+	// Temporarily turn the clocks into prefix sums: each holds its own reading plus those of the layers below it.
 	sum := 0.0
 	for k := range s.layers {
 		sum += s.reading(k)
@@ -90,6 +94,7 @@ func (s *shareMeter) windowAge() float64 {
 	return (s.now - s.windowStart).Seconds()
 }
 
+// advance moves the meter to now, and credits the elapsed time to the partly served layer at the edge.
 func (s *shareMeter) advance(now time.Duration) {
 	if edge := &s.layers[s.edge]; edge.jobs > 0 {
 		edge.clock += (now - s.now).Seconds() * float64(s.slots-s.below) / float64(edge.jobs)
@@ -97,7 +102,7 @@ func (s *shareMeter) advance(now time.Duration) {
 	s.now = now
 }
 
-// reading returns the seconds due to a job that has been in layer k for the whole window.
+// reading returns the worker time, in seconds, that is owed to a job that has been in layer k since the window began.
 func (s *shareMeter) reading(k int) float64 {
 	if k < s.edge {
 		return s.layers[k].clock + s.windowAge()
@@ -105,7 +110,8 @@ func (s *shareMeter) reading(k int) float64 {
 	return s.layers[k].clock
 }
 
-// resize adds a job to layer k or removes one, moves the edge, and returns the layer's reading.
+// resize adds a job to layer k if by is 1, or removes one if by is -1. It then updates the edge, which is the lowest
+// layer whose jobs cannot all have a slot. It returns the seconds owed to each job of layer k in this window.
 func (s *shareMeter) resize(k, by int) float64 {
 	if k >= len(s.layers) {
 		return 0

@@ -18,25 +18,27 @@ import (
 )
 
 const (
-	// The header is in the first headSize bytes, and in the first headLines lines of them.
+	// The header must be within the first headSize bytes and the first headLines lines of the file.
 	headSize  = 64 << 10
 	headLines = 50
 
 	separators = ",;\t|"
 )
 
-// decoration matches the rows that are not data: empty ones, and the rules, code fences and row counts around a printed table.
+// decoration matches cells that are not data: empty cells, and the horizontal rules, code fences and row counts around
+// a printed table.
 var decoration = regexp.MustCompile("^(?:[-+=:| \t]*|```.*| *\\(?[0-9]+ rows?\\b.*)$")
 
-// table streams the rows of a text table.
+// table reads the data rows of a delimited text file one at a time.
 type table struct {
 	columns
 	separator    rune
-	skippedLines int // lines before the first that rows reads
+	skippedLines int // lines before the header, which rows does not see
 	rows         rowReader
 }
 
-// openTable finds the separator and the header, which is the first row that has the columns that a replay needs.
+// openTable detects the separator and the header of a text table, and returns a reader for its rows. The header is the
+// first row that has all the columns that a replay needs.
 func openTable(in io.Reader, f Format) (*table, error) {
 	text, head, err := decode(in)
 	if err != nil {
@@ -68,11 +70,12 @@ func openTable(in io.Reader, f Format) (*table, error) {
 	return nil, closest.problem
 }
 
-// decode returns a file as UTF-8 with line feeds, and the beginning of that.
+// decode returns a reader of in as UTF-8 text with line feeds, and the first headSize bytes of that text. It
+// decompresses gzip, and rejects workbooks, database files and JSON.
 func decode(in io.Reader) (*bufio.Reader, string, error) {
 	raw := bufio.NewReader(in)
 	in = raw
-	if magic, _ := raw.Peek(2); string(magic) == "\x1f\x8b" { // an error comes again at the next read
+	if magic, _ := raw.Peek(2); string(magic) == "\x1f\x8b" { // the next read reports any error again
 		unpacked, err := gzip.NewReader(raw)
 		if err != nil {
 			return nil, "", err
@@ -91,7 +94,7 @@ func decode(in io.Reader) (*bufio.Reader, string, error) {
 		return nil, "", errors.New("this is a database file: export the table as CSV")
 	case bytes.HasPrefix(bytes.TrimLeft(first, "[ \r\n\t"), []byte("{")):
 		return nil, "", errors.New("this is JSON: export the jobs as CSV, or convert them with jq's @csv")
-	case bytes.IndexByte(head, '\n') < 0 && bytes.IndexByte(head, '\r') >= 0: // as Excel for the Mac ends lines
+	case bytes.IndexByte(head, '\n') < 0 && bytes.IndexByte(head, '\r') >= 0: // Excel for Mac ends lines with CR
 		lineFeeds := runes.Map(func(r rune) rune {
 			if r == '\r' {
 				return '\n'
@@ -107,8 +110,8 @@ func isDecoration(row []string) bool {
 	return !slices.ContainsFunc(row, func(cell string) bool { return !decoration.MatchString(cell) })
 }
 
-// next returns the next row of data, without spaces around its cells, and the number of its line. The row is valid until the next call.
-// At the end the error is io.EOF.
+// next returns the next data row, with its cells trimmed, and its line number. The row is valid until the next call. At
+// the end of the table, the error is io.EOF.
 func (t *table) next() ([]string, int, error) {
 	for {
 		row, line, err := t.rows.read()
@@ -121,7 +124,7 @@ func (t *table) next() ([]string, int, error) {
 			row[i] = strings.TrimSpace(row[i])
 		}
 		row = row[:max(trimmedLen(row), min(len(row), len(t.header)))]
-		if isDecoration(row) || !t.numbered && slices.Equal(row, t.header) { // joined files repeat the header
+		if isDecoration(row) || !t.numbered && slices.Equal(row, t.header) { // concatenated files repeat the header
 			continue
 		}
 		if len(row) != len(t.header) && (!t.numbered || len(row) <= t.lastIndex()) {
@@ -131,7 +134,7 @@ func (t *table) next() ([]string, int, error) {
 	}
 }
 
-// trimmedLen returns the length of a row without the empty cells at its end.
+// trimmedLen returns the length of row without its trailing empty cells.
 func trimmedLen(row []string) int {
 	n := len(row)
 	for n > 0 && row[n-1] == "" {

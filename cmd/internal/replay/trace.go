@@ -18,33 +18,35 @@ type Job struct {
 	Tenant            int // numbered from 0
 }
 
-// Trace is a workload. Its jobs are in the order of arrival.
+// Trace is a recorded workload. Its jobs are sorted by arrival time.
 type Trace struct {
 	Jobs    []Job
 	Tenants int
-	Notes   []string // for people: how the table was read, and what was left out
+	Notes   []string // messages for the user about how the table was read and what was skipped
 }
 
-// Format says what a table does not show by itself. The zero value reads most exports.
+// Format tells [Read] how to interpret a table where that cannot be detected. The zero value works for most exports.
 type Format struct {
-	// The columns, each by its name or by its number from 1. "" looks for the usual names.
+	// Each of these selects a column by its name or its 1-based number. "" searches for the usual names.
 	Arrival, Tenant, Duration, Start, End string
-	// The units of plain numbers. 0 is the unit in the column's name; else seconds, or for a column of large times whatever makes them Unix times.
+	// These are the units of plain numbers. If one is 0, the unit comes from the column's name, and defaults to
+	// seconds. Large times are instead read as Unix times in the unit that fits their size.
 	DurationUnit, TimeUnit time.Duration
 
-	Decimal string // DecimalPoint or DecimalComma; "" goes by the first number that has a mark
-	Dates   string // DayFirst or MonthFirst; "" takes the one that fits, if the reader can seek
-	MaxJobs int    // 0 is DefaultMaxJobs
+	Decimal string // DecimalPoint or DecimalComma; "" infers it from the first number with a mark
+	Dates   string // DayFirst or MonthFirst; "" tries both if the reader can seek
+	MaxJobs int    // 0 means DefaultMaxJobs
 }
 
 const (
-	// DefaultMaxJobs keeps a replay within 512 MiB.
+	// DefaultMaxJobs is the default limit on the jobs in a trace. It keeps a replay within 512 MiB of memory.
 	DefaultMaxJobs = 5_000_000
-	// jobsPerTenant scales the limit on tenants, each of which has a line in the scheduler, with that on jobs.
+	// jobsPerTenant is the limit on jobs divided by the limit on tenants. Tenants are limited because the scheduler
+	// keeps state for each one.
 	jobsPerTenant = 50
 	blockSize     = 4096
 
-	// Spreadsheets count days from 1900. These are the years 2000 and 2100.
+	// Spreadsheets store dates as days since 1900. These values are the years 2000 and 2100.
 	firstSerialDay, lastSerialDay = 36526, 73051
 )
 
@@ -54,8 +56,8 @@ var (
 	totalLabel = regexp.MustCompile(`(?i)^(?:(?:grand )?totals?|sum):?$`)
 )
 
-// Read reads a table with a row for each job: comma-, semicolon-, tab- or bar-separated text, which may be compressed with gzip.
-// Other columns, and what stands above the header, are ignored.
+// Read parses a table with one row per job into a Trace. Cells are separated by commas, semicolons, tabs or vertical
+// bars, and the input may be compressed with gzip. Unneeded columns and any lines above the header are ignored.
 func Read(in io.Reader, f Format) (*Trace, error) {
 	trace, err := read(in, f)
 	if file, ok := in.(io.ReadSeeker); ok && errors.Is(err, errDateOrder) {
@@ -67,7 +69,8 @@ func Read(in io.Reader, f Format) (*Trace, error) {
 	return trace, nil
 }
 
-// readInBothOrders returns the trace if only one order of day and month fits, or if the order makes no difference.
+// readInBothOrders reads file with day-first dates and again with month-first dates. It returns the trace if only one
+// order is valid, or if the order makes no difference. If both are valid but differ, it returns the error ambiguous.
 func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, error) {
 	try := func(order string) (*Trace, error) {
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
@@ -76,7 +79,7 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 		f.Dates = order
 		return read(file, f)
 	}
-	// Only the sizes of the first reading are kept, so that one trace is in memory at a time.
+	// Keep only the extents of the first trace, so that only one trace is in memory at a time.
 	dayFirst, dayErr := try(DayFirst)
 	var dayExtents [2]float64
 	if dayErr == nil {
@@ -97,29 +100,30 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 	return monthFirst, nil
 }
 
-// extents returns the span of the arrivals and the longest duration. One of them depends on the order of day and month, unless all
-// times are of one day.
+// extents returns the time from the first arrival to the last, and the longest job duration, in seconds. Swapping day
+// and month changes at least one of them, unless all times fall on the same day.
 func (t *Trace) extents() [2]float64 {
 	longest := slices.MaxFunc(t.Jobs, func(a, b Job) int { return cmp.Compare(a.Duration, b.Duration) })
 	return [2]float64{t.Jobs[len(t.Jobs)-1].Arrival - t.Jobs[0].Arrival, longest.Duration}
 }
 
-// traceReader is one pass over a table.
+// traceReader holds the state of one pass over a table, which converts its rows into jobs.
 type traceReader struct {
 	*table
 	cells     cellParser
-	blocks    [][]Job // of blockSize: one slice would leave a copy behind each time it grew
+	blocks    [][]Job // chunks of blockSize jobs; a single slice would be copied each time it grew
 	jobs      int
 	tenants   map[string]int
-	notations [numRoles]notation // of the first value; the start and the end share that of the end
-	notDays   bool               // a start or an end cannot be a spreadsheet's count of days
+	notations [numRoles]notation // the notation of each column's first value; start and end share roleEnd's entry
+	notDays   bool               // some start or end cannot be a spreadsheet date in days
 
-	guessed  [numRoles]time.Duration // the unit that the sizes of a column's numbers suggest so far
-	unitNote string                  // set if they suggest more than one
+	guessed  [numRoles]time.Duration // the unit guessed so far from the size of each column's numbers
+	unitNote string                  // a note for the user, set if the numbers suggest several units
 
-	incomplete, firstIncomplete int // rows without a time, and the line of the first
+	incomplete, firstIncomplete int // the number of rows that lack a time, and the line of the first
 }
 
+// read makes one pass over the table in in, and returns its trace. It skips the last row if that is a row of totals.
 func read(in io.Reader, f Format) (*Trace, error) {
 	t, err := openTable(in, f)
 	if err != nil {
@@ -127,7 +131,7 @@ func read(in io.Reader, f Format) (*Trace, error) {
 	}
 	f.MaxJobs = cmp.Or(f.MaxJobs, DefaultMaxJobs)
 	r := &traceReader{table: t, cells: cellParser{Format: f, semicolons: t.separator == ';'}, tenants: map[string]int{}}
-	var total []string // a row that is the sum of the others if it is the last
+	var total []string // a row that looks like a total; it is skipped only if it is the last
 	totalLine := 0
 	for {
 		row, line, err := t.next()
@@ -149,15 +153,18 @@ func read(in io.Reader, f Format) (*Trace, error) {
 	}
 }
 
+// isTotal reports whether row has a label such as "Total" in place of a tenant.
 func (r *traceReader) isTotal(row []string) bool {
 	name := row[r.byRole[roleTenant].index]
 	_, known := r.tenants[name]
 	return !known && totalLabel.MatchString(name) || isNull(name) && totalLabel.MatchString(row[0])
 }
 
+// addRow converts row into a job, and appends it. It skips and counts a row that lacks a time. line is used in
+// messages.
 func (r *traceReader) addRow(row []string, line int) error {
 	times := []role{roleArrival, roleDuration, roleStart, roleEnd}
-	// The other cells of such a row are not read, so that they have no say in the unit of their column.
+	// Skip such a row before parsing any cell, so that its numbers do not affect the guessed unit of a column.
 	if slices.ContainsFunc(times, func(of role) bool { return r.has(of) && isNull(row[r.byRole[of].index]) }) {
 		r.incomplete++
 		r.firstIncomplete = cmp.Or(r.firstIncomplete, line)
@@ -201,6 +208,7 @@ func (r *traceReader) addRow(row []string, line int) error {
 	return nil
 }
 
+// parseValue parses a duration or time cell into seconds. It fails if a time's notation differs from earlier values.
 func (r *traceReader) parseValue(of role, text string) (float64, error) {
 	unit := r.byRole[of].unit
 	if of == roleDuration {
@@ -220,7 +228,8 @@ func (r *traceReader) parseValue(of role, text string) (float64, error) {
 	return seconds, nil
 }
 
-// tenantIndex returns a tenant's number. As in a queue, names that differ in any byte are different tenants.
+// tenantIndex returns the index of the named tenant, and assigns the next index to a new name. Names are compared byte
+// for byte, as in a queue.
 func (r *traceReader) tenantIndex(name string) int {
 	if name == `\N` || name == "NULL" {
 		name = ""
@@ -233,6 +242,8 @@ func (r *traceReader) tenantIndex(name string) int {
 	return number
 }
 
+// finish checks that no ambiguity remains, and returns the sorted trace with its notes. totalLine is the line of a
+// skipped row of totals, or 0.
 func (r *traceReader) finish(totalLine int) (*Trace, error) {
 	trace := Trace{Jobs: slices.Concat(r.blocks...), Tenants: len(r.tenants)}
 	switch {
@@ -242,7 +253,8 @@ func (r *traceReader) finish(totalLine int) (*Trace, error) {
 		return nil, errNoJobs
 	case r.cells.ambiguous != "":
 		return nil, fmt.Errorf("the point in %s can mean decimals or thousands: use --decimal point or --decimal comma", r.cells.ambiguous)
-	case r.has(roleEnd) && !r.notDays: // the unit of arrivals alone does not matter, since they are scaled
+	// Only start and end times need a known unit, because arrivals are scaled anyway.
+	case r.has(roleEnd) && !r.notDays:
 		return nil, fmt.Errorf("%q could be in days (as in a spreadsheet) or in seconds: use --time-unit d or --time-unit s", r.byRole[roleEnd].name)
 	}
 	if sources := r.describe(); sources != "" {

@@ -10,7 +10,7 @@ var errUnitUnclear = errors.New("the numbers in this column seem to have differe
 
 var unitNames = map[time.Duration]string{time.Millisecond: "milliseconds", time.Microsecond: "microseconds", time.Nanosecond: "nanoseconds"}
 
-// unixUnit tells Unix times in seconds, milliseconds, microseconds and nanoseconds apart by their size.
+// unixUnit guesses from its magnitude whether the Unix time n is in seconds, milliseconds, microseconds or nanoseconds.
 func unixUnit(n float64) time.Duration {
 	unit := time.Second
 	for unit > time.Nanosecond && n*unit.Seconds() > maxSeconds {
@@ -19,10 +19,12 @@ func unixUnit(n float64) time.Duration {
 	return unit
 }
 
-// guessUnit returns the unit of n, a number in a column of times whose unit neither a flag nor its name gives.
+// guessUnit returns the time unit of n, a number in a time column whose unit is given by neither a flag nor the
+// column's name.
 //
-// A column has one unit. If it gives only arrivals, its largest number decides: arrivals are scaled to the load, so only their
-// proportions matter. A wrong unit for an end would falsify durations, so there all numbers must suggest the same one.
+// All numbers in a column must have the same unit. If the column only provides arrivals, its largest number decides.
+// That is safe because arrivals are scaled to the load, so only their proportions matter. A wrong unit for an end time
+// would distort durations, so there all numbers must suggest the same unit.
 func (r *traceReader) guessUnit(of role, n float64) (time.Duration, error) {
 	unit := unixUnit(n)
 	before := r.guessed[of]
@@ -41,7 +43,8 @@ func (r *traceReader) guessUnit(of role, n float64) (time.Duration, error) {
 	return unit, nil
 }
 
-// divideArrivals converts the jobs that were read with too large a unit.
+// divideArrivals divides the arrival time of every job read so far by divisor. It corrects them when the column's unit
+// turns out to be smaller than first guessed.
 func (r *traceReader) divideArrivals(divisor float64) {
 	for _, block := range r.blocks {
 		for i := range block {

@@ -8,8 +8,9 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// A compressed block begins with blockMagic and the original size. An S2 stream follows, and then the last record's checksum as it is.
-// The stream is a series of chunks: a kind (1 byte), a length (3), a checksum of the content (4), and the content.
+// A compressed block consists of blockMagic, the uncompressed size, an S2 stream, and the last record's checksum, which
+// is not compressed. The S2 stream is a series of chunks. Each has a type (1 byte), a length (3 bytes), a checksum of
+// the content (4 bytes), and the content.
 const (
 	blockMagic  = "cmp\x01"
 	streamMagic = "\xff\x06\x00\x00S2sTwO"
@@ -17,11 +18,13 @@ const (
 	chunkHeaderSize             = 4
 	chunkChecksumSize           = 4
 	compressedChunk, plainChunk = 0, 1
-	// maxChunkSize bounds the content of a chunk, in bytes.
+	// maxChunkSize is the maximum size of an S2 chunk's content, in bytes.
 	maxChunkSize = 4 << 20
 )
 
-// decompress returns the records of a block as far as they can be recovered, and reports whether the server can expand it too.
+// decompress returns the uncompressed content of a block file, recovering as much as it can if the file is damaged.
+// whole is false if the compression is damaged, in which case the server cannot read the block. An uncompressed block
+// is returned unchanged.
 func decompress(file []byte) (data []byte, whole bool) {
 	head := file[:min(len(file), len(blockMagic)+binary.MaxVarintLen64+len(streamMagic))]
 	marked := bytes.HasPrefix(head, []byte(blockMagic))
@@ -37,17 +40,19 @@ func decompress(file []byte) (data []byte, whole bool) {
 	return append(salvage(body), checksum...), false
 }
 
-// usesOtherCompression reports whether a block names another algorithm than S2. The length of a first record can look like such a mark.
+// usesOtherCompression reports whether a block's header names a compression algorithm other than S2. The length field
+// of an uncompressed block's first record can look like such a header, so a valid first record rules it out.
 func usesOtherCompression(file []byte, r *records) bool {
 	const anyAlgorithm = "cmp"
 	beginsWithRecord := bytes.HasPrefix(r.data, []byte(anyAlgorithm)) && r.at(0) != nil
 	return bytes.HasPrefix(file, []byte(anyAlgorithm)) && !bytes.HasPrefix(file, []byte(blockMagic)) && !beginsWithRecord
 }
 
-// salvage expands the chunks of a damaged stream. What it makes of a damaged chunk may be wrong: the records' own checksums decide.
+// salvage decompresses as much as possible of a damaged S2 stream. The bytes recovered from a damaged chunk may be
+// wrong, so the caller must verify each record's checksum.
 func salvage(body []byte) (data []byte) {
 	begin := bytes.Index(body[:min(len(body), binary.MaxVarintLen64+len(streamMagic))], []byte(streamMagic))
-	if begin < 0 { // the mark is damaged, so the size before it is probably not
+	if begin < 0 { // the magic is damaged, so the size before it is probably intact
 		_, begin = binary.Uvarint(body)
 	}
 	damagedFrom := min(max(begin, 0)+len(streamMagic), len(body))
@@ -65,7 +70,8 @@ func salvage(body []byte) (data []byte) {
 	return append(data, decodeDamagedChunk(body[damagedFrom:])...)
 }
 
-// intactChunk returns the content of the chunk that b begins with, and the chunk's size. The size is 0 if there is no intact one.
+// intactChunk decodes the S2 chunk at the start of b, and returns its content and its encoded size. The size is 0 if b
+// does not start with an intact chunk.
 func intactChunk(reader *s2.Reader, b []byte) (content []byte, size int) {
 	if len(b) < chunkHeaderSize+chunkChecksumSize || b[0] != compressedChunk && b[0] != plainChunk {
 		return nil, 0
@@ -82,7 +88,8 @@ func intactChunk(reader *s2.Reader, b []byte) (content []byte, size int) {
 	return content, size
 }
 
-// decodeDamagedChunk takes a damaged stretch for one chunk, whatever its head says.
+// decodeDamagedChunk decodes b as a single S2 chunk, ignoring the chunk's header and checksum. If the content cannot be
+// decompressed, it is returned unchanged.
 func decodeDamagedChunk(b []byte) []byte {
 	if len(b) <= chunkHeaderSize+chunkChecksumSize {
 		return nil

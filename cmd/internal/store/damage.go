@@ -10,42 +10,47 @@ import (
 	"path/filepath"
 )
 
-// Kind says what is wrong with a file.
+// Kind classifies the damage in a file.
 type Kind int
 
-// The kinds of damage.
+// These are the kinds of damage.
 const (
-	// BadRecords is a block that the server cannot read in full.
+	// BadRecords means that the server cannot read all records of a block.
 	BadRecords Kind = iota + 1
-	// UnknownFormat is a block that may be intact, in a format that this package cannot read. It is never rewritten.
+	// UnknownFormat means that a block has a format that this package cannot read. The block may be intact, so it is
+	// never rewritten.
 	UnknownFormat
-	// Emptied is a block that has lost its content.
+	// Emptied means that a block's file exists, but has lost its content.
 	Emptied
-	// Missing is a block whose file is gone.
+	// Missing means that a block's file is gone.
 	Missing
-	// Doubtful is an empty or missing block that the server may have left so when it was killed. It does not count as damage.
+	// Doubtful means that a block is empty or missing, but that this can be normal after the server was killed. It does
+	// not count as damage.
 	Doubtful
 	// NoChecksum means that the checksum of the stream's settings is empty or missing, so the server does not load the stream.
 	NoChecksum
-	// BadSettings means that the stream's settings are unreadable or differ from their checksum, with the same consequence.
+	// BadSettings means that the stream's settings are unreadable or do not match their checksum, so the server does
+	// not load the stream.
 	BadSettings
 )
 
-// Damage describes a file that the server cannot use as it is.
+// Damage describes a damaged file of a stream, and holds the data needed to repair it.
 type Damage struct {
 	File string
 	Kind Kind
-	// Gaps are what the repair of BadRecords drops. There are none if only the compression is damaged, and every record is intact.
+	// Gaps lists the unreadable byte ranges that a repair of BadRecords drops. It is empty if only the compression is
+	// damaged and every record is intact.
 	Gaps []Gap
 	// Messages is how many messages the server last counted in an empty or missing block; 0 if that is unknown.
 	Messages uint64
 
 	original, intact []byte // the file's content before and after a repair
-	remove           bool   // a repair leaves no file
+	remove           bool   // the repair deletes the file
 }
 
-// CheckFiles returns what is wrong with a stream apart from the records in its blocks. Repair those in the order given, and before any
-// block: the first repair removes the index, which is the evidence for the others.
+// CheckFiles returns the stream's damaged settings and its empty or missing blocks. It does not check records; see
+// [Stream.Check]. Repair the results in the returned order, and before any damaged records. The first repair removes
+// the index, which is the evidence for the other findings.
 func (s *Stream) CheckFiles() (found []*Damage, err error) {
 	d, err := s.checkSettings()
 	if err != nil {
@@ -60,7 +65,8 @@ func (s *Stream) CheckFiles() (found []*Damage, err error) {
 	return append(found, s.lostBlocks(s.readIndex())...), nil
 }
 
-// checkSettings compares the settings with their checksum, as the server does before it loads a stream.
+// checkSettings verifies the checksum of the stream's settings file, as the server does before it loads a stream. It
+// returns nil if the checksum matches.
 func (s *Stream) checkSettings() (*Damage, error) {
 	settingsPath, sumPath := filepath.Join(s.Folder, settingsFile), filepath.Join(s.Folder, settingsSumFile)
 	settings, settingsErr := os.ReadFile(settingsPath)
@@ -80,7 +86,8 @@ func (s *Stream) checkSettings() (*Damage, error) {
 	return &Damage{File: settingsPath, Kind: BadSettings}, nil
 }
 
-// Check reads the records of one block of a stream that is not encrypted. It returns nil if they are intact.
+// Check verifies the records in the block with the given number, and returns the damage that it finds, or nil if the
+// block is intact. The stream must not be encrypted.
 func (s *Stream) Check(block int) (*Damage, error) {
 	d := &Damage{File: s.file(block), Kind: BadRecords}
 	var err error
@@ -98,7 +105,8 @@ func (s *Stream) Check(block int) (*Damage, error) {
 	return d, nil
 }
 
-// Repairable returns an error that says what to do instead, if a repair could destroy something that is intact.
+// Repairable returns nil if d can be repaired safely. If a repair could destroy intact data, it returns an error that
+// tells the user what to do instead.
 func (d *Damage) Repairable() error {
 	switch d.Kind {
 	case UnknownFormat:

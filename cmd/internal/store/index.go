@@ -10,35 +10,39 @@ import (
 	"github.com/nats-io/nats-server/v2/server/avl"
 )
 
-// The index is a series of variable-length integers between a head of two bytes and a checksum: the stream's totals, its subjects, its
-// blocks, and the number and last checksum of the last block. The server writes it when it stops, after most purges, and every two minutes.
+// The index file consists of a two-byte header, a series of varints, and a checksum. It lists the stream's totals, its
+// subjects, its blocks, and the number and last checksum of the last block. The server writes it when it stops, after
+// most purges, and every two minutes.
 const (
 	indexFile  = "index.db"
 	indexMagic = 11
-	// newestIndexVersion is the version that nats-server 2.15 writes.
+	// newestIndexVersion is the version of the index format that nats-server 2.15 writes.
 	newestIndexVersion = 4
 )
 
-// index is what the server knew of a stream's blocks when it last wrote its index.
+// index is the parsed content of a stream's index file. It describes the blocks at the time when the server last wrote
+// that file.
 type index struct {
-	// newer means that the index is intact, but has a later version than newestIndexVersion. The other fields are then empty.
+	// newer is true if the index is intact, but its version is above newestIndexVersion. The other fields are then
+	// empty.
 	newer bool
 
 	blocks       map[int]indexedBlock
 	lastBlock    int
-	lastChecksum []byte // of the last record of lastBlock; zeros if it had none
+	lastChecksum []byte // the checksum of lastBlock's last record; zeros if it had none
 	lastSequence uint64
 	lastTime     int64 // in nanoseconds since 1970
 }
 
 // indexedBlock is the index's entry for one block.
 type indexedBlock struct {
-	messages uint64 // without the deleted ones
+	messages uint64 // excludes deleted messages
 	withTTL  uint64 // how many messages were stored with a time to live
 	newest   time.Time
 }
 
-// readIndex returns nil if the stream has no intact index. That is no damage, because the server then rebuilds the index from the blocks.
+// readIndex parses the stream's index file, and returns nil if the file is missing or corrupt. That does not count as
+// damage, because the server then rebuilds the index from the blocks.
 func (s *Stream) readIndex() *index {
 	file, err := os.ReadFile(filepath.Join(s.Folder, blockFolder, indexFile))
 	if err != nil || len(file) < 2+checksumSize || file[0] != indexMagic {
@@ -54,7 +58,8 @@ func (s *Stream) readIndex() *index {
 	return (&indexReader{version: content[1], rest: content[2:]}).read()
 }
 
-// indexReader decodes the fields of an index. After a field that cannot be decoded, failed is true and all values are zero.
+// indexReader decodes the fields of an index file in order. Once a field cannot be decoded, failed is set and all
+// further reads return zero.
 type indexReader struct {
 	version byte
 	rest    []byte
@@ -91,7 +96,8 @@ func (r *indexReader) skipSubject() {
 	}
 }
 
-// block reads an entry after its number. The entry's times are relative to the stream's first message.
+// block decodes the index entry of one block, whose number the caller has already read. The entry's times are relative
+// to firstTime, the time of the stream's first message.
 func (r *indexReader) block(firstTime int64) (b indexedBlock) {
 	r.skip(1) // bytes
 	first := r.unsigned()
@@ -127,7 +133,7 @@ func (r *indexReader) unsigned() uint64 {
 	return value
 }
 
-// signed undoes the zigzag encoding of [binary.AppendVarint].
+// signed reads a signed varint in the zigzag encoding of [binary.AppendVarint].
 func (r *indexReader) signed() int64 {
 	value := r.unsigned()
 	return int64(value>>1) ^ -int64(value&1)

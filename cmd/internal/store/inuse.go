@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/embedded"
 )
 
-// Reserve returns an error if it finds that a server uses the store of one of the streams. Otherwise no embedded server can start on
-// those stores until release is called.
+// Reserve locks the stores that contain streams, so that no embedded server can start on them until release is called.
+// It returns an error if it detects that a server is already using one of the stores.
 func Reserve(streams []Stream) (release func(), err error) {
 	var roots []string
 	for i := range streams {
@@ -38,7 +38,8 @@ func Reserve(streams []Stream) (release func(), err error) {
 	return release, nil
 }
 
-// checkNoOpenBlocks looks at all streams and replication logs of a server, because a server closes the files of an idle stream.
+// checkNoOpenBlocks returns an error if a process has any block file under root open for writing. It checks all of the
+// server's streams and replication logs, because a running server closes the files of an idle stream.
 func checkNoOpenBlocks(root string) error {
 	blocks, _ := fs.Glob(os.DirFS(root), "*/*/*/"+blockFolder+"/*"+blockSuffix)
 	for _, block := range blocks {

@@ -10,10 +10,12 @@ import (
 	"time"
 )
 
-// purgeFolder exists while the server replaces all blocks of a stream. The server finishes or undoes that purge when it starts.
+// purgeFolder is a folder that exists only while the server is purging a whole stream. At its next start, the server
+// completes or rolls back an interrupted purge.
 const purgeFolder = "__new_msgs__"
 
-// lostBlocks returns the blocks that are empty or missing although the server has written to them, with the highest number first.
+// lostBlocks returns the blocks that the server wrote to but that are now empty or missing, with the highest number
+// first. x is the stream's index, and may be nil.
 func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 	if exists(filepath.Join(s.Folder, purgeFolder)) {
 		return nil
@@ -39,7 +41,7 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 			continue
 		}
 		d.remove = !last
-		if last && x.lastSequence > 0 { // without the index, the server would use these sequences again
+		if last && x.lastSequence > 0 { // write a tombstone, or the server would reuse sequences once the index is gone
 			d.intact = newRecords(s.Name, number, nil).tombstone(x.lastSequence, x.lastTime)
 		}
 		lost = append(lost, d)
@@ -47,10 +49,12 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 	return lost
 }
 
-// classifyMissing returns what the absence of a block means, or 0 if nothing is lost.
+// classifyMissing returns the kind of damage for a block whose file does not exist, or 0 if nothing was lost. b is the
+// block's index entry, and last is true for the stream's last block.
 //
-// The server removes a block with its last message, and often leaves no record of that until it writes the next index. So only the index
-// of a clean stop proves a loss. The last block is the exception, because the server creates its successor first.
+// The server deletes a block together with its last message, and often records that only in the next index. So only an
+// index from a clean stop proves a loss. A missing last block is always a loss, because the server creates the next
+// block before it deletes the last one.
 func (s *Stream) classifyMissing(b indexedBlock, last bool) Kind {
 	switch {
 	case last:
@@ -63,8 +67,9 @@ func (s *Stream) classifyMissing(b indexedBlock, last bool) Kind {
 	return Missing
 }
 
-// classifyEmpty returns what an empty block means, or 0 if nothing is lost. The server creates a block just before it writes to it, and
-// before it removes the previous one. Only the first block of a new stream stays empty.
+// classifyEmpty returns the kind of damage for a block whose file is empty, or 0 if nothing was lost. last is true for
+// the stream's last block. The server creates a block just before it writes to it, and before it deletes the previous
+// block. Only the first block of a new stream stays empty.
 func (s *Stream) classifyEmpty(x *index, number int, last bool) Kind {
 	switch {
 	case !last, x.blocks[number].messages > 0:
@@ -79,8 +84,9 @@ func (s *Stream) classifyEmpty(x *index, number int, last bool) Kind {
 	return Emptied
 }
 
-// stoppedCleanly reports whether no stream of the server was written after its index. Agents write heartbeats all the time, so a crash
-// leaves at least the coordination bucket ahead of its index.
+// stoppedCleanly reports whether the server appears to have shut down cleanly, which means that no stream has records
+// newer than its index. Agents write heartbeats constantly, so a crash leaves such records at least in the coordination
+// bucket.
 func (s *Stream) stoppedCleanly() bool {
 	root := s.serverFolder()
 	folders, _ := fs.Glob(os.DirFS(root), "*/streams/*")
@@ -92,7 +98,7 @@ func (s *Stream) stoppedCleanly() bool {
 	return true
 }
 
-// aheadOfIndex reports whether the server has written a record that the stream's index does not know.
+// aheadOfIndex reports whether the stream's last block has records that were written after its index file.
 func (s *Stream) aheadOfIndex() bool {
 	if len(s.Blocks) == 0 {
 		return false

@@ -17,28 +17,28 @@ import (
 const (
 	blockFolder = "msgs"
 	blockSuffix = ".blk"
-	// keptSuffix ends the names of the originals that a repair leaves in a stream's folder.
+	// keptSuffix is the suffix of the backup copies that a repair leaves in a stream's folder.
 	keptSuffix = ".damaged"
 
 	settingsFile    = "meta.inf"
 	settingsSumFile = "meta.sum"
 )
 
-// timerIndexes are the files besides indexFile in which the server keeps what it has derived from the blocks. It rebuilds all three if
-// they are missing.
+// timerIndexes lists the files, other than indexFile, that the server derives from the blocks. The server rebuilds any
+// of these files that is missing.
 var timerIndexes = []string{"thw.db", "sched.db"}
 
-// Stream is the folder of one stream.
+// Stream describes the folder in which nats-server stores one stream.
 type Stream struct {
 	Name, Folder string
-	Blocks       []int // their numbers, in order
-	Encrypted    bool  // its blocks cannot be checked
+	Blocks       []int // the numbers of its block files, in ascending order
+	Encrypted    bool  // encrypted blocks cannot be checked
 	Replicas     int   // 0 if its settings cannot be read
 
 	maxAge time.Duration // 0 if its messages do not expire
 }
 
-// Find returns the streams in or below a folder, ordered by their paths.
+// Find returns the streams that are stored in or below folder, ordered by their paths.
 func Find(folder string) (streams []Stream, err error) {
 	err = filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.IsDir() {
@@ -52,7 +52,7 @@ func Find(folder string) (streams []Stream, err error) {
 			return filepath.SkipDir
 		}
 		s, err := openStream(absolute)
-		if errors.Is(err, fs.ErrNotExist) { // an account may have that name too
+		if errors.Is(err, fs.ErrNotExist) { // not a stream: an account can also be named "streams"
 			return nil
 		}
 		if err != nil {
@@ -67,6 +67,8 @@ func Find(folder string) (streams []Stream, err error) {
 	return streams, nil
 }
 
+// openStream reads the block numbers and the settings of the stream in folder. Unreadable settings are not an error,
+// but leave Replicas at 0.
 func openStream(folder string) (Stream, error) {
 	s := Stream{Name: filepath.Base(folder), Folder: folder}
 	files, err := os.ReadDir(filepath.Join(folder, blockFolder))
@@ -98,7 +100,7 @@ func (s *Stream) file(block int) string {
 	return filepath.Join(s.Folder, blockFolder, strconv.Itoa(block)+blockSuffix)
 }
 
-// serverFolder returns the folder that has all accounts of the stream's server: "jetstream" in its store_dir.
+// serverFolder returns the "jetstream" folder in the server's store_dir, which contains the streams of all accounts.
 func (s *Stream) serverFolder() string {
 	folder, err := filepath.EvalSymlinks(s.Folder)
 	if err != nil {
@@ -107,7 +109,8 @@ func (s *Stream) serverFolder() string {
 	return filepath.Dir(filepath.Dir(filepath.Dir(folder)))
 }
 
-// Repairable returns an error that says what to do instead, if the stream's blocks must not be rewritten.
+// Repairable returns nil if the stream's blocks may be rewritten. If the stream is encrypted or replicated, or its
+// settings are unreadable, it returns an error that tells the user what to do instead.
 func (s *Stream) Repairable() error {
 	switch {
 	case s.Encrypted:
@@ -120,8 +123,9 @@ func (s *Stream) Repairable() error {
 	return nil
 }
 
-// Repair rewrites a damaged block with its intact records, makes the server forget a lost block, or restores the checksum of the settings.
-// It returns the file in which the original of a rewritten block is kept, or "". Call [Reserve] first.
+// Repair fixes the damage d. It rewrites a damaged block with its intact records, makes the server forget a lost block,
+// or restores the checksum of the settings. If it rewrote a block, kept is the path of a copy of the original. Call
+// [Reserve] first.
 func (s *Stream) Repair(d *Damage) (kept string, err error) {
 	if err := cmp.Or(s.Repairable(), d.Repairable()); err != nil {
 		return "", err
@@ -130,7 +134,8 @@ func (s *Stream) Repair(d *Damage) (kept string, err error) {
 	if err == nil && len(d.original) > 0 {
 		kept, err = writeNew(s.Folder, filepath.Base(d.File)+".*"+keptSuffix, d.original, like)
 	}
-	if err == nil && d.Kind != NoChecksum { // they go first, so that they never describe another block than the one on disk
+	// Drop the indexes first, so that they never describe a block that differs from the one on disk.
+	if err == nil && d.Kind != NoChecksum {
 		err = s.dropIndexes(like)
 	}
 	if err == nil && d.remove {
@@ -144,7 +149,9 @@ func (s *Stream) Repair(d *Damage) (kept string, err error) {
 	return kept, nil
 }
 
-// dropIndexes makes the server rebuild its indexes. The main index stays beside the blocks' folder, because it tells what was lost.
+// dropIndexes removes the stream's index files, so that the server rebuilds them. The main index is moved into the
+// stream's folder instead of being deleted, because it shows what was lost. If the blocks' folder is missing,
+// dropIndexes creates it with the owner of like.
 func (s *Stream) dropIndexes(like fs.FileInfo) error {
 	folder := filepath.Join(s.Folder, blockFolder)
 	if !exists(folder) {
@@ -160,7 +167,7 @@ func (s *Stream) dropIndexes(like fs.FileInfo) error {
 	return err
 }
 
-// replace gives a file its content in one step.
+// replace atomically replaces file with content. The new file gets the mode and owner of like.
 func (s *Stream) replace(file string, content []byte, like fs.FileInfo) error {
 	repaired, err := writeNew(s.Folder, filepath.Base(file)+".*.repaired", content, like)
 	if err != nil {
@@ -176,7 +183,7 @@ func removeIfPresent(file string) error {
 	return nil
 }
 
-// makeFolder creates a folder that belongs to the owner of a file.
+// makeFolder creates folder with the same owner as the file described by like.
 func makeFolder(folder string, like fs.FileInfo) error {
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		return err
@@ -188,8 +195,9 @@ func makeFolder(folder string, like fs.FileInfo) error {
 	return errors.Join(chownLike(f, like), f.Close())
 }
 
-// writeNew writes and syncs a file with a new name that matches a pattern. It gets the mode and the owner of another file, because the
-// server may run as another user than this command.
+// writeNew writes content to a new file in folder, syncs it, and returns its path. The name is generated from pattern,
+// as in os.CreateTemp. The file gets the mode and owner of like, because the server may run as a different user than
+// this command.
 func writeNew(folder, pattern string, content []byte, like fs.FileInfo) (path string, err error) {
 	f, err := os.CreateTemp(folder, pattern)
 	if err != nil {

@@ -2,5 +2,5 @@
 
 package store
 
-// openForWriting reports whether a process is known to have a file open for writing. Only Linux tells.
+// openForWriting always returns false, because only Linux can tell whether another process has a file open for writing.
 func openForWriting(string) bool { return false }

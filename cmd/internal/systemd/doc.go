@@ -1,13 +1,13 @@
-// Package systemd tells the service manager how a service is: ready, reloading, stopping, alive. It speaks the protocol of
-// sd_notify(3): datagrams of lines to the socket that NOTIFY_SOCKET names.
+// Package systemd notifies the service manager that a service is ready, reloading, stopping or still alive. It
+// implements the protocol of sd_notify(3), which sends datagrams to the socket in NOTIFY_SOCKET.
 //
 // # Guarantees
 //
-//   - Without NOTIFY_SOCKET nothing is done, and nothing fails.
-//   - Telling never blocks for longer than a moment, and never fails a caller: a manager that does not listen is no reason not
-//     to work.
+//   - If NOTIFY_SOCKET is not set, nothing is sent and nothing fails.
+//   - A notification blocks for at most a second, and never returns an error. The service keeps working even if the
+//     manager does not listen.
 //
 // # Non-guarantees
 //
-//   - File descriptors are not passed, and no answer is waited for.
+//   - The package does not pass file descriptors, and does not wait for replies.
 package systemd

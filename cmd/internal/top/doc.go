@@ -1,15 +1,17 @@
-// Package top shows an agent on a terminal, live.
+// Package top shows a live view of an agent in a terminal.
 //
-// A [Model] is the state of the screen: it takes overviews, keys and sizes, and returns text. It is a value, without a clock, a
-// terminal or an agent. [Run] puts one onto a real terminal, with bubbletea; [Print] writes all tables once, for pipes and files.
+// A [Model] holds the state of the screen. It receives overviews, key presses and size changes, and renders text. It is
+// a plain value that needs no clock, terminal or agent. [Run] displays a model on a real terminal with bubbletea.
+// [Print] writes all tables once, for pipes and files.
 //
 // # Guarantees
 //
-//   - No line of a screen is wider, and no screen higher, than the terminal.
-//   - Keys, reasons and errors cannot carry escape sequences onto the terminal.
-//   - An agent that goes away ends nothing: the last state stays, marked as old, until the agent is back.
+//   - The rendered screen is never wider or higher than the terminal.
+//   - Tenant keys, reasons and errors cannot send escape sequences to the terminal.
+//   - If the agent becomes unreachable, the view keeps running. It shows the last state, marked as old, until the agent
+//     is back.
 //
 // # Non-guarantees
 //
-//   - Of a queue with thousands of tenants only those are shown that the overview lists.
+//   - If a queue has thousands of tenants, only the tenants in the agent's overview are shown.
 package top

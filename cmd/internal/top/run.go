@@ -14,17 +14,18 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Terminal is the terminal that shows a model, and the agent that it asks.
+// Terminal holds the terminal's input and output for [Run], and the function that fetches data from the agent.
 type Terminal struct {
 	In  io.Reader
 	Out io.Writer
-	// Interval is the time between two refreshes; 0 is a second.
+	// Interval is the time between two refreshes. Zero means one second.
 	Interval time.Duration
-	// Ask returns the last overview. It ends within some seconds.
+	// Ask fetches the latest overview from the agent. It must return within a bounded time.
 	Ask func(ctx context.Context) (*api.Overview, error)
 }
 
-// Run shows a model until somebody quits, or ctx ends; that is no error. It takes over the whole screen, and gives it back.
+// Run displays m in full screen, and refreshes it until the user quits or ctx ends. It returns nil in both cases, after
+// restoring the terminal.
 func Run(ctx context.Context, t Terminal, m Model) error {
 	p := tea.NewProgram(&program{ctx: ctx, terminal: t, model: m}, tea.WithContext(ctx), tea.WithInput(t.In), tea.WithOutput(t.Out), tea.WithoutSignalHandler())
 	if _, err := p.Run(); err != nil && !errors.Is(err, tea.ErrProgramKilled) && ctx.Err() == nil {
@@ -33,7 +34,7 @@ func Run(ctx context.Context, t Terminal, m Model) error {
 	return nil
 }
 
-// program is a model behind bubbletea's interface.
+// program adapts a Model to bubbletea's tea.Model interface.
 type program struct {
 	ctx      context.Context
 	terminal Terminal
@@ -82,7 +83,8 @@ func (p *program) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return p, nil
 }
 
-// press takes keys, one after the other.
+// press passes the named key presses to the model in order. It returns tea.Quit if one of them quits the program, and
+// otherwise nil.
 func (p *program) press(names ...string) tea.Cmd {
 	for _, name := range names {
 		var quit bool

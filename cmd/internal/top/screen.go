@@ -12,42 +12,44 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/plain"
 )
 
-// Model is the state of the screen. Its methods return the next one.
+// Model holds the state of the screen. Methods that change the state return an updated copy.
 type Model struct {
-	Colour bool   // whether escape sequences for colours may be used
-	View   int    // the table, by its place in Names
-	Filter string // only rows that have it; case does not count
+	Colour bool   // whether to use colours
+	View   int    // the selected table, as an index into Names
+	Filter string // show only rows that contain this text, ignoring case
 
-	overview   *api.Overview // nil before the first
-	receivedAt time.Time     // when it came
+	overview   *api.Overview // nil until the first overview arrives
+	receivedAt time.Time     // when overview arrived
 	now        time.Time
-	fetchErr   error // why there is no newer one; nil while all is well
+	fetchErr   error // why the last refresh failed, or nil
 	width      int
 	height     int
-	firstRow   int  // row at the top of the table
-	sortColumn int  // to sort by; 0 is none
-	typing     bool // the filter
+	firstRow   int  // index of the first visible row
+	sortColumn int  // 1-based; 0 means unsorted
+	typing     bool // the user is editing the filter
 }
 
-// Show takes the next overview.
+// Show returns the model updated with the overview o, which arrived at now. It clears any earlier fetch error.
 func (m Model) Show(o *api.Overview, now time.Time) Model {
 	m.overview, m.receivedAt, m.now, m.fetchErr = o, now, now, nil
 	return m
 }
 
-// Lose says that the agent did not answer.
+// Lose returns the model updated with err, the reason why fetching an overview failed. The previous overview stays on
+// screen, marked as old.
 func (m Model) Lose(err error, now time.Time) Model {
 	m.fetchErr, m.now = err, now
 	return m
 }
 
-// Resize takes the terminal's size in cells.
+// Resize returns the model updated with the terminal's size, in character cells.
 func (m Model) Resize(width, height int) Model {
 	m.width, m.height = max(width, 0), max(height, 0)
 	return m
 }
 
-// Press takes a key by its name, and tells whether it was one that ends the program.
+// Press handles a key press, given by a name such as "q" or "pgup". It returns the updated model, and whether the key
+// quits the program.
 func (m Model) Press(key string) (next Model, quit bool) {
 	if key == "ctrl+c" {
 		return m, true
@@ -82,7 +84,7 @@ func (m Model) Press(key string) (next Model, quit bool) {
 	return m, false
 }
 
-// editFilter takes a key of the filter.
+// editFilter handles a key press while the user is typing the filter, and returns the updated model.
 func (m Model) editFilter(key string) Model {
 	m.firstRow = 0
 	switch text := []rune(key); {
@@ -99,7 +101,7 @@ func (m Model) editFilter(key string) Model {
 	return m
 }
 
-// rows returns the lines of the table below its heads.
+// rows returns the rendered lines of the selected table, without the header line.
 func (m *Model) rows() []string {
 	if m.overview == nil {
 		return nil
@@ -107,13 +109,13 @@ func (m *Model) rows() []string {
 	return tables[m.View].lines(m.overview, m.Filter, m.sortColumn)[1:]
 }
 
-// visibleRows is how many rows fit between the six lines above them and the footer.
+// visibleRows returns the number of table rows that fit between the six lines at the top of the screen and the footer.
 func (m *Model) visibleRows() int { return max(m.height-7, 1) }
 
-// Screen returns the text of the screen: at most as many lines as it has, none wider than it is.
+// Screen renders the model as text, clipped to the terminal's width and height.
 func (m Model) Screen() string {
 	if m.width <= 0 || m.height <= 0 {
-		return "" // its size is not known yet
+		return "" // the terminal's size is not known yet
 	}
 	lines := []string{m.title(), "", "waiting for the agent's first numbers…"}
 	if m.overview != nil {
@@ -122,7 +124,7 @@ func (m Model) Screen() string {
 			verdict = m.paint(amber, strings.Join(found, " · "))
 		}
 		all := tables[m.View].lines(m.overview, m.Filter, m.sortColumn)
-		first := 1 + max(min(m.firstRow, len(all)-1-m.visibleRows()), 0) // there may be fewer than there were
+		first := 1 + max(min(m.firstRow, len(all)-1-m.visibleRows()), 0) // the table may have shrunk since the user scrolled
 		lines = []string{m.title(), totals(m.overview), verdict, "", m.tabs(), m.paint(bold, all[0])}
 		lines = append(lines, all[first:min(first+m.visibleRows(), len(all))]...)
 	}
@@ -136,7 +138,7 @@ func (m Model) Screen() string {
 	return strings.Join(lines, "\n")
 }
 
-// The parameters of escape sequences.
+// These are the ANSI codes of the text styles.
 const (
 	bold   = "1"
 	red    = "31"
@@ -154,7 +156,7 @@ func (m *Model) paint(style, text string) string {
 
 func (m *Model) title() string {
 	parts := []string{m.paint(bold, "fairlead top")}
-	switch { // first what is wrong: a narrow terminal cuts the rest
+	switch { // errors come first, because a narrow terminal cuts off the end
 	case m.fetchErr != nil && m.overview == nil:
 		parts = append(parts, m.paint(red, "no agent: "+plain.Text(m.fetchErr.Error())))
 	case m.fetchErr != nil:
@@ -174,7 +176,7 @@ func agentLine(s *api.AgentStatus) string {
 	return fmt.Sprintf("agent %s, %s, up %s, %s", plain.Text(s.Agent), s.State, plain.Seconds(s.UptimeSeconds), broker)
 }
 
-// totals are of all queues.
+// totals returns the summary line, with the job counts and the delivery rate summed over all queues.
 func totals(o *api.Overview) string {
 	var waiting, inFlight, dead uint64
 	var rate, oldest float64
@@ -189,8 +191,8 @@ func totals(o *api.Overview) string {
 		waiting, inFlight, rate, durationCell(oldest, waiting+inFlight > 0).text, dead)
 }
 
-// findings names the things to look at first: a problem, limits that hold back work, noisy tenants and whether the quiet ones suffer, and
-// the agent's warnings.
+// findings returns messages about what needs attention in o. They cover the overview's own problem, limits that hold
+// back jobs, noisy tenants and their effect on quiet tenants, and the agent's warnings.
 func findings(o *api.Overview) (list []string) {
 	if o.Problem != "" {
 		list = append(list, plain.Text(o.Problem))
@@ -249,7 +251,8 @@ func (m *Model) tabs() string {
 	return tabs
 }
 
-// Print writes everything once, table by table, without colours and as wide as it is. Tables without rows are left out.
+// Print writes a summary and all tables to w once, without colours or clipping. It includes only the rows that contain
+// filter, and omits empty tables.
 func Print(w io.Writer, filter string, o *api.Overview) error {
 	lines := append([]string{agentLine(o.Status), totals(o)}, findings(o)...)
 	for _, t := range tables {

@@ -13,14 +13,14 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/plain"
 )
 
-// table is one of the views.
+// table defines one view of the screen: its name, its column headers, and the function that builds its rows.
 type table struct {
 	name    string
 	headers []string
 	rows    func(o *api.Overview) []row
 }
 
-// tables are in the order of their keys.
+// tables lists the views in the order of the number keys that select them.
 var tables = []table{
 	{"queues", []string{"QUEUE", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "/S", "OLDEST", "TENANTS", "NOISY", "QUIET WAITED", "NOISY WAITED", "FAILED", "RAN"}, perQueue(queueRow)},
 	{"levels", []string{"QUEUE", "LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "/S", "OLDEST"}, perQueue(levelRows)},
@@ -30,7 +30,7 @@ var tables = []table{
 	{"peers", []string{"PEER", "CAPSULE", "PRIORITY", "ROLE", "HEARD", "QUEUES"}, peerRows},
 }
 
-// Names returns the names of the tables.
+// Names returns the names of the tables, in the order of their tabs.
 func Names() (names []string) {
 	for _, t := range tables {
 		names = append(names, t.name)
@@ -38,16 +38,16 @@ func Names() (names []string) {
 	return names
 }
 
-// cell is one place of a table. Its text is printable.
+// cell is one cell of a table. Its text is already escaped for the terminal.
 type cell struct {
 	text   string
-	value  float64 // to sort by; words have none, and are sorted by their text
-	number bool    // it stands to the right
+	value  float64 // the sort key; text cells have none, and sort by their text
+	number bool    // numbers are right-aligned
 }
 
 type row []cell
 
-const maxNameWidth = 40 // a long key leaves room for numbers
+const maxNameWidth = 40 // so that a long name leaves room for the numbers
 
 func textCell(s string) cell     { return cell{text: plain.Text(s)} }
 func nameCell(s string) cell     { return cell{text: ansi.Truncate(plain.Text(s), maxNameWidth, "…")} }
@@ -58,7 +58,8 @@ func numberCell[T int | uint64 | float64](n T) cell {
 	return cell{strconv.FormatFloat(float64(n), 'f', -1, 64), float64(n), true}
 }
 
-// durationCell is a time, or a dash where there is none.
+// durationCell returns a cell that shows a duration in seconds. It shows a dash if known is false or the duration is
+// negative.
 func durationCell(seconds float64, known bool) cell {
 	switch {
 	case !known || seconds < 0:
@@ -78,7 +79,8 @@ func failureRateCell(w api.Work) cell {
 	return percentCell(w.FailureRate)
 }
 
-// timeShareCell is a part of the queue's worker time, or a dash if none was measured.
+// timeShareCell returns a cell with w's percentage of the worker time of queue q. It shows a dash if no worker time was
+// measured.
 func timeShareCell(q *api.QueueOverview, w api.Work) cell {
 	if q.Work.TimeShare == 0 {
 		return durationCell(0, false)
@@ -86,6 +88,7 @@ func timeShareCell(q *api.QueueOverview, w api.Work) cell {
 	return percentCell(w.TimeShare)
 }
 
+// perQueue turns a function that builds one queue's rows into a function that builds the rows of all queues.
 func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
 	return func(o *api.Overview) (all []row) {
 		for i := range o.Queues {
@@ -95,7 +98,7 @@ func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
 	}
 }
 
-// suffixIf returns what stands behind a name if it is the case.
+// suffixIf returns " (text)" if condition is true, and otherwise "".
 func suffixIf(condition bool, text string) string {
 	if condition {
 		return " (" + text + ")"
@@ -123,7 +126,8 @@ func levelRows(q *api.QueueOverview) (rows []row) {
 	return rows
 }
 
-// atLimit reports whether a limit holds back messages of a tenant, or, with nil, of the queue.
+// atLimit reports whether a limit is holding back the jobs of the tenant key in queue q. If key is nil, it checks the
+// limits of the whole queue.
 func atLimit(q *api.QueueOverview, key *string) bool {
 	return slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool { return h.Key == key || h.Key != nil && key != nil && *h.Key == *key })
 }
@@ -149,6 +153,7 @@ func tenantRows(q *api.QueueOverview) (rows []row) {
 	return rows
 }
 
+// perCapsule returns a function that builds a row for each queue of each capsule by calling one. It skips nil rows.
 func perCapsule(one func(*api.CapsuleStatus, *api.CapsuleQueue) row) func(*api.Overview) []row {
 	return func(o *api.Overview) (all []row) {
 		for i := range o.Status.Capsules {
@@ -192,8 +197,9 @@ func peerRows(o *api.Overview) (rows []row) {
 	return rows
 }
 
-// lines returns the table as text, heads first. Only rows that have the filter's text are in it, and they are sorted by a column: the
-// largest numbers first. Column 0 is none: the rows stay in the agent's order.
+// lines renders the table as aligned lines of text, starting with the header. It keeps only the rows that contain
+// filter. column is the 1-based column to sort by, with the largest numbers first. If column is 0, the rows stay in the
+// agent's order.
 func (t *table) lines(o *api.Overview, filter string, column int) []string {
 	filter = strings.ToLower(plain.Text(filter))
 	rows := slices.DeleteFunc(t.rows(o), func(r row) bool {

@@ -19,21 +19,24 @@ import (
 )
 
 const (
-	// termGrace is how long a command may take to end after SIGTERM, before it is killed.
+	// termGrace is how long a command may take to exit after SIGTERM before it gets SIGKILL.
 	termGrace = 10 * time.Second
-	// pipeGrace is how long the output of a command is read after it exited: something it left running may hold it open.
+	// pipeGrace is how long the worker keeps reading a command's output after the command has exited. The limit is
+	// needed because a background process may keep the pipes open.
 	pipeGrace = 2 * time.Second
 
-	// AbandonAfter is the time past its limit after which a command has survived SIGKILL, as one in uninterruptible I/O does.
+	// AbandonAfter is how long after a job's time limit the worker should give up on its command. A command that still
+	// runs by then has survived SIGKILL, for example in uninterruptible I/O.
 	AbandonAfter = 2 * termGrace
 )
 
-// errNULInMetadata is the reason of a nack for a message whose metadata no environment can carry. To cut or replace it could turn one
-// tenant's key into another's.
+// errNULInMetadata fails a job whose metadata contains a NUL byte, which an environment variable cannot hold. Removing
+// or replacing the byte is unsafe, because it could turn one tenant's key into another's.
 var errNULInMetadata = errors.New("the job's metadata has a NUL byte, which cannot be passed in an environment variable")
 
-// execute runs the command for m. The error says why it did not exit with 0. The command gets SIGTERM when ctx ends, and
-// SIGKILL when r.killed does.
+// execute runs the command for job m, with report as its file descriptor 3. It returns nil if the command exits with 0,
+// and otherwise an error that includes the end of its stderr. The command gets SIGTERM when ctx ends, and SIGKILL when
+// r.killed ends.
 func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File) error {
 	variables := jobEnv(m)
 	if strings.ContainsRune(strings.Join(variables, ""), 0) {
@@ -45,13 +48,14 @@ func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File
 		Stdin: bytes.NewReader(m.Data), Stdout: r.stdout, Stderr: errs,
 		SysProcAttr: ProcAttr(), WaitDelay: pipeGrace, ExtraFiles: []*os.File{report},
 	}
-	// The kernel ties "parent died" to the thread that started the child, so this thread has to live as long as the child.
+	// Linux sends the parent-death signal when the thread that started the child exits, so this thread must outlive the
+	// child.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := command.Start(); err != nil {
 		return fmt.Errorf("it could not be started: %w", err)
 	}
-	// Signals go to the whole group: a shell's children are meant as well.
+	// Signal the whole process group, so that the children of a shell script are stopped too.
 	processes := processGroup(command.Process.Pid)
 	defer processes.terminateOnParentDeath()()
 	ended := make(chan struct{})
@@ -76,12 +80,13 @@ func (r *Runner) execute(ctx context.Context, m *client.Message, report *os.File
 	return fmt.Errorf("%w: %s", err, last)
 }
 
-// inheritedEnv is the environment of this process, without the variables of a message that this worker itself was started for.
+// inheritedEnv returns this process's environment without the FAIRLEAD_HEADER_ variables. If this worker was itself
+// started for a job, that job's headers must not leak into its commands.
 func inheritedEnv() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "FAIRLEAD_HEADER_") })
 }
 
-// jobEnv returns the variables that describe m.
+// jobEnv returns the FAIRLEAD_* environment variables that pass the metadata of job m to a command.
 func jobEnv(m *client.Message) []string {
 	variables := []string{
 		"FAIRLEAD_TOKEN=" + m.Token,
@@ -108,7 +113,8 @@ func jobEnv(m *client.Message) []string {
 	return variables
 }
 
-// variableName turns a header's name into a part of a variable's.
+// variableName converts a header name for use in an environment variable's name. It upper-cases ASCII letters, keeps
+// digits, and replaces everything else with underscores.
 func variableName(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

@@ -1,17 +1,21 @@
-// Package worker runs a command for each message of a worker of package client: the payload is on its stdin, and the metadata in
-// FAIRLEAD_* variables. Exit code 0 is an ack, anything else a nack with the code and the last line of stderr as the reason.
-// If stderr ends with a stack trace, the reason has that too.
-// Lines on file descriptor 3 report progress, output and cost, or snooze or reject the job.
+// Package worker provides a job handler for package client that runs a command for each job. The command gets the
+// payload on stdin, and the metadata in FAIRLEAD_* variables.
+//
+// Exit code 0 acknowledges the job. Any other code fails the attempt, with the code and the last line of stderr as the
+// reason. If stderr ends with a stack trace, the reason includes it. The command can write lines to file descriptor 3
+// to report progress, output and cost, or to snooze or reject the job.
 //
 // # Guarantees
 //
-//   - A message is acknowledged only after its command exited with 0.
-//   - When a message is revoked, its command's process group gets SIGTERM, and SIGKILL ten seconds later. The exit code counts for
-//     nothing, and the job is settled only when the whole group is gone.
-//   - On Linux the process groups of a killed worker's commands get SIGTERM: their messages are somebody else's then.
-//   - A command has no terminal, so none can stop it. As a container's first process, the worker reaps what its commands leave behind.
+//   - A job is acknowledged only after its command has exited with 0.
+//   - When a job is revoked, its command's process group gets SIGTERM, and SIGKILL ten seconds later. The exit code is
+//     ignored, and the job is settled only when the whole group is gone.
+//   - On Linux, if the worker is killed, the process groups of its commands get SIGTERM, because their jobs will go to
+//     other workers.
+//   - A command has no controlling terminal, so a terminal cannot stop it. If the worker is a container's first
+//     process, it reaps the orphans of its commands.
 //
 // # Non-guarantees
 //
-//   - What a command leaves running in the background is not waited for.
+//   - The worker does not wait for background processes that a command leaves running.
 package worker

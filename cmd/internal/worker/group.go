@@ -13,13 +13,13 @@ import (
 
 const groupPollInterval = 50 * time.Millisecond
 
-// processGroup is a command's process group, named by the command's pid.
+// processGroup is the id of a command's process group, which equals the command's pid.
 type processGroup int
 
 func (g processGroup) signal(s syscall.Signal) { _ = syscall.Kill(-int(g), s) }
 
-// terminate sends SIGTERM and returns when every process is gone. It kills those that are left after grace, even if the command itself has
-// exited: they would overlap the job's successor.
+// terminate sends SIGTERM to the group, and waits up to grace for all its processes to exit. It then sends SIGKILL to
+// any that remain, even if the command itself has exited, because they would overlap with the job's next run.
 func (g processGroup) terminate(grace time.Duration) {
 	g.signal(syscall.SIGTERM)
 	for deadline := time.Now().Add(grace); g.isAlive() && time.Now().Before(deadline); {
@@ -28,8 +28,9 @@ func (g processGroup) terminate(grace time.Duration) {
 	g.signal(syscall.SIGKILL)
 }
 
-// reap collects what the command has left behind, and returns when all of that has ended. It returns at once unless this process inherits
-// orphans, as a container's first process does. Call it after the command was waited for.
+// reap waits for the orphaned processes in the group, so that they do not remain as zombies. It returns at once unless
+// this process inherits orphans, as a container's first process does. Call it only after waiting for the command
+// itself.
 func (g processGroup) reap() {
 	for {
 		if _, err := syscall.Wait4(-int(g), nil, 0, nil); err != nil && !errors.Is(err, syscall.EINTR) {
@@ -38,7 +39,8 @@ func (g processGroup) reap() {
 	}
 }
 
-// isAlive reports whether a process of the group is alive. Zombies do not count: in a container without an init, nobody reaps orphans.
+// isAlive reports whether any process in the group is still running. It ignores zombies, because orphans are never
+// reaped in a container without an init process.
 func (g processGroup) isAlive() bool {
 	if syscall.Kill(-int(g), 0) != nil {
 		return false
@@ -52,10 +54,11 @@ func (g processGroup) isAlive() bool {
 			return true
 		}
 	}
-	return len(stats) == 0 // without /proc, the signal's answer stands
+	return len(stats) == 0 // without /proc, rely on the result of kill
 }
 
-// isLiveMember reports whether a stat file describes a live member. After the name in parentheses come state, parent and group.
+// isLiveMember reports whether the /proc/PID/stat file at the path stat describes a process of this group that is not a
+// zombie. In that file, the state, the parent and the group follow the parenthesised name.
 func (g processGroup) isLiveMember(stat string) bool {
 	text, _ := os.ReadFile(stat)
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))

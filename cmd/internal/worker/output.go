@@ -8,19 +8,21 @@ import (
 	"unicode"
 )
 
-// maxPartialLine bounds how much of one line is kept, in bytes.
+// maxPartialLine is the number of bytes at which an unfinished line is written out without waiting for its newline.
 const maxPartialLine = 4 << 10
 
-// maxTail leaves room in a reason for the exit status and the last line.
+// maxTail is the number of trailing stderr bytes that are kept for a job's error. It leaves room in the error for the
+// exit status and the last line.
 const maxTail = 3 << 10
 
-// tailWriter passes on whole lines, so that those of several commands do not mix. It keeps the last ones for the job's error.
+// tailWriter forwards a command's stderr in whole lines, so that the output of concurrent commands does not mix within
+// a line. It also keeps the last lines for the job's error message.
 type tailWriter struct {
 	to io.Writer
 
-	mu      sync.Mutex // a command that was not waited for may still write
+	mu      sync.Mutex // a process that was not waited for may still write
 	partial []byte     // the unfinished line
-	tail    []byte     // the last lines, at most maxTail bytes or else one line
+	tail    []byte     // the last lines: at most maxTail bytes, or a single longer line
 }
 
 func (l *tailWriter) Write(p []byte) (int, error) {
@@ -35,7 +37,8 @@ func (l *tailWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flushLocked passes on the first end bytes. A stderr that cannot be written is no reason to fail the command.
+// flushLocked forwards the first end bytes of the buffer, and adds them to the tail. It ignores write errors, because a
+// broken stderr should not fail the command.
 func (l *tailWriter) flushLocked(end int) {
 	if text := bytes.TrimRightFunc(l.partial[:end], unicode.IsSpace); len(text) > 0 {
 		tail := append(append(l.tail, '\n'), text...)
@@ -51,8 +54,8 @@ func (l *tailWriter) flushLocked(end int) {
 	l.partial = l.partial[:copy(l.partial, l.partial[end:])]
 }
 
-// finish passes on the unfinished line, and returns the last one that is not blank. Indented lines before it suggest a stack trace, so
-// then all the last lines follow.
+// finish flushes any unfinished line, and returns the last line that is not blank. If the tail has indented lines,
+// which suggest a stack trace, it appends the whole tail to the result.
 func (l *tailWriter) finish() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,19 +6,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ProcAttr gives a command its own session, so that Ctrl-C reaches the worker alone, which lets it finish, and the terminal cannot stop
-// it; and has the kernel end it when the worker is killed, because its message is somebody else's then.
+// ProcAttr returns process attributes that start a command in its own session. Ctrl-C then reaches only the worker,
+// which lets the command finish, and the terminal cannot stop the command. The kernel also sends SIGTERM to the command
+// if the worker dies, because its job will go to another worker.
 func ProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGTERM}
 }
 
-// terminateOnParentDeath has the kernel send SIGTERM to the whole group if this process dies before untie. Pdeathsig reaches only the command itself.
+// terminateOnParentDeath makes the kernel send SIGTERM to the whole group if this process dies before cancel is called.
+// Pdeathsig is not enough, because it reaches only the command itself.
 //
-// Closing one end of a pipe signals the owner of the other. Both ends are this process's, and either may be closed first.
+// It uses a pipe with O_ASYNC: when one end closes, the kernel signals the owner of the other end. This process holds
+// both ends, and either may be closed first, so the group is set as the owner of both.
 func (g processGroup) terminateOnParentDeath() (cancel func()) {
 	var ends [2]int
 	if unix.Pipe2(ends[:], unix.O_CLOEXEC) != nil {
-		return func() {} // the command itself is still tied
+		return func() {} // Pdeathsig still covers the command itself
 	}
 	control := func(command, argument int) {
 		for _, end := range ends {

@@ -17,31 +17,37 @@ import (
 )
 
 const (
-	// maxReportLine bounds one line, and an output. The agent takes no longer settlement, so an output that was cut here is dropped.
+	// maxReportLine is the maximum size of a line on file descriptor 3, and of a job's output, in bytes. The agent
+	// accepts no larger settlement, so an output that is truncated at this size is dropped.
 	maxReportLine = 4 << 20
-	// maxDurationWords is enough for "1 day 2 hours 3 minutes 4 seconds".
+	// maxDurationWords is the maximum number of words in a snooze's duration. It is enough for "1 day 2 hours 3 minutes
+	// 4 seconds".
 	maxDurationWords = 8
-	// endOfReport is written by the worker once the command has exited. The end of the pipe would not do: a background process may hold it open.
+	// endOfReport is the marker line that the worker writes to the report pipe after the command has exited. The reader
+	// cannot wait for EOF instead, because a background process may keep the pipe open.
 	endOfReport = "\x00"
 )
 
 var errSnooze = errors.New(`write "snooze 30s", "snooze 30s key" for the whole tenant, or "snooze 30s queue" for all tenants. You can add a reason, as in "snooze 30s queue: provider down"`)
 
-// report reads the lines that a command writes to file descriptor 3. No line fails a job, but for a snooze that cannot be read: its
-// command has said that the work is not done.
+// report reads the lines that a command writes to file descriptor 3, and applies them to its job. An invalid line only
+// causes a warning. The exception is an invalid snooze, which fails the attempt, because the command has signalled that
+// its work is not done.
 type report struct {
 	message  *client.Message
 	warnings io.Writer
-	pipe     *os.File      // the command's end
+	pipe     *os.File      // the write end, which the command inherits
 	done     chan struct{} // closed when the fields below are final
 
-	output    []byte            // nil: none
-	continues bool              // the output is not JSON yet, and a line without a keyword belongs to it
-	outcome   func(error) error // nil: the exit code decides
+	output    []byte            // nil if the command reported no output
+	continues bool              // the output is not valid JSON yet, so a line without a keyword continues it
+	outcome   func(error) error // maps the exit error to the job's result; nil keeps the exit error
 	snoozed   bool
 	warned    bool
 }
 
+// openReport creates the pipe for job m's report, and starts a goroutine that reads it. The caller must call close
+// after the command has exited.
 func openReport(m *client.Message, warnings io.Writer) (*report, error) {
 	in, out, err := os.Pipe()
 	if err != nil {
@@ -69,7 +75,7 @@ func (r *report) read(in *bufio.Reader) {
 	}
 }
 
-// readLine returns the next line, cut at maxReportLine.
+// readLine returns the next line from in, truncated to maxReportLine bytes.
 func readLine(in *bufio.Reader) (string, error) {
 	var line []byte
 	for {
@@ -85,7 +91,8 @@ func appendBounded(text, more []byte) []byte {
 	return append(text, more[:min(len(more), maxReportLine-len(text))]...)
 }
 
-// warn names the first line of a job that is ignored.
+// warn prints a warning that line was ignored because of err. It does nothing if err is nil, and warns at most once per
+// job.
 func (r *report) warn(line string, err error) {
 	if err != nil && !r.warned {
 		r.warned = true
@@ -93,7 +100,7 @@ func (r *report) warn(line string, err error) {
 	}
 }
 
-// jsonOrText returns what is JSON as it is, and anything else as a string.
+// jsonOrText returns text as a json.RawMessage if it is valid JSON, and otherwise as a string.
 func jsonOrText(text string) any {
 	if json.Valid([]byte(text)) {
 		return json.RawMessage(text)
@@ -101,6 +108,7 @@ func jsonOrText(text string) any {
 	return text
 }
 
+// apply handles one line of the report. It returns an error if the line is invalid and was ignored.
 func (r *report) apply(line string) error {
 	word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 	rest = strings.TrimSpace(rest)
@@ -130,7 +138,7 @@ func (r *report) apply(line string) error {
 	return nil
 }
 
-// applyCost rounds a fraction up.
+// applyCost parses text as a number, and sets it as the job's actual cost. A fraction is rounded up.
 func (r *report) applyCost(text string) error {
 	if cost, err := parse.Int(text); err == nil {
 		return r.message.SetCost(cost)
@@ -141,7 +149,9 @@ func (r *report) applyCost(text string) error {
 	return fmt.Errorf("write a number from 0 to %d", api.MaxCost)
 }
 
-// applySnooze takes the longest run of words that is a duration. The scope and a reason may follow.
+// applySnooze parses the words that follow "snooze", and makes the job end with that snooze. The delay is the longest
+// prefix of words that is a valid duration. A scope and a reason may follow it. If there is no valid delay, the attempt
+// fails with an error that quotes line.
 func (r *report) applySnooze(line string, words []string) {
 	for n := min(len(words), maxDurationWords); n > 0; n-- {
 		delay, err := parse.Duration(strings.Join(words[:n], " "))
@@ -164,7 +174,8 @@ func (r *report) applySnooze(line string, words []string) {
 	}
 }
 
-// namesQueue reports whether the words after a delay are "queue" or "queue: REASON". A reason such as "queue is full" must not stop all tenants.
+// namesQueue reports whether the words after a snooze's delay select the whole queue: either "queue" alone, or "queue:"
+// followed by a reason. A reason such as "queue is full" does not match, because it must not pause all tenants.
 func namesQueue(words []string) bool {
 	return len(words) == 1 && words[0] == api.ScopeQueue || len(words) > 0 && words[0] == api.ScopeQueue+":"
 }
@@ -176,9 +187,10 @@ func reasonOr(reason string, exit error) error {
 	return errors.New(reason)
 }
 
-// close reads the rest, and returns the job's result given how its command exited.
+// close finishes reading the report, and returns the job's result. That is the snooze or rejection that the command
+// reported, or else exit, the error from running the command.
 func (r *report) close(exit error) error {
-	_, _ = r.pipe.WriteString("\n" + endOfReport + "\n") // fails only if the reader has ended already
+	_, _ = r.pipe.WriteString("\n" + endOfReport + "\n") // fails only if the reader has already stopped
 	_ = r.pipe.Close()
 	<-r.done
 	if r.outcome != nil {

@@ -15,28 +15,28 @@ import (
 // ErrCommand is returned by New when the command cannot be found or may not be executed.
 var ErrCommand = errors.New("worker: the command cannot be run")
 
-// Runner runs a command for each message. Make it with New; its Handle is the handler for client.Work.
+// Runner runs a command for each job. Create it with [New], and pass its Handle method to client.Work.
 type Runner struct {
 	path           string
 	command        []string
 	stdout, stderr io.Writer
 	killed         context.Context
-	grace          time.Duration // between SIGTERM and SIGKILL
+	grace          time.Duration // the time between SIGTERM and SIGKILL
 
 	mu      sync.Mutex
 	summary Summary
 }
 
-// Summary counts the messages of a run by how their commands ended.
+// Summary counts the jobs that a [Runner] has handled, by how their commands ended.
 type Summary struct {
 	Acked   int // exited with 0
 	Nacked  int // failed
-	Lost    int // were told to end, because their messages were revoked
-	Killed  int // were killed, and their messages given back
+	Lost    int // were terminated because their jobs were revoked
+	Killed  int // were killed, and their jobs returned to the queue
 	Snoozed int // asked to run again later
 }
 
-// String is the one line that ends a run.
+// String formats the counts as the line that "fairlead work" prints when it exits.
 func (s Summary) String() string {
 	all, noun := s.Acked+s.Nacked+s.Lost+s.Killed+s.Snoozed, "jobs"
 	if all == 1 {
@@ -49,8 +49,9 @@ func (s Summary) String() string {
 	return line
 }
 
-// New returns a runner of command, a name and its arguments. All runs write to stdout and stderr, which have to take writes of
-// several goroutines. When killed ends, the commands are killed, and their messages are given back.
+// New returns a Runner for command, which is a program's name followed by its arguments. All commands write to stdout
+// and stderr, so both must be safe for concurrent use. When the context killed ends, running commands are killed, and
+// their jobs return to the queue.
 func New(killed context.Context, command []string, stdout, stderr io.Writer) (*Runner, error) {
 	path, err := exec.LookPath(command[0])
 	if err != nil {
@@ -59,7 +60,8 @@ func New(killed context.Context, command []string, stdout, stderr io.Writer) (*R
 	return &Runner{path: path, command: command, stdout: stdout, stderr: stderr, killed: killed, grace: termGrace}, nil
 }
 
-// Handle runs the command for m.
+// Handle runs the command for job m, counts the outcome in the summary, and returns the job's result. A nil result
+// acknowledges the job.
 func (r *Runner) Handle(ctx context.Context, m *client.Message) error {
 	report, err := openReport(m, r.stderr)
 	if err != nil {
@@ -85,7 +87,7 @@ func (r *Runner) Handle(ctx context.Context, m *client.Message) error {
 	return err
 }
 
-// Summary returns the counts so far.
+// Summary returns the counts of the jobs handled so far.
 func (r *Runner) Summary() Summary {
 	r.mu.Lock()
 	defer r.mu.Unlock()
