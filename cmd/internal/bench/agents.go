@@ -12,12 +12,12 @@ import (
 	"github.com/fairlead/fairlead/client"
 )
 
-// name is that of the first queue, and of the capsule that reads the queues.
-const name = "default"
+// defaultName is the name of the first benchmark queue, and of the capsule that serves all the queues.
+const defaultName = "default"
 
 const (
-	// file is the configuration of an agent.
-	file = `
+	// configTemplate is the format string for an agent's configuration file.
+	configTemplate = `
 nats: {url: %q, prefix: %s}
 log: {level: error, format: text}
 listen: {socket: %[3]s/agent.sock, admin_socket: %[3]s/admin.sock, probes_http: %[4]q, dashboard_http: ""}
@@ -25,41 +25,41 @@ coordination: {bucket: %[2]s, lead: %[5]t}
 queues: [%[6]s]
 capsules: [{name: default, queues: [%[7]s], concurrency: 1024}]
 `
-	// queueEntry is one of the queues in file.
-	queueEntry = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
+	// queueTemplate is the format string for one queue in configTemplate.
+	queueTemplate = "{name: %s, priority_levels: 3, fair_share: %s, storage: {replicas: %d}, %s}"
 )
 
-// agentSetup holds what an agent's configuration needs besides the case.
+// agentSetup holds the settings of one benchmark agent that do not come from the Case.
 type agentSetup struct {
-	url, prefix string // of NATS, and of the streams there
-	dir         string // for the configuration and the sockets
-	probes      string // the address of /readyz; "" is none
+	url, prefix string // the NATS URL, and the prefix of the stream names
+	dir         string // the folder for the configuration and the sockets
+	probes      string // the address that serves /readyz; "" disables it
 	lead        bool
 }
 
-// writeConfig writes the configuration of an agent of c, and returns its path.
+// writeConfig writes a configuration file for an agent of case c into a.dir, and returns the file's path.
 func (c Case) writeConfig(a agentSetup) (string, error) {
 	settings := c.settings
 	if c.history {
 		settings = "history: 24h, " + settings
 	}
-	names := []string{name}
+	names := []string{defaultName}
 	for i := 1; i < c.queues; i++ {
 		names = append(names, fmt.Sprint("queue-", i))
 	}
 	var queues []string
 	for _, queue := range names {
-		queues = append(queues, fmt.Sprintf(queueEntry, queue, cmp.Or(c.share, "true"), c.replicas, settings))
+		queues = append(queues, fmt.Sprintf(queueTemplate, queue, cmp.Or(c.share, "true"), c.replicas, settings))
 	}
 	path := filepath.Join(a.dir, "fairlead.yaml")
-	text := fmt.Appendf(nil, file, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "))
+	text := fmt.Appendf(nil, configTemplate, a.url, a.prefix, a.dir, a.probes, a.lead, strings.Join(queues, ", "), strings.Join(names, ", "))
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		return "", fmt.Errorf("bench: %w", err)
 	}
 	return path, nil
 }
 
-// startAgent starts an agent of c, and does not wait for it.
+// startAgent starts an agent process for case c. It does not wait for the agent to become ready.
 func (b *bench) startAgent(c Case, a agentSetup) (stop func(), err error) {
 	path, err := c.writeConfig(a)
 	if err != nil {
@@ -71,14 +71,15 @@ func (b *bench) startAgent(c Case, a agentSetup) (stop func(), err error) {
 	return b.Start("run", "--config", path)
 }
 
-// withSetups calls body with a setup for each agent of c, of which the first one leads. It then removes their folders and streams.
+// withSetups calls body with one agentSetup for each agent of case c. Only the first agent may lead queues. Afterwards,
+// it deletes the agents' folders and streams.
 func (b *bench) withSetups(ctx context.Context, c Case, body func([]agentSetup) error) (err error) {
 	s, err := b.serversFor(ctx, c)
 	if err != nil {
 		return err
 	}
 	prefix := newPrefix()
-	defer func() { err = errors.Join(err, s.remove(prefix)) }()
+	defer func() { err = errors.Join(err, s.deleteStreams(prefix)) }()
 	setups := make([]agentSetup, c.agents)
 	for i := range setups {
 		dir, err := os.MkdirTemp(b.Dir, "")
@@ -91,7 +92,8 @@ func (b *bench) withSetups(ctx context.Context, c Case, body func([]agentSetup) 
 	return body(setups)
 }
 
-// withAgents calls measure with a client of each agent of c. They share an empty queue, which the first one leads.
+// withAgents starts the agents of case c, calls measure with a client for each, and then stops them. The agents share
+// an empty queue, and the first agent is its leader.
 func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*client.Client) error) error {
 	return b.withSetups(ctx, c, func(setups []agentSetup) error {
 		var apps []*client.Client
@@ -103,7 +105,7 @@ func (b *bench) withAgents(ctx context.Context, c Case, measure func(apps []*cli
 			defer stop()
 			app := client.New(filepath.Join(a.dir, "agent.sock"))
 			defer app.Close()
-			starting, cancel := context.WithTimeout(ctx, patience)
+			starting, cancel := context.WithTimeout(ctx, stallTimeout)
 			defer cancel()
 			if err := app.WaitReady(starting); err != nil {
 				return err

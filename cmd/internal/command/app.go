@@ -15,33 +15,35 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// app is one run of the command line, with all that it reads and writes, so that tests can stand in for it.
+// app is one invocation of the command line. It holds the standard streams, the environment, signals and the clock, so
+// that tests can replace them.
 type app struct {
-	in     io.Reader
-	out    io.Writer
-	errs   io.Writer
-	lookup func(name string) (string, bool) // the environment
+	stdin  io.Reader
+	stdout io.Writer
+	stderr io.Writer
+	lookup func(name string) (string, bool) // reads an environment variable
 
-	// subscribe returns the signals that ask a command to end (and SIGHUP), and what ends the subscription.
+	// subscribe returns a channel of stop signals and SIGHUP, and a function that unsubscribes from them.
 	subscribe func() (<-chan os.Signal, func())
-	// now dates signals, to tell a second request from an echo.
+	// now returns the current time. It is used to tell a second stop request from a duplicate of the first.
 	now func() time.Time
 
-	agents agents
+	agents agentFuncs
 
-	started bool // a command's own code was reached: its errors are no usage errors
+	// started is set once cobra has accepted the arguments and called a command. Until then, errors are usage errors.
+	started bool
 }
 
-// agents are the functions of package agent that commands call. Tests replace them.
-type agents struct {
+// agentFuncs holds the functions of package agent that commands call, so that tests can replace them.
+type agentFuncs struct {
 	new   func(*config.Config, agent.Options) instance
 	setup func(ctx context.Context, cfg *config.Config, log hclog.Logger, recreate []string) error
 	check func(context.Context, *config.Config) (problems, warnings []string, err error)
 }
 
-var realAgents = agents{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Recreate, check: agent.Check}
+var realAgentFuncs = agentFuncs{new: func(cfg *config.Config, o agent.Options) instance { return agent.New(cfg, o) }, setup: agent.Recreate, check: agent.Check}
 
-// instance is an agent.Agent.
+// instance is the part of *agent.Agent that commands use. Tests substitute a fake.
 type instance interface {
 	Start(ctx context.Context) error
 	Drain(ctx context.Context) error
@@ -55,27 +57,28 @@ type instance interface {
 }
 
 func newApp() *app {
-	return &app{in: os.Stdin, out: os.Stdout, errs: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, now: time.Now, agents: realAgents}
+	return &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, lookup: os.LookupEnv, subscribe: subscribe, now: time.Now, agents: realAgentFuncs}
 }
 
-// Main runs the command line of this process and exits with its code.
+// Main runs the command in os.Args, and exits the process with that command's exit code.
 func Main() { os.Exit(newApp().run(context.Background(), os.Args[1:])) }
 
-// run runs the command in args and returns its exit code.
+// run runs the command in args, prints its error if it fails, and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
-	root := a.root()
-	root.SetArgs(append([]string{}, args...)) // never nil: cobra would read os.Args
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.errs)
+	root := a.rootCommand()
+	root.SetArgs(append([]string{}, args...)) // must not be nil, or cobra would read os.Args
+	root.SetIn(a.stdin)
+	root.SetOut(a.stdout)
+	root.SetErr(a.stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err != nil && !a.started && !errors.As(err, new(*exitError)) {
 		err = usageError(err)
 	}
-	return a.report(command, err)
+	return a.reportError(command, err)
 }
 
-func (a *app) root() *cobra.Command {
+// rootCommand builds the "fairlead" command with all its subcommands.
+func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "fairlead",
 		Short: "A job queue for multi-tenant services",
@@ -108,15 +111,16 @@ Workers take jobs from a capsule, which is a named list of queues.`,
 	acceptTenantFlag(root)
 	acceptBooleanWords(root)
 	groupCommands(root)
-	a.noteStart(root.Commands())
+	a.wrapCommands(root.Commands())
 	return root
 }
 
-// noteStart makes commands, and those under them, note that their own code was reached. A command that only has others under
-// it says which.
-func (a *app) noteStart(commands []*cobra.Command) {
+// wrapCommands recursively wraps each command so that it sets a.started when it runs, and so that argument errors show
+// its usage. A command that only groups subcommands is made to return a usage error, which lists them if none was
+// given.
+func (a *app) wrapCommands(commands []*cobra.Command) {
 	for _, command := range commands {
-		a.noteStart(command.Commands())
+		a.wrapCommands(command.Commands())
 		body := command.RunE
 		if body == nil {
 			command.Args = cobra.ArbitraryArgs
@@ -124,11 +128,11 @@ func (a *app) noteStart(commands []*cobra.Command) {
 				if len(args) > 0 {
 					return usagef("%s has no subcommand %s", command.CommandPath(), quote(args[0]))
 				}
-				return usagef("%s needs a subcommand: choose one of %s", command.CommandPath(), subcommands(command))
+				return usagef("%s needs a subcommand: choose one of %s", command.CommandPath(), subcommandNames(command))
 			}
 			continue
 		}
-		command.Args = sayWhat(command.Args)
+		command.Args = withUsageHint(command.Args)
 		command.RunE = func(command *cobra.Command, args []string) error {
 			a.started = true
 			return body(command, args)
@@ -136,8 +140,8 @@ func (a *app) noteStart(commands []*cobra.Command) {
 	}
 }
 
-// subcommands lists the commands under a command.
-func subcommands(command *cobra.Command) string {
+// subcommandNames returns the names of command's subcommands, separated by commas.
+func subcommandNames(command *cobra.Command) string {
 	var names []string
 	for _, c := range command.Commands() {
 		names = append(names, c.Name())
@@ -145,7 +149,7 @@ func subcommands(command *cobra.Command) string {
 	return strings.Join(names, ", ")
 }
 
-// helpCommand is cobra's help command, with an example and an error for unknown topics.
+// helpCommand returns a replacement for cobra's help command. It adds an example, and fails for an unknown topic.
 func helpCommand(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [COMMAND]",
@@ -159,7 +163,7 @@ func helpCommand(root *cobra.Command) *cobra.Command {
 			if err != nil {
 				return usageError(err)
 			}
-			command.InitDefaultHelpFlag() // as --help does
+			command.InitDefaultHelpFlag() // list --help among the flags, as "COMMAND --help" does
 			return command.Help()
 		},
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/bench"
 )
 
-// addBenchSelection adds the flags that say what to measure. The function returned reads them.
-func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.Case, error) {
+// addBenchSelection adds the flags that select benchmark cases. Call the returned function after parsing to get those
+// cases. Its argument, externalServer, is true if the user supplied a NATS server with --nats.
+func addBenchSelection(command *cobra.Command) func(externalServer bool) ([]bench.Case, error) {
 	const maxPull = 1000
 	flags := command.Flags()
 	var shape bench.Shape
@@ -24,7 +25,7 @@ func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.C
 	addNumbersFlag(command, &shape.Connections, "connections", []int{1, 4}, "in the one-tenant, 10-tenants and 1000-tenants profiles, how many connections pull at once")
 	addNumbersFlag(command, &shape.Waiting, "waiting", []int{1000, 100_000}, "in the latency profile, how many jobs are waiting in the queue during a pull")
 	addNumbersFlag(command, &shape.Agents, "agents", []int{1, 2, 4, 8}, "in the many-agents profile, how many agents serve the queue")
-	return func(givenServer bool) ([]bench.Case, error) {
+	return func(externalServer bool) ([]bench.Case, error) {
 		names, err := regexp.Compile(*run)
 		if err != nil {
 			return nil, usagef("--run: %w", err)
@@ -39,14 +40,15 @@ func addBenchSelection(command *cobra.Command) func(givenServer bool) ([]bench.C
 				return nil, usagef("%w", err)
 			}
 		}
-		if cases = bench.Filter(cases, names, givenServer); len(cases) == 0 {
+		if cases = bench.Filter(cases, names, externalServer); len(cases) == 0 {
 			return nil, usagef("--run matches no benchmark case; --help lists the cases")
 		}
 		return cases, nil
 	}
 }
 
-// impliedProfiles returns the profiles whose parameters were given.
+// impliedProfiles returns the benchmark profiles that the user selected implicitly, by setting one of their flags, such
+// as --flood.
 func impliedProfiles(command *cobra.Command) []string {
 	var profiles []string
 	if slices.ContainsFunc([]string{"pull", "connections"}, command.Flags().Changed) {

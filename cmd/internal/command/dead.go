@@ -49,7 +49,7 @@ func (a *app) deadListCommand() *cobra.Command {
 	limit := addNumberFlag(command, "max", 100, math.MaxInt, "page size, up to 1000")
 	after := command.Flags().String("after", "", "show the next page; pass the cursor that was printed with the previous page")
 	filter := addDeadFilter(command)
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadList, error) {
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadList, error) {
 		q := filter()
 		q.Max, q.After = *limit, *after
 		list, err := c.DeadPage(ctx, args[0], q)
@@ -58,14 +58,15 @@ func (a *app) deadListCommand() *cobra.Command {
 	return command
 }
 
-// printDead prints a page. Only for the first of an unfiltered list is it known how many follow.
+// printDead prints one page of dead letters as a table. first must be true only for the first page of an unfiltered
+// list, because the number of remaining dead letters is known only then.
 func printDead(w io.Writer, list *api.DeadList, first bool) {
 	t := newLockTable(w, list.Dead, func(d *api.DeadLetter) string { return d.Kind }, func(d *api.DeadLetter) string { return d.Lock },
 		"SEQ", "LEVEL", "TENANT", "ID", "KIND", "LOCK", "REASON", "ATTEMPTS", "DIED", "SIZE", "LAST ERROR")
 	for i := range list.Dead {
 		d := &list.Dead[i]
 		t.row(d.Seq, d.Priority, keyName(d.Key), cmp.Or(d.ID, "-"), cmp.Or(d.Kind, "-"), cmp.Or(d.Lock, "-"), d.Reason, d.Attempts,
-			seconds(time.Since(d.DiedAt).Seconds())+" ago", sizeOf(uint64(d.Size)), shorten(summaryLine(d.LastError), 60))
+			formatSeconds(time.Since(d.DiedAt).Seconds())+" ago", formatSize(uint64(d.Size)), truncate(firstLine(d.LastError), 60))
 	}
 	t.flush()
 	if more := list.Total - uint64(len(list.Dead)); first && more > 0 {
@@ -89,8 +90,8 @@ byte.`,
 	}
 	only := command.Flags().Bool("data", false, "print only the payload")
 	filter := addDeadFilter(command)
-	ask(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadLetter, error) {
-		seq, err := oneDeadLetter(ctx, c, args, filter())
+	setQuery(a, command, a.addAdminFlag(command), func(ctx context.Context, c *client.Client, args []string) (*api.DeadLetter, error) {
+		seq, err := resolveDeadLetter(ctx, c, args, filter())
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +124,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	line("enqueued at", d.EnqueuedAt.Format(time.RFC3339Nano))
 	line("died at", d.DiedAt.Format(time.RFC3339Nano))
 	for _, v := range []struct{ name, value string }{
-		{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"lock", lockOf(d.Lock, d.LockLimit)}, {"content type", d.ContentType},
+		{"agent", d.Agent}, {"id", d.ID}, {"kind", d.Kind}, {"lock", formatLock(d.Lock, d.LockLimit)}, {"content type", d.ContentType},
 	} {
 		if v.value != "" {
 			line(v.name, v.value)
@@ -135,7 +136,7 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
 		line("header", name+": "+d.Headers[name])
 	}
-	line("size", sizeOf(uint64(d.Size)))
+	line("size", formatSize(uint64(d.Size)))
 	if d.Data != nil {
 		fmt.Fprintf(w, "\n%s\n", printableText(*d.Data))
 	} else {
@@ -143,13 +144,14 @@ func printDeadLetter(w io.Writer, d *api.DeadLetter) {
 	}
 }
 
-// printLines prints a name in a column of that width, and beside it a value whose further lines are indented under its first.
+// printLines prints name, padded to width, followed by value. If value has several lines, they are aligned under its
+// first line.
 func printLines(w io.Writer, width int, name, value string) {
 	indent := "\n" + strings.Repeat(" ", width+1)
 	fmt.Fprintf(w, "%-*s %s\n", width, name, strings.ReplaceAll(printableText(strings.TrimRight(value, "\n")), "\n", indent))
 }
 
-// printableText is printable for text of several lines.
+// printableText escapes the control characters in s, but keeps its line breaks and expands its tabs to spaces.
 func printableText(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, l := range lines {
@@ -158,8 +160,9 @@ func printableText(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// retryPage is how many dead letters one call of retry --all puts back.
-const retryPage = 500
+// retryPageSize is the maximum number of dead letters that "dead retry" retries in one request when it selects them by
+// filter or with --all.
+const retryPageSize = 500
 
 func (a *app) deadRetryCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -187,13 +190,13 @@ prints the reason and exits with 1.`,
 	all := command.Flags().Bool("all", false, "retry all dead letters of the queue, or all that match the filters")
 	filter := addDeadFilter(command)
 	priority := command.Flags().String("priority", "", "the priority level's name or number; 0 is the highest")
-	command.RunE = a.addAdminFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addAdminFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		q := filter()
 		selected := *all || q != api.DeadQuery{}
 		if selected == (len(args) > 1) || command.Flags().Changed("id") && q.ID == "" {
 			return usagef("select dead letters either by SEQ, or with --all, --id, --key, --kind, --reason, --error, --group, --since or --until")
 		}
-		seqs, err := sequences(args[1:])
+		seqs, err := parseSequences(args[1:])
 		if err != nil {
 			return err
 		}
@@ -211,8 +214,8 @@ prints the reason and exits with 1.`,
 	return command
 }
 
-// sequences reads numbers of dead letters.
-func sequences(args []string) ([]uint64, error) {
+// parseSequences parses args as the sequence numbers of dead letters. It returns a usage error for an invalid number.
+func parseSequences(args []string) ([]uint64, error) {
 	var seqs []uint64
 	for _, arg := range args {
 		n, err := parse.Sequence(arg)
@@ -224,24 +227,25 @@ func sequences(args []string) ([]uint64, error) {
 	return seqs, nil
 }
 
-// retriedSummary is the output of dead retry.
+// retriedSummary is the JSON output of "fairlead dead retry".
 type retriedSummary struct {
 	Retried int `json:"retried"`
 	Failed  int `json:"failed"`
 }
 
-// retryDead puts dead letters back, page by page, and reports those that stay.
+// retryDead retries the dead letters that r selects, one page at a time, and prints the totals. It reports each failed
+// retry on stderr, and stops early if the queue is full.
 func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r api.DeadRetry) error {
 	total := int64(len(r.Seqs))
 	if total == 0 {
-		r.Max, total = retryPage, -1
+		r.Max, total = retryPageSize, -1
 	}
 	if r.All && r.Query() == (api.DeadQuery{}) {
 		if list, err := c.Dead(ctx, queue, 1); err == nil {
 			total = int64(list.Total)
 		}
 	}
-	bar := a.progress(total, "putting back")
+	bar := a.newProgressBar(total, "putting back")
 	defer func() { _ = bar.Finish() }()
 	var sum retriedSummary
 	for {
@@ -249,7 +253,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 		if err != nil {
 			_ = bar.Clear()
 			if sum.Retried > 0 {
-				_ = writeLine(a.out, sum)
+				_ = writeJSONLine(a.stdout, sum)
 			}
 			return err
 		}
@@ -258,7 +262,7 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 		full := false
 		for _, f := range done.Failed {
 			_ = bar.Clear()
-			a.complainf("%d: %s", f.Seq, printable(f.Error.Error()))
+			a.warnf("%d: %s", f.Seq, printable(f.Error.Error()))
 			full = full || f.Error.Code == api.CodeQueueFull && f.Error.Reason != "max_messages_per_key"
 		}
 		_ = bar.Add(done.Retried + len(done.Failed))
@@ -266,19 +270,19 @@ func (a *app) retryDead(ctx context.Context, c *client.Client, queue string, r a
 			break
 		}
 		if full {
-			a.complainf("the remaining dead letters were not retried: run the command again when the queue has room")
+			a.warnf("the remaining dead letters were not retried: run the command again when the queue has room")
 			break
 		}
 	}
 	_ = bar.Clear()
-	if err := writeLine(a.out, sum); err != nil {
+	if err := writeJSONLine(a.stdout, sum); err != nil {
 		return err
 	}
 	if sum.Failed > 0 {
 		return errReported
 	}
 	if sum.Retried == 0 && r.Query() != (api.DeadQuery{}) {
-		a.complainf("no dead letter matches; fairlead dead summary %s lists the existing ones", printable(queue))
+		a.warnf("no dead letter matches; fairlead dead summary %s lists the existing ones", printable(queue))
 	}
 	return nil
 }

@@ -44,53 +44,56 @@ worker time.`,
 				return usagef("--pull and --messages need --weights")
 			}
 			if *byTime {
-				return a.demo(command.Context(), demoTime)
+				return a.runDemo(command.Context(), demoTime)
 			}
-			return a.demo(command.Context(), demo.Tour)
+			return a.runDemo(command.Context(), demo.Tour)
 		}
 		ratio, err := demo.ParseRatio(*weights)
 		if err != nil {
 			return usageError(err)
 		}
-		return a.demo(command.Context(), func(ctx context.Context, s *demo.Stage) error {
+		return a.runDemo(command.Context(), func(ctx context.Context, s *demo.Stage) error {
 			return demo.Weights(ctx, s, ratio, *pull, *messages)
 		})
 	}
 	return command
 }
 
-// timedQueue names the demo's queue that shares by time, and its capsule.
+// timedQueue is the name of the demo queue that shares worker time equally between tenants. Its capsule has the same
+// name.
 const timedQueue = "timed"
 
+// demoTime runs the --time demo, which compares the default queue of byTurns with timedQueue.
 func demoTime(ctx context.Context, byTurns *demo.Stage) error {
 	byTime := *byTurns
 	byTime.Queue, byTime.Capsule = timedQueue, timedQueue
 	return demo.Time(ctx, byTurns, &byTime)
 }
 
-// demo runs show on an agent of its own.
-func (a *app) demo(ctx context.Context, show func(context.Context, *demo.Stage) error) error {
-	return a.withTemporary(ctx, func(ctx context.Context, dir string) error {
+// runDemo starts a temporary agent in this process, and calls show with a stage that is connected to that agent.
+func (a *app) runDemo(ctx context.Context, show func(context.Context, *demo.Stage) error) error {
+	return a.withTempDir(ctx, func(ctx context.Context, dir string) error {
 		cfg := config.Dev(dir)
 		queue, capsule := cfg.Queues[0], cfg.Capsules[0]
 		queue.Name, queue.FairShare.By = timedQueue, config.ShareByTime
 		capsule.Name, capsule.Queues = timedQueue, []string{timedQueue}
 		cfg.Queues, cfg.Capsules = append(cfg.Queues, queue), append(cfg.Capsules, capsule)
-		stop, err := a.host(ctx, cfg)
+		stop, err := a.startInProcessAgent(ctx, cfg)
 		if err != nil {
 			return err
 		}
 		defer stop()
 		c := client.New(cfg.Listen.Socket)
 		defer c.Close()
-		return show(ctx, &demo.Stage{Client: c, Queue: "default", Capsule: "default", Out: a.out, Colour: a.colour(a.out)})
+		return show(ctx, &demo.Stage{Client: c, Queue: "default", Capsule: "default", Out: a.stdout, Colour: a.useColour(a.stdout)})
 	})
 }
 
-// withTemporary runs a command that has agents of its own in a temporary folder. A signal ends its context, so that the agents are
-// stopped and the folder removed. That nobody reads the output any more is an error of the write, and no signal.
-func (a *app) withTemporary(ctx context.Context, body func(ctx context.Context, dir string) error) error {
-	dir, remove, err := a.trialFolder()
+// withTempDir creates a temporary folder, calls body with it, and removes it afterwards. A stop signal cancels body's
+// context, so that body can stop its agents before the folder is removed. SIGPIPE is ignored for the same reason: a
+// closed stdout causes a write error and does not kill the process.
+func (a *app) withTempDir(ctx context.Context, body func(ctx context.Context, dir string) error) error {
+	dir, remove, err := a.makeTempDir()
 	if err != nil {
 		return err
 	}
@@ -100,13 +103,14 @@ func (a *app) withTemporary(ctx context.Context, body func(ctx context.Context, 
 	defer stop()
 	err = body(ctx, dir)
 	if cause := context.Cause(ctx); err != nil && cause != nil {
-		return cause // what failed did so because of it
+		return cause // the cancellation caused the error, so report its cause
 	}
 	return err
 }
 
-// host starts an agent in this process. It logs only errors.
-func (a *app) host(ctx context.Context, cfg *config.Config) (stop func(), err error) {
+// startInProcessAgent starts an agent in this process, and returns a function that stops it. The agent logs only
+// errors.
+func (a *app) startInProcessAgent(ctx context.Context, cfg *config.Config) (stop func(), err error) {
 	log := a.logger(config.Log{Level: "error", Format: "text"})
 	running := a.agents.new(cfg, agent.Options{Logger: log, Version: thisBuild().Version})
 	if err := running.Start(ctx); err != nil {

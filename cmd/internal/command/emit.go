@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// eventFlags are the flags of publish that emit has too.
+// eventFlags lists the flags that "emit" shares with "publish".
 var eventFlags = []string{"key", "id", "weight", "cost", "lock", "lock-limit", "content-type", "header"}
 
 func (a *app) emitCommand() *cobra.Command {
@@ -35,7 +35,7 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 		}
 	})
 	command.Flag("id").Usage = "the event's id; if the tenant emits the same id on the same topic within two minutes, the duplicate is dropped"
-	command.RunE = a.addSocketFlag(command).talk(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = a.addSocketFlag(command).withClient(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := config.CheckTopic(args[0]); err != nil {
 			return usagef("%w (got %s)", err, quote(args[0]))
 		}
@@ -47,16 +47,16 @@ queue that subscribes to TOPIC gets the event as a job. The job's "kind" field i
 		if err != nil {
 			return err
 		}
-		return writeLine(a.out, emitted)
+		return writeJSONLine(a.stdout, emitted)
 	})
 	return command
 }
 
-// subscriptionLine describes a queue's subscription and its lag.
+// subscriptionLine formats the topics that a queue subscribes to, and how far the queue lags behind their events.
 func subscriptionLine(s *api.Subscription) string {
 	line := strings.Join(s.Topics, ", ") + "; no lag"
 	if s.Lag > 0 {
-		line = fmt.Sprintf("%s; lag %s, the oldest from %s ago", strings.Join(s.Topics, ", "), count(int(s.Lag), "event"), seconds(s.LagSeconds))
+		line = fmt.Sprintf("%s; lag %s, the oldest from %s ago", strings.Join(s.Topics, ", "), countOf(int(s.Lag), "event"), formatSeconds(s.LagSeconds))
 	}
 	if s.AgedOut > 0 {
 		line += fmt.Sprintf("; %d aged out", s.AgedOut)

@@ -35,13 +35,14 @@ overwritten.`,
 		if err := createFile(*path, starterConfig); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(a.out, "wrote %s; try it with: %s run --dev --config %s\n", *path, selfName(), shellQuote(*path))
+		_, err := fmt.Fprintf(a.stdout, "wrote %s; try it with: %s run --dev --config %s\n", *path, selfCommand(), shellQuote(*path))
 		return err
 	}
 	return command
 }
 
-// createFile writes a new file whole, or leaves none.
+// createFile creates a file that contains text. It fails if the file exists, and removes the file again if the write
+// fails.
 func createFile(path, text string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {

@@ -65,12 +65,12 @@ NATS.`,
 			list = append(rights.Following(list), rights.ForPayloads(n, cfg.Queues)...)
 		}
 		list = rights.InDomain(list, names.Domain(cfg.NATS.Domain))
-		return show(a, format, allowed(list), func(w io.Writer, _ userPermissions) { printPermissions(w, list) })
+		return printResult(a, format, toUserPermissions(list), func(w io.Writer, _ userPermissions) { printPermissions(w, list) })
 	}
 	return command
 }
 
-// printPermissions writes permissions as nats-server's configuration has them.
+// printPermissions writes list as a "permissions" block for nats-server's configuration file.
 func printPermissions(w io.Writer, list []rights.Permission) {
 	widest := 0
 	for _, p := range list {
@@ -89,10 +89,11 @@ func printPermissions(w io.Writer, list []rights.Permission) {
 	fmt.Fprintln(w, "}")
 }
 
-// userPermissions are permissions as a user's JWT has them: by pub or sub, and then by allow.
+// userPermissions holds NATS permissions in the JSON layout of a user JWT: {"pub": {"allow": [...]}, "sub": {"allow":
+// [...]}}.
 type userPermissions map[string]map[string][]string
 
-func allowed(list []rights.Permission) userPermissions {
+func toUserPermissions(list []rights.Permission) userPermissions {
 	all := userPermissions{"pub": {}, "sub": {}}
 	for _, p := range list {
 		direction := all["pub"]

@@ -22,24 +22,26 @@ func (a *app) statusCommand() *cobra.Command {
   fairlead status -o json | jq .broker.connected`,
 		Args: cobra.NoArgs,
 	}
-	ask(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (advisedStatus, error) {
+	setQuery(a, command, a.addSocketFlag(command), func(ctx context.Context, c *client.Client, _ []string) (statusWithAdvice, error) {
 		s, err := c.Status(ctx)
 		if err != nil || !s.Broker.Connected || command.Flag("output").Value.String() == "json" {
-			return advisedStatus{AgentStatus: s}, err
+			return statusWithAdvice{AgentStatus: s}, err
 		}
-		return advisedStatus{s, adviceOfQueues(ctx, c)}, nil
+		return statusWithAdvice{s, fetchQueueAdvice(ctx, c)}, nil
 	}, printStatus)
 	return command
 }
 
-// advisedStatus is an agent's status with its queues' advice, which JSON leaves out.
-type advisedStatus struct {
+// statusWithAdvice is an agent's status together with the advice messages of its queues. Only the text output shows the
+// advice.
+type statusWithAdvice struct {
 	*api.AgentStatus
 	advice []string
 }
 
-// adviceOfQueues returns none if the leaders do not answer at once: the status matters most when they cannot.
-func adviceOfQueues(ctx context.Context, c *client.Client) (advice []string) {
+// fetchQueueAdvice returns the advice messages of the agent's queues. It returns nil if the request fails or takes more
+// than a second, because "fairlead status" is needed most when the queues' leaders cannot answer.
+func fetchQueueAdvice(ctx context.Context, c *client.Client) (advice []string) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	list, err := c.Queues(ctx)
@@ -54,11 +56,11 @@ func adviceOfQueues(ctx context.Context, c *client.Client) (advice []string) {
 	return advice
 }
 
-func printStatus(w io.Writer, s advisedStatus) {
-	t := newTable(w, "agent", fmt.Sprintf("%s, %s, up %s, version %s, pid %d", s.Agent, s.State, seconds(s.UptimeSeconds), s.Version, s.PID))
+func printStatus(w io.Writer, s statusWithAdvice) {
+	t := newTable(w, "agent", fmt.Sprintf("%s, %s, up %s, version %s, pid %d", s.Agent, s.State, formatSeconds(s.UptimeSeconds), s.Version, s.PID))
 	t.row("broker", brokerLine(&s.Broker))
 	for _, d := range s.Durability {
-		t.row("store", count(len(d.Queues), "queue")+" ("+someOf(d.Queues)+"): "+d.Says)
+		t.row("store", countOf(len(d.Queues), "queue")+" ("+joinFirstFew(d.Queues)+"): "+d.Says)
 	}
 	for i := range s.Subscriptions {
 		t.row("events", s.Subscriptions[i].Queue+": "+subscriptionLine(&s.Subscriptions[i]))
@@ -77,7 +79,7 @@ func printStatus(w io.Writer, s advisedStatus) {
 		t.row(c.Name, c.Concurrency, c.InFlight, c.Credit, c.Delivered, c.Takes, c.EmptyTakes, capsuleQueues(c.Queues))
 	}
 	t.flush()
-	printReasons(w, s.Capsules)
+	printIdleReasons(w, s.Capsules)
 	printLeaders(w, s.Capsules)
 	if len(s.Peers) == 0 {
 		return
@@ -91,8 +93,8 @@ func printStatus(w io.Writer, s advisedStatus) {
 	t.flush()
 }
 
-// someOf lists the first few names.
-func someOf(names []string) string {
+// joinFirstFew joins the first five names with commas, and adds an ellipsis if there are more.
+func joinFirstFew(names []string) string {
 	const most = 5
 	if len(names) > most {
 		return strings.Join(names[:most], ", ") + ", …"
@@ -100,6 +102,7 @@ func someOf(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// brokerLine formats the state of the agent's NATS connection as one line.
 func brokerLine(b *api.BrokerStatus) string {
 	var s strings.Builder
 	if b.Connected {
@@ -125,7 +128,8 @@ func brokerLine(b *api.BrokerStatus) string {
 	return s.String()
 }
 
-// capsuleQueues lists queues in their order, each with its state if that is not normal.
+// capsuleQueues formats a capsule's queues in the order in which they are served, such as "high > low (paused)". Any
+// unusual state follows the queue's name in parentheses.
 func capsuleQueues(queues []api.CapsuleQueue) string {
 	names := make([]string, len(queues))
 	for i, q := range queues {
@@ -134,7 +138,7 @@ func capsuleQueues(queues []api.CapsuleQueue) string {
 			notes = append(notes, "paused")
 		}
 		if q.PausedKeys > 0 {
-			notes = append(notes, count(q.PausedKeys, "tenant")+" paused")
+			notes = append(notes, countOf(q.PausedKeys, "tenant")+" paused")
 		}
 		if q.BacksOff {
 			notes = append(notes, "backs off")
@@ -157,15 +161,16 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-// leaseNote is the capsule's part in a queue with a single active consumer.
+// leaseNote describes a capsule's state in the lease of a queue with a single active consumer. If the capsule holds the
+// lease, it adds the fencing token and the lease's age.
 func leaseNote(q *api.CapsuleQueue) string {
 	if q.Lease != api.LeaseHolder && q.Lease != api.LeaseHandingOver {
 		return strings.ReplaceAll(q.Lease, "_", " ")
 	}
-	return fmt.Sprintf("%s, fence %d, for %s", strings.ReplaceAll(q.Lease, "_", " "), q.Fence, seconds(q.LeaseAgeSeconds))
+	return fmt.Sprintf("%s, fence %d, for %s", strings.ReplaceAll(q.Lease, "_", " "), q.Fence, formatSeconds(q.LeaseAgeSeconds))
 }
 
-// printLeaders says which agent decides for each queue.
+// printLeaders prints a table of the capsules' queues and the agent that leads each one.
 func printLeaders(w io.Writer, capsules []api.CapsuleStatus) {
 	fmt.Fprintln(w)
 	t := newTable(w, "QUEUE", "LED BY")
@@ -181,8 +186,9 @@ func printLeaders(w io.Writer, capsules []api.CapsuleStatus) {
 	t.flush()
 }
 
-// printReasons says, a line each, why capsules do not work on queues.
-func printReasons(w io.Writer, capsules []api.CapsuleStatus) {
+// printIdleReasons prints a table of the queues that a capsule is not serving, with the reason for each. It prints
+// nothing if there are none.
+func printIdleReasons(w io.Writer, capsules []api.CapsuleStatus) {
 	var lines [][]any
 	for _, c := range capsules {
 		for _, q := range c.Queues {

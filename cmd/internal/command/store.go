@@ -80,7 +80,8 @@ of a damaged file. It cannot detect every running server.`,
 	return command
 }
 
-// repairStreams checks everything before it changes anything, so that a refusal leaves the store as it was.
+// repairStreams repairs the damaged files of streams. It first checks that every stream and file can be repaired, so
+// that a refusal leaves the store unchanged.
 func (a *app) repairStreams(streams []store.Stream) error {
 	release, err := store.Reserve(streams)
 	if err != nil {
@@ -100,7 +101,8 @@ func (a *app) repairStreams(streams []store.Stream) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range slices.Compact(damaged) { // read again, because all damaged blocks together may not fit in memory
+	// Read the blocks a second time, because keeping all damaged blocks from the check might not fit in memory.
+	for _, s := range slices.Compact(damaged) {
 		err := visitDamage(s, func() {}, func(d *store.Damage) error {
 			if d.Kind == store.Doubtful {
 				return nil
@@ -112,7 +114,7 @@ func (a *app) repairStreams(streams []store.Stream) error {
 			if kept != "" {
 				kept = "; the original is kept as " + kept
 			}
-			fmt.Fprintf(a.out, "repaired %s%s\n", d.File, kept)
+			fmt.Fprintf(a.stdout, "repaired %s%s\n", d.File, kept)
 			return nil
 		})
 		if err != nil {
@@ -122,7 +124,8 @@ func (a *app) repairStreams(streams []store.Stream) error {
 	return nil
 }
 
-// findStreams returns the streams of a store that have one of some names; all of them if there are no names.
+// findStreams returns the streams in folder that have the given names, or all streams if names is empty. It returns a
+// usage error if a name is not found or the folder has no streams.
 func findStreams(folder string, names []string) ([]store.Stream, error) {
 	streams, err := store.Find(folder)
 	if err != nil {
@@ -139,13 +142,14 @@ func findStreams(folder string, names []string) ([]store.Stream, error) {
 	return slices.DeleteFunc(streams, func(s store.Stream) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
 }
 
-// checkStreams prints the damage of each file, calls found for it, and returns the number of damaged files.
+// checkStreams checks all files of streams, and returns the number of damaged files. It prints each damaged file and
+// passes it to found. An error from found stops the check.
 func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *store.Damage) error) (damaged int, err error) {
 	blocks, checked := 0, 0
 	for _, s := range streams {
 		blocks += len(s.Blocks)
 	}
-	bar := a.progress(int64(blocks), "checking")
+	bar := a.newProgressBar(int64(blocks), "checking")
 	advance := func() {
 		checked++
 		_ = bar.Add(1)
@@ -153,12 +157,12 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 	for i := range streams {
 		s := &streams[i]
 		if s.Encrypted {
-			fmt.Fprintf(a.out, "%s is encrypted, and cannot be checked\n", s.Name)
+			fmt.Fprintf(a.stdout, "%s is encrypted, and cannot be checked\n", s.Name)
 		}
 		err := visitDamage(s, advance, func(d *store.Damage) error {
 			_ = bar.Clear()
 			if d.Kind == store.Doubtful {
-				fmt.Fprintf(a.out, "%s has no messages in %s. That is normal if the server was killed, so it does not count as damage\n", s.Name, d.File)
+				fmt.Fprintf(a.stdout, "%s has no messages in %s. That is normal if the server was killed, so it does not count as damage\n", s.Name, d.File)
 				return nil
 			}
 			damaged++
@@ -170,11 +174,12 @@ func (a *app) checkStreams(streams []store.Stream, found func(*store.Stream, *st
 		}
 	}
 	_ = bar.Finish()
-	fmt.Fprintf(a.out, "%s checked, %d damaged\n", count(checked, "block"), damaged)
+	fmt.Fprintf(a.stdout, "%s checked, %d damaged\n", countOf(checked, "block"), damaged)
 	return damaged, nil
 }
 
-// visitDamage calls visit for each finding in a stream, in the order in which they can be repaired. It calls advance after each block.
+// visitDamage calls visit for each damaged or doubtful file of s, in the order in which the files must be repaired. It
+// calls advance after each block, to report progress.
 func visitDamage(s *store.Stream, advance func(), visit func(*store.Damage) error) error {
 	files, err := s.CheckFiles()
 	for i := 0; i < len(files) && err == nil; i++ {
@@ -199,7 +204,7 @@ func visitDamage(s *store.Stream, advance func(), visit func(*store.Damage) erro
 	return nil
 }
 
-// damageTexts explain the kinds of damage that concern a whole file.
+// damageTexts holds the description of each kind of damage that affects a whole file.
 var damageTexts = map[store.Kind]string{
 	store.UnknownFormat: "the block's format is unknown: a newer nats-server wrote the block, or something has overwritten it",
 	store.Emptied:       "the block is empty",
@@ -209,16 +214,16 @@ var damageTexts = map[store.Kind]string{
 }
 
 func (a *app) printDamage(stream string, d *store.Damage) {
-	fmt.Fprintf(a.out, "%s is damaged in %s\n", stream, d.File)
+	fmt.Fprintf(a.stdout, "%s is damaged in %s\n", stream, d.File)
 	if text, wholeFile := damageTexts[d.Kind]; wholeFile {
 		if d.Messages > 0 {
-			text += "; the server last counted " + count(int(d.Messages), "message") + " in it"
+			text += "; the server last counted " + countOf(int(d.Messages), "message") + " in it"
 		}
-		fmt.Fprintln(a.out, " ", text)
+		fmt.Fprintln(a.stdout, " ", text)
 		return
 	}
 	if len(d.Gaps) == 0 {
-		fmt.Fprintln(a.out, "  the server cannot decompress the block, but all its messages can be recovered")
+		fmt.Fprintln(a.stdout, "  the server cannot decompress the block, but all its messages can be recovered")
 	}
 	place := func(seq uint64, end string) string {
 		if seq == 0 {
@@ -227,6 +232,6 @@ func (a *app) printDamage(stream string, d *store.Damage) {
 		return fmt.Sprint("sequence ", seq)
 	}
 	for _, gap := range d.Gaps {
-		fmt.Fprintf(a.out, "  %d bytes cannot be read between %s and %s\n", gap.Bytes, place(gap.After, "start"), place(gap.Before, "end"))
+		fmt.Fprintf(a.stdout, "  %d bytes cannot be read between %s and %s\n", gap.Bytes, place(gap.After, "start"), place(gap.Before, "end"))
 	}
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// loadConfig reads the file of --config. Warnings go to stderr; what is wrong is in the error, all of it.
+// loadConfig loads the configuration file at path, and prints its warnings to stderr. If the file is invalid, the error
+// lists every problem.
 func (a *app) loadConfig(path string) (*config.Config, error) {
 	if path == "" {
 		return nil, usagef("give a configuration file with --config FILE")
@@ -20,9 +21,10 @@ func (a *app) loadConfig(path string) (*config.Config, error) {
 	return a.loadWith(config.Load, path)
 }
 
-// loader reads a configuration, as config.Load does.
+// loader loads the configuration at path, and returns it with its warnings. It has the signature of config.Load.
 type loader func(path string) (*config.Config, []config.Problem, error)
 
+// loadWith calls load with path, and prints the warnings to stderr. Any error makes the process exit with exitConfig.
 func (a *app) loadWith(load loader, path string) (*config.Config, error) {
 	cfg, warnings, err := load(path)
 	if err != nil {
@@ -32,13 +34,13 @@ func (a *app) loadWith(load loader, path string) (*config.Config, error) {
 		return nil, err
 	}
 	for _, w := range warnings {
-		a.complainf("warning: %s", w)
+		a.warnf("warning: %s", w)
 	}
 	return cfg, nil
 }
 
-// checkSocketPaths refuses a network address in place of a socket. The loader only
-// warns of it, so that an agent that ran with such a file still starts.
+// checkSocketPaths returns an error if a socket setting holds a network address instead of a path. Loading the
+// configuration only warns about this, so that agents that already run with such a file still start.
 func checkSocketPaths(l config.Listen) error {
 	for _, s := range [][2]string{{"listen.socket", l.Socket}, {"listen.admin_socket", l.AdminSocket}} {
 		if parse.IsNetworkAddress(s[1]) {
@@ -48,20 +50,21 @@ func checkSocketPaths(l config.Listen) error {
 	return nil
 }
 
-// tryConnect checks the identity's rights at the server, and reports all that are missing.
-func (a *app) tryConnect(ctx context.Context, cfg *config.Config, timeout time.Duration) error {
+// checkConnection connects to NATS and checks cfg against the server, including the user's permissions. It prints every
+// problem and warning, and returns errReported if there were problems.
+func (a *app) checkConnection(ctx context.Context, cfg *config.Config, timeout time.Duration) error {
 	if cfg.NATS.Embedded != nil {
-		a.complainf("there is nothing to connect to, because the server is embedded in the agent")
+		a.warnf("there is nothing to connect to, because the server is embedded in the agent")
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	problems, warnings, err := a.agents.check(ctx, cfg)
 	for _, w := range warnings {
-		a.complainf("warning: %s", w)
+		a.warnf("warning: %s", w)
 	}
 	for _, p := range problems {
-		a.complainf("%s", p)
+		a.warnf("%s", p)
 	}
 	if err == nil && len(problems) > 0 {
 		err = errReported
@@ -80,7 +83,7 @@ func (a *app) validateCommand() *cobra.Command {
 	path := command.Flags().String("config", "", "path of the configuration file")
 	connect := command.Flags().Bool("connect", false, "also connect to NATS, check the permissions, and compare the file's queue settings with those that the agents use now")
 	timeout := 30 * time.Second
-	addSpanFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
+	addDurationFlag(command, &timeout, "timeout", time.Millisecond, "how long --connect may take")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if command.Flags().Changed("timeout") && !*connect {
 			return usagef("--timeout needs --connect")
@@ -93,11 +96,11 @@ func (a *app) validateCommand() *cobra.Command {
 			return err
 		}
 		if *connect {
-			if err := a.tryConnect(command.Context(), cfg, timeout); err != nil {
+			if err := a.checkConnection(command.Context(), cfg, timeout); err != nil {
 				return err
 			}
 		}
-		_, err = fmt.Fprintf(a.out, "%s is valid: %s, %s\n", *path, count(len(cfg.Queues), "queue"), count(len(cfg.Capsules), "capsule"))
+		_, err = fmt.Fprintf(a.stdout, "%s is valid: %s, %s\n", *path, countOf(len(cfg.Queues), "queue"), countOf(len(cfg.Capsules), "capsule"))
 		return err
 	}
 	return command

@@ -18,33 +18,35 @@ type Job struct {
 	Tenant            int // numbered from 0
 }
 
-// Trace is a workload. Its jobs are in the order of arrival.
+// Trace is a recorded workload. Its jobs are sorted by arrival time.
 type Trace struct {
 	Jobs    []Job
 	Tenants int
-	Notes   []string // for people: how the table was read, and what was left out
+	Notes   []string // messages for the user about how the table was read and what was skipped
 }
 
-// Format says what a table does not show by itself. The zero value reads most exports.
+// Format tells [Read] how to interpret a table where that cannot be detected. The zero value works for most exports.
 type Format struct {
-	// The columns, each by its name or by its number from 1. "" looks for the usual names.
+	// Each of these selects a column by its name or its 1-based number. "" searches for the usual names.
 	Arrival, Tenant, Duration, Start, End string
-	// The units of plain numbers. 0 is the unit in the column's name; else seconds, or for a column of large times whatever makes them Unix times.
+	// These are the units of plain numbers. If one is 0, the unit comes from the column's name, and defaults to
+	// seconds. Large times are instead read as Unix times in the unit that fits their size.
 	DurationUnit, TimeUnit time.Duration
 
-	Decimal string // DecimalPoint or DecimalComma; "" goes by the first number that has a mark
-	Dates   string // DayFirst or MonthFirst; "" takes the one that fits, if the reader can seek
-	MaxJobs int    // 0 is DefaultMaxJobs
+	Decimal string // DecimalPoint or DecimalComma; "" infers it from the first number with a mark
+	Dates   string // DayFirst or MonthFirst; "" tries both if the reader can seek
+	MaxJobs int    // 0 means DefaultMaxJobs
 }
 
 const (
-	// DefaultMaxJobs keeps a replay within 512 MiB.
+	// DefaultMaxJobs is the default limit on the jobs in a trace. It keeps a replay within 512 MiB of memory.
 	DefaultMaxJobs = 5_000_000
-	// jobsPerTenant scales the limit on tenants, each of which has a line in the scheduler, with that on jobs.
+	// jobsPerTenant is the limit on jobs divided by the limit on tenants. Tenants are limited because the scheduler
+	// keeps state for each one.
 	jobsPerTenant = 50
 	blockSize     = 4096
 
-	// Spreadsheets count days from 1900. These are the years 2000 and 2100.
+	// Spreadsheets store dates as days since 1900. These values are the years 2000 and 2100.
 	firstSerialDay, lastSerialDay = 36526, 73051
 )
 
@@ -54,8 +56,8 @@ var (
 	totalLabel = regexp.MustCompile(`(?i)^(?:(?:grand )?totals?|sum):?$`)
 )
 
-// Read reads a table with a row for each job: comma-, semicolon-, tab- or bar-separated text, which may be compressed with gzip.
-// Other columns, and what stands above the header, are ignored.
+// Read parses a table with one row per job into a Trace. Cells are separated by commas, semicolons, tabs or vertical
+// bars, and the input may be compressed with gzip. Unneeded columns and any lines above the header are ignored.
 func Read(in io.Reader, f Format) (*Trace, error) {
 	trace, err := read(in, f)
 	if file, ok := in.(io.ReadSeeker); ok && errors.Is(err, errDateOrder) {
@@ -67,7 +69,8 @@ func Read(in io.Reader, f Format) (*Trace, error) {
 	return trace, nil
 }
 
-// readInBothOrders returns the trace if only one order of day and month fits, or if the order makes no difference.
+// readInBothOrders reads file with day-first dates and again with month-first dates. It returns the trace if only one
+// order is valid, or if the order makes no difference. If both are valid but differ, it returns the error ambiguous.
 func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, error) {
 	try := func(order string) (*Trace, error) {
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
@@ -76,11 +79,11 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 		f.Dates = order
 		return read(file, f)
 	}
-	// Only the sizes of the first reading are kept, so that one trace is in memory at a time.
+	// Keep only the extents of the first trace, so that only one trace is in memory at a time.
 	dayFirst, dayErr := try(DayFirst)
-	var daySizes [2]float64
+	var dayExtents [2]float64
 	if dayErr == nil {
-		daySizes = dayFirst.sizes()
+		dayExtents = dayFirst.extents()
 	}
 	monthFirst, monthErr := try(MonthFirst)
 	switch {
@@ -91,43 +94,44 @@ func readInBothOrders(file io.ReadSeeker, f Format, ambiguous error) (*Trace, er
 	case monthErr != nil:
 		return try(DayFirst)
 	}
-	if sizes := monthFirst.sizes(); math.Abs(sizes[0]-daySizes[0]) >= 1 || math.Abs(sizes[1]-daySizes[1]) >= 1 {
+	if extents := monthFirst.extents(); math.Abs(extents[0]-dayExtents[0]) >= 1 || math.Abs(extents[1]-dayExtents[1]) >= 1 {
 		return nil, ambiguous
 	}
 	return monthFirst, nil
 }
 
-// sizes returns the span of the arrivals and the longest duration. One of them depends on the order of day and month, unless all
-// times are of one day.
-func (t *Trace) sizes() [2]float64 {
+// extents returns the time from the first arrival to the last, and the longest job duration, in seconds. Swapping day
+// and month changes at least one of them, unless all times fall on the same day.
+func (t *Trace) extents() [2]float64 {
 	longest := slices.MaxFunc(t.Jobs, func(a, b Job) int { return cmp.Compare(a.Duration, b.Duration) })
 	return [2]float64{t.Jobs[len(t.Jobs)-1].Arrival - t.Jobs[0].Arrival, longest.Duration}
 }
 
-// reading is one pass over a table.
-type reading struct {
+// traceReader holds the state of one pass over a table, which converts its rows into jobs.
+type traceReader struct {
 	*table
-	cells     cells
-	blocks    [][]Job // of blockSize: one slice would leave a copy behind each time it grew
+	cells     cellParser
+	blocks    [][]Job // chunks of blockSize jobs; a single slice would be copied each time it grew
 	jobs      int
 	tenants   map[string]int
-	notations [roles]notation // of the first value; the start and the end share that of the end
-	notDays   bool            // a start or an end cannot be a spreadsheet's count of days
+	notations [numRoles]notation // the notation of each column's first value; start and end share roleEnd's entry
+	notDays   bool               // some start or end cannot be a spreadsheet date in days
 
-	guessed  [roles]time.Duration // the unit that the sizes of a column's numbers suggest so far
-	unitNote string               // set if they suggest more than one
+	guessed  [numRoles]time.Duration // the unit guessed so far from the size of each column's numbers
+	unitNote string                  // a note for the user, set if the numbers suggest several units
 
-	incomplete, firstIncomplete int // rows without a time, and the line of the first
+	incomplete, firstIncomplete int // the number of rows that lack a time, and the line of the first
 }
 
+// read makes one pass over the table in in, and returns its trace. It skips the last row if that is a row of totals.
 func read(in io.Reader, f Format) (*Trace, error) {
 	t, err := openTable(in, f)
 	if err != nil {
 		return nil, err
 	}
 	f.MaxJobs = cmp.Or(f.MaxJobs, DefaultMaxJobs)
-	r := &reading{table: t, cells: cells{Format: f, semicolons: t.separator == ';'}, tenants: map[string]int{}}
-	var total []string // a row that is the sum of the others if it is the last
+	r := &traceReader{table: t, cells: cellParser{Format: f, semicolons: t.separator == ';'}, tenants: map[string]int{}}
+	var total []string // a row that looks like a total; it is skipped only if it is the last
 	totalLine := 0
 	for {
 		row, line, err := t.next()
@@ -135,13 +139,13 @@ func read(in io.Reader, f Format) (*Trace, error) {
 			return r.finish(totalLine)
 		}
 		if err == nil && total != nil {
-			err = r.add(total, totalLine)
+			err = r.addRow(total, totalLine)
 			total, totalLine = nil, 0
 		}
 		if err == nil && r.isTotal(row) {
 			total, totalLine = slices.Clone(row), line
 		} else if err == nil {
-			err = r.add(row, line)
+			err = r.addRow(row, line)
 		}
 		if err != nil {
 			return nil, err
@@ -149,32 +153,35 @@ func read(in io.Reader, f Format) (*Trace, error) {
 	}
 }
 
-func (r *reading) isTotal(row []string) bool {
-	name := row[r.of[roleTenant].index]
+// isTotal reports whether row has a label such as "Total" in place of a tenant.
+func (r *traceReader) isTotal(row []string) bool {
+	name := row[r.byRole[roleTenant].index]
 	_, known := r.tenants[name]
 	return !known && totalLabel.MatchString(name) || isNull(name) && totalLabel.MatchString(row[0])
 }
 
-func (r *reading) add(row []string, line int) error {
+// addRow converts row into a job, and appends it. It skips and counts a row that lacks a time. line is used in
+// messages.
+func (r *traceReader) addRow(row []string, line int) error {
 	times := []role{roleArrival, roleDuration, roleStart, roleEnd}
-	// The other cells of such a row are not read, so that they have no say in the unit of their column.
-	if slices.ContainsFunc(times, func(of role) bool { return r.has(of) && isNull(row[r.of[of].index]) }) {
+	// Skip such a row before parsing any cell, so that its numbers do not affect the guessed unit of a column.
+	if slices.ContainsFunc(times, func(of role) bool { return r.has(of) && isNull(row[r.byRole[of].index]) }) {
 		r.incomplete++
 		r.firstIncomplete = cmp.Or(r.firstIncomplete, line)
 		return nil
 	}
-	var values [roles]float64
+	var values [numRoles]float64
 	for _, role := range times {
 		if !r.has(role) {
 			continue
 		}
-		text := row[r.of[role].index]
+		text := row[r.byRole[role].index]
 		var err error
-		if values[role], err = r.value(role, text); err != nil {
+		if values[role], err = r.parseValue(role, text); err != nil {
 			return fmt.Errorf("row %d: %v %.64q: %w", line, role, text, err)
 		}
 	}
-	job := Job{Arrival: values[roleArrival], Duration: values[roleDuration], Tenant: r.tenant(row[r.of[roleTenant].index])}
+	job := Job{Arrival: values[roleArrival], Duration: values[roleDuration], Tenant: r.tenantIndex(row[r.byRole[roleTenant].index])}
 	if !r.has(roleDuration) {
 		job.Duration = values[roleEnd] - values[roleStart]
 	}
@@ -191,7 +198,7 @@ func (r *reading) add(row []string, line int) error {
 	case r.jobs == most:
 		return fmt.Errorf("the trace has more than %d jobs: export a shorter period, or raise --max-jobs", most)
 	case len(r.tenants) > max(most, DefaultMaxJobs)/jobsPerTenant:
-		return fmt.Errorf("the column %q has more than %d tenants: check --tenant. To allow more tenants, raise --max-jobs", r.of[roleTenant].name, len(r.tenants)-1)
+		return fmt.Errorf("the column %q has more than %d tenants: check --tenant. To allow more tenants, raise --max-jobs", r.byRole[roleTenant].name, len(r.tenants)-1)
 	}
 	if r.jobs%blockSize == 0 {
 		r.blocks = append(r.blocks, make([]Job, 0, blockSize))
@@ -201,12 +208,13 @@ func (r *reading) add(row []string, line int) error {
 	return nil
 }
 
-func (r *reading) value(of role, text string) (float64, error) {
-	unit := r.of[of].unit
+// parseValue parses a duration or time cell into seconds. It fails if a time's notation differs from earlier values.
+func (r *traceReader) parseValue(of role, text string) (float64, error) {
+	unit := r.byRole[of].unit
 	if of == roleDuration {
-		return r.cells.duration(text, unit)
+		return r.cells.parseDuration(text, unit)
 	}
-	seconds, written, err := r.cells.instant(text, unit, func(n float64) (time.Duration, error) { return r.guessUnit(of, n) })
+	seconds, written, err := r.cells.parseInstant(text, unit, func(n float64) (time.Duration, error) { return r.guessUnit(of, n) })
 	if err != nil {
 		return 0, err
 	}
@@ -220,8 +228,9 @@ func (r *reading) value(of role, text string) (float64, error) {
 	return seconds, nil
 }
 
-// tenant returns a tenant's number. As in a queue, names that differ in any byte are different tenants.
-func (r *reading) tenant(name string) int {
+// tenantIndex returns the index of the named tenant, and assigns the next index to a new name. Names are compared byte
+// for byte, as in a queue.
+func (r *traceReader) tenantIndex(name string) int {
 	if name == `\N` || name == "NULL" {
 		name = ""
 	}
@@ -233,17 +242,20 @@ func (r *reading) tenant(name string) int {
 	return number
 }
 
-func (r *reading) finish(totalLine int) (*Trace, error) {
+// finish checks that no ambiguity remains, and returns the sorted trace with its notes. totalLine is the line of a
+// skipped row of totals, or 0.
+func (r *traceReader) finish(totalLine int) (*Trace, error) {
 	trace := Trace{Jobs: slices.Concat(r.blocks...), Tenants: len(r.tenants)}
 	switch {
 	case len(trace.Jobs) == 0 && r.incomplete > 0:
 		return nil, fmt.Errorf("the trace has no jobs: every row lacks a time. %s", r.describe())
 	case len(trace.Jobs) == 0:
 		return nil, errNoJobs
-	case r.cells.doubtful != "":
-		return nil, fmt.Errorf("the point in %s can mean decimals or thousands: use --decimal point or --decimal comma", r.cells.doubtful)
-	case r.has(roleEnd) && !r.notDays: // the unit of arrivals alone does not matter, since they are scaled
-		return nil, fmt.Errorf("%q could be in days (as in a spreadsheet) or in seconds: use --time-unit d or --time-unit s", r.of[roleEnd].name)
+	case r.cells.ambiguous != "":
+		return nil, fmt.Errorf("the point in %s can mean decimals or thousands: use --decimal point or --decimal comma", r.cells.ambiguous)
+	// Only start and end times need a known unit, because arrivals are scaled anyway.
+	case r.has(roleEnd) && !r.notDays:
+		return nil, fmt.Errorf("%q could be in days (as in a spreadsheet) or in seconds: use --time-unit d or --time-unit s", r.byRole[roleEnd].name)
 	}
 	if sources := r.describe(); sources != "" {
 		trace.Notes = append(trace.Notes, sources)

@@ -14,17 +14,18 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// Terminal is the terminal that shows a model, and the agent that it asks.
+// Terminal holds the terminal's input and output for [Run], and the function that fetches data from the agent.
 type Terminal struct {
 	In  io.Reader
 	Out io.Writer
-	// Interval is the time between two refreshes; 0 is a second.
+	// Interval is the time between two refreshes. Zero means one second.
 	Interval time.Duration
-	// Ask returns the last overview. It ends within some seconds.
+	// Ask fetches the latest overview from the agent. It must return within a bounded time.
 	Ask func(ctx context.Context) (*api.Overview, error)
 }
 
-// Run shows a model until somebody quits, or ctx ends; that is no error. It takes over the whole screen, and gives it back.
+// Run displays m in full screen, and refreshes it until the user quits or ctx ends. It returns nil in both cases, after
+// restoring the terminal.
 func Run(ctx context.Context, t Terminal, m Model) error {
 	p := tea.NewProgram(&program{ctx: ctx, terminal: t, model: m}, tea.WithContext(ctx), tea.WithInput(t.In), tea.WithOutput(t.Out), tea.WithoutSignalHandler())
 	if _, err := p.Run(); err != nil && !errors.Is(err, tea.ErrProgramKilled) && ctx.Err() == nil {
@@ -33,26 +34,26 @@ func Run(ctx context.Context, t Terminal, m Model) error {
 	return nil
 }
 
-// program is a model behind bubbletea's interface.
+// program adapts a Model to bubbletea's tea.Model interface.
 type program struct {
 	ctx      context.Context
 	terminal Terminal
 	model    Model
 }
 
-type answer struct {
+type overviewMsg struct {
 	overview *api.Overview
 	err      error
 }
 
-type again struct{}
+type refreshMsg struct{}
 
 // Init implements tea.Model.
-func (p *program) Init() tea.Cmd { return p.ask }
+func (p *program) Init() tea.Cmd { return p.fetchOverview }
 
-func (p *program) ask() tea.Msg {
+func (p *program) fetchOverview() tea.Msg {
 	o, err := p.terminal.Ask(p.ctx)
-	return answer{o, err}
+	return overviewMsg{o, err}
 }
 
 // Update implements tea.Model.
@@ -69,20 +70,21 @@ func (p *program) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if p.model.typing {
 			return p, p.press(strings.Split(msg.Content, "")...)
 		}
-	case answer:
+	case overviewMsg:
 		if msg.err != nil {
 			p.model = p.model.Lose(msg.err, time.Now())
 		} else {
 			p.model = p.model.Show(msg.overview, time.Now())
 		}
-		return p, tea.Tick(cmp.Or(p.terminal.Interval, time.Second), func(time.Time) tea.Msg { return again{} })
-	case again:
-		return p, p.ask
+		return p, tea.Tick(cmp.Or(p.terminal.Interval, time.Second), func(time.Time) tea.Msg { return refreshMsg{} })
+	case refreshMsg:
+		return p, p.fetchOverview
 	}
 	return p, nil
 }
 
-// press takes keys, one after the other.
+// press passes the named key presses to the model in order. It returns tea.Quit if one of them quits the program, and
+// otherwise nil.
 func (p *program) press(names ...string) tea.Cmd {
 	for _, name := range names {
 		var quit bool

@@ -13,14 +13,14 @@ import (
 	"github.com/fairlead/fairlead/cmd/internal/plain"
 )
 
-// table is one of the views.
+// table defines one view of the screen: its name, its column headers, and the function that builds its rows.
 type table struct {
-	name  string
-	heads []string
-	rows  func(o *api.Overview) []row
+	name    string
+	headers []string
+	rows    func(o *api.Overview) []row
 }
 
-// tables are in the order of their keys.
+// tables lists the views in the order of the number keys that select them.
 var tables = []table{
 	{"queues", []string{"QUEUE", "WAITING", "IN FLIGHT", "DELAYED", "DEAD", "/S", "OLDEST", "TENANTS", "NOISY", "QUIET WAITED", "NOISY WAITED", "FAILED", "RAN"}, perQueue(queueRow)},
 	{"levels", []string{"QUEUE", "LEVEL", "NAME", "WAITING", "IN FLIGHT", "DELAYED", "/S", "OLDEST"}, perQueue(levelRows)},
@@ -30,7 +30,7 @@ var tables = []table{
 	{"peers", []string{"PEER", "CAPSULE", "PRIORITY", "ROLE", "HEARD", "QUEUES"}, peerRows},
 }
 
-// Names returns the names of the tables.
+// Names returns the names of the tables, in the order of their tabs.
 func Names() (names []string) {
 	for _, t := range tables {
 		names = append(names, t.name)
@@ -38,30 +38,31 @@ func Names() (names []string) {
 	return names
 }
 
-// cell is one place of a table. Its text is printable.
+// cell is one cell of a table. Its text is already escaped for the terminal.
 type cell struct {
 	text   string
-	value  float64 // to sort by; words have none, and are sorted by their text
-	number bool    // it stands to the right
+	value  float64 // the sort key; text cells have none, and sort by their text
+	number bool    // numbers are right-aligned
 }
 
 type row []cell
 
-const widestWord = 40 // a long key leaves room for numbers
+const maxNameWidth = 40 // so that a long name leaves room for the numbers
 
-func text(s string) cell       { return cell{text: plain.Text(s)} }
-func word(s string) cell       { return cell{text: ansi.Truncate(plain.Text(s), widestWord, "…")} }
-func perSecond(n float64) cell { return cell{fmt.Sprintf("%.1f", n), n, true} }
-func percent(p float64) cell   { return cell{fmt.Sprintf("%.1f%%", 100*p), p, true} }
+func textCell(s string) cell     { return cell{text: plain.Text(s)} }
+func nameCell(s string) cell     { return cell{text: ansi.Truncate(plain.Text(s), maxNameWidth, "…")} }
+func rateCell(n float64) cell    { return cell{fmt.Sprintf("%.1f", n), n, true} }
+func percentCell(p float64) cell { return cell{fmt.Sprintf("%.1f%%", 100*p), p, true} }
 
-func number[T int | uint64 | float64](n T) cell {
+func numberCell[T int | uint64 | float64](n T) cell {
 	return cell{strconv.FormatFloat(float64(n), 'f', -1, 64), float64(n), true}
 }
 
-// span is a time, or a dash where there is none.
-func span(seconds float64, there bool) cell {
+// durationCell returns a cell that shows a duration in seconds. It shows a dash if known is false or the duration is
+// negative.
+func durationCell(seconds float64, known bool) cell {
 	switch {
-	case !there || seconds < 0:
+	case !known || seconds < 0:
 		return cell{"-", -1, true}
 	case seconds < 1:
 		return cell{fmt.Sprintf("%.0fms", 1000*seconds), seconds, true}
@@ -69,23 +70,25 @@ func span(seconds float64, there bool) cell {
 	return cell{plain.Seconds(seconds), seconds, true}
 }
 
-func ran(w api.Work) cell { return span(w.RunSeconds, w.Measured) }
+func runTimeCell(w api.Work) cell { return durationCell(w.RunSeconds, w.Measured) }
 
-func failed(w api.Work) cell {
+func failureRateCell(w api.Work) cell {
 	if !w.Measured {
-		return span(0, false)
+		return durationCell(0, false)
 	}
-	return percent(w.FailureRate)
+	return percentCell(w.FailureRate)
 }
 
-// timeShare is a part of the queue's worker time, or a dash if none was measured.
-func timeShare(q *api.QueueOverview, w api.Work) cell {
+// timeShareCell returns a cell with w's percentage of the worker time of queue q. It shows a dash if no worker time was
+// measured.
+func timeShareCell(q *api.QueueOverview, w api.Work) cell {
 	if q.Work.TimeShare == 0 {
-		return span(0, false)
+		return durationCell(0, false)
 	}
-	return percent(w.TimeShare)
+	return percentCell(w.TimeShare)
 }
 
+// perQueue turns a function that builds one queue's rows into a function that builds the rows of all queues.
 func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
 	return func(o *api.Overview) (all []row) {
 		for i := range o.Queues {
@@ -95,60 +98,62 @@ func perQueue(rows func(*api.QueueOverview) []row) func(*api.Overview) []row {
 	}
 }
 
-// note returns what stands behind a name if it is the case.
-func note(is bool, text string) string {
-	if is {
+// suffixIf returns " (text)" if condition is true, and otherwise "".
+func suffixIf(condition bool, text string) string {
+	if condition {
 		return " (" + text + ")"
 	}
 	return ""
 }
 
 func queueRow(q *api.QueueOverview) []row {
-	name := cell{text: word(q.Name).text + note(q.Paused, "paused") + note(atLimit(q, nil), "limited")}
+	name := cell{text: nameCell(q.Name).text + suffixIf(q.Paused, "paused") + suffixIf(atLimit(q, nil), "limited")}
 	return []row{{
-		name, number(q.Waiting), number(q.InFlight), number(q.Delayed), number(q.Dead),
-		perSecond(q.DeliveredPerSecond), span(q.OldestAgeSeconds, q.Waiting+q.InFlight > 0), number(q.TenantsActive), number(q.Noisy.Tenants),
-		span(q.Quiet.WaitedSeconds, q.Quiet.Deliveries > 0), span(q.Noisy.WaitedSeconds, q.Noisy.Deliveries > 0),
-		failed(q.Work), ran(q.Work),
+		name, numberCell(q.Waiting), numberCell(q.InFlight), numberCell(q.Delayed), numberCell(q.Dead),
+		rateCell(q.DeliveredPerSecond), durationCell(q.OldestAgeSeconds, q.Waiting+q.InFlight > 0), numberCell(q.TenantsActive), numberCell(q.Noisy.Tenants),
+		durationCell(q.Quiet.WaitedSeconds, q.Quiet.Deliveries > 0), durationCell(q.Noisy.WaitedSeconds, q.Noisy.Deliveries > 0),
+		failureRateCell(q.Work), runTimeCell(q.Work),
 	}}
 }
 
 func levelRows(q *api.QueueOverview) (rows []row) {
 	for _, l := range q.LevelStats {
 		rows = append(rows, row{
-			word(q.Name), number(l.Priority), word(l.Name), number(l.Waiting), number(l.InFlight), number(l.Delayed), perSecond(l.DeliveredPerSecond),
-			span(l.OldestAgeSeconds, l.Waiting+l.InFlight > 0),
+			nameCell(q.Name), numberCell(l.Priority), nameCell(l.Name), numberCell(l.Waiting), numberCell(l.InFlight), numberCell(l.Delayed), rateCell(l.DeliveredPerSecond),
+			durationCell(l.OldestAgeSeconds, l.Waiting+l.InFlight > 0),
 		})
 	}
 	return rows
 }
 
-// atLimit reports whether a limit holds back messages of a tenant, or, with nil, of the queue.
+// atLimit reports whether a limit is holding back the jobs of the tenant key in queue q. If key is nil, it checks the
+// limits of the whole queue.
 func atLimit(q *api.QueueOverview, key *string) bool {
 	return slices.ContainsFunc(q.HeldBack, func(h api.HeldBack) bool { return h.Key == key || h.Key != nil && key != nil && *h.Key == *key })
 }
 
 func tenantRows(q *api.QueueOverview) (rows []row) {
 	for _, t := range q.Tenants {
-		name := cell{text: word(plain.Key(t.Key)).text + note(t.Noisy, "noisy") + note(t.Paused, "paused") + note(atLimit(q, &t.Key), "limited")}
+		name := cell{text: nameCell(plain.Key(t.Key)).text + suffixIf(t.Noisy, "noisy") + suffixIf(t.Paused, "paused") + suffixIf(atLimit(q, &t.Key), "limited")}
 		got := t.PerSecond > 0
 		rows = append(rows, row{
-			word(q.Name), name, number(t.Waiting), number(t.InFlight), number(t.Weight),
-			perSecond(t.PerSecond), percent(t.Share), percent(t.Fair), span(t.WaitedSeconds, got), span(t.LongestSeconds, got), span(t.OldestAgeSeconds, true),
-			timeShare(q, t.Work), failed(t.Work), ran(t.Work),
+			nameCell(q.Name), name, numberCell(t.Waiting), numberCell(t.InFlight), numberCell(t.Weight),
+			rateCell(t.PerSecond), percentCell(t.Share), percentCell(t.Fair), durationCell(t.WaitedSeconds, got), durationCell(t.LongestSeconds, got), durationCell(t.OldestAgeSeconds, true),
+			timeShareCell(q, t.Work), failureRateCell(t.Work), runTimeCell(t.Work),
 		})
 	}
 	if r := q.Rest; r.Tenants > 0 {
-		none, got := span(0, false), r.Deliveries > 0
+		none, got := durationCell(0, false), r.Deliveries > 0
 		rows = append(rows, row{
-			word(q.Name), word(fmt.Sprintf("(%d more)", r.Tenants)), number(r.Waiting), none, none,
-			perSecond(r.PerSecond), percent(r.Share), percent(r.Fair), span(r.WaitedSeconds, got), span(r.LongestSeconds, got), none,
-			timeShare(q, r.Work), failed(r.Work), ran(r.Work),
+			nameCell(q.Name), nameCell(fmt.Sprintf("(%d more)", r.Tenants)), numberCell(r.Waiting), none, none,
+			rateCell(r.PerSecond), percentCell(r.Share), percentCell(r.Fair), durationCell(r.WaitedSeconds, got), durationCell(r.LongestSeconds, got), none,
+			timeShareCell(q, r.Work), failureRateCell(r.Work), runTimeCell(r.Work),
 		})
 	}
 	return rows
 }
 
+// perCapsule returns a function that builds a row for each queue of each capsule by calling one. It skips nil rows.
 func perCapsule(one func(*api.CapsuleStatus, *api.CapsuleQueue) row) func(*api.Overview) []row {
 	return func(o *api.Overview) (all []row) {
 		for i := range o.Status.Capsules {
@@ -168,7 +173,7 @@ func capsuleRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 	if c.InFlight+c.Credit == 0 {
 		now = "nothing asked for"
 	}
-	return row{word(c.Name), word(q.Name), number(c.InFlight), number(c.Concurrency), number(c.Credit), number(c.Delivered), text(cmp.Or(q.Why, now))}
+	return row{nameCell(c.Name), nameCell(q.Name), numberCell(c.InFlight), numberCell(c.Concurrency), numberCell(c.Credit), numberCell(c.Delivered), textCell(cmp.Or(q.Why, now))}
 }
 
 func leaseRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
@@ -176,8 +181,8 @@ func leaseRow(c *api.CapsuleStatus, q *api.CapsuleQueue) row {
 		return nil
 	}
 	return row{
-		word(q.Name), word(cmp.Or(q.LeaseHolder, "nobody")), number(q.Fence), span(q.LeaseAgeSeconds, q.LeaseHolder != ""), word(c.Name),
-		word(strings.ReplaceAll(q.Lease, "_", " ")),
+		nameCell(q.Name), nameCell(cmp.Or(q.LeaseHolder, "nobody")), numberCell(q.Fence), durationCell(q.LeaseAgeSeconds, q.LeaseHolder != ""), nameCell(c.Name),
+		nameCell(strings.ReplaceAll(q.Lease, "_", " ")),
 	}
 }
 
@@ -187,13 +192,14 @@ func peerRows(o *api.Overview) (rows []row) {
 		if p.Demand {
 			role = "an app asks"
 		}
-		rows = append(rows, row{word(p.Agent), word(p.Capsule), number(p.ConsumerPriority), word(role), span(p.AgeSeconds, true), text(strings.Join(p.Queues, ", "))})
+		rows = append(rows, row{nameCell(p.Agent), nameCell(p.Capsule), numberCell(p.ConsumerPriority), nameCell(role), durationCell(p.AgeSeconds, true), textCell(strings.Join(p.Queues, ", "))})
 	}
 	return rows
 }
 
-// lines returns the table as text, heads first. Only rows that have the filter's text are in it, and they are sorted by a column: the
-// largest numbers first. Column 0 is none: the rows stay in the agent's order.
+// lines renders the table as aligned lines of text, starting with the header. It keeps only the rows that contain
+// filter. column is the 1-based column to sort by, with the largest numbers first. If column is 0, the rows stay in the
+// agent's order.
 func (t *table) lines(o *api.Overview, filter string, column int) []string {
 	filter = strings.ToLower(plain.Text(filter))
 	rows := slices.DeleteFunc(t.rows(o), func(r row) bool {
@@ -205,8 +211,8 @@ func (t *table) lines(o *api.Overview, filter string, column int) []string {
 			return cmp.Or(cmp.Compare(y.value, x.value), strings.Compare(x.text, y.text))
 		})
 	}
-	heads := make(row, len(t.heads))
-	for i, head := range t.heads {
+	heads := make(row, len(t.headers))
+	for i, head := range t.headers {
 		if i == column-1 {
 			head += "v"
 		}

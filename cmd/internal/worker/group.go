@@ -11,26 +11,27 @@ import (
 	"time"
 )
 
-const groupPoll = 50 * time.Millisecond
+const groupPollInterval = 50 * time.Millisecond
 
-// group is a command's process group, named by the command's pid.
-type group int
+// processGroup is the id of a command's process group, which equals the command's pid.
+type processGroup int
 
-func (g group) signal(s syscall.Signal) { _ = syscall.Kill(-int(g), s) }
+func (g processGroup) signal(s syscall.Signal) { _ = syscall.Kill(-int(g), s) }
 
-// end sends SIGTERM and returns when every process is gone. It kills those that are left after grace, even if the command itself has
-// exited: they would overlap the job's successor.
-func (g group) end(grace time.Duration) {
+// terminate sends SIGTERM to the group, and waits up to grace for all its processes to exit. It then sends SIGKILL to
+// any that remain, even if the command itself has exited, because they would overlap with the job's next run.
+func (g processGroup) terminate(grace time.Duration) {
 	g.signal(syscall.SIGTERM)
-	for late := time.Now().Add(grace); g.runs() && time.Now().Before(late); {
-		time.Sleep(groupPoll)
+	for deadline := time.Now().Add(grace); g.isAlive() && time.Now().Before(deadline); {
+		time.Sleep(groupPollInterval)
 	}
 	g.signal(syscall.SIGKILL)
 }
 
-// reap collects what the command has left behind, and returns when all of that has ended. It returns at once unless this process inherits
-// orphans, as a container's first process does. Call it after the command was waited for.
-func (g group) reap() {
+// reap waits for the orphaned processes in the group, so that they do not remain as zombies. It returns at once unless
+// this process inherits orphans, as a container's first process does. Call it only after waiting for the command
+// itself.
+func (g processGroup) reap() {
 	for {
 		if _, err := syscall.Wait4(-int(g), nil, 0, nil); err != nil && !errors.Is(err, syscall.EINTR) {
 			return
@@ -38,25 +39,27 @@ func (g group) reap() {
 	}
 }
 
-// runs reports whether a process of the group is alive. Zombies do not count: in a container without an init, nobody reaps orphans.
-func (g group) runs() bool {
+// isAlive reports whether any process in the group is still running. It ignores zombies, because orphans are never
+// reaped in a container without an init process.
+func (g processGroup) isAlive() bool {
 	if syscall.Kill(-int(g), 0) != nil {
 		return false
 	}
-	if g.has("/proc/" + strconv.Itoa(int(g)) + "/stat") {
+	if g.isLiveMember("/proc/" + strconv.Itoa(int(g)) + "/stat") {
 		return true
 	}
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, stat := range stats {
-		if g.has(stat) {
+		if g.isLiveMember(stat) {
 			return true
 		}
 	}
-	return len(stats) == 0 // without /proc, the signal's answer stands
+	return len(stats) == 0 // without /proc, rely on the result of kill
 }
 
-// has reports whether a stat file describes a live member. After the name in parentheses come state, parent and group.
-func (g group) has(stat string) bool {
+// isLiveMember reports whether the /proc/PID/stat file at the path stat describes a process of this group that is not a
+// zombie. In that file, the state, the parent and the group follow the parenthesised name.
+func (g processGroup) isLiveMember(stat string) bool {
 	text, _ := os.ReadFile(stat)
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 	return len(fields) > 2 && fields[0] != "Z" && fields[2] == strconv.Itoa(int(g))

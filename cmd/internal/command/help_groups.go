@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// groups arrange the commands in --help by what the reader wants to do.
-var groups = []struct {
+// helpGroups lists the sections of "fairlead --help", which group the commands by task.
+var helpGroups = []struct {
 	title    string
 	commands []string
 }{
@@ -20,9 +20,10 @@ var groups = []struct {
 	{"Probes and hooks:", []string{"health", "wait", "drain"}},
 }
 
-// groupCommands assigns the groups. Cobra lists the rest as additional commands.
+// groupCommands assigns root's subcommands to the sections in helpGroups. Cobra lists all others under "Additional
+// Commands".
 func groupCommands(root *cobra.Command) {
-	for _, g := range groups {
+	for _, g := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, command := range root.Commands() {
 			if slices.Contains(g.commands, command.Name()) {

@@ -10,10 +10,12 @@ import (
 	"time"
 )
 
-// purgeFolder exists while the server replaces all blocks of a stream. The server finishes or undoes that purge when it starts.
+// purgeFolder is a folder that exists only while the server is purging a whole stream. At its next start, the server
+// completes or rolls back an interrupted purge.
 const purgeFolder = "__new_msgs__"
 
-// lostBlocks returns the blocks that are empty or missing although the server has written to them, with the highest number first.
+// lostBlocks returns the blocks that the server wrote to but that are now empty or missing, with the highest number
+// first. x is the stream's index, and may be nil.
 func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 	if exists(filepath.Join(s.Folder, purgeFolder)) {
 		return nil
@@ -31,15 +33,15 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 		last := i == len(numbers)-1
 		d := &Damage{File: s.file(number), Messages: x.blocks[number].messages}
 		if info, err := os.Stat(d.File); err != nil {
-			d.Kind = s.judgeMissing(x.blocks[number], last)
+			d.Kind = s.classifyMissing(x.blocks[number], last)
 		} else if info.Size() == 0 {
-			d.Kind = s.judgeEmpty(x, number, last)
+			d.Kind = s.classifyEmpty(x, number, last)
 		}
 		if d.Kind == 0 {
 			continue
 		}
 		d.remove = !last
-		if last && x.lastSequence > 0 { // without the index, the server would use these sequences again
+		if last && x.lastSequence > 0 { // write a tombstone, or the server would reuse sequences once the index is gone
 			d.intact = newRecords(s.Name, number, nil).tombstone(x.lastSequence, x.lastTime)
 		}
 		lost = append(lost, d)
@@ -47,11 +49,13 @@ func (s *Stream) lostBlocks(x *index) (lost []*Damage) {
 	return lost
 }
 
-// judgeMissing returns what the absence of a block means, or 0 if nothing is lost.
+// classifyMissing returns the kind of damage for a block whose file does not exist, or 0 if nothing was lost. b is the
+// block's index entry, and last is true for the stream's last block.
 //
-// The server removes a block with its last message, and often leaves no record of that until it writes the next index. So only the index
-// of a clean stop proves a loss. The last block is the exception, because the server creates its successor first.
-func (s *Stream) judgeMissing(b indexedBlock, last bool) Kind {
+// The server deletes a block together with its last message, and often records that only in the next index. So only an
+// index from a clean stop proves a loss. A missing last block is always a loss, because the server creates the next
+// block before it deletes the last one.
+func (s *Stream) classifyMissing(b indexedBlock, last bool) Kind {
 	switch {
 	case last:
 		return Missing
@@ -63,9 +67,10 @@ func (s *Stream) judgeMissing(b indexedBlock, last bool) Kind {
 	return Missing
 }
 
-// judgeEmpty returns what an empty block means, or 0 if nothing is lost. The server creates a block just before it writes to it, and
-// before it removes the previous one. Only the first block of a new stream stays empty.
-func (s *Stream) judgeEmpty(x *index, number int, last bool) Kind {
+// classifyEmpty returns the kind of damage for a block whose file is empty, or 0 if nothing was lost. last is true for
+// the stream's last block. The server creates a block just before it writes to it, and before it deletes the previous
+// block. Only the first block of a new stream stays empty.
+func (s *Stream) classifyEmpty(x *index, number int, last bool) Kind {
 	switch {
 	case !last, x.blocks[number].messages > 0:
 		return Emptied
@@ -79,20 +84,21 @@ func (s *Stream) judgeEmpty(x *index, number int, last bool) Kind {
 	return Emptied
 }
 
-// stoppedCleanly reports whether no stream of the server was written after its index. Agents write heartbeats all the time, so a crash
-// leaves at least the coordination bucket ahead of its index.
+// stoppedCleanly reports whether the server appears to have shut down cleanly, which means that no stream has records
+// newer than its index. Agents write heartbeats constantly, so a crash leaves such records at least in the coordination
+// bucket.
 func (s *Stream) stoppedCleanly() bool {
 	root := s.serverFolder()
 	folders, _ := fs.Glob(os.DirFS(root), "*/streams/*")
 	for _, folder := range folders {
-		if other, err := open(filepath.Join(root, folder)); err == nil && !other.Encrypted && other.aheadOfIndex() {
+		if other, err := openStream(filepath.Join(root, folder)); err == nil && !other.Encrypted && other.aheadOfIndex() {
 			return false
 		}
 	}
 	return true
 }
 
-// aheadOfIndex reports whether the server has written a record that the stream's index does not know.
+// aheadOfIndex reports whether the stream's last block has records that were written after its index file.
 func (s *Stream) aheadOfIndex() bool {
 	if len(s.Blocks) == 0 {
 		return false
