@@ -9,10 +9,10 @@ import (
 
 // capacity is what a capsule's concurrency follows from. Declarations are kept also while they do not count, because a reload can change that.
 type capacity struct {
-	configured int
-	follows    bool                            // configured is only the least
-	sessions   map[context.Context]declaration // a session is known by its context; a process may have several
-	declared   int                             // the sum of their slots
+	configured      int
+	followsSessions bool                            // configured is only the least
+	sessions        map[context.Context]declaration // a session is known by its context; a process may have several
+	declared        int                             // the sum of their slots
 }
 
 // declaration is what a live session has said of itself.
@@ -22,7 +22,7 @@ type declaration struct {
 }
 
 func (k *capacity) concurrency() int {
-	if !k.follows {
+	if !k.followsSessions {
 		return k.configured
 	}
 	return max(k.configured, min(k.declared, api.MaxSlots))
@@ -36,7 +36,7 @@ func (c *Capsule) declare(r *Request) {
 		return
 	}
 	if !known {
-		d.unwatch = context.AfterFunc(session, func() { c.with(func(time.Time) { c.undeclare(session) }) })
+		d.unwatch = context.AfterFunc(session, func() { c.update(func(time.Time) { c.undeclare(session) }) })
 	}
 	if k.sessions == nil {
 		k.sessions = map[context.Context]declaration{}
@@ -62,8 +62,8 @@ func (c *Capsule) SetConcurrency(n int) { c.SetCapacity(n, false) }
 
 // SetCapacity is SetConcurrency. With follow, n is only the least, and the capsule has as many slots as its live sessions declare.
 func (c *Capsule) SetCapacity(n int, follow bool) {
-	c.with(func(time.Time) {
-		c.capacity.configured, c.capacity.follows = n, follow
+	c.update(func(time.Time) {
+		c.capacity.configured, c.capacity.followsSessions = n, follow
 		c.concurrency = c.capacity.concurrency()
 	})
 }

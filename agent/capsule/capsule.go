@@ -16,24 +16,24 @@ import (
 )
 
 const (
-	// demandMemory is how long an app counts as being there after its last pull.
-	demandMemory = 5 * time.Second
-	// elsewhere is how long an app may be busy with other queues before it gives up the lease of one that it does not work on.
-	elsewhere = time.Second
-	// claimPatience is how long a pull that does not wait stays open for a lease that is being claimed.
-	claimPatience = 500 * time.Millisecond
-	// again is the pause before a queue is asked again that has no leader.
-	again = 20 * time.Millisecond
-	// roundLimit is how long a pull that does not wait may take: a queue's first leader has to make its streams.
-	roundLimit = 5 * time.Second
-	// leaderless is how long a queue that nobody leads holds up those behind it: by then another agent should lead.
-	leaderless = 1500 * time.Millisecond
-	// unsettled is how long settlements that came with a pull hold up takes: JetStream may not hear for long that a delayed message is done.
-	unsettled = 5 * time.Second
+	// demandTimeout is how long an app counts as being there after its last pull.
+	demandTimeout = 5 * time.Second
+	// yieldAfter is how long an app may be busy with other queues before it gives up the lease of one that it does not work on.
+	yieldAfter = time.Second
+	// leaseClaimTimeout is how long a pull that does not wait stays open for a lease that is being claimed.
+	leaseClaimTimeout = 500 * time.Millisecond
+	// leaderRetryDelay is the pause before a queue is asked again that has no leader.
+	leaderRetryDelay = 20 * time.Millisecond
+	// noWaitTimeout is how long a pull that does not wait may take: a queue's first leader has to make its streams.
+	noWaitTimeout = 5 * time.Second
+	// leaderlessTimeout is how long a queue that nobody leads holds up those behind it: by then another agent should lead.
+	leaderlessTimeout = 1500 * time.Millisecond
+	// settleTimeout is how long settlements that came with a pull hold up takes: JetStream may not hear for long that a delayed message is done.
+	settleTimeout = 5 * time.Second
 	// linger is how long a pull that has messages goes on asking for more, and how long it waits for one answer.
 	linger = 50 * time.Millisecond
-	// looks is how many poll intervals lie between two looks of a standby.
-	looks = 3
+	// standbyPollFactor is how many poll intervals lie between two looks of a standby.
+	standbyPollFactor = 3
 )
 
 // Seat is where a queue's leader is asked.
@@ -66,117 +66,117 @@ type Options struct {
 
 // Capsule serves the pulls of one capsule. Its methods are safe for several goroutines; all but Pull return at once.
 type Capsule struct {
-	o     Options
-	calls *loop.Loop // of the owner's functions
+	o         Options
+	callbacks *loop.Loop // of the owner's functions
 
-	mu          sync.Mutex
-	sources     []*source
-	rotation    rotation
-	capacity    capacity
-	concurrency int // in force; derived from capacity
-	pulls       []*pull
-	working     bool             // jobs were in flight after the last change
-	worked      time.Time        // when that was last so
-	full        time.Time        // since when all slots are in use; zero: they are not
-	limited     time.Time        // when the concurrency last kept free handlers idle
-	emptying    *inflight.Worker // gets no jobs until it holds none, so that a job can run alone
-	asking      *source          // whose leader is being asked
-	asked       time.Time        // when it was asked, or last answered one of several takes
-	promised    int              // the credit of the takes under way
-	parked      int              // the credit of that take if it may be parked, else 0
-	delivered   uint64
-	takes       uint64
-	empty       uint64
-	draining    bool
-	stopped     bool
-	timer       *time.Timer
-	lastPull    time.Time // when an app was there last
-	open        time.Time // when there was an open pull last
-	failing     failing
+	mu            sync.Mutex
+	sources       []*source
+	rotation      rotation
+	capacity      capacity
+	concurrency   int // in force; derived from capacity
+	pulls         []*pull
+	working       bool             // jobs were in flight after the last change
+	lastWorking   time.Time        // when that was last so
+	fullSince     time.Time        // since when all slots are in use; zero: they are not
+	lastLimited   time.Time        // when the concurrency last kept free handlers idle
+	emptying      *inflight.Worker // gets no jobs until it holds none, so that a job can run alone
+	activeSource  *source          // whose leader is being asked
+	takeSentAt    time.Time        // when it was asked, or last answered one of several takes
+	pendingCredit int              // the credit of the takes under way
+	parkedCredit  int              // the credit of that take if it may be parked, else 0
+	delivered     uint64
+	takes         uint64
+	emptyTakes    uint64
+	draining      bool
+	stopped       bool
+	timer         *time.Timer
+	lastActive    time.Time // when an app was there last
+	lastOpenPull  time.Time // when there was an open pull last
+	failing       failureTracker
 	// What the owner was told last.
-	toldDemand, toldFailing bool
+	reportedDemand, reportedFailing bool
 }
 
 // source is one queue of the capsule.
 type source struct {
-	name     string
-	seat     Seat
-	def      config.Queue
-	defined  bool
-	dry      time.Time     // until then it has said that there is nothing, and it has not called since
-	took     time.Duration // its last answer did
-	look     time.Time     // when a standby looks next
-	standby  bool
-	empty    bool // it had less last than was asked for
-	loose    bool // its leader has said last that no settlement would make room for more
-	tenure   *broker.Tenure
-	parks    bool // its leader would park a take
-	handOver bool
-	behind   bool // the lease is for others, whose apps are well
-	out      inflight.Load
-	advice   queue.Advice  // of its leader
-	accepted queue.Accepts // as its last take said
-	passed   time.Time     // since when the app gets jobs of other queues, and this one has had no turn; zero: it has
-	calls    int           // how often it has called
-	quota    int           // how many jobs it may still be asked for in this round of turns
-	silent   bool          // nobody led it when it was asked last
-	since    time.Time     // of silent
+	name            string
+	seat            Seat
+	def             config.Queue
+	defined         bool
+	skipUntil       time.Time     // until then it has said that there is nothing, and it has not called since
+	latency         time.Duration // its last answer did
+	nextStandbyPoll time.Time     // when a standby looks next
+	standby         bool
+	empty           bool // it had less last than was asked for
+	unconstrained   bool // its leader has said last that no settlement would make room for more
+	tenure          *broker.Tenure
+	canPark         bool // its leader would park a take
+	handOver        bool
+	deprioritized   bool // the lease is for others, whose apps are well
+	load            inflight.Load
+	advice          queue.Advice  // of its leader
+	accepted        queue.Accepts // as its last take said
+	passedOverSince time.Time     // since when the app gets jobs of other queues, and this one has had no turn; zero: it has
+	wakeups         int           // how often it has called
+	quota           int           // how many jobs it may still be asked for in this round of turns
+	leaderless      bool          // nobody led it when it was asked last
+	leaderlessSince time.Time     // of silent
 	// What the owner was told last.
-	toldWant, toldIdle bool
+	reportedWant, reportedIdle bool
 }
 
 // pull is a request that is being served.
 type pull struct {
-	max      int
-	worker   *inflight.Worker // nil without a session
-	got      []*broker.Message
-	arrived  time.Time
-	served   time.Time // when it got its first message
-	deadline time.Time
-	once     bool // it does not wait
-	silent   bool // and its time was over before all queues had answered
-	first    bool // and the capsule wanted no lease before it
-	settled  bool // the settlements that came with it are done
-	ended    bool
-	answer   chan<- []*broker.Message
+	max            int
+	worker         *inflight.Worker // nil without a session
+	messages       []*broker.Message
+	arrived        time.Time
+	firstMessageAt time.Time // when it got its first message
+	deadline       time.Time
+	noWait         bool // it does not wait
+	timedOut       bool // and its time was over before all queues had answered
+	mayAwaitLease  bool // and the capsule wanted no lease before it
+	settled        bool // the settlements that came with it are done
+	ended          bool
+	answer         chan<- []*broker.Message
 }
 
 // New makes a capsule that serves no queue yet: see Define.
 func New(o Options) *Capsule {
-	c := &Capsule{o: o, calls: loop.New(), concurrency: o.Concurrency, capacity: capacity{configured: o.Concurrency}}
+	c := &Capsule{o: o, callbacks: loop.New(), concurrency: o.Concurrency, capacity: capacity{configured: o.Concurrency}}
 	for _, name := range o.Queues {
 		c.sources = append(c.sources, &source{name: name, seat: o.Seats[name]})
 	}
-	c.timer = time.AfterFunc(time.Hour, func() { c.with(func(time.Time) {}) })
+	c.timer = time.AfterFunc(time.Hour, func() { c.update(func(time.Time) {}) })
 	return c
 }
 
-// with changes the capsule's state, and then serves its pulls.
-func (c *Capsule) with(change func(now time.Time)) {
+// update changes the capsule's state, and then serves its pulls.
+func (c *Capsule) update(change func(now time.Time)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
 	if len(c.pulls) > 0 {
-		c.open = now
+		c.lastOpenPull = now
 	}
 	if len(c.pulls) > 0 || c.working {
-		c.lastPull = now
+		c.lastActive = now
 	}
 	if c.working {
-		c.worked = now
+		c.lastWorking = now
 	}
-	c.noteLimit(now)
+	c.updateLastLimited(now)
 	change(now)
 	c.working = c.inFlight() > 0
-	c.noteFull(now)
-	c.noteLimit(now)
+	c.updateFullSince(now)
+	c.updateLastLimited(now)
 	if c.stopped {
 		return
 	}
-	c.pump(now)
-	c.reviewParked(now)
-	c.arm(now)
-	c.tell(now)
+	c.servePulls(now)
+	c.recallStaleParkedTake(now)
+	c.resetTimer(now)
+	c.notifyOwner(now)
 }
 
 // Pull serves one pull. It returns when there is at least one message and nothing else is about to arrive, with nothing when the
@@ -184,20 +184,20 @@ func (c *Capsule) with(change func(now time.Time)) {
 // answer from a queue. Messages that are returned are the caller's.
 func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error) {
 	answer := make(chan []*broker.Message, 1)
-	p := &pull{max: max(r.Max, 1), worker: r.Worker, once: r.Wait <= 0, settled: r.After == nil, answer: answer}
+	p := &pull{max: max(r.Max, 1), worker: r.Worker, noWait: r.Wait <= 0, settled: r.After == nil, answer: answer}
 	stopped := false
-	c.with(func(now time.Time) {
+	c.update(func(now time.Time) {
 		if stopped = c.stopped; stopped {
 			return
 		}
-		p.arrived, p.deadline, p.first = now, now.Add(r.Wait), p.once && (!c.there(now) || c.yielded())
-		if p.once {
-			p.deadline = now.Add(roundLimit)
+		p.arrived, p.deadline, p.mayAwaitLease = now, now.Add(r.Wait), p.noWait && (!c.hasDemand(now) || c.hasYieldedLease())
+		if p.noWait {
+			p.deadline = now.Add(noWaitTimeout)
 			for _, s := range c.sources {
-				s.dry = time.Time{} // it looks thoroughly
+				s.skipUntil = time.Time{} // it looks thoroughly
 			}
 		}
-		c.lastPull = now
+		c.lastActive = now
 		c.pulls = append(c.pulls, p)
 		c.declare(&r)
 	})
@@ -208,22 +208,22 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 	for {
 		select {
 		case got := <-answer:
-			if p.silent && len(got) == 0 && r.After == nil { // what became of settlements is told in any case
-				return nil, errSilent
+			if p.timedOut && len(got) == 0 && r.After == nil { // what became of settlements is told in any case
+				return nil, errNoAnswer
 			}
 			return got, nil
 		case <-after:
 			after = nil
-			c.with(func(time.Time) {
+			c.update(func(time.Time) {
 				p.settled = true
 				for _, s := range c.sources {
-					if !s.loose {
-						s.dry = time.Time{}
+					if !s.unconstrained {
+						s.skipUntil = time.Time{}
 					}
 				}
 			})
 		case <-ctx.Done():
-			c.with(func(time.Time) { c.end(p) })
+			c.update(func(time.Time) { c.finishPull(p) })
 			if got := <-answer; len(got) > 0 {
 				return got, nil
 			}
@@ -232,8 +232,8 @@ func (c *Capsule) Pull(ctx context.Context, r Request) ([]*broker.Message, error
 	}
 }
 
-// end answers a pull and takes it out of the line.
-func (c *Capsule) end(p *pull) {
+// finishPull answers a pull and takes it out of the line.
+func (c *Capsule) finishPull(p *pull) {
 	if p.ended {
 		return
 	}
@@ -244,46 +244,46 @@ func (c *Capsule) end(p *pull) {
 			break
 		}
 	}
-	p.answer <- p.got
+	p.answer <- p.messages
 }
 
-// pump ends the pulls whose time is over, and asks the first queue that may have a message.
-func (c *Capsule) pump(now time.Time) {
-	slow := c.draining || c.asking != nil && now.Sub(c.asked) >= linger
+// servePulls ends the pulls whose time is over, and asks the first queue that may have a message.
+func (c *Capsule) servePulls(now time.Time) {
+	slow := c.draining || c.activeSource != nil && now.Sub(c.takeSentAt) >= linger
 	for i := 0; i < len(c.pulls); i++ {
 		p := c.pulls[i]
-		p.settled = p.settled || now.Sub(p.arrived) >= unsettled
-		if len(p.got) > 0 && p.served.IsZero() {
-			p.served = now
+		p.settled = p.settled || now.Sub(p.arrived) >= settleTimeout
+		if len(p.messages) > 0 && p.firstMessageAt.IsZero() {
+			p.firstMessageAt = now
 		}
-		lingered := slow || c.asking == nil && now.Sub(p.served) >= linger
-		if !now.Before(p.deadline) || lingered && len(p.got) > 0 || c.draining && now.Sub(p.arrived) >= time.Second {
-			p.silent = p.once && !c.draining
-			c.end(p) // which takes it out of the line
+		lingered := slow || c.activeSource == nil && now.Sub(p.firstMessageAt) >= linger
+		if !now.Before(p.deadline) || lingered && len(p.messages) > 0 || c.draining && now.Sub(p.arrived) >= time.Second {
+			p.timedOut = p.noWait && !c.draining
+			c.finishPull(p) // which takes it out of the line
 			i--
 		}
 	}
 	if c.draining || len(c.pulls) == 0 {
 		return
 	}
-	if c.takesTurns() {
-		c.askInTurn(now)
+	if c.isRoundRobin() {
+		c.takeRoundRobin(now)
 	} else {
-		c.askFirst(now)
+		c.takeInOrder(now)
 	}
-	if c.asking != nil {
+	if c.activeSource != nil {
 		return
 	}
 	for i := 0; i < len(c.pulls); i++ {
-		if p := c.pulls[i]; len(p.got) > 0 || p.once && c.settledAll() && !c.silent() && !c.claiming(p, now) {
-			c.end(p) // nothing else is about to arrive
+		if p := c.pulls[i]; len(p.messages) > 0 || p.noWait && c.allSettled() && !c.hasLeaderlessQueue() && !c.awaitsLease(p, now) {
+			c.finishPull(p) // nothing else is about to arrive
 			i--
 		}
 	}
 }
 
-// settledAll reports whether no settlements that came with a pull are being carried out.
-func (c *Capsule) settledAll() bool {
+// allSettled reports whether no settlements that came with a pull are being carried out.
+func (c *Capsule) allSettled() bool {
 	for _, p := range c.pulls {
 		if !p.settled {
 			return false
@@ -292,20 +292,20 @@ func (c *Capsule) settledAll() bool {
 	return true
 }
 
-// silent reports whether one of the queues has no leader at the moment. Then nobody knows what it has.
-func (c *Capsule) silent() bool {
+// hasLeaderlessQueue reports whether one of the queues has no leader at the moment. Then nobody knows what it has.
+func (c *Capsule) hasLeaderlessQueue() bool {
 	for _, s := range c.sources {
-		if s.silent {
+		if s.leaderless {
 			return true
 		}
 	}
 	return false
 }
 
-// claiming reports whether a lease may be about to come for a pull that does not wait. A lease is wanted only while an app is there, so
+// awaitsLease reports whether a lease may be about to come for a pull that does not wait. A lease is wanted only while an app is there, so
 // one that looks in now and then would never find it held.
-func (c *Capsule) claiming(p *pull, now time.Time) bool {
-	if !p.first || now.Sub(p.arrived) >= claimPatience {
+func (c *Capsule) awaitsLease(p *pull, now time.Time) bool {
+	if !p.mayAwaitLease || now.Sub(p.arrived) >= leaseClaimTimeout {
 		return false
 	}
 	for _, s := range c.sources {
@@ -316,56 +316,56 @@ func (c *Capsule) claiming(p *pull, now time.Time) bool {
 	return false
 }
 
-// arm sets the timer for what happens by itself.
-func (c *Capsule) arm(now time.Time) {
+// resetTimer sets the timer for what happens by itself.
+func (c *Capsule) resetTimer(now time.Time) {
 	next := now.Add(time.Hour)
-	at := func(t time.Time) {
+	wakeAt := func(t time.Time) {
 		if t.After(now) && t.Before(next) {
 			next = t
 		}
 	}
-	unsure := true // the pulls are in the order in which they came
+	noneUnsettled := true // the pulls are in the order in which they came
 	for _, p := range c.pulls {
-		at(p.deadline)
+		wakeAt(p.deadline)
 		if c.draining {
-			at(p.arrived.Add(time.Second))
+			wakeAt(p.arrived.Add(time.Second))
 		}
-		if !p.settled && unsure {
-			unsure = false
-			at(p.arrived.Add(unsettled))
+		if !p.settled && noneUnsettled {
+			noneUnsettled = false
+			wakeAt(p.arrived.Add(settleTimeout))
 		}
-		if p.first {
-			at(p.arrived.Add(claimPatience))
+		if p.mayAwaitLease {
+			wakeAt(p.arrived.Add(leaseClaimTimeout))
 		}
 	}
-	if c.asking != nil {
-		at(c.asked.Add(linger))
+	if c.activeSource != nil {
+		wakeAt(c.takeSentAt.Add(linger))
 	} else if len(c.pulls) > 0 {
 		if c.isolating(now) {
-			at(now.Add(c.o.PollInterval)) // the job in the way may be another capsule's, whose end this one does not hear of
+			wakeAt(now.Add(c.o.PollInterval)) // the job in the way may be another capsule's, whose end this one does not hear of
 		}
 		for _, s := range c.sources {
-			at(s.dry)
+			wakeAt(s.skipUntil)
 			if s.standby {
-				at(s.look)
+				wakeAt(s.nextStandbyPoll)
 			}
 		}
 	}
-	at(c.lastPull.Add(demandMemory + time.Millisecond))
-	at(c.open.Add(elsewhere + time.Millisecond))
+	wakeAt(c.lastActive.Add(demandTimeout + time.Millisecond))
+	wakeAt(c.lastOpenPull.Add(yieldAfter + time.Millisecond))
 	for _, s := range c.sources {
-		if s.def.SingleActiveConsumer && !s.passed.IsZero() {
-			at(s.passed.Add(elsewhere + time.Millisecond))
-			at(c.worked.Add(elsewhere + time.Millisecond))
+		if s.def.SingleActiveConsumer && !s.passedOverSince.IsZero() {
+			wakeAt(s.passedOverSince.Add(yieldAfter + time.Millisecond))
+			wakeAt(c.lastWorking.Add(yieldAfter + time.Millisecond))
 		}
 	}
-	at(c.failing.next(now))
+	wakeAt(c.failing.suspensionEnd(now))
 	c.timer.Reset(next.Sub(now) + time.Microsecond)
 }
 
 // Work notes that a queue's leader has announced work.
 func (c *Capsule) Work(queue string) {
-	c.withSource(queue, func(s *source, _ time.Time) { s.calls++; s.dry = time.Time{} })
+	c.updateSource(queue, func(s *source, _ time.Time) { s.wakeups++; s.skipUntil = time.Time{} })
 }
 
 // Stored notes that this agent has stored a message in a queue: the next pull asks for it. Pulls that wait are woken by the queue's
@@ -375,14 +375,14 @@ func (c *Capsule) Stored(queue string) {
 	defer c.mu.Unlock()
 	for _, s := range c.sources {
 		if s.name == queue {
-			s.calls++ // an answer that is under way may not know of it
-			s.dry = time.Time{}
+			s.wakeups++ // an answer that is under way may not know of it
+			s.skipUntil = time.Time{}
 		}
 	}
 }
 
-func (c *Capsule) withSource(queue string, change func(*source, time.Time)) {
-	c.with(func(now time.Time) {
+func (c *Capsule) updateSource(queue string, change func(*source, time.Time)) {
+	c.update(func(now time.Time) {
 		for _, s := range c.sources {
 			if s.name == queue {
 				change(s, now)

@@ -9,31 +9,31 @@ import (
 const (
 	// failingSpan is how far apart two losses are, at least, for the app to count as failing.
 	failingSpan = 2 * time.Second
-	// oneLoss is what counts as one loss: an app that dies loses all it has at once.
-	oneLoss = 100 * time.Millisecond
-	// suspension is for how long a failing app comes behind others. It doubles each time, up to maxSuspensions times.
-	suspension     = 30 * time.Second
-	maxSuspensions = 5
+	// lossMergeWindow is what counts as one loss: an app that dies loses all it has at once.
+	lossMergeWindow = 100 * time.Millisecond
+	// baseSuspension is for how long a failing app comes behind others. It doubles each time, up to maxSuspensionDoublings times.
+	baseSuspension         = 30 * time.Second
+	maxSuspensionDoublings = 5
 )
 
-// failing watches an app that dies with what it gets, again and again, beside an agent that is well. While it finishes
+// failureTracker watches an app that dies with what it gets, again and again, beside an agent that is well. While it finishes
 // nothing in between, it must not hold a lease, or hold others back: it counts as absent for a time, unless nobody else is
 // there. A message that kills every app is not the app's fault, but others do no worse with it.
-type failing struct {
-	losses int       // since the app last settled something
-	first  time.Time // of them
-	last   time.Time
-	until  time.Time // suspended; zero is not
-	times  int       // suspensions since the app last settled something
+type failureTracker struct {
+	losses      int       // since the app last settled something
+	first       time.Time // of them
+	last        time.Time
+	until       time.Time // suspended; zero is not
+	suspensions int       // suspensions since the app last settled something
 }
 
-// note takes in how a message left the app's hands.
-func (f *failing) note(how queue.Result, now time.Time) {
+// record takes in how a message left the app's hands.
+func (f *failureTracker) record(how queue.Result, now time.Time) {
 	switch how {
 	case queue.Ack, queue.Nack, queue.Reject, queue.Snooze:
-		*f = failing{}
+		*f = failureTracker{}
 	case queue.Lost:
-		if f.suspended(now) || f.losses > 0 && now.Sub(f.last) < oneLoss {
+		if f.suspended(now) || f.losses > 0 && now.Sub(f.last) < lossMergeWindow {
 			return
 		}
 		if f.losses == 0 {
@@ -42,17 +42,17 @@ func (f *failing) note(how queue.Result, now time.Time) {
 		f.losses++
 		f.last = now
 		if f.losses > 1 && now.Sub(f.first) >= failingSpan {
-			f.until = now.Add(suspension << f.times)
-			f.times = min(f.times+1, maxSuspensions)
+			f.until = now.Add(baseSuspension << f.suspensions)
+			f.suspensions = min(f.suspensions+1, maxSuspensionDoublings)
 			f.losses = 0
 		}
 	}
 }
 
-func (f *failing) suspended(now time.Time) bool { return now.Before(f.until) }
+func (f *failureTracker) suspended(now time.Time) bool { return now.Before(f.until) }
 
-// next is when the suspension ends; the zero time without one.
-func (f *failing) next(now time.Time) time.Time {
+// suspensionEnd is when the suspension ends; the zero time without one.
+func (f *failureTracker) suspensionEnd(now time.Time) time.Time {
 	if !f.suspended(now) {
 		return time.Time{}
 	}

@@ -24,7 +24,7 @@ const poll = 250 * time.Millisecond
 type rig struct {
 	*Capsule
 	t     *testing.T
-	seats map[string]*seat
+	seats map[string]*fakeSeat
 
 	mu     sync.Mutex
 	asks   []string // "queue credit", in order
@@ -35,8 +35,8 @@ type rig struct {
 	failed bool
 }
 
-// seat plays a queue's leader.
-type seat struct {
+// fakeSeat plays a queue's leader.
+type fakeSeat struct {
 	r       *rig
 	name    string
 	waiting []uint64     // guarded by the rig's lock, as is what follows
@@ -52,7 +52,7 @@ type seat struct {
 }
 
 // take hands out what a leader would: an isolated job only to who accepts it, and by itself.
-func (s *seat) take(t leader.Take) (taken []queue.Taken, state leader.State) {
+func (s *fakeSeat) take(t leader.Take) (taken []queue.Taken, state leader.State) {
 	for _, seq := range slices.Clone(s.waiting) {
 		i := s.isolation[seq]
 		if !t.Accepts.Allows(i) {
@@ -71,14 +71,14 @@ func (s *seat) take(t leader.Take) (taken []queue.Taken, state leader.State) {
 // ack settles these jobs.
 func (r *rig) ack(list ...*broker.Message) {
 	for _, m := range list {
-		r.set(m.Queue, func(s *seat) { s.table.Settled(m.Seq, journal.Delivery{}) })
+		r.set(m.Queue, func(s *fakeSeat) { s.table.Settled(m.Seq, journal.Delivery{}) })
 		r.Capsule.Released(m.Queue, 1, queue.Ack)
 	}
 }
 
 // Released settles the n oldest jobs that apps have of a queue.
 func (r *rig) Released(name string, n int, how queue.Result) {
-	r.set(name, func(s *seat) {
+	r.set(name, func(s *fakeSeat) {
 		s.out = slices.DeleteFunc(s.out, func(seq uint64) bool { return slices.Contains(r.unused, seq) })
 		for _, seq := range s.out[:n] {
 			s.table.Settled(seq, journal.Delivery{})
@@ -88,7 +88,7 @@ func (r *rig) Released(name string, n int, how queue.Result) {
 	r.Capsule.Released(name, n, how)
 }
 
-func (s *seat) Take(t leader.Take, done func(leader.TakeResult)) {
+func (s *fakeSeat) Take(t leader.Take, done func(leader.TakeResult)) {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
 	s.r.asks = append(s.r.asks, fmt.Sprint(s.name, " ", t.Max))
@@ -112,11 +112,11 @@ func (s *seat) Take(t leader.Take, done func(leader.TakeResult)) {
 	}()
 }
 
-// play runs a test in a bubble, with a capsule of these queues. Those whose name begins with "single" have a single active consumer.
-func play(t *testing.T, concurrency int, queues []string, test func(r *rig)) {
+// runWithRig runs a test in a bubble, with a capsule of these queues. Those whose name begins with "single" have a single active consumer.
+func runWithRig(t *testing.T, concurrency int, queues []string, test func(r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, seats: map[string]*seat{}, wants: map[string]bool{}, idle: map[string]int{}}
+		r := &rig{t: t, seats: map[string]*fakeSeat{}, wants: map[string]bool{}, idle: map[string]int{}}
 		note := func(change func()) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -124,7 +124,7 @@ func play(t *testing.T, concurrency int, queues []string, test func(r *rig)) {
 		}
 		seats := map[string]Seat{}
 		for _, name := range queues {
-			r.seats[name] = &seat{r: r, name: name}
+			r.seats[name] = &fakeSeat{r: r, name: name}
 			seats[name] = r.seats[name]
 		}
 		r.Capsule = New(Options{
@@ -149,7 +149,7 @@ func play(t *testing.T, concurrency int, queues []string, test func(r *rig)) {
 }
 
 // set changes what a queue's leader says.
-func (r *rig) set(name string, change func(*seat)) {
+func (r *rig) set(name string, change func(*fakeSeat)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(r.seats[name])
@@ -169,15 +169,15 @@ func (r *rig) demanded() bool {
 	return r.demand
 }
 
-// fails reports whether the capsule has said that its app dies again and again.
-func (r *rig) fails() bool {
+// reportedAsFailing reports whether the capsule has said that its app dies again and again.
+func (r *rig) reportedAsFailing() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.failed
 }
 
-// idled counts how often the capsule said that a queue is idle.
-func (r *rig) idled(queue string) int {
+// idleCount counts how often the capsule said that a queue is idle.
+func (r *rig) idleCount(queue string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.idle[queue]
@@ -185,7 +185,7 @@ func (r *rig) idled(queue string) int {
 
 // publish adds messages, and has the leader call.
 func (r *rig) publish(name string, seqs ...uint64) {
-	r.set(name, func(s *seat) { s.waiting = append(s.waiting, seqs...) })
+	r.set(name, func(s *fakeSeat) { s.waiting = append(s.waiting, seqs...) })
 	r.Work(name)
 }
 
@@ -215,10 +215,10 @@ func (r *rig) pull(most int, wait time.Duration) []*broker.Message {
 	return got
 }
 
-// wantSilence pulls without waiting, when that cannot tell whether there is something.
-func (r *rig) wantSilence(what string) {
+// wantNoAnswer pulls without waiting, when that cannot tell whether there is something.
+func (r *rig) wantNoAnswer(what string) {
 	r.t.Helper()
-	if got, err := r.Pull(context.Background(), Request{Max: 1}); len(got) > 0 || !errors.Is(err, errSilent) {
+	if got, err := r.Pull(context.Background(), Request{Max: 1}); len(got) > 0 || !errors.Is(err, errNoAnswer) {
 		r.t.Errorf("%s: got %q, %v", what, names(got), err)
 	}
 }

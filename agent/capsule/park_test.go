@@ -10,7 +10,7 @@ import (
 )
 
 // Unpark implements Seat.
-func (s *seat) Unpark() {}
+func (s *fakeSeat) Unpark() {}
 
 // distantSeat parks every take that allows it, until it is recalled.
 type distantSeat struct {
@@ -33,9 +33,9 @@ func (s *distantSeat) Unpark() { s.recall <- struct{}{} }
 
 func TestATakeIsParkedOnlyWhileAPullWaitsForThatQueueAlone(t *testing.T) {
 	for want, queues := range [][]string{{"a", "b"}, {"a"}} {
-		play(t, 4, queues, func(r *rig) {
+		runWithRig(t, 4, queues, func(r *rig) {
 			s := &distantSeat{recall: make(chan struct{}, 1)}
-			r.withSource("a", func(a *source, _ time.Time) { a.seat = s })
+			r.updateSource("a", func(a *source, _ time.Time) { a.seat = s })
 			go r.pull(1, time.Second)
 			synctest.Wait()
 			if n := int(s.parked.Load()); n != want {
@@ -50,17 +50,17 @@ func TestATakeIsParkedOnlyWhileAPullWaitsForThatQueueAlone(t *testing.T) {
 }
 
 // tricklingSeat always has more, but only one message at a time.
-type tricklingSeat struct{ *seat }
+type tricklingSeat struct{ *fakeSeat }
 
 func (s tricklingSeat) Take(t leader.Take, done func(leader.TakeResult)) {
 	t.Max = 1
-	s.seat.Take(t, done)
+	s.fakeSeat.Take(t, done)
 }
 
 func TestAPullDoesNotWaitToBeFilled(t *testing.T) {
-	play(t, 100, []string{"a"}, func(r *rig) {
-		r.withSource("a", func(a *source, _ time.Time) { a.seat = tricklingSeat{r.seats["a"]} })
-		r.set("a", func(s *seat) { s.takes = 10 * time.Millisecond })
+	runWithRig(t, 100, []string{"a"}, func(r *rig) {
+		r.updateSource("a", func(a *source, _ time.Time) { a.seat = tricklingSeat{r.seats["a"]} })
+		r.set("a", func(s *fakeSeat) { s.takes = 10 * time.Millisecond })
 		for seq := range uint64(100) {
 			r.publish("a", seq+1)
 		}

@@ -17,7 +17,7 @@ import (
 
 // A queue is asked only after those before it have said that they have nothing, and for no more than is still wanted.
 func TestTheListIsStrict(t *testing.T) {
-	play(t, 10, []string{"a", "b", "c"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a", "b", "c"}, func(r *rig) {
 		r.publish("b", 1, 2)
 		r.publish("c", 3, 4)
 		r.want("three", r.pull(3, time.Minute), "b1 b2 c3 ")
@@ -34,9 +34,9 @@ func TestManyQueues(t *testing.T) {
 	for i := range 100 {
 		names = append(names, fmt.Sprint("q", i, "-"))
 	}
-	play(t, 10, names, func(r *rig) {
+	runWithRig(t, 10, names, func(r *rig) {
 		for _, name := range names {
-			r.set(name, func(s *seat) { s.takes = poll / 20 })
+			r.set(name, func(s *fakeSeat) { s.takes = poll / 20 })
 		}
 		for range 3 {
 			r.publish("q99-", 1)
@@ -50,7 +50,7 @@ func TestManyQueues(t *testing.T) {
 
 // An open pull gets what a leader calls for, at once; queues that have not called are left alone for a poll interval.
 func TestALeaderCalls(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a", "b"}, func(r *rig) {
 		go func() {
 			time.Sleep(10*poll + poll/2)
 			r.asked()
@@ -67,8 +67,8 @@ func TestALeaderCalls(t *testing.T) {
 
 // A leader that calls while its answer is under way has something after all.
 func TestALeaderCallsBehindItsAnswer(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.after = func() { r.publish("a", 1) } })
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.after = func() { r.publish("a", 1) } })
 		began := time.Now()
 		r.want("called", r.pull(1, time.Minute), "a1 ")
 		if took := time.Since(began); took != 0 {
@@ -79,13 +79,13 @@ func TestALeaderCallsBehindItsAnswer(t *testing.T) {
 
 // What this agent has stored the next pull knows of, before the queue's leader calls, and also while an answer without it is under way.
 func TestWhatWasStoredHereIsKnown(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a", "b"}, func(r *rig) {
 		store := func(seq uint64) {
-			r.set("a", func(s *seat) { s.waiting = append(s.waiting, seq) })
+			r.set("a", func(s *fakeSeat) { s.waiting = append(s.waiting, seq) })
 			r.Stored("a")
 		}
 		r.publish("b", 1, 2)
-		r.set("a", func(s *seat) { s.after = func() { store(3) } })
+		r.set("a", func(s *fakeSeat) { s.after = func() { store(3) } })
 		r.want("stored behind an answer", r.pull(1, time.Minute), "a3 ")
 		r.want("nothing is above it", r.pull(1, time.Minute), "b1 ")
 		store(4)
@@ -98,10 +98,10 @@ func TestWhatWasStoredHereIsKnown(t *testing.T) {
 func TestCreditIsNeverExceeded(t *testing.T) {
 	const concurrency, messages = 7, 600
 	for seed := range uint64(20) {
-		play(t, concurrency, []string{"a", "b"}, func(r *rig) {
+		runWithRig(t, concurrency, []string{"a", "b"}, func(r *rig) {
 			for i := range uint64(messages) {
 				name := []string{"a", "b"}[i%2]
-				r.set(name, func(s *seat) { s.waiting = append(s.waiting, i); s.takes = time.Duration(seed) * time.Millisecond })
+				r.set(name, func(s *fakeSeat) { s.waiting = append(s.waiting, i); s.takes = time.Duration(seed) * time.Millisecond })
 			}
 			var mu sync.Mutex
 			var apps sync.WaitGroup
@@ -134,7 +134,7 @@ func TestCreditIsNeverExceeded(t *testing.T) {
 							mu.Unlock()
 							r.ack(m)
 						}
-						r.giveAgain()
+						r.redeliverUnused()
 						if done {
 							return
 						}
@@ -154,8 +154,8 @@ func TestCreditIsNeverExceeded(t *testing.T) {
 	}
 }
 
-// giveAgain has the leader hand out what came back.
-func (r *rig) giveAgain() {
+// redeliverUnused has the leader hand out what came back.
+func (r *rig) redeliverUnused() {
 	r.mu.Lock()
 	back := r.unused
 	r.unused = nil
@@ -167,7 +167,7 @@ func (r *rig) giveAgain() {
 
 // A pull that does not wait asks each queue once, also one that has just said that it is dry.
 func TestAPullThatDoesNotWait(t *testing.T) {
-	play(t, 10, []string{"a", "b", "c"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a", "b", "c"}, func(r *rig) {
 		for range 3 {
 			began := time.Now()
 			r.want("nothing", r.pull(2, 0), "")
@@ -176,55 +176,55 @@ func TestAPullThatDoesNotWait(t *testing.T) {
 				t.Errorf("it took %v", took)
 			}
 		}
-		r.set("c", func(s *seat) { s.waiting = []uint64{1} }) // its leader has not called yet
+		r.set("c", func(s *fakeSeat) { s.waiting = []uint64{1} }) // its leader has not called yet
 		r.want("one", r.pull(2, 0), "c1 ")
 	})
 }
 
 // It waits for a queue that has no leader for a moment, but not for ever. Then it does not say that there is nothing.
 func TestAPullThatDoesNotWaitWaitsForALeader(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.state, s.waiting = leader.Wait, []uint64{1} })
+	runWithRig(t, 10, []string{"a", "b"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.state, s.waiting = leader.Wait, []uint64{1} })
 		go func() {
 			time.Sleep(300 * time.Millisecond)
-			r.set("a", func(s *seat) { s.state = "" })
+			r.set("a", func(s *fakeSeat) { s.state = "" })
 		}()
 		began := time.Now()
 		r.want("a new leader", r.pull(1, 0), "a1 ")
 		if took := time.Since(began); took < 300*time.Millisecond || took > 350*time.Millisecond {
 			t.Errorf("it took %v", took)
 		}
-		r.set("a", func(s *seat) { s.state = leader.Wait })
+		r.set("a", func(s *fakeSeat) { s.state = leader.Wait })
 		began = time.Now()
-		r.wantSilence("no leader")
-		if took := time.Since(began); took < roundLimit || took > roundLimit+again {
+		r.wantNoAnswer("no leader")
+		if took := time.Since(began); took < noWaitTimeout || took > noWaitTimeout+leaderRetryDelay {
 			t.Errorf("it took %v", took)
 		}
-		r.set("b", func(s *seat) { s.waiting = []uint64{2} })
+		r.set("b", func(s *fakeSeat) { s.waiting = []uint64{2} })
 		r.want("another queue", r.pull(1, 0), "b2 ") // one without a leader counts as one that has nothing
 	})
 }
 
 // While a queue changes its leader nobody knows what it has: those behind it wait, but not for ever.
 func TestAQueueWithoutALeaderHoldsUpThoseBehindIt(t *testing.T) {
-	play(t, 9, []string{"a", "b"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.state, s.waiting = leader.Wait, []uint64{1} })
+	runWithRig(t, 9, []string{"a", "b"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.state, s.waiting = leader.Wait, []uint64{1} })
 		r.publish("b", 2)
 		go func() {
-			time.Sleep(leaderless / 2)
-			r.set("a", func(s *seat) { s.state = "" })
+			time.Sleep(leaderlessTimeout / 2)
+			r.set("a", func(s *fakeSeat) { s.state = "" })
 		}()
 		r.want("a new leader in time", r.pull(1, time.Minute), "a1 ")
-		r.set("a", func(s *seat) { s.state = leader.Wait })
+		r.set("a", func(s *fakeSeat) { s.state = leader.Wait })
 		r.want("none", r.pull(1, time.Minute), "b2 ")
 	})
 }
 
 // What a pull has is not held back for a queue that is slow to answer; what comes of that goes back.
 func TestWhatIsThereIsNotHeldBack(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.waiting = []uint64{1} })
-		r.set("b", func(s *seat) { s.waiting, s.takes = []uint64{2}, 3*time.Second })
+	runWithRig(t, 10, []string{"a", "b"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.waiting = []uint64{1} })
+		r.set("b", func(s *fakeSeat) { s.waiting, s.takes = []uint64{2}, 3*time.Second })
 		began := time.Now()
 		r.want("the quick one", r.pull(2, time.Minute), "a1 ")
 		if took := time.Since(began); took > 2*linger {
@@ -239,8 +239,8 @@ func TestWhatIsThereIsNotHeldBack(t *testing.T) {
 
 // A message whose app has gone goes to the next pull, and back when there is none.
 func TestWhatNobodyWantsGoesBack(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.waiting, s.takes = []uint64{1, 2, 3}, time.Second })
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.waiting, s.takes = []uint64{1, 2, 3}, time.Second })
 		ctx, cancel := context.WithTimeout(r.t.Context(), 100*time.Millisecond)
 		defer cancel()
 		if got, err := r.Pull(ctx, Request{Max: 3, Wait: time.Minute}); len(got) > 0 || !errors.Is(err, context.DeadlineExceeded) {
@@ -266,8 +266,8 @@ func TestSettlementsThatComeWithAPull(t *testing.T) {
 		"at a limit":   {slots: 2, tight: true, waits: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, c.slots, []string{"a"}, func(r *rig) {
-				r.set("a", func(s *seat) { s.tight = c.tight })
+			runWithRig(t, c.slots, []string{"a"}, func(r *rig) {
+				r.set("a", func(s *fakeSeat) { s.tight = c.tight })
 				r.publish("a", 1, 2)
 				first := r.pull(1, time.Minute)
 				for _, wait := range []time.Duration{0, time.Minute} {
@@ -292,13 +292,13 @@ func TestSettlementsThatComeWithAPull(t *testing.T) {
 
 // A settlement without an end does not hold up other messages for ever.
 func TestASettlementThatDoesNotEnd(t *testing.T) {
-	play(t, 2, []string{"a"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.tight = true })
+	runWithRig(t, 2, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.tight = true })
 		r.publish("a", 1, 2)
 		r.pull(1, time.Minute)
 		began := time.Now()
 		got, err := r.Pull(r.t.Context(), Request{Max: 1, Wait: time.Minute, After: make(chan struct{})})
-		if took := time.Since(began).Truncate(time.Second); err != nil || len(got) != 1 || took != unsettled {
+		if took := time.Since(began).Truncate(time.Second); err != nil || len(got) != 1 || took != settleTimeout {
 			t.Errorf("%s, %v after %v", names(got), err, took)
 		}
 	})
@@ -306,8 +306,8 @@ func TestASettlementThatDoesNotEnd(t *testing.T) {
 
 // Pulls whose time is over at the same moment all end then.
 func TestPullsThatEndTogether(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.takes = 30 * time.Second }) // so that nothing else happens
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.takes = 30 * time.Second }) // so that nothing else happens
 		began := time.Now()
 		var all sync.WaitGroup
 		for range 5 {
@@ -322,8 +322,8 @@ func TestPullsThatEndTogether(t *testing.T) {
 
 // A drain answers open pulls within a second, with what they have; what comes later goes back.
 func TestDrain(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.waiting, s.takes = []uint64{1}, 100*time.Millisecond })
+	runWithRig(t, 10, []string{"a", "b"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.waiting, s.takes = []uint64{1}, 100*time.Millisecond })
 		began := time.Now()
 		go func() {
 			time.Sleep(50 * time.Millisecond)
@@ -345,8 +345,8 @@ func TestDrain(t *testing.T) {
 }
 
 func TestStop(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.takes, s.waiting = time.Second, []uint64{1} })
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.takes, s.waiting = time.Second, []uint64{1} })
 		go func() {
 			time.Sleep(500 * time.Millisecond)
 			r.Stop()

@@ -10,9 +10,9 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// limitPatience is how long a pull must wait at a full capsule to prove that a handler is idle. A worker that fits the capsule exactly
+// limitedAfter is how long a pull must wait at a full capsule to prove that a handler is idle. A worker that fits the capsule exactly
 // also pulls a moment before its settlements are confirmed.
-const limitPatience = 500 * time.Millisecond
+const limitedAfter = 500 * time.Millisecond
 
 // reservedPolls is for how many poll intervals an emptying worker stays reserved after the capsule has last looked at it.
 const reservedPolls = 4
@@ -26,18 +26,18 @@ type offer struct {
 // inFlight returns the number of slots in use. It can fall at any moment, but rises only in assign.
 func (c *Capsule) inFlight() (n int) {
 	for _, s := range c.sources {
-		n += s.out.Jobs()
+		n += s.load.Jobs()
 	}
 	return n
 }
 
-// offer returns what may be taken now. It leaves out workers that run a job alone or that another capsule empties, and the emptying one
+// currentOffer returns what may be taken now. It leaves out workers that run a job alone or that another capsule empties, and the emptying one
 // until it is empty.
-func (c *Capsule) offer(emptying *inflight.Worker, now time.Time) offer {
+func (c *Capsule) currentOffer(emptying *inflight.Worker, now time.Time) offer {
 	o := offer{accepts: queue.AcceptsShared}
 	free := max(c.concurrency-c.inFlight(), 0)
 	for _, p := range c.pulls {
-		want, has := p.max-len(p.got), p.worker.Occupancy()
+		want, has := p.max-len(p.messages), p.worker.Occupancy()
 		if p.worker.ClosedTo(c, now) || p.worker == emptying && has.Jobs > 0 {
 			continue
 		}
@@ -83,26 +83,26 @@ func (c *Capsule) isolating(now time.Time) bool {
 
 // Advise notes a leader's advice about the isolated jobs that wait in its queue.
 func (c *Capsule) Advise(name string, a queue.Advice) {
-	c.withSource(name, func(s *source, _ time.Time) { s.advice = a })
+	c.updateSource(name, func(s *source, _ time.Time) { s.advice = a })
 }
 
 // assign gives messages to pulls. One that no pull can take any more goes back.
 func (c *Capsule) assign(s *source, messages []*broker.Message, now time.Time) {
 	for _, m := range messages {
-		p := c.place(s, m.Job)
+		p := c.claimSlot(s, m.Job)
 		if p == nil {
 			go c.o.Unused(m)
 			continue
 		}
-		p.got = append(p.got, m)
+		p.messages = append(p.messages, m)
 		c.delivered++
-		if len(p.got) == p.max || m.Job.Isolation() == journal.Alone {
-			c.end(p)
+		if len(p.messages) == p.max || m.Job.Isolation() == journal.Alone {
+			c.finishPull(p)
 		}
 	}
 	for _, other := range c.sources {
-		if len(messages) > 0 && other != s && other.passed.IsZero() {
-			other.passed = now
+		if len(messages) > 0 && other != s && other.passedOverSince.IsZero() {
+			other.passedOverSince = now
 		}
 	}
 }
@@ -115,14 +115,14 @@ const (
 	ranks
 )
 
-// place books a job's slot with the first pull, by rank and then by arrival, whose worker admits it. It returns that pull, or nil.
-func (c *Capsule) place(s *source, j *inflight.Job) *pull {
+// claimSlot books a job's slot with the first pull, by rank and then by arrival, whose worker admits it. It returns that pull, or nil.
+func (c *Capsule) claimSlot(s *source, j *inflight.Job) *pull {
 	if c.stopped || c.draining {
 		return nil
 	}
 	for rank := range ranks {
 		for _, p := range c.pulls {
-			if c.rank(p) == rank && j.Assign(&s.out, p.worker) {
+			if c.rank(p) == rank && j.Assign(&s.load, p.worker) {
 				return p
 			}
 		}
@@ -140,25 +140,25 @@ func (c *Capsule) rank(p *pull) int {
 	return rankSettling
 }
 
-// noteFull notes since when all slots are in use.
-func (c *Capsule) noteFull(now time.Time) {
+// updateFullSince notes since when all slots are in use.
+func (c *Capsule) updateFullSince(now time.Time) {
 	if c.inFlight() < c.concurrency {
-		c.full = time.Time{}
-	} else if c.full.IsZero() {
-		c.full = now
+		c.fullSince = time.Time{}
+	} else if c.fullSince.IsZero() {
+		c.fullSince = now
 	}
 }
 
-// noteLimit notes the time if all slots were in use after the last change, although workers have free handlers.
-func (c *Capsule) noteLimit(now time.Time) {
-	if c.full.IsZero() {
+// updateLastLimited notes the time if all slots were in use after the last change, although workers have free handlers.
+func (c *Capsule) updateLastLimited(now time.Time) {
+	if c.fullSince.IsZero() {
 		return
 	}
 	wanted := 0
 	for _, p := range c.pulls {
 		wanted += p.max
-		if wanted > c.concurrency || p.settled && min(now.Sub(p.arrived), now.Sub(c.full)) >= limitPatience {
-			c.limited = now
+		if wanted > c.concurrency || p.settled && min(now.Sub(p.arrived), now.Sub(c.fullSince)) >= limitedAfter {
+			c.lastLimited = now
 			return
 		}
 	}
@@ -172,6 +172,6 @@ func (c *Capsule) Limited() bool {
 }
 
 func (c *Capsule) limitedLocked(now time.Time) bool {
-	c.noteLimit(now)
-	return now.Sub(c.limited) <= demandMemory
+	c.updateLastLimited(now)
+	return now.Sub(c.lastLimited) <= demandTimeout
 }

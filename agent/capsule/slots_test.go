@@ -22,10 +22,10 @@ func (r *rig) pullFor(w *inflight.Worker, most int) []*broker.Message {
 }
 
 func TestSuspectsFillAQuarterOfASession(t *testing.T) {
-	play(t, 20, []string{"a", "b"}, func(r *rig) {
+	runWithRig(t, 20, []string{"a", "b"}, func(r *rig) {
 		var one, two inflight.Worker
 		for _, name := range []string{"a", "b"} {
-			r.set(name, func(s *seat) { s.isolation = map[uint64]journal.Isolation{1: journal.Suspect, 2: journal.Suspect} })
+			r.set(name, func(s *fakeSeat) { s.isolation = map[uint64]journal.Isolation{1: journal.Suspect, 2: journal.Suspect} })
 			r.publish(name, 1, 2, 3)
 		}
 		r.want("a session with eight slots", r.pullFor(&one, 8), "a1 a2 a3 b3 ")
@@ -35,7 +35,7 @@ func TestSuspectsFillAQuarterOfASession(t *testing.T) {
 }
 
 func TestAWorkerThatAnotherCapsuleEmptiesGetsNothing(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
 		var w inflight.Worker
 		r.publish("a", 1)
 		w.Reserve("another capsule", time.Now(), time.Now().Add(1500*time.Millisecond))
@@ -45,12 +45,12 @@ func TestAWorkerThatAnotherCapsuleEmptiesGetsNothing(t *testing.T) {
 }
 
 func TestOneSessionIsEmptiedForAJobThatRunsAlone(t *testing.T) {
-	play(t, 10, []string{"a", "b"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a", "b"}, func(r *rig) {
 		var one, two inflight.Worker
 		r.publish("a", 1, 2)
 		first := r.pullFor(&one, 1)
 		r.pullFor(&two, 1)
-		r.set("a", func(s *seat) { s.isolation = map[uint64]journal.Isolation{3: journal.Alone} })
+		r.set("a", func(s *fakeSeat) { s.isolation = map[uint64]journal.Isolation{3: journal.Alone} })
 		r.Advise("a", queue.Drain)
 		r.publish("a", 3, 4)
 		r.publish("b", 1)
@@ -70,7 +70,7 @@ func TestOneSessionIsEmptiedForAJobThatRunsAlone(t *testing.T) {
 }
 
 func TestAFloodedAppGivesUpTheLease(t *testing.T) {
-	play(t, 1, []string{"a", "single"}, func(r *rig) {
+	runWithRig(t, 1, []string{"a", "single"}, func(r *rig) {
 		r.SetTenure("single", tenure(1))
 		const job = 30 * time.Millisecond
 		for seq := range uint64(100) {
@@ -81,7 +81,7 @@ func TestAFloodedAppGivesUpTheLease(t *testing.T) {
 			time.Sleep(job)
 			r.ack(got...)
 			synctest.Wait()
-			if flooded := time.Duration(i+1) * job; r.wanted("single") != (flooded <= elsewhere) {
+			if flooded := time.Duration(i+1) * job; r.wanted("single") != (flooded <= yieldAfter) {
 				t.Fatalf("after a flood of %v the lease is wanted: %v", flooded, r.wanted("single"))
 			}
 		}
@@ -93,7 +93,7 @@ func TestAFloodedAppGivesUpTheLease(t *testing.T) {
 }
 
 func TestLimitedOnlyWhileHandlersAreIdle(t *testing.T) {
-	play(t, 2, []string{"a"}, func(r *rig) {
+	runWithRig(t, 2, []string{"a"}, func(r *rig) {
 		r.publish("a", 1, 2, 3)
 		got := r.pull(2, time.Second)
 		time.Sleep(time.Minute)
@@ -105,7 +105,7 @@ func TestLimitedOnlyWhileHandlersAreIdle(t *testing.T) {
 			t.Error("not limited although a third handler waited")
 		}
 		r.ack(got...)
-		time.Sleep(2 * demandMemory)
+		time.Sleep(2 * demandTimeout)
 		if r.Status().Limited {
 			t.Error("still limited")
 		}
@@ -114,8 +114,8 @@ func TestLimitedOnlyWhileHandlersAreIdle(t *testing.T) {
 
 func TestLargePullsDoNotWaitForEachOthersTakes(t *testing.T) {
 	const roundTrips = 8 * time.Millisecond
-	play(t, 3*overlapCredit, []string{"a"}, func(r *rig) {
-		r.set("a", func(s *seat) { s.takes = roundTrips })
+	runWithRig(t, 3*minOverlapCredit, []string{"a"}, func(r *rig) {
+		r.set("a", func(s *fakeSeat) { s.takes = roundTrips })
 		for seq := range uint64(1000) {
 			r.publish("a", seq+1)
 		}
@@ -124,8 +124,8 @@ func TestLargePullsDoNotWaitForEachOthersTakes(t *testing.T) {
 		for i := range 4 {
 			go func() {
 				began := time.Now()
-				got := r.pull(overlapCredit, time.Second)
-				if i < 3 && (len(got) != overlapCredit || time.Since(began) != roundTrips) {
+				got := r.pull(minOverlapCredit, time.Second)
+				if i < 3 && (len(got) != minOverlapCredit || time.Since(began) != roundTrips) {
 					t.Errorf("pull %d got %d after %v", i, len(got), time.Since(began))
 				}
 			}()

@@ -12,8 +12,8 @@ import (
 // ErrStopped says that the capsule was stopped. Nothing was taken.
 var ErrStopped = errors.New("capsule: the capsule has stopped")
 
-// errSilent is the answer to a pull that did not wait, when nobody could say whether there is something for it.
-var errSilent = &api.Error{Code: api.CodeBroker, Message: "NATS or a queue's leader is not answering. Try again in a moment. If this continues, run fairlead status to see why"}
+// errNoAnswer is the answer to a pull that did not wait, when nobody could say whether there is something for it.
+var errNoAnswer = &api.Error{Code: api.CodeBroker, Message: "NATS or a queue's leader is not answering. Try again in a moment. If this continues, run fairlead status to see why"}
 
 // Request is one pull of an app.
 type Request struct {

@@ -9,68 +9,68 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// overlapCredit is the least credit that is worth a take of its own while another one is under way. Less waits, and joins the next.
-const overlapCredit = 64
+// minOverlapCredit is the least credit that is worth a take of its own while another one is under way. Less waits, and joins the next.
+const minOverlapCredit = 64
 
-// askFirst asks the first queue that may have a job for an open pull.
-func (c *Capsule) askFirst(now time.Time) {
+// takeInOrder asks the first queue that may have a job for an open pull.
+func (c *Capsule) takeInOrder(now time.Time) {
 	c.chooseEmptying(now)
-	offer := c.offer(nil, now)
+	offer := c.currentOffer(nil, now)
 	for _, s := range c.sources {
 		if s.advice == queue.Drain {
-			offer = c.offer(c.emptying, now) // earlier queues go first, also before a job that must run alone
+			offer = c.currentOffer(c.emptying, now) // earlier queues go first, also before a job that must run alone
 		}
-		if offer.credit <= c.promised {
+		if offer.credit <= c.pendingCredit {
 			break
 		}
-		s.passed = time.Time{}
+		s.passedOverSince = time.Time{}
 		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
-			s.dry = time.Time{} // it was dry only for busier workers
+			s.skipUntil = time.Time{} // it was dry only for busier workers
 		}
-		if c.worthAsking(s, now) {
+		if c.shouldPoll(s, now) {
 			if !c.awaitsSettlements(s) { // else later queues wait too: busy workers always have settlements under way
-				c.ask(s, offer, now)
+				c.sendTake(s, offer, now)
 			}
 			return
 		}
-		if s == c.asking || s.silent && now.Sub(s.since) < leaderless {
+		if s == c.activeSource || s.leaderless && now.Sub(s.leaderlessSince) < leaderlessTimeout {
 			break // it may have something, and comes first
 		}
 	}
 }
 
-// worthAsking reports whether a queue may have something for the capsule now.
-func (c *Capsule) worthAsking(s *source, now time.Time) bool {
+// shouldPoll reports whether a queue may have something for the capsule now.
+func (c *Capsule) shouldPoll(s *source, now time.Time) bool {
 	switch {
-	case !s.defined || now.Before(s.dry) && !c.mayPark(s):
+	case !s.defined || now.Before(s.skipUntil) && !c.mayPark(s):
 		return false
-	case s.standby && now.Before(s.look):
+	case s.standby && now.Before(s.nextStandbyPoll):
 		return false
 	case s.def.SingleActiveConsumer:
-		return s.tenure != nil && !s.handOver && s.out.Jobs() == 0 && s.tenure.Trusted(now)
+		return s.tenure != nil && !s.handOver && s.load.Jobs() == 0 && s.tenure.Trusted(now)
 	}
 	return true
 }
 
 // awaitsSettlements reports whether a queue cannot be asked yet: what is being settled may make room for a message that comes first.
 func (c *Capsule) awaitsSettlements(s *source) bool {
-	return !s.loose && !s.def.SingleActiveConsumer && !c.settledAll()
+	return !s.unconstrained && !s.def.SingleActiveConsumer && !c.allSettled()
 }
 
-// overlaps reports whether a queue may be asked again before it has answered. A take costs several round trips, and handlers that became
+// mayOverlap reports whether a queue may be asked again before it has answered. A take costs several round trips, and handlers that became
 // free meanwhile should not wait for two of them. It needs a plain backlog: the last answer was full, and no rule depends on what the open
 // take brings.
-func (c *Capsule) overlaps(s *source, credit int) bool {
-	return s == c.asking && credit >= overlapCredit && s.loose && !s.empty && !s.standby && !s.def.SingleActiveConsumer && s.advice == queue.NoAdvice
+func (c *Capsule) mayOverlap(s *source, credit int) bool {
+	return s == c.activeSource && credit >= minOverlapCredit && s.unconstrained && !s.empty && !s.standby && !s.def.SingleActiveConsumer && s.advice == queue.NoAdvice
 }
 
-// ask asks a queue's leader for the credit that no other take covers, unless it must wait for that one.
-func (c *Capsule) ask(s *source, o offer, now time.Time) {
-	o.credit -= c.promised
+// sendTake asks a queue's leader for the credit that no other take covers, unless it must wait for that one.
+func (c *Capsule) sendTake(s *source, o offer, now time.Time) {
+	o.credit -= c.pendingCredit
 	switch {
-	case c.asking == nil:
-		c.asking, c.asked = s, now
-	case c.overlaps(s, o.credit):
+	case c.activeSource == nil:
+		c.activeSource, c.takeSentAt = s, now
+	case c.mayOverlap(s, o.credit):
 		o.accepts = queue.AcceptsShared // the open take may fill any worker
 	default:
 		return
@@ -78,17 +78,17 @@ func (c *Capsule) ask(s *source, o offer, now time.Time) {
 	if s.def.SingleActiveConsumer {
 		o.credit = 1
 	}
-	if c.takesTurns() {
-		o.credit = c.useTurn(s, o.credit)
+	if c.isRoundRobin() {
+		o.credit = c.useQuota(s, o.credit)
 	}
-	c.promised += o.credit
+	c.pendingCredit += o.credit
 	s.accepted = o.accepts
-	calls, tenure := s.calls, s.tenure
-	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.once && len(p.got) == 0 })
+	wakeups, tenure := s.wakeups, s.tenure
+	sure := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.noWait && len(p.messages) == 0 })
 	take := leader.Take{Max: o.credit, Accepts: o.accepts, Fence: tenure.Fence(), Sure: sure, Park: c.mayPark(s)}
-	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.got) > 0 })
+	take.TopUp = slices.ContainsFunc(c.pulls, func(p *pull) bool { return len(p.messages) > 0 })
 	if take.Park {
-		c.parked = o.credit
+		c.parkedCredit = o.credit
 	}
 	s.seat.Take(take, func(r leader.TakeResult) {
 		messages := make([]*broker.Message, len(r.Taken))
@@ -96,47 +96,47 @@ func (c *Capsule) ask(s *source, o offer, now time.Time) {
 			messages[i] = c.o.Message(s.name, &r, i, tenure)
 			messages[i].Job = &r.Jobs[i]
 		}
-		c.with(func(now time.Time) {
-			c.answeredBy(s, &r, s.calls != calls, now)
-			c.promised, c.asked = c.promised-o.credit, now
-			if c.promised == 0 {
-				c.asking, c.parked = nil, 0
+		c.update(func(now time.Time) {
+			c.recordTakeResult(s, &r, s.wakeups != wakeups, now)
+			c.pendingCredit, c.takeSentAt = c.pendingCredit-o.credit, now
+			if c.pendingCredit == 0 {
+				c.activeSource, c.parkedCredit = nil, 0
 			}
 			c.assign(s, messages, now)
 		})
 	})
 }
 
-// answeredBy handles a leader's answer. called is true if the leader has announced new work since the request.
-func (c *Capsule) answeredBy(s *source, r *leader.TakeResult, called bool, now time.Time) {
+// recordTakeResult handles a leader's answer. called is true if the leader has announced new work since the request.
+func (c *Capsule) recordTakeResult(s *source, r *leader.TakeResult, woken bool, now time.Time) {
 	if r.State != leader.Wait { // else nobody leads the queue yet
 		c.takes++
 		if len(r.Taken) == 0 {
-			c.empty++
+			c.emptyTakes++
 		}
 		c.o.Taken(s.name, len(r.Taken))
 	}
-	if r.State == leader.Wait && !s.silent {
-		s.since = now
+	if r.State == leader.Wait && !s.leaderless {
+		s.leaderlessSince = now
 	}
-	s.took = now.Sub(c.asked)
-	s.empty, s.parks = r.State == leader.Dry, r.Parks
-	s.silent, s.loose = r.State == leader.Wait, r.State != leader.Wait && !r.Tight
+	s.latency = now.Sub(c.takeSentAt)
+	s.empty, s.canPark = r.State == leader.Dry, r.Parks
+	s.leaderless, s.unconstrained = r.State == leader.Wait, r.State != leader.Wait && !r.Tight
 	if s.standby {
-		s.look = now.Add(looks * c.o.PollInterval)
+		s.nextStandbyPoll = now.Add(standbyPollFactor * c.o.PollInterval)
 	}
 	switch {
-	case r.State == leader.Dry && !called:
-		others := -s.took // it is not asked again before all of them were
+	case r.State == leader.Dry && !woken:
+		others := -s.latency // it is not asked again before all of them were
 		for _, one := range c.sources {
-			others += one.took
+			others += one.latency
 		}
-		s.dry = now.Add(max(c.o.PollInterval, 2*others))
+		s.skipUntil = now.Add(max(c.o.PollInterval, 2*others))
 	case r.State == leader.Wait || r.State == leader.LeaseLost:
-		s.dry = now.Add(again)
+		s.skipUntil = now.Add(leaderRetryDelay)
 	default:
 		// The leader announces work only to members that it has just told "dry". A parked take is sent during the pause after such an
 		// answer, so that pause has to end here, or the capsule would wait for its next poll.
-		s.dry = time.Time{}
+		s.skipUntil = time.Time{}
 	}
 }

@@ -19,16 +19,16 @@ func (r *rig) wanted(name string) bool {
 
 // While somebody of higher consumer priority serves a queue, it is asked every third poll interval; afterwards at once.
 func TestAStandbyLooksSeldom(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
 		r.SetBackOff("a", true)
-		r.want("nothing", r.pull(1, 10*looks*poll+poll), "")
+		r.want("nothing", r.pull(1, 10*standbyPollFactor*poll+poll), "")
 		if n := len(r.asked()); n < 9 || n > 10 {
 			t.Errorf("asked %d times in ten looks", n)
 		}
-		r.set("a", func(s *seat) { s.waiting = []uint64{1, 2} })
+		r.set("a", func(s *fakeSeat) { s.waiting = []uint64{1, 2} })
 		began := time.Now()
 		r.want("left over", r.pull(1, time.Minute), "a1 ")
-		if took := time.Since(began); took > looks*poll {
+		if took := time.Since(began); took > standbyPollFactor*poll {
 			t.Errorf("it took %v", took)
 		}
 		go func() {
@@ -45,7 +45,7 @@ func TestAStandbyLooksSeldom(t *testing.T) {
 
 // A queue with a single active consumer is asked in a tenure only, with its fence, for one message at a time.
 func TestATenure(t *testing.T) {
-	play(t, 10, []string{"single", "b"}, func(r *rig) {
+	runWithRig(t, 10, []string{"single", "b"}, func(r *rig) {
 		r.publish("single", 1, 2, 3)
 		r.want("without a lease", r.pull(5, time.Second), "")
 		if asks := r.asked(); slices.Contains(asks, "single 1") || len(asks) == 0 {
@@ -70,12 +70,12 @@ func TestATenure(t *testing.T) {
 		// A hand-over: nothing more is taken, and the lease's keeper hears when nothing is out.
 		r.SetHandOver("single", true)
 		synctest.Wait()
-		if r.idled("single") > 0 {
+		if r.idleCount("single") > 0 {
 			t.Error("idle with a message in hand")
 		}
 		r.Released(second[0].Queue, 1, queue.Ack)
 		synctest.Wait()
-		if r.idled("single") == 0 {
+		if r.idleCount("single") == 0 {
 			t.Error("not idle after the last message")
 		}
 		r.want("handing over", r.pull(5, time.Second), "")
@@ -88,20 +88,20 @@ func TestATenure(t *testing.T) {
 
 // The lease's keeper hears each time that it can hand over, and not while a message may be on its way.
 func TestAHandOverCanBeTakenBack(t *testing.T) {
-	play(t, 10, []string{"single"}, func(r *rig) {
+	runWithRig(t, 10, []string{"single"}, func(r *rig) {
 		r.SetTenure("single", tenure(1))
-		r.set("single", func(s *seat) { s.takes = time.Second })
+		r.set("single", func(s *fakeSeat) { s.takes = time.Second })
 		go r.pull(1, time.Minute)
 		synctest.Wait()
 		for n := range 3 {
 			r.SetHandOver("single", true)
 			synctest.Wait()
-			if r.idled("single") != n {
+			if r.idleCount("single") != n {
 				t.Errorf("hand-over %d: idle while a take is under way", n+1)
 			}
 			time.Sleep(2 * time.Second)
-			if r.idled("single") != n+1 {
-				t.Errorf("hand-over %d: idle %d times", n+1, r.idled("single"))
+			if r.idleCount("single") != n+1 {
+				t.Errorf("hand-over %d: idle %d times", n+1, r.idleCount("single"))
 			}
 			r.SetHandOver("single", false)
 			time.Sleep(poll)
@@ -112,7 +112,7 @@ func TestAHandOverCanBeTakenBack(t *testing.T) {
 
 // The lease is wanted while an app is there, and for a while after.
 func TestTheLeaseIsWantedWhileAnAppIsThere(t *testing.T) {
-	play(t, 10, []string{"single"}, func(r *rig) {
+	runWithRig(t, 10, []string{"single"}, func(r *rig) {
 		if r.wanted("single") || r.demanded() {
 			t.Error("wanted without an app")
 		}
@@ -123,7 +123,7 @@ func TestTheLeaseIsWantedWhileAnAppIsThere(t *testing.T) {
 			}
 		}()
 		r.want("nothing", r.pull(1, 2*time.Minute), "")
-		time.Sleep(demandMemory - time.Millisecond)
+		time.Sleep(demandTimeout - time.Millisecond)
 		if !r.wanted("single") || !r.demanded() {
 			t.Error("given up between two pulls")
 		}
@@ -136,7 +136,7 @@ func TestTheLeaseIsWantedWhileAnAppIsThere(t *testing.T) {
 
 // An app that is busy with other queues for a second leaves the lease to somebody who can work; one that works on the queue does not.
 func TestABusyAppGivesUpTheLease(t *testing.T) {
-	play(t, 1, []string{"single", "b"}, func(r *rig) {
+	runWithRig(t, 1, []string{"single", "b"}, func(r *rig) {
 		r.SetTenure("single", tenure(1))
 		go func() {
 			time.Sleep(time.Hour + poll/2) // long after the last look
@@ -144,7 +144,7 @@ func TestABusyAppGivesUpTheLease(t *testing.T) {
 		}()
 		other := r.pull(1, 2*time.Hour)
 		r.want("of another queue", other, "b1 ")
-		time.Sleep(elsewhere - time.Millisecond)
+		time.Sleep(yieldAfter - time.Millisecond)
 		if !r.wanted("single") {
 			t.Error("given up at once")
 		}
@@ -165,17 +165,17 @@ func TestABusyAppGivesUpTheLease(t *testing.T) {
 
 // A pull that does not wait stays open for a lease that is being claimed, once.
 func TestAFirstLookWaitsForTheLease(t *testing.T) {
-	play(t, 1, []string{"single"}, func(r *rig) {
+	runWithRig(t, 1, []string{"single"}, func(r *rig) {
 		r.publish("single", 1)
 		go func() {
-			time.Sleep(claimPatience / 2)
+			time.Sleep(leaseClaimTimeout / 2)
 			r.SetTenure("single", tenure(1))
 		}()
 		got := r.pull(1, 0)
 		r.want("first look", got, "single1 ")
 		r.Released(got[0].Queue, 1, queue.Ack)
-		r.set("single", func(s *seat) { s.state = leader.Wait })
-		r.wantSilence("without a leader")
+		r.set("single", func(s *fakeSeat) { s.state = leader.Wait })
+		r.wantNoAnswer("without a leader")
 		r.SetTenure("single", nil)
 		began := time.Now()
 		r.want("second look", r.pull(1, 0), "")
@@ -187,7 +187,7 @@ func TestAFirstLookWaitsForTheLease(t *testing.T) {
 
 // An app that dies again and again with what it gets is told of, until it finishes something. It leaves the lease to others that are well.
 func TestAnAppThatDiesComesBehindOthers(t *testing.T) {
-	play(t, 1, []string{"single"}, func(r *rig) {
+	runWithRig(t, 1, []string{"single"}, func(r *rig) {
 		r.SetTenure("single", tenure(1))
 		lose := func(how queue.Result) {
 			t.Helper()
@@ -197,19 +197,19 @@ func TestAnAppThatDiesComesBehindOthers(t *testing.T) {
 			synctest.Wait()
 		}
 		lose(queue.Lost)
-		if !r.Status().SuspendedUntil.IsZero() || r.fails() {
+		if !r.Status().SuspendedUntil.IsZero() || r.reportedAsFailing() {
 			t.Error("suspended after one loss")
 		}
 		lose(queue.Lost)
-		if r.Status().SuspendedUntil.IsZero() || !r.fails() || !r.wanted("single") {
-			t.Errorf("suspended until %v, told %v, wants the lease %v: nobody else is there", r.Status().SuspendedUntil, r.fails(), r.wanted("single"))
+		if r.Status().SuspendedUntil.IsZero() || !r.reportedAsFailing() || !r.wanted("single") {
+			t.Errorf("suspended until %v, told %v, wants the lease %v: nobody else is there", r.Status().SuspendedUntil, r.reportedAsFailing(), r.wanted("single"))
 		}
 		r.SetBehind("single", true)
 		if r.wanted("single") {
 			t.Error("it holds others back")
 		}
 		lose(queue.Ack)
-		if !r.Status().SuspendedUntil.IsZero() || r.fails() {
+		if !r.Status().SuspendedUntil.IsZero() || r.reportedAsFailing() {
 			t.Error("still behind others after it finished something")
 		}
 	})

@@ -15,24 +15,24 @@ import (
 //go:embed page
 var files embed.FS
 
-// kinds are the content types of the page's files, which hosts do not agree on.
-var kinds = map[string]string{
+// contentTypes are the content types of the page's files, which hosts do not agree on.
+var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 	".txt": "text/plain; charset=utf-8",
 }
 
-// pages matches the addresses that index.html answers. Its script picks the view: see page/routes.js.
-var pages = regexp.MustCompile(`^/(agent|search|queues/[^/]+(/tenant|/delayed|/dead|/jobs(/[0-9]+)?)?)?$`)
+// pagePaths matches the addresses that index.html answers. Its script picks the view: see page/routes.js.
+var pagePaths = regexp.MustCompile(`^/(agent|search|queues/[^/]+(/tenant|/delayed|/dead|/jobs(/[0-9]+)?)?)?$`)
 
-// policy lets the page load its own files and ask its own server, and nothing else; and nobody may put it into a frame.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+// contentSecurityPolicy lets the page load its own files and ask its own server, and nothing else; and nobody may put it into a frame.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // mayActHeader tells the page that its browser opened a link, and may act.
 const mayActHeader = "Fairlead-May-Act"
 
 type handler struct {
 	Options
-	hosts   hosts
+	hosts   allowedHosts
 	lookups chan struct{} // holds one element for each job lookup under way
 
 	links, sessions secrets
@@ -42,7 +42,7 @@ type handler struct {
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
-	header.Set("Content-Security-Policy", policy)
+	header.Set("Content-Security-Policy", contentSecurityPolicy)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -53,7 +53,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "open the dashboard at the address in listen.dashboard_http, or at localhost through a port-forward", http.StatusMisdirectedRequest)
 		return
 	case strings.HasPrefix(r.URL.Path, "/v1/queues/"): // the page needs no other calls
-		h.act(w, r)
+		h.forwardAction(w, r)
 		return
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		header.Set("Allow", "GET, HEAD")
@@ -65,7 +65,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "the agent's status is unavailable: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		if h.mayAct(r) {
+		if h.hasSession(r) {
 			header.Set(mayActHeader, "yes")
 		} else {
 			o = withoutAppData(o)
@@ -76,17 +76,17 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, h.Overviews.History())
 		return
 	case r.URL.Path == "/tenant" && h.Tenants != nil:
-		h.tenant(w, r)
+		h.serveTenant(w, r)
 		return
 	case r.URL.Path == "/profile" && h.Profiles != nil:
-		h.profile(w, r)
+		h.serveProfile(w, r)
 		return
 	case r.URL.Path == "/jobs" && h.Jobs != nil:
-		h.jobs(w, r)
+		h.serveJobs(w, r)
 		return
 	}
 	if link, ok := strings.CutPrefix(r.URL.Path, enterPath); ok {
-		h.enter(w, r, link)
+		h.signIn(w, r, link)
 		return
 	}
 	serveFile(w, r)
@@ -95,10 +95,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveFile answers with an embedded file of a known kind, and never lists a folder.
 func serveFile(w http.ResponseWriter, r *http.Request) {
 	file := "page" + r.URL.Path
-	if pages.MatchString(r.URL.Path) {
+	if pagePaths.MatchString(r.URL.Path) {
 		file = "page/index.html"
 	}
-	kind := kinds[path.Ext(file)]
+	kind := contentTypes[path.Ext(file)]
 	if _, err := fs.Stat(files, file); err != nil || kind == "" || r.URL.Path == "/index.html" {
 		http.Error(w, "there is no such page: start at /", http.StatusNotFound)
 		return

@@ -6,31 +6,31 @@ import (
 	"strings"
 )
 
-// hosts are the names that a browser may have asked for. A page of somebody else can make its own name lead to a loopback
+// allowedHosts are the names that a browser may have asked for. A page of somebody else can make its own name lead to a loopback
 // address, and would be of the same origin as what answers there; but the name stays its own, and browsers send it along.
-type hosts struct {
+type allowedHosts struct {
 	configured string // of the address in the file, in lower case; "" is none
 	anyAddress bool   // the file says all addresses: then each one may be asked for, but no name
 }
 
-func hostsOf(address string) hosts {
+func newAllowedHosts(address string) allowedHosts {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return hosts{}
+		return allowedHosts{}
 	}
 	ip, err := netip.ParseAddr(host)
 	if host == "" || err == nil && ip.IsUnspecified() {
-		return hosts{anyAddress: true}
+		return allowedHosts{anyAddress: true}
 	}
-	return hosts{configured: plain(host)}
+	return allowedHosts{configured: normalizeHost(host)}
 }
 
 // allows reports whether a request's Host is one of them. It ignores the port, which differs behind a port-forward.
-func (h hosts) allows(host string) bool {
+func (h allowedHosts) allows(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
-	host = plain(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
+	host = normalizeHost(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
 	switch {
 	case host == "":
 		return false
@@ -41,4 +41,4 @@ func (h hosts) allows(host string) bool {
 	return err == nil && (ip.Unmap().IsLoopback() || h.anyAddress)
 }
 
-func plain(host string) string { return strings.TrimSuffix(strings.ToLower(host), ".") }
+func normalizeHost(host string) string { return strings.TrimSuffix(strings.ToLower(host), ".") }

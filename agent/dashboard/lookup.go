@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// lookupsAtATime keeps viewers, who need no sign-in, from crowding out the lookups of apps.
-	lookupsAtATime = 2
-	lookupTime     = 15 * time.Second
-	jobsPerPage    = 25
+	// maxConcurrentLookups keeps viewers, who need no sign-in, from crowding out the lookups of apps.
+	maxConcurrentLookups = 2
+	lookupTimeout        = 15 * time.Second
+	jobsPerPage          = 25
 )
 
 // Tenants is where the figures of single tenants come from. It is safe for several goroutines.
@@ -46,8 +46,8 @@ type jobPage struct {
 	LetterGone bool `json:"letter_gone,omitempty"` // the one job is dead, and has no dead letter to retry
 }
 
-// tenant answers /tenant?queue=&key=.
-func (h *handler) tenant(w http.ResponseWriter, r *http.Request) {
+// serveTenant answers /tenant?queue=&key=.
+func (h *handler) serveTenant(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	row, err := h.Tenants.Tenant(r.Context(), query.Get("queue"), query.Get("key"))
 	if err != nil {
@@ -57,13 +57,13 @@ func (h *handler) tenant(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, row)
 }
 
-// jobs answers /jobs?queue= with seq, or with any of id, key, kind, state and after. Errors, output and progress are the app's data, like a
+// serveJobs answers /jobs?queue= with seq, or with any of id, key, kind, state and after. Errors, output and progress are the app's data, like a
 // payload: only a browser with a session gets them, and the last two only for one job at a time.
-func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), lookupTime)
+func (h *handler) serveJobs(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
 	query := r.URL.Query()
-	list, err := h.find(ctx, query)
+	list, err := h.findJobs(ctx, query)
 	if err != nil {
 		writeError(w, err)
 		return
@@ -72,7 +72,7 @@ func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 	if query.Has("seq") && len(list.Jobs) == 1 {
 		page.LetterGone = h.letterGone(ctx, query.Get("queue"), &list.Jobs[0])
 	}
-	operator := h.mayAct(r)
+	operator := h.hasSession(r)
 	for i := range list.Jobs {
 		job := &list.Jobs[i]
 		if !operator {
@@ -86,7 +86,7 @@ func (h *handler) jobs(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, page)
 }
 
-func (h *handler) find(ctx context.Context, query url.Values) (*api.JobList, error) {
+func (h *handler) findJobs(ctx context.Context, query url.Values) (*api.JobList, error) {
 	queue := query.Get("queue")
 	if _, known := h.Jobs.Definition(queue); !known {
 		return nil, badRequest("this agent has no queue %.64q", queue)

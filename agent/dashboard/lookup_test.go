@@ -33,7 +33,7 @@ func (f fakeJobs) Jobs(ctx context.Context, queue string, _ api.JobQuery) (*api.
 }
 
 func TestJobLookups(t *testing.T) {
-	a := startActing(t)
+	a := newActionRig(t)
 	operator, viewer := a.browser(), a.browser()
 	a.call(operator, "GET", a.Link(), "")
 	for _, c := range []struct {
@@ -79,7 +79,7 @@ func TestOnlyOperatorsSeeTheErrorsOfDeadLetters(t *testing.T) {
 		secrets int
 	}{{"none", 0}, {h.sessions.issue(time.Hour), 2}} {
 		request, answer := httptest.NewRequest("GET", "http://localhost/overview", nil), httptest.NewRecorder()
-		request.AddCookie(&http.Cookie{Name: cookie(request), Value: c.session})
+		request.AddCookie(&http.Cookie{Name: cookieName(request), Value: c.session})
 		h.ServeHTTP(answer, request)
 		if body := answer.Body.String(); !strings.Contains(body, "order-17") || strings.Count(body, "secret") != c.secrets {
 			t.Errorf("want %d secrets: %s", c.secrets, body)

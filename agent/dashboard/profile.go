@@ -24,9 +24,9 @@ type profile struct {
 	tenantSchedules
 }
 
-// profile answers /profile?queue=&key=.
-func (h *handler) profile(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), lookupTime)
+// serveProfile answers /profile?queue=&key=.
+func (h *handler) serveProfile(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
 	p, err := h.findProfile(ctx, r.URL.Query().Get("queue"), r.URL.Query().Get("key"))
 	if err != nil {

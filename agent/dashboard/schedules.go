@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// shownSchedules bounds the schedules on a tenant's page.
-const shownSchedules = 50
+// maxSchedulesShown bounds the schedules on a tenant's page.
+const maxSchedulesShown = 50
 
 // Schedules lists the schedules of a queue, as the admin socket does. It is safe for several goroutines.
 type Schedules interface {
@@ -39,7 +39,7 @@ func (h *handler) findSchedules(ctx context.Context, def *config.Queue, key stri
 	if h.Schedules == nil {
 		return found
 	}
-	list, err := h.Schedules.ListSchedules(ctx, def, api.ScheduleQuery{Key: &key, Max: shownSchedules})
+	list, err := h.Schedules.ListSchedules(ctx, def, api.ScheduleQuery{Key: &key, Max: maxSchedulesShown})
 	if err != nil {
 		return tenantSchedules{Error: err.Error()}
 	}

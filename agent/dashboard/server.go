@@ -16,14 +16,14 @@ import (
 const (
 	// MaxConnections is how many connections are open at a time. A browser has up to six.
 	MaxConnections = 128
-	// answerTime is for one answer, also when a queue can hardly be looked at.
-	answerTime = 20 * time.Second
+	// responseTimeout is for one answer, also when a queue can hardly be looked at.
+	responseTimeout = 20 * time.Second
 )
 
 var bounds = tcp.Bounds{
 	Connections: MaxConnections,
 	HeaderBytes: 16 << 10, // cookies of other services on the same host come along
-	Request:     5 * time.Second, Answer: answerTime, Idle: 30 * time.Second,
+	Request:     5 * time.Second, Answer: responseTimeout, Idle: 30 * time.Second,
 }
 
 // Overviews is where overviews come from. It is safe for several goroutines.
@@ -55,13 +55,13 @@ type Server struct {
 
 // Start begins to answer on l, which Stop closes.
 func Start(l net.Listener, o Options) *Server {
-	h := &handler{Options: o, hosts: hostsOf(o.Address), lookups: make(chan struct{}, lookupsAtATime)}
+	h := &handler{Options: o, hosts: newAllowedHosts(o.Address), lookups: make(chan struct{}, maxConcurrentLookups)}
 	return &Server{tcp.Serve(l, h, bounds, o.Logger, "the dashboard has stopped"), h}
 }
 
 // Link returns a new address to open in a browser on this host, which may act from then on. It can be opened once, within 5 minutes.
 func (s *Server) Link() string {
-	return strings.TrimSuffix(s.URL(), "/") + enterPath + s.handler.links.issue(linkLife)
+	return strings.TrimSuffix(s.URL(), "/") + enterPath + s.handler.links.issue(linkTTL)
 }
 
 // URL is what to open in a browser on this host.

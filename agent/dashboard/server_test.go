@@ -147,7 +147,7 @@ func TestHosts(t *testing.T) {
 		{":9465", []string{"10.0.0.5:9465", "[2001:db8::1]:9465", "localhost:1", "127.0.0.1"}, []string{"evil.example:9465", "pod.default.svc", ""}},
 		{"0.0.0.0:9465", []string{"192.168.1.4:9465"}, []string{"evil.example"}},
 	} {
-		h := hostsOf(c.address)
+		h := newAllowedHosts(c.address)
 		for _, host := range c.yes {
 			if !h.allows(host) {
 				t.Errorf("at %s, %q is refused", c.address, host)

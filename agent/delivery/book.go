@@ -39,7 +39,7 @@ type Owner interface {
 type Book struct {
 	leaders  Leaders
 	observer Observer // of deliveries; set before the first
-	mint     mint
+	tokens   tokenCodec
 	start    time.Time
 
 	stop       chan struct{} // closed by Close
@@ -53,33 +53,33 @@ type Book struct {
 	byToken map[string]*entry // live, finishing and returning
 	// unconfirmed has the deliveries that this book has given back as expired, until the leader has answered. Their apps may have extended
 	// them at another agent. So their settlements wait here for that answer.
-	unconfirmed map[uint64][]elsewhere
-	byMessage   map[address]*entry // live and finishing
+	unconfirmed map[uint64][]foreignSettlement
+	byMessage   map[jobKey]*entry // live and finishing
 	sessions    map[string]*Session
 	processes   map[string]*process // that have a name
-	memory      memory
+	outcomes    outcomeTable
 	idle        chan struct{}
 	leaving     bool // ReturnAll was called: what is handed out from now on is no attempt
 	counts      Stats
 
-	expiryArmed instant // when runExpiry looks next, at the latest
+	nextExpiryCheck instant // when runExpiry looks next, at the latest
 }
 
 // New returns an empty book. Close ends its goroutines.
 func New(l Leaders) *Book {
 	book := &Book{
-		leaders:     l,
-		observer:    Observers{},
-		start:       time.Now(),
-		stop:        make(chan struct{}),
-		wakeExpiry:  make(chan struct{}, 1),
-		byToken:     make(map[string]*entry),
-		unconfirmed: make(map[uint64][]elsewhere),
-		byMessage:   make(map[address]*entry),
-		sessions:    make(map[string]*Session),
-		processes:   make(map[string]*process),
-		memory:      newMemory(),
-		expiryArmed: never,
+		leaders:         l,
+		observer:        Observers{},
+		start:           time.Now(),
+		stop:            make(chan struct{}),
+		wakeExpiry:      make(chan struct{}, 1),
+		byToken:         make(map[string]*entry),
+		unconfirmed:     make(map[uint64][]foreignSettlement),
+		byMessage:       make(map[jobKey]*entry),
+		sessions:        make(map[string]*Session),
+		processes:       make(map[string]*process),
+		outcomes:        newOutcomeTable(),
+		nextExpiryCheck: never,
 	}
 	book.loops.Go(book.runExpiry)
 	return book
@@ -125,8 +125,8 @@ func (b *Book) WaitIdle(ctx context.Context) error {
 	}
 }
 
-// toldLocked ends the accounting of n messages, after their owners were told.
-func (b *Book) toldLocked(n int) {
+// decrementInFlightLocked ends the accounting of n messages, after their owners were told.
+func (b *Book) decrementInFlightLocked(n int) {
 	if b.outstanding.Add(int64(-n)) == 0 && b.idle != nil {
 		close(b.idle)
 		b.idle = nil

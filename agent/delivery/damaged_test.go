@@ -14,7 +14,7 @@ func TestRejectDamagedIsAReject(t *testing.T) {
 	f := &fakeBroker{}
 	b, o := New(f), &fakeOwner{}
 	defer b.Close()
-	d := hand(t, b, o, messages("q", 1, 2), time.Minute, nil)
+	d := deliver(t, b, o, messages("q", 1, 2), time.Minute, nil)
 	b.RejectDamaged(context.Background(), &d[1], "damaged")
 	if s := b.Stats(); s.Damaged != 1 || s.Live != 1 || o.slots() != 1 {
 		t.Errorf("%+v, %d slots", s, o.slots())

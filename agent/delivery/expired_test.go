@@ -20,7 +20,7 @@ func TestExpiredMessagesAreNotHandedOut(t *testing.T) {
 		msgs[0].Expires = time.Now()
 		msgs[1].Expires = time.Now().Add(time.Millisecond)
 		msgs[2].Expires = time.Now().Add(-time.Hour)
-		ds := hand(t, b, o, msgs, time.Minute, nil)
+		ds := deliver(t, b, o, msgs, time.Minute, nil)
 		synctest.Wait()
 		if len(ds) != 2 || ds[0].Message.Seq != 2 || ds[1].Message.Seq != 4 {
 			t.Fatalf("%d were handed out", len(ds))

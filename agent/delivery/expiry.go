@@ -2,8 +2,8 @@ package delivery
 
 import "time"
 
-// sweepEvery is how often the book forgets old tokens, while it remembers any.
-const sweepEvery = time.Minute
+// sweepInterval is how often the book forgets old tokens, while it remembers any.
+const sweepInterval = time.Minute
 
 // runExpiry ends leases at their deadlines, and forgets old tokens.
 func (b *Book) runExpiry() {
@@ -13,15 +13,15 @@ func (b *Book) runExpiry() {
 	for {
 		b.mu.Lock()
 		now := b.now()
-		b.expiryArmed = b.expireLocked(now)
+		b.nextExpiryCheck = b.expireLocked(now)
 		if now >= nextSweep {
-			b.memory.sweep(now)
-			nextSweep = now + sweepEvery
+			b.outcomes.sweep(now)
+			nextSweep = now + sweepInterval
 		}
-		if len(b.memory.chunks) > 0 {
-			b.expiryArmed = min(b.expiryArmed, nextSweep)
+		if len(b.outcomes.chunks) > 0 {
+			b.nextExpiryCheck = min(b.nextExpiryCheck, nextSweep)
 		}
-		timer.Reset(b.expiryArmed - now)
+		timer.Reset(b.nextExpiryCheck - now)
 		b.mu.Unlock()
 		select {
 		case <-timer.C:
@@ -36,7 +36,7 @@ func (b *Book) runExpiry() {
 // any live as long as their lease.
 func (b *Book) expireLocked(now instant) (next instant) {
 	next = never
-	var backs []giveBack
+	var returns []pendingReturn
 	for _, e := range b.byMessage { // sorted below
 		if e.state == live {
 			b.checkLimitLocked(e, now)
@@ -44,12 +44,12 @@ func (b *Book) expireLocked(now instant) (next instant) {
 		switch {
 		case e.state != live: // its settlement is being carried out
 		case e.deadline > now:
-			next = min(next, e.due())
+			next = min(next, e.nextCheck())
 		default:
-			b.tellRevokedLocked(e, "expired")
-			backs = append(backs, b.loseLocked(e, fateExpired, Expired, "the lease expired"))
+			b.notifyRevokedLocked(e, "expired")
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, Expired, "the lease expired"))
 		}
 	}
-	b.giveBackLocked(backs)
+	b.returnJobsLocked(returns)
 	return next
 }

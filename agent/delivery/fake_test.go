@@ -17,7 +17,7 @@ import (
 // fakeBroker is Leaders whose outcomes a test decides. By default it finishes and gives back everything at once.
 type fakeBroker struct {
 	mu        sync.Mutex
-	manual    bool // outcomes wait for finish and giveBack
+	manual    bool // outcomes wait for finish and pendingReturn
 	outcome   func(*broker.Message) api.Status
 	fail      func(*broker.Message) api.Status // of a Return
 	adoption  api.Status                       // of an Adopt; "" is StatusOK
@@ -113,7 +113,7 @@ func (f *fakeBroker) finish(outcomes ...api.Status) bool {
 	return true
 }
 
-// giveBack completes the oldest Return that waits.
+// pendingReturn completes the oldest Return that waits.
 func (f *fakeBroker) giveBack(st api.Status) bool {
 	f.mu.Lock()
 	if len(f.pending) == 0 {
@@ -155,7 +155,7 @@ func messages(queue string, first uint64, n int) []*broker.Message {
 	return msgs
 }
 
-func hand(t testing.TB, b *Book, o Owner, msgs []*broker.Message, lease time.Duration, s *Session) []Delivery {
+func deliver(t testing.TB, b *Book, o Owner, msgs []*broker.Message, lease time.Duration, s *Session) []Delivery {
 	t.Helper()
 	ds, err := b.Hand(o, msgs, lease, s)
 	if err != nil {

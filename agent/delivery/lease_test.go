@@ -17,8 +17,8 @@ func TestALeaseEndsAtItsDeadline(t *testing.T) {
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
 		begin := time.Now()
-		long := hand(t, b, o, messages("q", 1, 1), time.Minute, nil)
-		short := hand(t, b, o, messages("q", 2, 1), 5*time.Second, nil)
+		long := deliver(t, b, o, messages("q", 1, 1), time.Minute, nil)
+		short := deliver(t, b, o, messages("q", 2, 1), 5*time.Second, nil)
 		b.Written(long)
 		b.Written(short)
 		if !short[0].Deadline.Equal(begin.Add(5 * time.Second)) {
@@ -50,7 +50,7 @@ func TestExtendMovesTheDeadline(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		d := hand(t, b, o, messages("q", 1, 2), 10*time.Second, nil)
+		d := deliver(t, b, o, messages("q", 1, 2), 10*time.Second, nil)
 		time.Sleep(9 * time.Second)
 		wantStatus(t, "extend", settle(b, d[0].Token, "extend"), api.StatusOK)          // to 19 s: its own lease
 		wantStatus(t, "extend 2s", settle(b, d[1].Token, "extend", "2s"), api.StatusOK) // to 11 s
@@ -73,7 +73,7 @@ func TestExtendCanShorten(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		d := hand(t, b, o, messages("q", 1, 1), time.Hour, nil)
+		d := deliver(t, b, o, messages("q", 1, 1), time.Hour, nil)
 		settle(b, d[0].Token, "extend", "1s")
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -88,7 +88,7 @@ func TestAnAckInProgressIsNotExpired(t *testing.T) {
 		f := &fakeBroker{manual: true}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		d := hand(t, b, o, messages("q", 1, 1), time.Second, nil)
+		d := deliver(t, b, o, messages("q", 1, 1), time.Second, nil)
 		var got api.Status
 		go func() { got = settle(b, d[0].Token, "ack") }()
 		time.Sleep(time.Minute)
@@ -109,7 +109,7 @@ func TestTenThousandLeasesExpireTogether(t *testing.T) {
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
 		for i := n / 100; i > 0; i-- { // handed out in descending order
-			hand(t, b, o, messages("q", uint64(i*100), 100), time.Minute, nil)
+			deliver(t, b, o, messages("q", uint64(i*100), 100), time.Minute, nil)
 		}
 		time.Sleep(time.Minute)
 		waitIdle(t, b)
@@ -130,7 +130,7 @@ func TestSettledTokensAreKnownForTenMinutes(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		d := hand(t, b, o, messages("q", 1, 2), time.Second, nil)
+		d := deliver(t, b, o, messages("q", 1, 2), time.Second, nil)
 		settle(b, d[0].Token, "ack")
 		time.Sleep(time.Second) // d[1] expires
 		for _, c := range []struct {
@@ -148,8 +148,8 @@ func TestSettledTokensAreKnownForTenMinutes(t *testing.T) {
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if len(b.memory.chunks) != 0 {
-			t.Errorf("%d chunks of memory are kept", len(b.memory.chunks))
+		if len(b.outcomes.chunks) != 0 {
+			t.Errorf("%d chunks of memory are kept", len(b.outcomes.chunks))
 		}
 	})
 }
@@ -158,7 +158,7 @@ func TestWaitIdleGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, o := New(&fakeBroker{}), &fakeOwner{}
 		defer b.Close()
-		hand(t, b, o, messages("q", 1, 3), time.Hour, nil)
+		deliver(t, b, o, messages("q", 1, 3), time.Hour, nil)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		if err := b.WaitIdle(ctx); !errors.Is(err, context.DeadlineExceeded) {

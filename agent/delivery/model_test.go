@@ -52,10 +52,10 @@ type modelDelivery struct {
 	deadline    time.Time
 	session     *modelSession
 	accompanied bool
-	asked       []*asked // settlements that wait for the outcome, the first is being carried out
+	asked       []*modelSettlement // settlements that wait for the outcome, the first is being carried out
 }
 
-type asked struct {
+type modelSettlement struct {
 	want api.Status // "" as long as it must not be answered
 	got  api.Status
 }
@@ -85,7 +85,7 @@ type model struct {
 	acks     [][]*modelDelivery // in the order in which the leader was asked
 	returns  []modelReturn      // all, in order
 	answered int                // how many of returns have an outcome
-	asked    []*asked
+	asked    []*modelSettlement
 	handed   int
 	closed   int
 	leaving  bool // the agent goes away: nothing that is lost counts
@@ -131,7 +131,7 @@ func (m *model) expire() {
 		return cmp.Or(x.deadline.Compare(y.deadline), cmp.Compare(x.m.Seq, y.m.Seq))
 	})
 	for _, d := range due {
-		m.outlive(d)
+		m.markMayStillRun(d)
 	}
 }
 
@@ -208,22 +208,22 @@ func (m *model) unwritten(rt *rapid.T) {
 func (m *model) settle(rt *rapid.T) {
 	n := rapid.IntRange(1, 3).Draw(rt, "list")
 	var list []api.Settlement
-	var asks []*asked
+	var asks []*modelSettlement
 	var acks []*modelDelivery
-	var backs []modelReturn
+	var returns []modelReturn
 	for range n {
 		d := m.pick(rt, func(*modelDelivery) bool { return true })
 		s := api.Settlement{Token: d.token, Result: rapid.SampledFrom([]api.Result{api.Ack, api.Nack, api.Reject, api.Extend}).Draw(rt, "result")}
 		if s.Result == api.Nack && rapid.Bool().Draw(rt, "at once") {
 			s.Delay = "0s"
 		}
-		a := &asked{}
+		a := &modelSettlement{}
 		list, asks = append(list, s), append(asks, a)
 		switch {
 		case d.orphaned():
 			d.written = !m.leaving
 			a.want = api.StatusExpired
-			backs = append(backs, m.crash(d))
+			returns = append(returns, m.crash(d))
 		case d.state == "settled":
 			a.want = api.StatusAlreadySettled
 		case d.state == "expired":
@@ -233,13 +233,13 @@ func (m *model) settle(rt *rapid.T) {
 		case d.state == "finishing" || d.state == "returning":
 			d.asked = append(d.asked, a)
 		case s.Result == api.Ack:
-			d.state, d.asked = "finishing", []*asked{a}
+			d.state, d.asked = "finishing", []*modelSettlement{a}
 			acks = append(acks, d)
 		default:
-			backs = append(backs, m.settleLive(d, s, a)...)
+			returns = append(returns, m.settleLive(d, s, a)...)
 		}
 	}
-	m.back(backs)
+	m.back(returns)
 	if len(acks) > 0 {
 		m.acks = append(m.acks, acks)
 	}
@@ -252,7 +252,7 @@ func (m *model) settle(rt *rapid.T) {
 	synctest.Wait()
 }
 
-func (m *model) settleLive(d *modelDelivery, s api.Settlement, a *asked) []modelReturn {
+func (m *model) settleLive(d *modelDelivery, s api.Settlement, a *modelSettlement) []modelReturn {
 	if s.Result == api.Extend {
 		d.deadline = time.Now().Add(d.lease)
 		a.want = api.StatusOK
@@ -262,7 +262,7 @@ func (m *model) settleLive(d *modelDelivery, s api.Settlement, a *asked) []model
 	if s.Delay != "" {
 		r.how.Delay = 0
 	}
-	d.state, d.asked = "returning", []*asked{a}
+	d.state, d.asked = "returning", []*modelSettlement{a}
 	return []modelReturn{r}
 }
 
@@ -332,12 +332,12 @@ func (m *model) loseOne(rt *rapid.T) {
 	d := m.pick(rt, func(*modelDelivery) bool { return true })
 	m.b.Lose("q", []queue.Holding{{Seq: d.m.Seq}})
 	if d.state == "live" {
-		m.outlive(d)
+		m.markMayStillRun(d)
 	}
 }
 
-// outlive loses a delivery whose handler may go on.
-func (m *model) outlive(d *modelDelivery) {
+// markMayStillRun loses a delivery whose handler may go on.
+func (m *model) markMayStillRun(d *modelDelivery) {
 	if d.written && d.session != nil {
 		*d.session.outlived = true
 	}

@@ -69,8 +69,8 @@ func (r Result) String() string { return resultNames[r] }
 // Observe sets the observer. Call it before the first Hand.
 func (b *Book) Observe(o Observer) { b.observer = o }
 
-// resultAfter returns how a delivery ended, from its app's settlement and the leader's answer to it.
-func resultAfter(said Result, st api.Status) Result {
+// finalResult returns how a delivery ended, from its app's settlement and the leader's answer to it.
+func finalResult(requested Result, st api.Status) Result {
 	switch st {
 	case api.StatusAlreadySettled:
 		return AlreadyFinished
@@ -79,15 +79,15 @@ func resultAfter(said Result, st api.Status) Result {
 	case api.StatusLeaseLost, api.StatusCancelled:
 		return Revoked
 	}
-	return said
+	return requested
 }
 
-// ended reports the end of a delivery to the observer. settling is when its app settled it, or 0 if it did not.
-func (b *Book) ended(m *broker.Message, how Result, since, settling instant) {
+// observeEnd reports the end of a delivery to the observer. settling is when its app settled it, or 0 if it did not.
+func (b *Book) observeEnd(m *broker.Message, how Result, deliveredAt, settledAt instant) {
 	now := b.now()
-	took := Took{Held: now - since}
-	if settling != 0 {
-		took.Settling = max(now-settling, 1)
+	took := Took{Held: now - deliveredAt}
+	if settledAt != 0 {
+		took.Settling = max(now-settledAt, 1)
 	}
 	b.observer.Ended(m, how, took)
 }

@@ -13,20 +13,20 @@ import (
 	"github.com/fairlead/fairlead/agent/broker"
 )
 
-// notes is an Observer that writes down what it hears.
-type notes struct {
+// recordingObserver is an Observer that writes down what it hears.
+type recordingObserver struct {
 	mu     sync.Mutex
 	handed int
 	ended  []string
 }
 
-func (n *notes) Handed(ds []Delivery) {
+func (n *recordingObserver) Handed(ds []Delivery) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.handed += len(ds)
 }
 
-func (n *notes) Ended(m *broker.Message, how Result, took Took) {
+func (n *recordingObserver) Ended(m *broker.Message, how Result, took Took) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.ended = append(n.ended, fmt.Sprintf("%d %v %v", m.Seq, how, took.Held))
@@ -39,7 +39,7 @@ func (n *notes) Ended(m *broker.Message, how Result, took Took) {
 
 // Each way in which a delivery ends is told once, with how long it took; what was never handed out is not.
 func TestTheObserverHearsOfEveryEnd(t *testing.T) {
-	old := &grant{fence: 5}
+	old := &fakeLease{fence: 5}
 	for name, test := range map[string]struct {
 		broker *fakeBroker
 		do     func(b *Book, s *Session, d Delivery)
@@ -66,14 +66,14 @@ func TestTheObserverHearsOfEveryEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := cmp.Or(test.broker, &fakeBroker{})
-				b, o, n := New(f), &fakeOwner{}, &notes{}
+				b, o, n := New(f), &fakeOwner{}, &recordingObserver{}
 				defer b.Close()
 				b.Observe(n)
 				s := b.OpenSession()
-				ds := hand(t, b, o, old.messages(1, 1), time.Minute, s)
+				ds := deliver(t, b, o, old.messages(1, 1), time.Minute, s)
 				late := messages("q", 2, 1)
 				late[0].Expires = time.Now()
-				if got := hand(t, b, o, late, time.Minute, s); len(got) > 0 {
+				if got := deliver(t, b, o, late, time.Minute, s); len(got) > 0 {
 					t.Errorf("handed out too late: %v", got)
 				}
 				b.Written(ds)
@@ -91,16 +91,16 @@ func TestTheObserverHearsOfEveryEnd(t *testing.T) {
 }
 
 // An observer may ask the book: no lock is held while it is called.
-type asks struct{ b *Book }
+type reentrantObserver struct{ b *Book }
 
-func (a asks) Handed([]Delivery)                   { a.b.Stats() }
-func (a asks) Ended(*broker.Message, Result, Took) { a.b.Stats() }
+func (a reentrantObserver) Handed([]Delivery)                   { a.b.Stats() }
+func (a reentrantObserver) Ended(*broker.Message, Result, Took) { a.b.Stats() }
 
 func TestTheObserverMayAskTheBook(t *testing.T) {
 	b := New(&fakeBroker{})
 	defer b.Close()
-	b.Observe(asks{b})
-	ds := hand(t, b, &fakeOwner{}, messages("q", 1, 2), time.Minute, nil)
+	b.Observe(reentrantObserver{b})
+	ds := deliver(t, b, &fakeOwner{}, messages("q", 1, 2), time.Minute, nil)
 	wantStatus(t, "ack", settle(b, ds[0].Token, "ack"), api.StatusOK)
 	wantStatus(t, "nack", settle(b, ds[1].Token, "nack", "0s"), api.StatusOK)
 	waitIdle(t, b)

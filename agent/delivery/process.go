@@ -7,20 +7,20 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// blockedFor is how long a worker's report that it is blocked holds. Workers repeat it four times a second.
-const blockedFor = time.Second
+// blockedReportTTL is how long a worker's report that it is blocked holds. Workers repeat it four times a second.
+const blockedReportTTL = time.Second
 
 // process is the sessions whose jobs one crash takes down together. It is guarded by the book's lock.
 type process struct {
 	name     string // "": it has one session
 	worker   inflight.Worker
 	sessions map[*Session]bool
-	// outlived is true once a lease of it has run out. That job's handler may still run.
-	outlived bool
-	blocked  instant // until when its handlers are known to be unable to run
+	// hadExpiredLease is true once a lease of it has run out. That job's handler may still run.
+	hadExpiredLease bool
+	blockedUntil    instant // until when its handlers are known to be unable to run
 }
 
-func (b *Book) joinLocked(s *Session, name string) {
+func (b *Book) joinProcessLocked(s *Session, name string) {
 	p := b.processes[name]
 	if p == nil {
 		p = &process{name: name, sessions: map[*Session]bool{}}
@@ -32,18 +32,18 @@ func (b *Book) joinLocked(s *Session, name string) {
 	s.process, s.Worker = p, &p.worker
 }
 
-// leaveLocked takes a session that ends out of its process. The sessions of a dead process end one by one, and the last one's job was
+// leaveProcessLocked takes a session that ends out of its process. The sessions of a dead process end one by one, and the last one's job was
 // not alone.
-func (b *Book) leaveLocked(s *Session) {
+func (b *Book) leaveProcessLocked(s *Session) {
 	p := s.process
-	b.noteCompanyLocked(p)
+	b.markConcurrentJobsLocked(p)
 	if delete(p.sessions, s); len(p.sessions) == 0 {
 		delete(b.processes, p.name)
 	}
 }
 
-// noteCompanyLocked marks the jobs that a process runs, if they are several. An adopted delivery has no session, and may be any process's.
-func (b *Book) noteCompanyLocked(p *process) {
+// markConcurrentJobsLocked marks the jobs that a process runs, if they are several. An adopted delivery has no session, and may be any process's.
+func (b *Book) markConcurrentJobsLocked(p *process) {
 	var running []*entry
 	for s := range p.sessions { // in any order
 		for _, e := range s.held {
@@ -52,16 +52,16 @@ func (b *Book) noteCompanyLocked(p *process) {
 			}
 		}
 	}
-	if len(running) > 1 || len(running) == 1 && (p.outlived || b.hasAdoptedLocked()) {
+	if len(running) > 1 || len(running) == 1 && (p.hadExpiredLease || b.hasAdoptedLocked()) {
 		for _, e := range running {
-			e.accompanied = true
+			e.ranWithOthers = true
 		}
 	}
 }
 
 func (b *Book) hasAdoptedLocked() bool {
 	for _, e := range b.byToken {
-		if e.state == live && e.owner == (nobody{}) {
+		if e.state == live && e.owner == (noOwner{}) {
 			return true
 		}
 	}
@@ -80,18 +80,18 @@ func (b *Book) Stopping(s *Session) {
 func (b *Book) Blocked(s *Session) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.process.blocked = b.now() + blockedFor
-	b.noteCompanyLocked(s.process)
+	s.process.blockedUntil = b.now() + blockedReportTTL
+	b.markConcurrentJobsLocked(s.process)
 }
 
 // blockedSince reports whether the process of a delivery was blocked at a time, or later.
 func (e *entry) blockedSince(at instant) bool {
-	return e.session != nil && e.session.process.blocked > at
+	return e.session != nil && e.session.process.blockedUntil > at
 }
 
-// crash marks a settlement as the result of a crash.
-func (e *entry) crash(how *queue.Settlement) {
-	if how.Crashed, how.Witness = true, queue.SawNobody; e.accompanied {
+// markCrashed marks a settlement as the result of a crash.
+func (e *entry) markCrashed(how *queue.Settlement) {
+	if how.Crashed, how.Witness = true, queue.SawNobody; e.ranWithOthers {
 		how.Witness = queue.SawOthers
 	}
 }

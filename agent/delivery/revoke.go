@@ -14,14 +14,14 @@ import (
 func (b *Book) Revoke() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var backs []giveBack
+	var returns []pendingReturn
 	for _, e := range b.byToken { // sorted below
-		if e.state == live && !e.held() {
-			backs = append(backs, b.revokeLocked(e))
+		if e.state == live && !e.holdsConsumerLease() {
+			returns = append(returns, b.revokeLocked(e))
 		}
 	}
-	b.giveBackLocked(backs)
-	return len(backs)
+	b.returnJobsLocked(returns)
+	return len(returns)
 }
 
 // TrustEnds returns a function that tells when, as things stand, the first of the tenures ends that deliveries were taken in: until
@@ -47,19 +47,19 @@ func TrustEnds(ds []Delivery) func() time.Time {
 	}
 }
 
-// held reports whether e may be settled.
-func (e *entry) held() bool { return e.m.Tenure == nil || e.m.Tenure.Held(time.Now()) }
+// holdsConsumerLease reports whether e may be settled.
+func (e *entry) holdsConsumerLease() bool { return e.m.Tenure == nil || e.m.Tenure.Held(time.Now()) }
 
 // revokeLocked ends a delivery whose tenure is over.
-func (b *Book) revokeLocked(e *entry) giveBack {
-	b.tellRevokedLocked(e, "lease_lost")
+func (b *Book) revokeLocked(e *entry) pendingReturn {
+	b.notifyRevokedLocked(e, "lease_lost")
 	e.written = false // it is no attempt here: the next holder counts
-	return b.loseLocked(e, fateLeaseLost, Revoked, "the queue's lease was lost")
+	return b.markLostLocked(e, outcomeLeaseLost, Revoked, "the queue's lease was lost")
 }
 
-// tellRevokedLocked tells the app of a delivery that has a session why the message is not its any more, unless it knows.
-func (b *Book) tellRevokedLocked(e *entry, reason string) {
+// notifyRevokedLocked tells the app of a delivery that has a session why the message is not its any more, unless it knows.
+func (b *Book) notifyRevokedLocked(e *entry, reason string) {
 	if e.session != nil && e.revoked == "" {
-		e.session.tellLocked(api.Event{Event: "revoked", Token: e.token, Reason: reason})
+		e.session.addEventLocked(api.Event{Event: "revoked", Token: e.token, Reason: reason})
 	}
 }

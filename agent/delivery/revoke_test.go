@@ -12,14 +12,14 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// grant is a tenure's right, as a test wants it: for an hour, until a time, or over.
-type grant struct {
+// fakeLease is a tenure's right, as a test wants it: for an hour, until a time, or over.
+type fakeLease struct {
 	fence uint64
 	until time.Time
 	over  atomic.Bool
 }
 
-func (g *grant) held() (uint64, time.Time) {
+func (g *fakeLease) held() (uint64, time.Time) {
 	switch {
 	case g.over.Load():
 		return 0, time.Time{}
@@ -30,7 +30,7 @@ func (g *grant) held() (uint64, time.Time) {
 }
 
 // messages returns n messages of a tenure.
-func (g *grant) messages(first uint64, n int) []*broker.Message {
+func (g *fakeLease) messages(first uint64, n int) []*broker.Message {
 	tenure := broker.NewTenure(g.fence, g.held)
 	msgs := messages("q", first, n)
 	for _, m := range msgs {
@@ -46,11 +46,11 @@ func TestRevoke(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		old, now := &grant{fence: 5}, &grant{fence: 6}
+		old, now := &fakeLease{fence: 5}, &fakeLease{fence: 6}
 		s := b.OpenSession()
-		lost := hand(t, b, o, old.messages(1, 2), time.Minute, s)
+		lost := deliver(t, b, o, old.messages(1, 2), time.Minute, s)
 		b.Written(lost)
-		kept := append(hand(t, b, o, now.messages(11, 1), time.Minute, s), hand(t, b, o, messages("plain", 21, 1), time.Minute, nil)...)
+		kept := append(deliver(t, b, o, now.messages(11, 1), time.Minute, s), deliver(t, b, o, messages("plain", 21, 1), time.Minute, nil)...)
 		old.over.Store(true)
 		if n := b.Revoke(); n != 2 {
 			t.Errorf("%d revoked, want 2", n)
@@ -92,8 +92,8 @@ func TestLateSettlementIsRefused(t *testing.T) {
 			f := &fakeBroker{}
 			b, o := New(f), &fakeOwner{}
 			defer b.Close()
-			g := &grant{fence: 5}
-			d := hand(t, b, o, g.messages(1, 1), time.Minute, nil)
+			g := &fakeLease{fence: 5}
+			d := deliver(t, b, o, g.messages(1, 1), time.Minute, nil)
 			g.over.Store(true)
 			wantStatus(t, word, settle(b, d[0].Token, word), api.StatusLeaseLost)
 			waitIdle(t, b)
@@ -112,8 +112,8 @@ func TestATenureOfAQueueThatNeedsNoneAnyMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, o := New(&fakeBroker{}), &fakeOwner{}
 		defer b.Close()
-		g := &grant{fence: 5}
-		d := hand(t, b, o, g.messages(1, 1), time.Minute, nil)
+		g := &fakeLease{fence: 5}
+		d := deliver(t, b, o, g.messages(1, 1), time.Minute, nil)
 		d[0].Message.Tenure.Free()
 		g.over.Store(true)
 		wantStatus(t, "ack", settle(b, d[0].Token, "ack"), api.StatusOK)
@@ -133,8 +133,8 @@ func TestTenureEndsWithASettlementUnderWay(t *testing.T) {
 			f := &fakeBroker{manual: true}
 			b, o := New(f), &fakeOwner{}
 			defer b.Close()
-			g := &grant{fence: 5}
-			d := hand(t, b, o, g.messages(1, 1), time.Minute, nil)
+			g := &fakeLease{fence: 5}
+			d := deliver(t, b, o, g.messages(1, 1), time.Minute, nil)
 			answer := make(chan api.Status, 1)
 			go func() { answer <- settle(b, d[0].Token, "ack") }()
 			synctest.Wait()
@@ -157,9 +157,9 @@ func TestTenureEndsUnderANack(t *testing.T) {
 		f := &fakeBroker{fail: func(*broker.Message) api.Status { return api.StatusLeaseLost }}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		g := &grant{fence: 5}
+		g := &fakeLease{fence: 5}
 		s := b.OpenSession()
-		d := hand(t, b, o, g.messages(1, 1), time.Minute, s)
+		d := deliver(t, b, o, g.messages(1, 1), time.Minute, s)
 		wantStatus(t, "nack", settle(b, d[0].Token, "nack"), api.StatusLeaseLost)
 		waitIdle(t, b)
 		if e := b.Events(s); o.slots() != 1 || len(e) != 1 {
@@ -174,9 +174,9 @@ func TestNothingIsHandedOutWithoutTrust(t *testing.T) {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		g := &grant{fence: 5}
+		g := &fakeLease{fence: 5}
 		g.over.Store(true)
-		if d := hand(t, b, o, append(g.messages(1, 1), messages("plain", 2, 1)...), time.Minute, nil); len(d) != 1 || d[0].Message.Queue != "plain" {
+		if d := deliver(t, b, o, append(g.messages(1, 1), messages("plain", 2, 1)...), time.Minute, nil); len(d) != 1 || d[0].Message.Queue != "plain" {
 			t.Fatalf("%d handed out", len(d))
 		}
 		for o.slots() < 1 {
@@ -191,7 +191,7 @@ func TestNothingIsHandedOutWithoutTrust(t *testing.T) {
 // What is written to an app may be as long as the first of its tenures lasts, whose end renewals move.
 func TestTrustEnds(t *testing.T) {
 	soon, later := time.Now().Add(time.Minute), time.Now().Add(time.Hour)
-	a, b := &grant{fence: 5, until: later}, &grant{fence: 6, until: soon}
+	a, b := &fakeLease{fence: 5, until: later}, &fakeLease{fence: 6, until: soon}
 	ds := make([]Delivery, 0, 4)
 	for _, m := range append(append(a.messages(1, 2), b.messages(3, 1)...), messages("plain", 9, 1)...) {
 		ds = append(ds, Delivery{Message: m})

@@ -13,9 +13,9 @@ import (
 // maxEvents bounds how many events a session keeps for a client that does not read. Beyond it the oldest events are dropped.
 const maxEvents = 4096
 
-// outcomeGrace is how long the end of a session waits for an answer that is being written. It takes microseconds, unless
+// writeGrace is how long the end of a session waits for an answer that is being written. It takes microseconds, unless
 // the app has stopped reading.
-const outcomeGrace = time.Second
+const writeGrace = time.Second
 
 const sessionEnded = "the session ended"
 
@@ -35,8 +35,8 @@ type Session struct {
 	events   []api.Event
 }
 
-// tellLocked adds an event, unless the session belongs to a connection: nobody would read it.
-func (s *Session) tellLocked(e api.Event) {
+// addEventLocked adds an event, unless the session belongs to a connection: nobody would read it.
+func (s *Session) addEventLocked(e api.Event) {
 	if s.ID == "" {
 		return
 	}
@@ -61,7 +61,7 @@ func (b *Book) open(id, process string) *Session {
 	s := &Session{ID: id, Context: ctx, cancel: cancel, Signal: make(chan struct{}, 1), held: make(map[uint64]*entry)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.joinLocked(s, process)
+	b.joinProcessLocked(s, process)
 	if b.closed {
 		s.ended = true
 		cancel()
@@ -109,19 +109,19 @@ func (b *Book) End(s *Session) {
 	s.ended = true // before the context ends: who wakes up by it cannot hand out to the session any more
 	s.cancel()
 	delete(b.sessions, s.ID)
-	b.leaveLocked(s)
-	backs := make([]giveBack, 0, len(s.held))
-	latest := b.now() + outcomeGrace
+	b.leaveProcessLocked(s)
+	returns := make([]pendingReturn, 0, len(s.held))
+	latest := b.now() + writeGrace
 	for _, e := range s.held { // sorted below
 		switch {
 		case e.state != live: // it is completed
 		case e.writing:
 			e.deadline = min(e.deadline, latest)
-			b.armLocked(e.deadline)
+			b.scheduleExpiryLocked(e.deadline)
 		default:
-			backs = append(backs, b.loseLocked(e, fateExpired, SessionLost, sessionEnded))
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, SessionLost, sessionEnded))
 		}
 	}
 	clear(s.held)
-	b.giveBackLocked(backs)
+	b.returnJobsLocked(returns)
 }

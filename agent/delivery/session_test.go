@@ -22,10 +22,10 @@ func TestEndOfASession(t *testing.T) {
 	rand.New(rand.NewPCG(1, 2)).Shuffle(len(msgs), func(i, j int) { msgs[i], msgs[j] = msgs[j], msgs[i] })
 	var ds []Delivery
 	for i := 0; i < 1000; i += 50 {
-		ds = append(ds, hand(t, b, o, msgs[i:i+50], time.Minute, s)...)
+		ds = append(ds, deliver(t, b, o, msgs[i:i+50], time.Minute, s)...)
 	}
 	b.Written(ds)
-	other := hand(t, b, o, messages("q", 5000, 1), time.Minute, nil)
+	other := deliver(t, b, o, messages("q", 5000, 1), time.Minute, nil)
 	b.End(s)
 	b.End(s)
 	for o.slots() < 1000 {
@@ -59,7 +59,7 @@ func TestALossAfterTheEndIsNoAttempt(t *testing.T) {
 		defer b.Close()
 		s := b.OpenSession()
 		b.ReturnAll()
-		b.Written(hand(t, b, o, messages("q", 1, 1), time.Minute, s)) // was on its way
+		b.Written(deliver(t, b, o, messages("q", 1, 1), time.Minute, s)) // was on its way
 		b.End(s)
 		waitIdle(t, b)
 		if r := f.gaveBack(); len(r) != 1 || r[0].how.Result != queue.Unused {
@@ -92,7 +92,7 @@ func TestWhatALossCounts(t *testing.T) {
 			s := b.OpenSession()
 			msgs := messages("q", 1, 3)
 			msgs[0], msgs[2] = msgs[2], msgs[0]
-			d := hand(t, b, o, msgs, time.Minute, s)
+			d := deliver(t, b, o, msgs, time.Minute, s)
 			if c.written {
 				b.Written(d)
 			}
@@ -118,7 +118,7 @@ func TestWhatALossCounts(t *testing.T) {
 func TestASessionEndsWhileAnAnswerIsWritten(t *testing.T) {
 	for name, goesOn := range map[string]func(*testing.T, *Book, []Delivery) queue.Result{
 		"nobody ever says": func(_ *testing.T, _ *Book, _ []Delivery) queue.Result {
-			time.Sleep(outcomeGrace)
+			time.Sleep(writeGrace)
 			return queue.Unused
 		},
 		"its app says": func(t *testing.T, b *Book, late []Delivery) queue.Result {
@@ -133,8 +133,8 @@ func TestASessionEndsWhileAnAnswerIsWritten(t *testing.T) {
 				b, o := New(f), &fakeOwner{}
 				defer b.Close()
 				s := b.OpenSession()
-				late := hand(t, b, o, messages("q", 1, 1), time.Minute, s)
-				b.Written(hand(t, b, o, messages("q", 2, 2), time.Minute, s))
+				late := deliver(t, b, o, messages("q", 1, 1), time.Minute, s)
+				b.Written(deliver(t, b, o, messages("q", 2, 2), time.Minute, s))
 				b.End(s)
 				synctest.Wait()
 				if r := f.gaveBack(); len(r) != 2 || r[0].m.Seq != 2 || r[1].m.Seq != 3 {
@@ -189,7 +189,7 @@ func TestASettlementOutlivesItsSession(t *testing.T) {
 				b, o := New(f), &fakeOwner{}
 				defer b.Close()
 				s := b.OpenSession()
-				d := hand(t, b, o, messages("q", 1, 1), time.Hour, s)
+				d := deliver(t, b, o, messages("q", 1, 1), time.Hour, s)
 				b.Written(d)
 				var got api.Status
 				go func() { got = settle(b, d[0].Token, word) }()
@@ -223,8 +223,8 @@ func TestEventsOfASession(t *testing.T) {
 		if _, ok := b.Session(""); ok {
 			t.Error("a connection's session can be named")
 		}
-		d := hand(t, b, o, messages("q", 1, 1), time.Second, s)
-		hand(t, b, o, messages("q", 2, 1), time.Second, silent)
+		d := deliver(t, b, o, messages("q", 1, 1), time.Second, s)
+		deliver(t, b, o, messages("q", 2, 1), time.Second, silent)
 		time.Sleep(time.Second)
 		<-s.Signal
 		got := b.Events(s)
@@ -242,7 +242,7 @@ func TestEventsAreBounded(t *testing.T) {
 		b, o := New(&fakeBroker{}), &fakeOwner{}
 		defer b.Close()
 		s := b.OpenSession()
-		d := hand(t, b, o, messages("q", 1, maxEvents+10), time.Second, s)
+		d := deliver(t, b, o, messages("q", 1, maxEvents+10), time.Second, s)
 		time.Sleep(time.Second)
 		waitIdle(t, b)
 		got := b.Events(s)
@@ -263,7 +263,7 @@ func TestUnwrittenLeavesWhatWasSettled(t *testing.T) {
 	f := &fakeBroker{}
 	b, o := New(f), &fakeOwner{}
 	defer b.Close()
-	d := hand(t, b, o, messages("q", 1, 3), time.Minute, nil)
+	d := deliver(t, b, o, messages("q", 1, 3), time.Minute, nil)
 	wantStatus(t, "ack", settle(b, d[1].Token, "ack"), api.StatusOK)
 	b.Unwritten(d)
 	b.Unwritten(d)
@@ -281,9 +281,9 @@ func TestAMessageComesAgain(t *testing.T) {
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
 		s := b.OpenSession()
-		first := hand(t, b, o, messages("q", 1, 1), time.Hour, s)
-		other := hand(t, b, o, messages("other", 1, 1), time.Hour, s)
-		again := hand(t, b, o, messages("q", 1, 1), time.Hour, nil)
+		first := deliver(t, b, o, messages("q", 1, 1), time.Hour, s)
+		other := deliver(t, b, o, messages("other", 1, 1), time.Hour, s)
+		again := deliver(t, b, o, messages("q", 1, 1), time.Hour, nil)
 		synctest.Wait()
 		if e := b.Events(s); len(e) != 1 || e[0] != (api.Event{Event: "revoked", Token: first[0].Token, Reason: "expired"}) {
 			t.Errorf("the app is told %+v", e)
@@ -303,11 +303,11 @@ func TestAMessageComesAgainUnderItsAck(t *testing.T) {
 		f := &fakeBroker{manual: true}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		first := hand(t, b, o, messages("q", 1, 1), time.Hour, nil)
+		first := deliver(t, b, o, messages("q", 1, 1), time.Hour, nil)
 		var got api.Status
 		go func() { got = settle(b, first[0].Token, "ack") }()
 		synctest.Wait()
-		again := hand(t, b, o, messages("q", 1, 1), time.Hour, nil)
+		again := deliver(t, b, o, messages("q", 1, 1), time.Hour, nil)
 		f.finish(api.StatusExpired)
 		synctest.Wait()
 		wantStatus(t, "the first", got, api.StatusExpired)
@@ -326,7 +326,7 @@ func TestWaitIdleIsAfterTheOwner(t *testing.T) {
 	b, o := New(&fakeBroker{}), &fakeOwner{}
 	defer b.Close()
 	for i := range 300 {
-		d := hand(t, b, o, messages("q", uint64(i+1), 1), time.Minute, nil)
+		d := deliver(t, b, o, messages("q", uint64(i+1), 1), time.Minute, nil)
 		go settle(b, d[0].Token, "ack")
 		if err := b.WaitIdle(context.Background()); err != nil {
 			t.Fatal(err)

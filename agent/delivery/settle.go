@@ -11,21 +11,21 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// call is one Settle. All fields but done are guarded by the book's lock.
-type call struct {
+// settleCall is one Settle. All fields but done are guarded by the book's lock.
+type settleCall struct {
 	results  []api.SettleResult
-	open     int           // results that are still due, and one for Settle itself while it starts them
+	pending  int           // results that are still due, and one for Settle itself while it starts them
 	done     chan struct{} // closed when open is 0
 	acks     []ack
 	progress []progress
-	backs    []giveBack
-	others   []elsewhere
+	returns  []pendingReturn
+	foreign  []foreignSettlement
 }
 
 // ack is a delivery with the settlement that finishes it.
 type ack struct {
 	*entry
-	said *Settlement
+	settlement *Settlement
 }
 
 // progress is what an extension says of its job; "" is nothing.
@@ -36,7 +36,7 @@ type progress struct {
 
 // waiter is a place in a call's answer.
 type waiter struct {
-	c *call
+	c *settleCall
 	i int
 }
 
@@ -58,31 +58,31 @@ func (b *Book) RejectDamaged(ctx context.Context, d *Delivery, reason string) {
 
 // Begin is Settle in two steps: results is the one that blocks, at most for a time. done is closed when every outcome is known.
 func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(context.Context, time.Duration) []api.SettleResult) {
-	c := &call{results: make([]api.SettleResult, len(list)), open: 1, done: make(chan struct{})}
+	c := &settleCall{results: make([]api.SettleResult, len(list)), pending: 1, done: make(chan struct{})}
 	b.mu.Lock()
 	now := b.now()
 	for i := range list {
 		c.results[i].Token = list[i].token
 		b.beginLocked(waiter{c, i}, &list[i], now)
 	}
-	b.giveBackLocked(c.backs)
+	b.returnJobsLocked(c.returns)
 	b.mu.Unlock()
 
 	for rest := c.acks; len(rest) > 0; {
 		n := 1
-		for n < min(len(rest), leader.MaxSettle) && rest[n].goesWith(rest[0]) {
+		for n < min(len(rest), leader.MaxSettle) && rest[n].canBatchWith(rest[0]) {
 			n++
 		}
-		b.finish(rest[:n])
+		b.sendAcks(rest[:n])
 		rest = rest[n:]
 	}
-	b.report(c.progress...)
-	for _, o := range c.others {
-		b.settleElsewhere(o)
+	b.reportProgress(c.progress...)
+	for _, o := range c.foreign {
+		b.settleForeign(o)
 	}
 
 	b.mu.Lock()
-	c.closeLocked()
+	c.decrementLocked()
 	b.mu.Unlock()
 	return c.done, func(ctx context.Context, most time.Duration) []api.SettleResult {
 		late := time.NewTimer(most)
@@ -93,7 +93,7 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 		case <-late.C:
 		case <-ctx.Done():
 		}
-		return b.abandon(c)
+		return b.partialResults(c)
 	}
 }
 
@@ -101,32 +101,32 @@ func (b *Book) Begin(list []Settlement) (done <-chan struct{}, results func(cont
 func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	e := b.byToken[s.token]
 	if e == nil {
-		if id, ok := b.mint.parse(s.token); ok {
+		if id, ok := b.tokens.parse(s.token); ok {
 			if waiting, unconfirmed := b.unconfirmed[id]; unconfirmed {
-				b.unconfirmed[id] = appendElsewhereLocked(waiting, w, s)
+				b.unconfirmed[id] = appendForeignLocked(waiting, w, s)
 				return
 			}
-			if f := b.memory.fate(id, now); f != fateUnknown {
+			if f := b.outcomes.lookup(id, now); f != outcomeUnknown {
 				w.setLocked(f.status())
 				return
 			}
 		}
-		w.c.others = appendElsewhereLocked(w.c.others, w, s)
+		w.c.foreign = appendForeignLocked(w.c.foreign, w, s)
 		return
 	}
 	if e.state != live { // somebody was faster: the answer depends on what becomes of that
-		w.c.open++
-		e.others = append(e.others, w)
+		w.c.pending++
+		e.duplicates = append(e.duplicates, w)
 		return
 	}
-	if !e.held() {
+	if !e.holdsConsumerLease() {
 		w.setLocked(api.StatusLeaseLost)
-		w.c.backs = append(w.c.backs, b.revokeLocked(e))
+		w.c.returns = append(w.c.returns, b.revokeLocked(e))
 		return
 	}
 	if e.orphaned() { // whoever knows its token has got it
 		e.written = !b.leaving
-		w.c.backs = append(w.c.backs, b.loseLocked(e, fateExpired, SessionLost, sessionEnded))
+		w.c.returns = append(w.c.returns, b.markLostLocked(e, outcomeExpired, SessionLost, sessionEnded))
 		w.setLocked(api.StatusExpired)
 		return
 	}
@@ -135,8 +135,8 @@ func (b *Book) beginLocked(w waiter, s *Settlement, now instant) {
 	case s.result == api.Extend:
 		b.extendLocked(w, e, s, now)
 	case s.result == api.Ack && e.revoked != api.RevokedTimeout:
-		w.c.open++
-		e.state, e.settler, e.settling = finishing, w, now
+		w.c.pending++
+		e.state, e.settler, e.settledAt = finishing, w, now
 		w.c.acks = append(w.c.acks, ack{e, s})
 	default:
 		b.nackLocked(w, e, s, now)
@@ -154,14 +154,14 @@ func (b *Book) extendLocked(w waiter, e *entry, s *Settlement, now instant) {
 		return
 	}
 	b.counts.Extended++
-	e.heard, e.deadline = now, now+cmp.Or(s.lease, e.lease)
-	b.armLocked(e.deadline)
+	e.renewedAt, e.deadline = now, now+cmp.Or(s.lease, e.lease)
+	b.scheduleExpiryLocked(e.deadline)
 	w.c.progress = append(w.c.progress, progress{e.m, s.progress})
 	w.setLocked(api.StatusOK)
 }
 
-// report passes on the progress that came with extensions.
-func (b *Book) report(list ...progress) {
+// reportProgress passes on the progress that came with extensions.
+func (b *Book) reportProgress(list ...progress) {
 	for _, p := range list {
 		if p.value != "" {
 			b.leaders.Progress(p.m, p.value)
@@ -171,95 +171,95 @@ func (b *Book) report(list ...progress) {
 
 // nackLocked gives a message back, or up, by its app's word.
 func (b *Book) nackLocked(w waiter, e *entry, s *Settlement, now instant) {
-	w.c.open++
+	w.c.pending++
 	b.unlinkLocked(e)
-	e.state, e.settler, e.settling = returning, w, now
-	back := giveBack{m: e.m, entry: e, how: s.back(), result: Nacked}
+	e.state, e.settler, e.settledAt = returning, w, now
+	ret := pendingReturn{m: e.m, entry: e, settlement: s.toQueueSettlement(), result: Nacked}
 	switch {
 	case e.revoked == api.RevokedTimeout:
-		back = e.timedOut(s.cost)
+		ret = e.timeoutReturn(s.cost)
 	case s.result == api.Reject:
-		back.result = Rejected
+		ret.result = Rejected
 	case s.result == api.Snooze:
-		back.result = Snoozed
+		ret.result = Snoozed
 	}
-	back.said = true
-	w.c.backs = append(w.c.backs, back)
+	ret.fromApp = true
+	w.c.returns = append(w.c.returns, ret)
 }
 
-// goesWith reports whether two acks can go to the leader together.
-func (a ack) goesWith(o ack) bool {
-	return a.owner == o.owner && a.m.Queue == o.m.Queue && !a.alone() && !o.alone()
+// canBatchWith reports whether two acks can go to the leader together.
+func (a ack) canBatchWith(o ack) bool {
+	return a.owner == o.owner && a.m.Queue == o.m.Queue && !a.hasOutput() && !o.hasOutput()
 }
 
-func (a ack) alone() bool { return a.said.output != "" }
+func (a ack) hasOutput() bool { return a.settlement.output != "" }
 
-// finish has the leader end deliveries of one queue and one owner.
-func (b *Book) finish(acks []ack) {
+// sendAcks has the leader end deliveries of one queue and one owner.
+func (b *Book) sendAcks(acks []ack) {
 	messages := make([]*broker.Message, len(acks))
 	how := make([]queue.Settlement, len(acks))
 	for i, a := range acks {
-		messages[i], how[i] = a.m, a.said.back()
+		messages[i], how[i] = a.m, a.settlement.toQueueSettlement()
 	}
 	b.leaders.Finish(messages, how, func(answers []api.Status) {
 		// The owner hears of it first: a pull that brought the settlements goes on when it is answered, and may need the slots.
 		acks[0].owner.Released(messages[0].Queue, len(acks), queue.Ack)
 		for i, e := range acks {
-			b.ended(e.m, resultAfter(Acked, answers[i]), e.since, e.settling)
+			b.observeEnd(e.m, finalResult(Acked, answers[i]), e.deliveredAt, e.settledAt)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		now := b.now()
-		b.toldLocked(len(acks)) // whoever gets the answer finds the messages not in flight any more
+		b.decrementInFlightLocked(len(acks)) // whoever gets the answer finds the messages not in flight any more
 		for i, e := range acks {
 			if answers[i] == api.StatusOK {
 				b.counts.Acked++
 			}
-			b.endLocked(e.entry, answers[i], now)
+			b.completeSettlementLocked(e.entry, answers[i], now)
 		}
 	})
 }
 
-// endLocked ends a delivery after its leader's answer. It answers the settlement that the leader carried out, and those that came
+// completeSettlementLocked ends a delivery after its leader's answer. It answers the settlement that the leader carried out, and those that came
 // meanwhile.
-func (b *Book) endLocked(e *entry, st api.Status, now instant) {
-	others, f := st, fateUnknown // whoever asks again is answered by the leader
+func (b *Book) completeSettlementLocked(e *entry, st api.Status, now instant) {
+	others, f := st, outcomeUnknown // whoever asks again is answered by the leader
 	switch st {
 	case api.StatusOK, api.StatusAlreadySettled:
-		others, f = api.StatusAlreadySettled, fateSettled
+		others, f = api.StatusAlreadySettled, outcomeSettled
 	case api.StatusExpired:
-		f = fateExpired
+		f = outcomeExpired
 	case api.StatusLeaseLost:
-		f = fateLeaseLost
-		b.tellRevokedLocked(e, "lease_lost")
+		f = outcomeLeaseLost
+		b.notifyRevokedLocked(e, "lease_lost")
 	case api.StatusCancelled:
 	default:
 		b.counts.Unavailable++
 	}
-	e.settler.dueLocked(st)
-	for _, w := range e.others {
-		w.dueLocked(others)
+	e.settler.resolveLocked(st)
+	for _, w := range e.duplicates {
+		w.resolveLocked(others)
 	}
-	e.settler, e.others = waiter{}, nil
+	e.settler, e.duplicates = waiter{}, nil
 	b.closeLocked(e, f, now)
 }
 
 func (w waiter) setLocked(s api.Status) { w.c.results[w.i].Status = s }
 
-// dueLocked sets an answer that was still due.
-func (w waiter) dueLocked(s api.Status) {
+// resolveLocked sets an answer that was still due.
+func (w waiter) resolveLocked(s api.Status) {
 	w.setLocked(s)
-	w.c.closeLocked()
+	w.c.decrementLocked()
 }
 
-func (c *call) closeLocked() {
-	if c.open--; c.open == 0 {
+func (c *settleCall) decrementLocked() {
+	if c.pending--; c.pending == 0 {
 		close(c.done)
 	}
 }
 
-// abandon returns the answers that are known by now. c lives on until the others are.
-func (b *Book) abandon(c *call) []api.SettleResult {
+// partialResults returns the answers that are known by now. c lives on until the others are.
+func (b *Book) partialResults(c *settleCall) []api.SettleResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	results := make([]api.SettleResult, len(c.results))

@@ -29,7 +29,7 @@ func TestAckFinishesOnce(t *testing.T) {
 			f := &fakeBroker{outcome: func(*broker.Message) api.Status { return c.outcome }}
 			b, o := New(f), &fakeOwner{}
 			defer b.Close()
-			d := hand(t, b, o, messages("q", 1, 1), time.Minute, nil)
+			d := deliver(t, b, o, messages("q", 1, 1), time.Minute, nil)
 			b.Written(d)
 			wantStatus(t, "first ack", settle(b, d[0].Token, "ack"), c.first)
 			wantStatus(t, "second ack", settle(b, d[0].Token, "ack"), c.second)
@@ -47,7 +47,7 @@ func TestPayloadsAreNotKept(t *testing.T) {
 	defer b.Close()
 	m := messages("q", 1, 1)
 	m[0].Data = make([]byte, 1<<20)
-	d := hand(t, b, &fakeOwner{}, m, time.Minute, nil)
+	d := deliver(t, b, &fakeOwner{}, m, time.Minute, nil)
 	if len(d[0].Message.Data) != 1<<20 {
 		t.Error("there is none to write")
 	}
@@ -62,7 +62,7 @@ func TestConcurrentAcksOfOneToken(t *testing.T) {
 	b, o := New(f), &fakeOwner{}
 	defer b.Close()
 	for round := range 200 {
-		d := hand(t, b, o, messages("q", uint64(round+1), 1), time.Minute, nil)
+		d := deliver(t, b, o, messages("q", uint64(round+1), 1), time.Minute, nil)
 		var wg sync.WaitGroup
 		got := make([]api.Status, 8)
 		for i := range got {
@@ -89,7 +89,7 @@ func TestASecondSettlementWaits(t *testing.T) {
 				f := &fakeBroker{manual: true}
 				b, o := New(f), &fakeOwner{}
 				defer b.Close()
-				d := hand(t, b, o, messages("q", 1, 1), time.Minute, nil)
+				d := deliver(t, b, o, messages("q", 1, 1), time.Minute, nil)
 				go settle(b, d[0].Token, "ack")
 				synctest.Wait()
 				var got api.Status
@@ -118,7 +118,7 @@ func TestNackPassesOnItsDelay(t *testing.T) {
 	} {
 		f := &fakeBroker{}
 		b, o := New(f), &fakeOwner{}
-		d := hand(t, b, o, messages("q", 1, 1), time.Minute, nil)
+		d := deliver(t, b, o, messages("q", 1, 1), time.Minute, nil)
 		wantStatus(t, c.words[0], settle(b, d[0].Token, c.words...), api.StatusOK)
 		if r := f.gaveBack(); len(r) != 1 || r[0].how.Result != queue.Nack || r[0].how.Delay != c.wait || o.slots() != 1 {
 			t.Errorf("%v: given back %+v, %d slots", c.words, r, o.slots())
@@ -132,7 +132,7 @@ func TestNackKeepsItsReason(t *testing.T) {
 	f := &fakeBroker{}
 	b, o := New(f), &fakeOwner{}
 	defer b.Close()
-	d := hand(t, b, o, messages("q", 1, 1), time.Minute, nil)
+	d := deliver(t, b, o, messages("q", 1, 1), time.Minute, nil)
 	settleAll(b, []api.Settlement{{Token: d[0].Token, Result: api.Nack, Delay: "1s", Reason: "card declined"}})
 	if r := f.gaveBack(); len(r) != 1 || r[0].how.Reason != "card declined" {
 		t.Errorf("reason of %+v is lost", r)
@@ -143,7 +143,7 @@ func TestNackKeepsItsReason(t *testing.T) {
 func TestNackOfWhatIsSomebodyElses(t *testing.T) {
 	for _, want := range []api.Status{api.StatusExpired, api.StatusLeaseLost} {
 		b, o := New(&fakeBroker{fail: func(*broker.Message) api.Status { return want }}), &fakeOwner{}
-		d := hand(t, b, o, messages("q", 1, 1), time.Minute, nil)
+		d := deliver(t, b, o, messages("q", 1, 1), time.Minute, nil)
 		for _, word := range []string{"nack", "ack"} {
 			wantStatus(t, word, settle(b, d[0].Token, word), want)
 		}
@@ -158,7 +158,7 @@ func TestAListIsAnsweredInOrder(t *testing.T) {
 	f := &fakeBroker{}
 	b, o := New(f), &fakeOwner{}
 	defer b.Close()
-	d := hand(t, b, o, messages("q", 1, 4), time.Minute, nil)
+	d := deliver(t, b, o, messages("q", 1, 4), time.Minute, nil)
 	list := []api.Settlement{
 		{Token: d[3].Token, Result: api.Nack, Delay: "0s"},
 		{Token: "stranger", Result: api.Ack},
@@ -194,7 +194,7 @@ func TestSettleGivesUpWithItsContext(t *testing.T) {
 		f := &fakeBroker{manual: true}
 		b, o := New(f), &fakeOwner{}
 		defer b.Close()
-		d := hand(t, b, o, messages("q", 1, 1), time.Hour, nil)
+		d := deliver(t, b, o, messages("q", 1, 1), time.Hour, nil)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		got := b.Settle(ctx, []Settlement{{token: d[0].Token, result: api.Ack}, {token: "x", result: api.Ack}})
@@ -218,8 +218,8 @@ func TestAcksOfAListGoTogether(t *testing.T) {
 		delayed[1].Delayed = "handle"
 		var list []api.Settlement
 		for _, d := range slices.Concat(
-			hand(t, b, o, messages("a", 1, leader.MaxSettle+1), time.Hour, nil), hand(t, b, o, messages("b", 1, 1), time.Hour, nil),
-			hand(t, b, other, delayed, time.Hour, nil),
+			deliver(t, b, o, messages("a", 1, leader.MaxSettle+1), time.Hour, nil), deliver(t, b, o, messages("b", 1, 1), time.Hour, nil),
+			deliver(t, b, other, delayed, time.Hour, nil),
 		) {
 			list = append(list, api.Settlement{Token: d.Token, Result: api.Ack})
 		}

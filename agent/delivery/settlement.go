@@ -38,8 +38,8 @@ type Settlement struct {
 	progress   api.JSON // extend
 }
 
-// back returns the settlement in the leader's words, but for which message it is.
-func (s *Settlement) back() queue.Settlement {
+// toQueueSettlement returns the settlement in the leader's words, but for which message it is.
+func (s *Settlement) toQueueSettlement() queue.Settlement {
 	return queue.Settlement{
 		Result: queue.Result(s.result), Delay: s.delay, Reason: s.reason, WholeKey: s.wholeKey, WholeQueue: s.wholeQueue,
 		Cost: s.cost, Output: s.output, OutputDropped: s.dropped,
@@ -50,7 +50,7 @@ func (s *Settlement) back() queue.Settlement {
 func Read(list []api.Settlement) ([]Settlement, error) {
 	all := make([]Settlement, 0, len(list))
 	for i := range list {
-		s, err := read(&list[i])
+		s, err := parseSettlement(&list[i])
 		if err != nil {
 			return nil, &api.Error{Code: api.CodeBadRequest, Message: fmt.Sprintf("no settlement in the list was applied, because settlement %d is not valid: %v", i, err)}
 		}
@@ -59,7 +59,7 @@ func Read(list []api.Settlement) ([]Settlement, error) {
 	return all, nil
 }
 
-func read(a *api.Settlement) (Settlement, error) {
+func parseSettlement(a *api.Settlement) (Settlement, error) {
 	s := Settlement{token: a.Token, result: a.Result, delay: queue.Backoff, reason: a.Reason}
 	if a.Token == "" {
 		return s, fmt.Errorf("the token field is missing: give the token that was delivered with the job")
@@ -141,12 +141,12 @@ func (s *Settlement) readReport(a *api.Settlement) (err error) {
 }
 
 // readJSON checks a member that holds any JSON value and goes with one result. With other results, null counts as absent.
-func readJSON(name string, value api.JSON, result, goesWith api.Result) (api.JSON, error) {
+func readJSON(name string, value api.JSON, result, allowedWith api.Result) (api.JSON, error) {
 	switch {
-	case value == "" || value == "null" && result != goesWith:
+	case value == "" || value == "null" && result != allowedWith:
 		return "", nil
-	case result != goesWith:
-		return "", fmt.Errorf("the %s field is allowed only if the result is %q, but the result is %q: remove the field", name, goesWith, result)
+	case result != allowedWith:
+		return "", fmt.Errorf("the %s field is allowed only if the result is %q, but the result is %q: remove the field", name, allowedWith, result)
 	case !utf8.ValidString(string(value)) || !json.Valid([]byte(value)):
 		return "", fmt.Errorf(`the %s field is not JSON in UTF-8: send a value such as {"done":3}, and put text in quotes`, name)
 	}

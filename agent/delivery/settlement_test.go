@@ -58,7 +58,7 @@ func TestRead(t *testing.T) {
 }
 
 func TestLongReasonsAreCutAtACharacter(t *testing.T) {
-	s, err := read(&api.Settlement{Token: "t", Result: "nack", Reason: "x" + strings.Repeat("é", 3000)})
+	s, err := parseSettlement(&api.Settlement{Token: "t", Result: "nack", Reason: "x" + strings.Repeat("é", 3000)})
 	if err != nil || len(s.reason) > MaxReason || len(s.reason) < MaxReason-4 || !utf8.ValidString(s.reason) {
 		t.Errorf("%d bytes, valid %v, %v", len(s.reason), utf8.ValidString(s.reason), err)
 	}

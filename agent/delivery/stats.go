@@ -44,7 +44,7 @@ func (b *Book) Health() map[string]Health {
 			continue
 		}
 		h := all[at.queue]
-		h.Silence = max(h.Silence, now-e.heard)
+		h.Silence = max(h.Silence, now-e.renewedAt)
 		if e.revoked != "" {
 			h.Overdue++
 		}

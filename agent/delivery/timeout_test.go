@@ -20,7 +20,7 @@ func TestATimedOutJobKeepsItsSlotUntilItsHandlerStops(t *testing.T) {
 			defer b.Close()
 			s, msgs := b.OpenSession(), messages("q", 1, 1)
 			msgs[0].TimeLimit = limit
-			ds := hand(t, b, o, msgs, lease, s)
+			ds := deliver(t, b, o, msgs, lease, s)
 			b.Written(ds)
 			token := ds[0].Token
 			for range 2 {
@@ -46,9 +46,9 @@ func TestATimedOutJobKeepsItsSlotUntilItsHandlerStops(t *testing.T) {
 				wantStatus(t, end, settle(b, token, end), api.StatusExpired)
 			}
 			synctest.Wait()
-			back := f.gaveBack()
-			if len(back) != 1 || back[0].how.Result != queue.TimedOut || back[0].how.Delay != queue.Backoff || !strings.Contains(back[0].how.Reason, "timeout") {
-				t.Errorf("%s: gave back %+v", end, back)
+			ret := f.gaveBack()
+			if len(ret) != 1 || ret[0].how.Result != queue.TimedOut || ret[0].how.Delay != queue.Backoff || !strings.Contains(ret[0].how.Reason, "timeout") {
+				t.Errorf("%s: gave back %+v", end, ret)
 			}
 			if events := b.Events(s); o.slots() != 1 || len(events) > 0 {
 				t.Errorf("%s: %d slots released, further events %v", end, o.slots(), events)

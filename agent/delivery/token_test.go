@@ -6,10 +6,10 @@ import (
 )
 
 // token returns one token as a string.
-func (t mint) token(id uint64) string { return string(t.append(nil, id)) }
+func (t tokenCodec) token(id uint64) string { return string(t.append(nil, id)) }
 
 func TestTokensRoundTrip(t *testing.T) {
-	m := mint("aa-")
+	m := tokenCodec("aa-")
 	for _, id := range []uint64{chunkIDs, chunkIDs + 1, 1 << 32, 1 << 61} {
 		if got, ok := m.parse(m.token(id)); !ok || got != id {
 			t.Errorf("parse(token(%d)) = %d, %v", id, got, ok)
@@ -18,7 +18,7 @@ func TestTokensRoundTrip(t *testing.T) {
 }
 
 func TestOnlyOurTokensAreKnown(t *testing.T) {
-	m, other := mint("aa-"), mint("bb-")
+	m, other := tokenCodec("aa-"), tokenCodec("bb-")
 	good := m.token(123456)
 	if _, ok := m.parse(good); !ok {
 		t.Fatalf("our own token %q is unknown", good)
@@ -35,7 +35,7 @@ func TestOnlyOurTokensAreKnown(t *testing.T) {
 }
 
 func TestTokensNeedNoEscapes(t *testing.T) {
-	for _, c := range mint("aa-").token(1 << 50) {
+	for _, c := range tokenCodec("aa-").token(1 << 50) {
 		if !strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789-", c) {
 			t.Errorf("%q in a token", c)
 		}
@@ -43,7 +43,7 @@ func TestTokensNeedNoEscapes(t *testing.T) {
 }
 
 func FuzzTokenHasOneSpelling(f *testing.F) {
-	m := mint("aa-")
+	m := tokenCodec("aa-")
 	f.Add("1a2b")
 	f.Add("01")
 	f.Fuzz(func(t *testing.T, digits string) {

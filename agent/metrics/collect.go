@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// sampleAgeMost is for how long a sample is shown: three times the longest pause between two.
-const sampleAgeMost = 30 * time.Second
+// maxSampleAge is for how long a sample is shown: three times the longest pause between two.
+const maxSampleAge = 30 * time.Second
 
 // Describe implements prometheus.Collector.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
@@ -67,8 +67,8 @@ func (m *Metrics) collectCounts(out sink) {
 		v.Each(func(queue, label string, n uint64) { out.count(f, n, []string{queue, label}[:len(f.labels)]...) })
 	}
 	for f, n := range map[*family]*atomic.Uint64{
-		burialsFailed: &c.DeadFailed, deadRetried: &c.DeadRetried, deadPurged: &c.DeadPurged, delayedMoved: &c.DelayedMoved,
-		cancelled: &c.Cancelled, poison: &c.PoisonWeights, returned: &c.Returned,
+		deadLetterFailures: &c.DeadFailed, deadRetried: &c.DeadRetried, deadPurged: &c.DeadPurged, delayedMoved: &c.DelayedMoved,
+		cancelled: &c.Cancelled, invalidWeights: &c.PoisonWeights, returned: &c.Returned,
 	} {
 		out.count(f, n.Load())
 	}
@@ -99,7 +99,7 @@ func (m *Metrics) collectAgent(out sink) {
 	for _, c := range foldAdHoc(s.Capsules) {
 		out.add(concurrency, float64(c.Concurrency), c.Name)
 		out.add(credit, float64(c.Credit), c.Name)
-		out.add(inHand, float64(c.InFlight), c.Name)
+		out.add(capsuleInFlight, float64(c.InFlight), c.Name)
 		out.add(pulls, float64(c.Pulls), c.Name)
 		out.flag(limited, c.Limited, c.Name)
 		out.flag(demand, c.Demand, c.Name)
@@ -118,10 +118,10 @@ func (m *Metrics) collectAgent(out sink) {
 		out.add(peers, float64(serving[def.Name]), def.Name)
 		out.flag(paused, isPaused[def.Name], def.Name)
 		if n := def.Limits.MaxMessages; n > 0 {
-			out.add(mostStored, float64(n), def.Name)
+			out.add(messageLimit, float64(n), def.Name)
 		}
 		if n := def.Limits.MaxBytes; n > 0 {
-			out.add(mostBytes, float64(n), def.Name)
+			out.add(byteLimit, float64(n), def.Name)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func (m *Metrics) collectSamples(out sink) {
 	out.count(sampleFailure, m.failures.Load())
 	for _, s := range list {
 		age := time.Since(s.At)
-		if age > sampleAgeMost {
+		if age > maxSampleAge {
 			continue
 		}
 		out.add(sampleAge, age.Seconds(), s.Name)

@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/agent/journal"
 )
 
-// deliveries counts the deliveries that the book reports.
-type deliveries struct {
+// deliveryMetrics counts the deliveries that the book reports.
+type deliveryMetrics struct {
 	counts          *prometheus.CounterVec
 	endings         *prometheus.CounterVec
 	costs, isolated *prometheus.CounterVec
@@ -23,11 +23,11 @@ type deliveries struct {
 	works           *prometheus.HistogramVec
 	noisy           atomic.Pointer[noisyKeys] // by the last sample
 
-	all sync.Map // *series by place
+	cache sync.Map // *series by place
 }
 
-// place is one level of a queue.
-type place struct {
+// queueLevel is one level of a queue.
+type queueLevel struct {
 	queue string
 	level int
 }
@@ -41,9 +41,9 @@ type series struct {
 	pick, work           prometheus.Observer
 }
 
-// of finds the series of a place, and makes them the first time.
-func (d *deliveries) of(p place) *series {
-	if s, ok := d.all.Load(p); ok {
+// seriesFor finds the series of a place, and makes them the first time.
+func (d *deliveryMetrics) seriesFor(p queueLevel) *series {
+	if s, ok := d.cache.Load(p); ok {
 		return s.(*series)
 	}
 	s := &series{
@@ -59,20 +59,20 @@ func (d *deliveries) of(p place) *series {
 	for how := delivery.Acked; how <= delivery.Revoked; how++ {
 		s.endings[how] = d.endings.WithLabelValues(p.queue, how.String())
 	}
-	first, _ := d.all.LoadOrStore(p, s)
+	first, _ := d.cache.LoadOrStore(p, s)
 	return first.(*series)
 }
 
 // Handed implements delivery.Observer.
-func (d *deliveries) Handed(ds []delivery.Delivery) {
+func (d *deliveryMetrics) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	noisy := d.noisy.Load()
-	var last place
+	var last queueLevel
 	var s *series
 	for i := range ds {
 		m := ds[i].Message
-		if p := (place{m.Queue, m.Level}); s == nil || p != last {
-			s, last = d.of(p), p
+		if p := (queueLevel{m.Queue, m.Level}); s == nil || p != last {
+			s, last = d.seriesFor(p), p
 		}
 		s.delivered.Inc()
 		s.cost.Add(float64(m.DeclaredCost()))
@@ -99,8 +99,8 @@ func (d *deliveries) Handed(ds []delivery.Delivery) {
 }
 
 // Ended implements delivery.Observer.
-func (d *deliveries) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
-	s := d.of(place{m.Queue, m.Level})
+func (d *deliveryMetrics) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
+	s := d.seriesFor(queueLevel{m.Queue, m.Level})
 	s.endings[how].Inc()
 	s.work.Observe(took.Held.Seconds())
 }

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// scrapesAtATime bounds the work that scrapers cause.
-	scrapesAtATime = 4
-	scrapeLimit    = 10 * time.Second
+	// maxConcurrentScrapes bounds the work that scrapers cause.
+	maxConcurrentScrapes = 4
+	scrapeTimeout        = 10 * time.Second
 )
 
 // Source is the agent whose numbers are shown. Its methods are called only when it has started, and are safe for several
@@ -55,7 +55,7 @@ type Options struct {
 // Metrics are the numbers of one agent. It is the observer that counts deliveries, and safe for several goroutines.
 type Metrics struct {
 	o Options
-	deliveries
+	deliveryMetrics
 	published *prometheus.CounterVec
 	reloads   *prometheus.CounterVec
 	failures  atomic.Uint64 // of samples
@@ -80,7 +80,7 @@ func (m *Metrics) AddQueue(q config.Queue) {
 	m.published.WithLabelValues(q.Name, "stored")
 	m.o.Counters.ExpectQueue(q.Name, q.Levels)
 	for level := range q.Levels {
-		m.of(place{q.Name, level})
+		m.seriesFor(queueLevel{q.Name, level})
 	}
 }
 
@@ -115,6 +115,6 @@ func (m *Metrics) Handler() http.Handler {
 	registry.MustRegister(m, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		ErrorLog:      m.o.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
-		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: scrapesAtATime, Timeout: scrapeLimit,
+		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: maxConcurrentScrapes, Timeout: scrapeTimeout,
 	})
 }

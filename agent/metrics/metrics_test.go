@@ -51,8 +51,8 @@ func (f *fake) Definitions() []config.Queue {
 	return []config.Queue{{Name: "jobs", Levels: 2, Limits: config.Limits{MaxMessages: 1000, MaxBytes: 1 << 20}}}
 }
 
-// held is a queue with one large tenant, two small ones, and one whose key nobody would want in a label.
-func held() []overview.Sample {
+// testSamples is a queue with one large tenant, two small ones, and one whose key nobody would want in a label.
+func testSamples() []overview.Sample {
 	key := func(key string, n uint64) api.KeyStat { return api.KeyStat{Key: key, Waiting: n} }
 	return []overview.Sample{{At: time.Now(), NoisyTenants: 1, NoisyWaiting: 100, Noisy: map[string]bool{"bigcorp": true}, QueueStatus: &api.QueueStatus{
 		QueueSummary: api.QueueSummary{Name: "jobs", Waiting: 108, InFlight: 1, Dead: 6, Bytes: 4711}, Stored: 109, KeysTotal: 4,
@@ -128,7 +128,7 @@ func message(level int, key string) *broker.Message {
 func TestWhatIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, b := newMetrics(0)
-		m.o.Source = &fake{held()}
+		m.o.Source = &fake{testSamples()}
 		scrape(t, m) // which tenants are noisy is known from then on
 		b.Refused.Add("jobs", "max_messages")
 		b.Evicted.Add("jobs", "1")
@@ -211,7 +211,7 @@ func TestWhatIsShown(t *testing.T) {
 func TestReplicasAreShownOnlyIfTheyAreKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newMetrics(0)
-		m.o.Source = &fake{held()}
+		m.o.Source = &fake{testSamples()}
 		for _, known := range []bool{true, false} {
 			m.o.Replicas = func(string) (int, int, bool) { return 2, 1, known }
 			all, _ := scrape(t, m)
@@ -256,7 +256,7 @@ func TestTheDocumentationListsThemAll(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		m, b := newMetrics(2)
-		m.o.Source = &fake{held()}
+		m.o.Source = &fake{testSamples()}
 		m.o.Replicas = func(string) (int, int, bool) { return 0, 0, true }
 		b.Refused.Add("jobs", "max_messages")
 		b.Evicted.Add("jobs", "1")
@@ -277,7 +277,7 @@ func TestTheDocumentationListsThemAll(t *testing.T) {
 func TestTopKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newMetrics(2)
-		m.o.Source = &fake{held()}
+		m.o.Source = &fake{testSamples()}
 		all, _ := scrape(t, m)
 		want(t, all, 100, "fairlead_key_waiting_messages", "queue=jobs", "key=bigcorp")
 		want(t, all, 4, "fairlead_key_waiting_messages", "queue=jobs", "key=zebra\"\n\\")
@@ -291,7 +291,7 @@ func TestTopKeys(t *testing.T) {
 func TestSamplesThatFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newMetrics(0)
-		f := &fake{held()}
+		f := &fake{testSamples()}
 		m.o.Source = f
 		time.Sleep(3 * time.Second)
 		f.samples[0].Failed = true

@@ -17,30 +17,30 @@ type counters struct {
 
 // advance takes the next reading, and returns what all agents delivered since the last one. local is this agent's part of that, which
 // has to do if the leader has no counters.
-func (c *counters) advance(held *api.QueueStatus, local *page) *page {
+func (c *counters) advance(status *api.QueueStatus, local *period) *period {
 	last := *c
-	*c = counters{at: local.at, queue: held.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
-	if held.Usage == nil {
+	*c = counters{at: local.at, queue: status.Usage, levels: map[int]*api.Usage{}, tenants: map[string]*api.Usage{}}
+	if status.Usage == nil {
 		return local
 	}
-	p := newPage()
+	p := newPeriod()
 	p.at = local.at
-	for _, l := range held.LevelStats {
+	for _, l := range status.LevelStats {
 		c.levels[l.Priority] = l.Usage
-		p.levels[l.Priority] = growth(last.levels[l.Priority], l.Usage).deliveries
+		p.levels[l.Priority] = usageDelta(last.levels[l.Priority], l.Usage).deliveries
 	}
-	rest := growth(last.queue, held.Usage)
-	for _, k := range slices.Concat(held.Keys, held.Busiest) {
+	rest := usageDelta(last.queue, status.Usage)
+	for _, k := range slices.Concat(status.Keys, status.Busiest) {
 		if k.Usage == nil || c.tenants[k.Key] != nil {
 			continue
 		}
 		c.tenants[k.Key] = k.Usage
 		before := last.tenants[k.Key]
-		g := growth(before, k.Usage)
+		g := usageDelta(before, k.Usage)
 		// A tenant that was counted before, but not named, has no baseline: it stays in the rest this once. Clocks can differ, so the
 		// count is checked as well as the time.
 		unknown := before == nil && k.Usage.Since.Before(last.at) || g.deliveries > rest.deliveries
-		if unknown || g == (got{}) {
+		if unknown || g == (deliveryStats{}) {
 			continue
 		}
 		g.weight = local.tenants[k.Key].weight
@@ -54,15 +54,15 @@ func (c *counters) advance(held *api.QueueStatus, local *page) *page {
 	return p
 }
 
-// growth returns the difference of two readings. Counters with another start, such as a new leader's, grew from zero.
-func growth(before, now *api.Usage) got {
+// usageDelta returns the difference of two readings. Counters with another start, such as a new leader's, grew from zero.
+func usageDelta(before, now *api.Usage) deliveryStats {
 	if now == nil {
-		return got{}
+		return deliveryStats{}
 	}
 	if before == nil || !before.Since.Equal(now.Since) {
 		before = &api.Usage{}
 	}
-	g := got{
+	g := deliveryStats{
 		deliveries: now.Started - min(before.Started, now.Started),
 		settled:    settled{now.Cost, now.Acked, now.Snoozed}.minus(settled{before.Cost, before.Acked, before.Snoozed}),
 		waited:     duration(now.WaitSeconds - before.WaitSeconds),
@@ -72,9 +72,9 @@ func growth(before, now *api.Usage) got {
 }
 
 // withPeaks completes g. The leader's peaks cover another period than g, so each is kept between the mean and the sum.
-func (g got) withPeaks(wait, age time.Duration) got {
+func (g deliveryStats) withPeaks(wait, age time.Duration) deliveryStats {
 	if g.deliveries == 0 {
-		return got{settled: g.settled}
+		return deliveryStats{settled: g.settled}
 	}
 	n := time.Duration(g.deliveries)
 	g.waits = g.deliveries

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// counted returns a queue whose leader has counted the usage of these tenants.
-func counted(since time.Time, keys ...api.KeyStat) *api.QueueStatus {
+// queueWithUsage returns a queue whose leader has counted the usage of these tenants.
+func queueWithUsage(since time.Time, keys ...api.KeyStat) *api.QueueStatus {
 	q := queueOf("orders", keys...)
 	u := &api.Usage{Since: since}
 	for _, k := range keys {
@@ -34,8 +34,8 @@ func TestFiguresComeFromTheLeader(t *testing.T) {
 		defer w.Stop()
 		read := func(since time.Time, started uint64) api.QueueOverview {
 			u := &api.Usage{Started: started, AgeSeconds: 120 * float64(started), PeakAgeSeconds: 130, RecentEnded: 8, RecentFailed: 2, RecentRunSeconds: 4}
-			f.queues = []*api.QueueStatus{counted(since, api.KeyStat{Key: "retries", Retrying: 3, Usage: u})}
-			return look(t, w).Queues[0]
+			f.queues = []*api.QueueStatus{queueWithUsage(since, api.KeyStat{Key: "retries", Retrying: 3, Usage: u})}
+			return freshOverview(t, w).Queues[0]
 		}
 		first := time.Now()
 		read(first, 5000)
@@ -51,7 +51,7 @@ func TestFiguresComeFromTheLeader(t *testing.T) {
 			near(t, "running time", row.Work.RunSeconds, 0.5)
 		}
 		f.queues = []*api.QueueStatus{queueOf("orders")}
-		if !look(t, w).Queues[0].Local {
+		if !freshOverview(t, w).Queues[0].Local {
 			t.Error("the overview does not say that the leader has no counters")
 		}
 	})
@@ -59,10 +59,10 @@ func TestFiguresComeFromTheLeader(t *testing.T) {
 
 func TestATenantThatEntersTheListBringsNoOldDeliveries(t *testing.T) {
 	var c counters
-	unnamed := counted(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 900}})
+	unnamed := queueWithUsage(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 900}})
 	unnamed.Keys, unnamed.Busiest = nil, nil
-	c.advance(unnamed, &page{at: start.Add(time.Hour)})
-	p := c.advance(counted(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 903}}), &page{at: start.Add(time.Hour + time.Second)})
+	c.advance(unnamed, &period{at: start.Add(time.Hour)})
+	p := c.advance(queueWithUsage(start, api.KeyStat{Key: "a", Usage: &api.Usage{Started: 903}}), &period{at: start.Add(time.Hour + time.Second)})
 	if len(p.tenants) != 0 || p.others.deliveries != 3 {
 		t.Errorf("%+v", p)
 	}
@@ -86,7 +86,7 @@ func TestNoisyByWorkerTime(t *testing.T) {
 		"a newcomer":                {[]api.KeyStat{slow, uses("new", 5, 1, 0, 0)}, "map[]"},
 	} {
 		var q trend
-		if got := fmt.Sprint(q.add(&api.QueueOverview{}, counted(start, c.keys...), newPage(), MostRows)); got != c.want {
+		if got := fmt.Sprint(q.add(&api.QueueOverview{}, queueWithUsage(start, c.keys...), newPeriod(), MostRows)); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
@@ -94,7 +94,7 @@ func TestNoisyByWorkerTime(t *testing.T) {
 	for i := range 50 {
 		crowd = append(crowd, uses(fmt.Sprint(i), 8, 1, 1, 100))
 	}
-	if v := new(trend).cut(0, LeastRows, counted(start, crowd...), newPage()); names(v.Tenants) != "[0 1 slow]" {
+	if v := new(trend).viewStatus(0, LeastRows, queueWithUsage(start, crowd...), newPeriod()); names(v.Tenants) != "[0 1 slow]" {
 		t.Errorf("the noisy tenant has no row: %s", names(v.Tenants))
 	}
 }
@@ -116,9 +116,9 @@ func TestSnoozesAreNoWork(t *testing.T) {
 				u := &api.Usage{Since: start, Started: second * (done + snoozed), Acked: second * done, Snoozed: second * snoozed, Cost: second * done * 10}
 				return api.KeyStat{Key: key, Waiting: waiting, Weight: 1, CostLeft: new(int64(-5)), Usage: u}
 			}
-			held := counted(start, uses("big", 1000, c.done, c.snoozed), uses("small", 2, 20, 0))
+			status := queueWithUsage(start, uses("big", 1000, c.done, c.snoozed), uses("small", 2, 20, 0))
 			after := time.Duration(second) * time.Second
-			v = q.cut(after, MostRows, held, read.advance(held, &page{at: start.Add(after)}))
+			v = q.viewStatus(after, MostRows, status, read.advance(status, &period{at: start.Add(after)}))
 		}
 		big := v.Tenants[0]
 		if big.Noisy != c.noisy || big.Outsized == c.noisy || (v.Noisy.Tenants == 1) != c.noisy || v.Quiet.Tenants != 1 || v.TenantsActive != 2 || *big.CostLeft != -5 {
@@ -134,8 +134,8 @@ func TestSnoozesAreNoWork(t *testing.T) {
 func TestABacklogBelowItsShareIsNoisyForOneWindow(t *testing.T) {
 	var q trend
 	for _, after := range []time.Duration{0, Window - time.Second, Window} {
-		served := &page{tenants: map[string]got{"big": gets(1, 0), "small": gets(20, 0)}}
-		v := q.cut(after, MostRows, counted(start, api.KeyStat{Key: "big", Waiting: 1000, Usage: &api.Usage{}}, api.KeyStat{Key: "small", Usage: &api.Usage{}}), served)
+		served := &period{tenants: map[string]deliveryStats{"big": deliveredStats(1, 0), "small": deliveredStats(20, 0)}}
+		v := q.viewStatus(after, MostRows, queueWithUsage(start, api.KeyStat{Key: "big", Waiting: 1000, Usage: &api.Usage{}}, api.KeyStat{Key: "small", Usage: &api.Usage{}}), served)
 		if got := v.Tenants[0].Noisy; got != (after < Window) {
 			t.Errorf("after %v: noisy is %v", after, got)
 		}
@@ -152,10 +152,10 @@ func (slowAges) Oldest(ctx context.Context, _, _ string) (float64, error) {
 
 func TestSlowAgesDoNotFailTheLook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		orders := queueOf("orders", waits("a", 1), waits("b", 1), waits("c", 1), waits("d", 1))
+		orders := queueOf("orders", waitingTenant("a", 1), waitingTenant("b", 1), waitingTenant("c", 1), waitingTenant("d", 1))
 		w := NewWatcher(slowAges{&fakeAgent{queues: []*api.QueueStatus{orders}}}, &Ledger{})
 		defer w.Stop()
-		if o := look(t, w); o.Problem != "" || o.Queues[0].Waiting != 4 {
+		if o := freshOverview(t, w); o.Problem != "" || o.Queues[0].Waiting != 4 {
 			t.Errorf("%+v", o)
 		}
 	})
@@ -163,9 +163,9 @@ func TestSlowAgesDoNotFailTheLook(t *testing.T) {
 
 func TestHistoryKeepsAPeakBetweenMoments(t *testing.T) {
 	var line timeline
-	line.note(start, queue.Pulse{Waiting: 284})
-	for at := pulseStep; at < 2*HistoryStep; at += pulseStep {
-		line.note(start.Add(at), queue.Pulse{Waiting: 17})
+	line.record(start, queue.Pulse{Waiting: 284})
+	for at := pulseInterval; at < 2*HistoryStep; at += pulseInterval {
+		line.record(start.Add(at), queue.Pulse{Waiting: 17})
 	}
 	if m := line.moments; len(m) != 2 || m[0].Waiting != 284 || m[1].Waiting != 17 {
 		t.Errorf("%+v", m)

@@ -13,8 +13,8 @@ const (
 	// HistoryStep is the time between two moments of a queue's history, and HistoryLength how far that goes back.
 	HistoryStep   = 30 * time.Second
 	HistoryLength = time.Hour
-	// pulseStep is the time between the readings whose peaks make a moment.
-	pulseStep = 2 * time.Second
+	// pulseInterval is the time between the readings whose peaks make a moment.
+	pulseInterval = 2 * time.Second
 )
 
 // history is what each queue did, the oldest moment first.
@@ -25,20 +25,20 @@ type history struct {
 
 // timeline is the history of one queue.
 type timeline struct {
-	moments  []api.Moment
-	last     queue.Pulse   // at the last moment
-	next     api.Moment    // the peaks since then
-	readings time.Duration // how much of the next moment has been read
+	moments []api.Moment
+	last    queue.Pulse   // at the last moment
+	next    api.Moment    // the peaks since then
+	elapsed time.Duration // how much of the next moment has been read
 }
 
 // Remember notes what all queues do, also while nobody looks, until ctx ends. It asks no server.
 func (w *Watcher) Remember(ctx context.Context) {
-	ticker := time.NewTicker(pulseStep)
+	ticker := time.NewTicker(pulseInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case now := <-ticker.C:
-			w.past.note(now, w.source)
+			w.past.record(now, w.source)
 		case <-ctx.Done():
 			return
 		}
@@ -56,23 +56,23 @@ func (w *Watcher) History() map[string][]api.Moment {
 	return all
 }
 
-func (h *history) note(now time.Time, source Source) {
+func (h *history) record(now time.Time, source Source) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, def := range source.Definitions() {
 		if h.queues[def.Name] == nil {
 			h.queues[def.Name] = &timeline{}
 		}
-		h.queues[def.Name].note(now, source.Pulse(def.Name))
+		h.queues[def.Name].record(now, source.Pulse(def.Name))
 	}
 }
 
-func (t *timeline) note(now time.Time, p queue.Pulse) {
+func (t *timeline) record(now time.Time, p queue.Pulse) {
 	m := &t.next
 	m.Waiting = max(m.Waiting, p.Waiting)
 	m.InFlight = max(m.InFlight, p.InFlight)
 	m.Retrying = max(m.Retrying, p.Later)
-	if t.readings += pulseStep; t.readings < HistoryStep {
+	if t.elapsed += pulseInterval; t.elapsed < HistoryStep {
 		return
 	}
 	if p.Started < t.last.Started || p.Failed < t.last.Failed {

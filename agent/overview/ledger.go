@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// ledgerTenants is how many tenants of a queue are told apart between two looks.
-const ledgerTenants = 20_000
+// maxCountedTenants is how many tenants of a queue are told apart between two looks.
+const maxCountedTenants = 20_000
 
 // Ledger counts this agent's deliveries to each tenant, while somebody looks. It supplies the weights on messages, and stands in for the
 // counters that an older leader lacks. The zero value is ready, and
@@ -20,20 +20,22 @@ type Ledger struct {
 	on atomic.Bool
 
 	mu     sync.Mutex
-	queues map[string]*page
+	queues map[string]*period
 }
 
-// page counts the deliveries of one queue since the last look.
-type page struct {
+// period counts the deliveries of one queue since the last look.
+type period struct {
 	at      time.Time // of the look that took it
-	tenants map[string]got
-	others  got            // of tenants beyond the bound
+	tenants map[string]deliveryStats
+	others  deliveryStats  // of tenants beyond the bound
 	levels  map[int]uint64 // deliveries by level
 }
 
-func newPage() *page { return &page{tenants: map[string]got{}, levels: map[int]uint64{}} }
+func newPeriod() *period {
+	return &period{tenants: map[string]deliveryStats{}, levels: map[int]uint64{}}
+}
 
-func (p *page) add(o *page) {
+func (p *period) add(o *period) {
 	for key, g := range o.tenants { // sums do not depend on the order, and of a key there is one
 		sum := p.tenants[key]
 		sum.add(g)
@@ -45,8 +47,8 @@ func (p *page) add(o *page) {
 	}
 }
 
-// got counts the deliveries of one tenant, or of several.
-type got struct {
+// deliveryStats counts the deliveries of one tenant, or of several.
+type deliveryStats struct {
 	deliveries uint64
 	// waits is how many of them have a known wait, waited how long those had waited together, and longest how long the one that had
 	// waited longest. A backoff is no wait, so the ledger counts first attempts only.
@@ -70,7 +72,7 @@ func (s settled) minus(o settled) settled {
 	return settled{s.cost - min(o.cost, s.cost), s.done - min(o.done, s.done), s.snoozed - min(o.snoozed, s.snoozed)}
 }
 
-func (g *got) add(o got) {
+func (g *deliveryStats) add(o deliveryStats) {
 	g.deliveries += o.deliveries
 	g.waits += o.waits
 	g.waited += o.waited
@@ -90,28 +92,28 @@ func (l *Ledger) Handed(ds []delivery.Delivery) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range ds {
-		l.noteLocked(ds[i].Message, now)
+		l.recordLocked(ds[i].Message, now)
 	}
 }
 
 // Ended implements delivery.Observer.
 func (l *Ledger) Ended(*broker.Message, delivery.Result, delivery.Took) {}
 
-func (l *Ledger) noteLocked(m *broker.Message, now time.Time) {
+func (l *Ledger) recordLocked(m *broker.Message, now time.Time) {
 	p := l.queues[m.Queue]
 	if p == nil {
-		p = newPage()
+		p = newPeriod()
 		l.queues[m.Queue] = p
 	}
 	p.levels[m.Level]++
-	one := got{deliveries: 1, weight: float64(m.Weight) / 1000} // what is set for the tenant counts more
+	one := deliveryStats{deliveries: 1, weight: float64(m.Weight) / 1000} // what is set for the tenant counts more
 	waited := max(now.Sub(m.EnqueuedAt), 0)
 	one.aged, one.oldest = waited, waited
 	if m.Attempt <= 1 {
 		one.waits, one.waited, one.longest = 1, waited, waited
 	}
 	sum, known := p.tenants[m.Key]
-	if !known && len(p.tenants) >= ledgerTenants {
+	if !known && len(p.tenants) >= maxCountedTenants {
 		p.others.add(one)
 		return
 	}
@@ -119,17 +121,17 @@ func (l *Ledger) noteLocked(m *broker.Message, now time.Time) {
 	p.tenants[m.Key] = sum
 }
 
-// note begins or ends taking notes. What was noted is forgotten.
-func (l *Ledger) note(on bool) {
-	l.take()
+// setEnabled begins or ends taking notes. What was noted is forgotten.
+func (l *Ledger) setEnabled(on bool) {
+	l.drain()
 	l.on.Store(on)
 }
 
-// take returns the counts since the last call, by queue.
-func (l *Ledger) take() map[string]*page {
+// drain returns the counts since the last call, by queue.
+func (l *Ledger) drain() map[string]*period {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	taken := l.queues
-	l.queues = map[string]*page{}
+	l.queues = map[string]*period{}
 	return taken
 }

@@ -109,8 +109,8 @@ func handed(queue, key string, level int, waited time.Duration, n int) (ds []del
 	return ds
 }
 
-// look returns an overview that is newer than those before it.
-func look(t *testing.T, w *Watcher) *api.Overview {
+// freshOverview returns an overview that is newer than those before it.
+func freshOverview(t *testing.T, w *Watcher) *api.Overview {
 	t.Helper()
 	time.Sleep(time.Second)
 	o, err := w.Overview(t.Context())
@@ -128,14 +128,14 @@ func TestNobodyLooks(t *testing.T) {
 		defer w.Stop()
 		for range 2 {
 			l.Handed(handed("orders", "a", 0, 0, 3))
-			if len(l.take()) > 0 {
+			if len(l.drain()) > 0 {
 				t.Fatal("deliveries are noted although nobody looks")
 			}
-			if q := look(t, w).Queues[0]; q.WindowSeconds != 0 {
+			if q := freshOverview(t, w).Queues[0]; q.WindowSeconds != 0 {
 				t.Errorf("rates of the time before somebody looked: %+v", q)
 			}
 			l.Handed(handed("orders", "a", 0, 0, 3))
-			if got := look(t, w).Queues[0].Deliveries; got != 3 {
+			if got := freshOverview(t, w).Queues[0].Deliveries; got != 3 {
 				t.Errorf("%d deliveries, want 3", got)
 			}
 			before := f.count()
@@ -179,7 +179,7 @@ func TestRatesAndWaits(t *testing.T) {
 		f, l := &fakeAgent{queues: []*api.QueueStatus{orders}, weights: map[string]float64{"a": 3}}, &Ledger{}
 		w := NewWatcher(f, l)
 		defer w.Stop()
-		if q := look(t, w).Queues[0]; !q.Tenants[0].Noisy || q.WindowSeconds != 0 || q.Noisy.Tenants != 1 {
+		if q := freshOverview(t, w).Queues[0]; !q.Tenants[0].Noisy || q.WindowSeconds != 0 || q.Noisy.Tenants != 1 {
 			t.Errorf("the first overview: %+v", q)
 		}
 		l.Handed(handed("orders", "flood", 1, time.Second, 30))
@@ -189,7 +189,7 @@ func TestRatesAndWaits(t *testing.T) {
 			retried[i].Message.Attempt = 2
 		}
 		l.Handed(retried)
-		q := look(t, w).Queues[0]
+		q := freshOverview(t, w).Queues[0]
 		if q.Deliveries != 50 || q.DeliveredPerSecond != 50/q.WindowSeconds {
 			t.Errorf("%d deliveries, %v per second in %v s", q.Deliveries, q.DeliveredPerSecond, q.WindowSeconds)
 		}
@@ -209,7 +209,7 @@ func TestRatesAndWaits(t *testing.T) {
 			t.Errorf("dead letters %+v", q.Latest)
 		}
 		for range 10 {
-			look(t, w)
+			freshOverview(t, w)
 		}
 		if f.deads != 1 {
 			t.Errorf("dead letters were read %d times although none has died since", f.deads)
@@ -225,13 +225,13 @@ func TestADeadLetterThatReplacesAnotherIsShown(t *testing.T) {
 		defer w.Stop()
 		for _, dead := range []uint64{1, 0, 1} { // the second look is too early for a read
 			orders.Dead = dead
-			look(t, w)
+			freshOverview(t, w)
 		}
 		if f.deads != 2 {
 			t.Errorf("%d reads after their number has come back, want 2", f.deads)
 		}
 		for range deadRecheck / time.Second {
-			look(t, w)
+			freshOverview(t, w)
 		}
 		if f.deads != 3 {
 			t.Errorf("%d reads after their number has stood still for %v, want 3", f.deads, deadRecheck)
@@ -245,11 +245,11 @@ func TestOneQueueFails(t *testing.T) {
 		f := &fakeAgent{queues: []*api.QueueStatus{queueOf("bad", api.KeyStat{Key: "x", Waiting: 7, Weight: 1}), queueOf("good")}}
 		w := NewWatcher(f, &Ledger{})
 		defer w.Stop()
-		look(t, w)
+		freshOverview(t, w)
 		f.mu.Lock()
 		f.broken = map[string]error{"bad": errors.New("its stream is gone")}
 		f.mu.Unlock()
-		o := look(t, w)
+		o := freshOverview(t, w)
 		if o.Problem != "queue bad: its stream is gone" || o.Queues[0].Waiting != 7 || !o.Queues[0].AsOf.Before(o.At) || o.Queues[1].AsOf.Before(o.At) {
 			t.Errorf("problem %q, queues %+v", o.Problem, o.Queues)
 		}
@@ -257,7 +257,7 @@ func TestOneQueueFails(t *testing.T) {
 		f.mu.Lock()
 		f.away, f.asked = true, 0
 		f.mu.Unlock()
-		if o = look(t, w); f.count() != 0 || o.Problem == "" || o.Queues[0].Waiting != 7 {
+		if o = freshOverview(t, w); f.count() != 0 || o.Problem == "" || o.Queues[0].Waiting != 7 {
 			t.Errorf("without NATS: asked %d times, problem %q", f.count(), o.Problem)
 		}
 	})
@@ -284,7 +284,7 @@ func TestSamples(t *testing.T) {
 		f.broken = map[string]error{"orders": errors.New("its stream is gone")}
 		sample("a broken queue", 10*time.Second, true)
 		f.broken, f.takes = nil, time.Minute
-		sample("a queue that does not answer", 20*time.Second+scrapeLimit, true)
+		sample("a queue that does not answer", 20*time.Second+scrapeTimeout, true)
 	})
 }
 
@@ -338,23 +338,23 @@ func TestBounds(t *testing.T) {
 		w := NewWatcher(f, &Ledger{})
 		defer w.Stop()
 		rows := 0
-		for _, q := range look(t, w).Queues {
+		for _, q := range freshOverview(t, w).Queues {
 			rows += len(q.Tenants)
 			if q.Rest.Tenants+len(q.Tenants) != 1000 {
 				t.Fatalf("%d tenants in %s", q.Rest.Tenants+len(q.Tenants), q.Name)
 			}
 		}
-		if rows > MaxRows || f.aged > agesAsked {
+		if rows > MaxRows || f.aged > maxAgeReads {
 			t.Errorf("%d rows, %d ages", rows, f.aged)
 		}
 	})
 	var l Ledger
-	l.note(true)
-	for i := range ledgerTenants + 500 {
+	l.setEnabled(true)
+	for i := range maxCountedTenants + 500 {
 		l.Handed(handed("orders", fmt.Sprint(i), 0, 0, 1))
 	}
-	p := l.take()["orders"]
-	if len(p.tenants) != ledgerTenants || p.others.deliveries != 500 {
+	p := l.drain()["orders"]
+	if len(p.tenants) != maxCountedTenants || p.others.deliveries != 500 {
 		t.Errorf("%d tenants, %d others", len(p.tenants), p.others.deliveries)
 	}
 }

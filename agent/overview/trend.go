@@ -18,24 +18,24 @@ const (
 
 // trend remembers what a queue's tenants got lately, and which of them were noisy. The zero value remembers nothing.
 type trend struct {
-	pages []*page                       // the oldest first; what is in the first one was delivered before the window
-	noisy map[string]time.Time          // when each tenant was noisy last, up to a window ago
-	since map[string]time.Time          // when each of those became noisy
-	rows  map[string]api.TenantOverview // of all tenants that the last look knew of, listed or not
-	apart tally                         // the noisy and the outsized, at the last look
+	periods []*period                     // the oldest first; what is in the first one was delivered before the window
+	noisy   map[string]time.Time          // when each tenant was noisy last, up to a window ago
+	since   map[string]time.Time          // when each of those became noisy
+	rows    map[string]api.TenantOverview // of all tenants that the last look knew of, listed or not
+	flagged tally                         // the noisy and the outsized, at the last look
 }
 
 // tally is what one tenant, or several together, have waiting and got within the window.
 type tally struct {
-	got
+	deliveryStats
 	tenants int
 	waiting uint64
 	weight  float64
-	recent  recent
+	recent  recentUsage
 }
 
 func (t *tally) add(o tally) {
-	t.got.add(o.got)
+	t.deliveryStats.add(o.deliveryStats)
 	t.recent = t.recent.plus(o.recent)
 	t.tenants, t.waiting, t.weight = t.tenants+o.tenants, t.waiting+o.waiting, t.weight+o.weight
 }
@@ -44,7 +44,7 @@ func (t *tally) add(o tally) {
 func (t tally) overview(all tally, window float64) api.TenantsOverview {
 	return api.TenantsOverview{
 		Tenants: t.tenants, Waiting: t.waiting, Deliveries: t.deliveries, PerSecond: ratio(float64(t.deliveries), window),
-		Share: ratio(float64(t.turns()), float64(all.turns())), Fair: ratio(t.weight, all.weight),
+		Share: ratio(float64(t.unsnoozed()), float64(all.unsnoozed())), Fair: ratio(t.weight, all.weight),
 		WaitedSeconds: ratio(t.waited.Seconds(), float64(t.waits)), LongestSeconds: t.longest.Seconds(), OldestAgeSeconds: -1,
 		Work: t.work(all, window),
 	}
@@ -73,34 +73,34 @@ func (t tenant) row(all tally, window float64) api.TenantOverview {
 }
 
 // slide adds a page, and returns the length of the window in seconds and the sum of its pages.
-func (t *trend) slide(p *page) (window float64, sum *page) {
-	if n := len(t.pages); n > 0 && p.at.Sub(t.pages[n-1].at) > 4*Window {
+func (t *trend) slide(p *period) (window float64, sum *period) {
+	if n := len(t.periods); n > 0 && p.at.Sub(t.periods[n-1].at) > 4*Window {
 		*t = trend{}
 	}
-	t.pages = append(t.pages, p)
-	for len(t.pages) > 2 && p.at.Sub(t.pages[1].at) >= Window {
-		t.pages = slices.Delete(t.pages, 0, 1)
+	t.periods = append(t.periods, p)
+	for len(t.periods) > 2 && p.at.Sub(t.periods[1].at) >= Window {
+		t.periods = slices.Delete(t.periods, 0, 1)
 	}
-	sum = newPage()
-	for _, p := range t.pages[1:] {
+	sum = newPeriod()
+	for _, p := range t.periods[1:] {
 		sum.add(p)
 	}
-	return p.at.Sub(t.pages[0].at).Seconds(), sum
+	return p.at.Sub(t.periods[0].at).Seconds(), sum
 }
 
 // add takes what a queue holds now, and what was delivered since the last time. It completes the overview of the queue, with at most rows
 // tenants, and returns the keys of those that are noisy or outsized.
-func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows int) (isNoisy map[string]bool) {
+func (t *trend) add(q *api.QueueOverview, status *api.QueueStatus, p *period, rows int) (isNoisy map[string]bool) {
 	window, sum := t.slide(p)
-	all := activeTenants(held, sum.tenants)
+	all := activeTenants(status, sum.tenants)
 	// Tenants without a line in held that got nothing here. Each is taken for one of weight 1.
-	hidden := tally{got: sum.others, tenants: max(held.KeysTotal-len(all), 0), waiting: held.Waiting, recent: recentOf(held.Usage)}
+	hidden := tally{deliveryStats: sum.others, tenants: max(status.KeysTotal-len(all), 0), waiting: status.Waiting, recent: recentOf(status.Usage)}
 	hidden.weight = float64(hidden.tenants)
 	for _, one := range all {
 		hidden.waiting -= min(one.waiting, hidden.waiting)
 		hidden.recent = hidden.recent.minus(one.recent)
 	}
-	t.markNoisy(all, held, hidden, p.at)
+	t.markNoisy(all, status, hidden, p.at)
 	hogs := noisyByTime(all, hidden)
 	for _, key := range hogs {
 		t.noisy[key] = p.at
@@ -117,12 +117,12 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 		total.add(one.tally)
 	}
 	outsized := func(one tenant) bool { // an older leader has no counters, and this agent's deliveries say nothing of shares
-		large := isNoisy[one.Key] && held.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom
-		judged := p.at.Sub(since[one.Key]) >= Window || one.snoozes() // a flood that has just begun had no time to get its share
+		large := isNoisy[one.Key] && status.Usage != nil && !slices.Contains(hogs, one.Key) && one.waiting >= NoisyFrom
+		judged := p.at.Sub(since[one.Key]) >= Window || one.snoozedRecently() // a flood that has just begun had no time to get its share
 		return large && judged && one.belowShare(total, q.ShareBy)
 	}
 	quiet, noisy := t.classify(all, hidden, outsized)
-	shown, rest := pick(all, rows, hogs)
+	shown, rest := pickRows(all, rows, hogs)
 	rest.add(hidden)
 
 	of := func(t tally) api.TenantsOverview { return t.overview(total, window) }
@@ -131,7 +131,7 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 	q.Quiet, q.Noisy, q.Rest = of(quiet), of(noisy), of(rest.sincePublish())
 	q.Work = everybody.Work
 	t.rows = make(map[string]api.TenantOverview, len(all))
-	for _, k := range held.Busiest { // an idle tenant still has a failure rate and a running time
+	for _, k := range status.Busiest { // an idle tenant still has a failure rate and a running time
 		t.rows[k.Key] = tenant{k, tally{recent: recentOf(k.Usage)}}.row(total, window)
 	}
 	for _, one := range all {
@@ -143,7 +143,7 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 	for _, one := range shown {
 		q.Tenants = append(q.Tenants, t.rows[one.Key])
 	}
-	for _, l := range held.LevelStats {
+	for _, l := range status.LevelStats {
 		q.LevelStats = append(q.LevelStats, api.LevelOverview{LevelStat: l, DeliveredPerSecond: ratio(float64(sum.levels[l.Priority]), window)})
 	}
 	return isNoisy
@@ -151,13 +151,13 @@ func (t *trend) add(q *api.QueueOverview, held *api.QueueStatus, p *page, rows i
 
 // classify sums up the quiet and the noisy. An outsized tenant is neither: it takes nothing from others, and waits behind its own backlog.
 func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool) (quiet, noisy tally) {
-	quiet, t.apart = hidden, tally{} // those with the most waiting are not hidden
+	quiet, t.flagged = hidden, tally{} // those with the most waiting are not hidden
 	for _, one := range all {
 		if _, marked := t.noisy[one.Key]; !marked {
 			quiet.add(one.tally)
 			continue
 		}
-		t.apart.add(one.tally)
+		t.flagged.add(one.tally)
 		if !outsized(one) {
 			noisy.add(one.tally)
 		}
@@ -166,23 +166,23 @@ func (t *trend) classify(all []tenant, hidden tally, outsized func(tenant) bool)
 }
 
 // activeTenants returns those that have messages, or got some, by what waits and then by what they got.
-func activeTenants(held *api.QueueStatus, got map[string]got) (all []tenant) {
-	seen := make(map[string]bool, len(held.Keys))
+func activeTenants(status *api.QueueStatus, delivered map[string]deliveryStats) (all []tenant) {
+	seen := make(map[string]bool, len(status.Keys))
 	add := func(k api.KeyStat) {
-		if g := got[k.Key]; !seen[k.Key] {
+		if g := delivered[k.Key]; !seen[k.Key] {
 			seen[k.Key] = true
 			all = append(all, tenant{k, tally{g, 1, k.Waiting, cmp.Or(g.weight, k.Weight, 1), recentOf(k.Usage)}})
 		}
 	}
-	for _, k := range held.Keys {
+	for _, k := range status.Keys {
 		add(k)
 	}
-	for _, k := range held.Busiest {
-		if _, served := got[k.Key]; served || k.Waiting+k.InFlight+k.Retrying > 0 {
+	for _, k := range status.Busiest {
+		if _, served := delivered[k.Key]; served || k.Waiting+k.InFlight+k.Retrying > 0 {
 			add(k)
 		}
 	}
-	for key := range got { // sorted below
+	for key := range delivered { // sorted below
 		add(api.KeyStat{Key: key})
 	}
 	slices.SortFunc(all, func(a, b tenant) int {
@@ -193,8 +193,8 @@ func activeTenants(held *api.QueueStatus, got map[string]got) (all []tenant) {
 
 // markNoisy notes which tenants are noisy now: those with a quarter more waiting than the mean of all that have messages, or more than twice the
 // median of all that are active. The mean alone would call a tenant quiet as soon as another one is far noisier.
-func (t *trend) markNoisy(all []tenant, held *api.QueueStatus, hidden tally, now time.Time) {
-	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return last.Before(t.pages[0].at) }) // the window has passed its backlog
+func (t *trend) markNoisy(all []tenant, status *api.QueueStatus, hidden tally, now time.Time) {
+	maps.DeleteFunc(t.noisy, func(_ string, last time.Time) bool { return last.Before(t.periods[0].at) }) // the window has passed its backlog
 	if t.noisy == nil {
 		t.noisy = map[string]time.Time{}
 	}
@@ -204,21 +204,21 @@ func (t *trend) markNoisy(all []tenant, held *api.QueueStatus, hidden tally, now
 	}
 	var median uint64
 	switch middle := active / 2; {
-	case middle < len(held.Keys):
+	case middle < len(status.Keys):
 		median = all[middle].waiting
-	case middle < held.KeysTotal:
-		median = hidden.waiting / uint64(held.KeysTotal-len(held.Keys))
+	case middle < status.KeysTotal:
+		median = hidden.waiting / uint64(status.KeysTotal-len(status.Keys))
 	}
 	for _, one := range all {
-		if one.waiting >= NoisyFrom && (float64(one.waiting)*float64(held.KeysTotal) > 1.25*float64(held.Waiting) || one.waiting > 2*median) {
+		if one.waiting >= NoisyFrom && (float64(one.waiting)*float64(status.KeysTotal) > 1.25*float64(status.Waiting) || one.waiting > 2*median) {
 			t.noisy[one.Key] = now
 		}
 	}
 }
 
-// pick chooses the tenants that get a row: half of them are those with the most waiting, and the others those that hog the workers
+// pickRows chooses the tenants that get a row: half of them are those with the most waiting, and the others those that hog the workers
 // or got the most, so that a crowd with backlogs does not hide who works along without one.
-func pick(all []tenant, rows int, hogs []string) (shown []tenant, rest tally) {
+func pickRows(all []tenant, rows int, hogs []string) (shown []tenant, rest tally) {
 	if len(all) <= rows {
 		return all, rest
 	}

@@ -15,20 +15,22 @@ import (
 var start = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // view returns the overview of what waits of the keys at a time, and of what was delivered since the time before.
-func (t *trend) view(after time.Duration, rows int, keys []api.KeyStat, delivered map[string]got) api.QueueOverview {
-	return t.cut(after, rows, queueOf("orders", keys...), &page{tenants: delivered})
+func (t *trend) view(after time.Duration, rows int, keys []api.KeyStat, delivered map[string]deliveryStats) api.QueueOverview {
+	return t.viewStatus(after, rows, queueOf("orders", keys...), &period{tenants: delivered})
 }
 
-func (t *trend) cut(after time.Duration, rows int, held *api.QueueStatus, p *page) (q api.QueueOverview) {
+func (t *trend) viewStatus(after time.Duration, rows int, status *api.QueueStatus, p *period) (q api.QueueOverview) {
 	p.at = start.Add(after)
-	t.add(&q, held, p, rows)
+	t.add(&q, status, p, rows)
 	return q
 }
 
-func waits(key string, n uint64) api.KeyStat { return api.KeyStat{Key: key, Waiting: n, Weight: 1} }
+func waitingTenant(key string, n uint64) api.KeyStat {
+	return api.KeyStat{Key: key, Waiting: n, Weight: 1}
+}
 
-func gets(n uint64, each time.Duration) got {
-	return got{deliveries: n, waits: n, waited: time.Duration(n) * each, longest: each, weight: 1}
+func deliveredStats(n uint64, each time.Duration) deliveryStats {
+	return deliveryStats{deliveries: n, waits: n, waited: time.Duration(n) * each, longest: each, weight: 1}
 }
 
 func near(t *testing.T, what string, have, want float64) {
@@ -41,8 +43,8 @@ func near(t *testing.T, what string, have, want float64) {
 // A noisy neighbour: one tenant floods, three trickle. Equal weights.
 func TestNoisyNeighbour(t *testing.T) {
 	var q trend
-	keys := []api.KeyStat{waits("flood", 10_000), waits("a", 2), waits("b", 1)}
-	delivered := map[string]got{"flood": gets(85, time.Second), "a": gets(5, 10*time.Millisecond), "b": gets(5, 20*time.Millisecond), "c": gets(5, 40*time.Millisecond)}
+	keys := []api.KeyStat{waitingTenant("flood", 10_000), waitingTenant("a", 2), waitingTenant("b", 1)}
+	delivered := map[string]deliveryStats{"flood": deliveredStats(85, time.Second), "a": deliveredStats(5, 10*time.Millisecond), "b": deliveredStats(5, 20*time.Millisecond), "c": deliveredStats(5, 40*time.Millisecond)}
 	if v := q.view(0, 10, keys, delivered); v.WindowSeconds != 0 || v.DeliveredPerSecond != 0 || v.Deliveries != 0 || !v.Tenants[0].Noisy {
 		t.Errorf("the first one says %+v: what was delivered was in an unknown time", v)
 	}
@@ -71,13 +73,13 @@ func names(list []api.TenantOverview) string {
 
 func TestWeights(t *testing.T) {
 	var q trend
-	keys := []api.KeyStat{{Key: "acme", Waiting: 10, Weight: 3}, waits("zeta", 10)}
+	keys := []api.KeyStat{{Key: "acme", Waiting: 10, Weight: 3}, waitingTenant("zeta", 10)}
 	q.view(0, 5, keys, nil)
-	v := q.view(time.Second, 5, keys, map[string]got{"acme": {deliveries: 30, weight: 3}, "zeta": {deliveries: 10, weight: 1}})
+	v := q.view(time.Second, 5, keys, map[string]deliveryStats{"acme": {deliveries: 30, weight: 3}, "zeta": {deliveries: 10, weight: 1}})
 	near(t, "share of weight 3", v.Tenants[0].Share, 0.75)
 	near(t, "fair share of weight 3", v.Tenants[0].Fair, 0.75)
 	// What it was charged with counts more than what the list says: the weight was in the messages' own headers.
-	v = q.view(2*time.Second, 5, keys, map[string]got{"zeta": {deliveries: 1, weight: 9}})
+	v = q.view(2*time.Second, 5, keys, map[string]deliveryStats{"zeta": {deliveries: 1, weight: 9}})
 	near(t, "fair share after", v.Tenants[0].Fair, 0.25)
 }
 
@@ -85,9 +87,9 @@ func TestWeights(t *testing.T) {
 func TestWindow(t *testing.T) {
 	var q trend
 	add := func(seconds int, n uint64) api.QueueOverview {
-		delivered := map[string]got{}
+		delivered := map[string]deliveryStats{}
 		if n > 0 {
-			delivered["a"] = gets(n, 0)
+			delivered["a"] = deliveredStats(n, 0)
 		}
 		return q.view(time.Duration(seconds)*time.Second, 5, nil, delivered)
 	}
@@ -95,8 +97,8 @@ func TestWindow(t *testing.T) {
 	for s := 1; s <= 30; s++ {
 		v := add(s, 10)
 		near(t, fmt.Sprintf("rate after %d s", s), v.DeliveredPerSecond, 10)
-		if v.WindowSeconds > Window.Seconds() || len(q.pages) > 7 {
-			t.Fatalf("the window has grown to %v s, %d pages", v.WindowSeconds, len(q.pages))
+		if v.WindowSeconds > Window.Seconds() || len(q.periods) > 7 {
+			t.Fatalf("the window has grown to %v s, %d pages", v.WindowSeconds, len(q.periods))
 		}
 	}
 	for s := 31; s <= 36; s++ {
@@ -117,21 +119,21 @@ func TestNothingIsLostByTheBounds(t *testing.T) {
 		var q trend
 		tenants, cut, rows := r.IntN(60), r.IntN(40), r.IntN(20)
 		for step := range 3 {
-			p, keys := newPage(), []api.KeyStat(nil)
+			p, keys := newPeriod(), []api.KeyStat(nil)
 			for i := range tenants {
-				keys = append(keys, waits(fmt.Sprint("k", i), uint64(r.IntN(50))+1))
+				keys = append(keys, waitingTenant(fmt.Sprint("k", i), uint64(r.IntN(50))+1))
 				if r.IntN(2) == 0 {
-					p.tenants[keys[i].Key] = gets(uint64(r.IntN(9))+1, 0)
+					p.tenants[keys[i].Key] = deliveredStats(uint64(r.IntN(9))+1, 0)
 				}
 			}
 			if r.IntN(3) == 0 {
-				p.others = gets(5, time.Second)
+				p.others = deliveredStats(5, time.Second)
 			}
 			slices.SortFunc(keys, func(a, b api.KeyStat) int { return cmp.Compare(b.Waiting, a.Waiting) })
-			held := queueOf("orders", keys...)
-			held.Keys = keys[:min(cut, len(keys))]
-			v := q.cut(time.Duration(step)*time.Second, rows, held, p)
-			checkSums(t, round, held.Waiting, &v, rows)
+			status := queueOf("orders", keys...)
+			status.Keys = keys[:min(cut, len(keys))]
+			v := q.viewStatus(time.Duration(step)*time.Second, rows, status, p)
+			checkSums(t, round, status.Waiting, &v, rows)
 		}
 	}
 }
@@ -166,10 +168,10 @@ func TestRowsForBoth(t *testing.T) {
 	var q trend
 	var keys []api.KeyStat
 	for i := range 100 {
-		keys = append(keys, waits(fmt.Sprintf("crowd%02d", i), 100))
+		keys = append(keys, waitingTenant(fmt.Sprintf("crowd%02d", i), 100))
 	}
 	q.view(0, 4, keys, nil)
-	v := q.view(time.Second, 4, keys, map[string]got{"brisk": gets(50, 0), "crowd07": gets(2, 0)})
+	v := q.view(time.Second, 4, keys, map[string]deliveryStats{"brisk": deliveredStats(50, 0), "crowd07": deliveredStats(2, 0)})
 	if got := names(v.Tenants); got != "[crowd07 crowd00 brisk crowd01]" || v.Rest.Tenants != 97 {
 		t.Errorf("rows %s, and %d in the rest", got, v.Rest.Tenants)
 	}
@@ -179,7 +181,7 @@ func TestRowsForBoth(t *testing.T) {
 func TestNoisyForAWindowMore(t *testing.T) {
 	var q trend
 	look := func(seconds int, waiting uint64) api.QueueOverview {
-		return q.view(time.Duration(seconds)*time.Second, 5, []api.KeyStat{waits("flood", waiting), waits("a", 1)}, map[string]got{"flood": gets(10, time.Minute), "a": gets(1, time.Millisecond)})
+		return q.view(time.Duration(seconds)*time.Second, 5, []api.KeyStat{waitingTenant("flood", waiting), waitingTenant("a", 1)}, map[string]deliveryStats{"flood": deliveredStats(10, time.Minute), "a": deliveredStats(1, time.Millisecond)})
 	}
 	look(0, 100)
 	look(1, 0)
@@ -216,11 +218,11 @@ func TestWhoIsNoisy(t *testing.T) {
 	} {
 		var keys []api.KeyStat
 		for i, n := range c.waiting {
-			keys = append(keys, waits(fmt.Sprint(i), n))
+			keys = append(keys, waitingTenant(fmt.Sprint(i), n))
 		}
-		brisk := map[string]got{}
+		brisk := map[string]deliveryStats{}
 		for i := range c.keepUp {
-			brisk[fmt.Sprint("k", i)] = got{deliveries: 1}
+			brisk[fmt.Sprint("k", i)] = deliveryStats{deliveries: 1}
 		}
 		var q trend
 		q.view(0, 20, nil, nil)

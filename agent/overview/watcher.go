@@ -12,15 +12,15 @@ import (
 
 const (
 	// Interval is how old an overview may be that is shown again. It grows with what one takes: that is a quarter of the time at most.
-	Interval  = 500 * time.Millisecond
-	costShare = 3
+	Interval   = 500 * time.Millisecond
+	idleFactor = 3
 	// Linger is how long deliveries are counted after somebody has looked.
 	Linger = 2 * time.Minute
 
-	lookLimit  = 8 * time.Second // for all queues
-	queueLimit = 3 * time.Second // for one
-	// scrapeLimit is how long a scrape waits for new samples.
-	scrapeLimit = 2 * time.Second
+	overviewTimeout = 8 * time.Second // for all queues
+	queueTimeout    = 3 * time.Second // for one
+	// scrapeTimeout is how long a scrape waits for new samples.
+	scrapeTimeout = 2 * time.Second
 )
 
 // Source is the agent that is shown. Its methods are safe for several goroutines.
@@ -62,14 +62,14 @@ type Watcher struct {
 	// samples are the last ones, for a scrape that cannot wait for newer ones.
 	samples atomic.Pointer[[]Sample]
 
-	turn      chan struct{} // has one place: who is in it owns the rest
+	sem       chan struct{} // has one place: who is in it owns the rest
 	collector collector
 	last      *api.Overview // for people; nil is none
 }
 
 // NewWatcher returns one that nobody looks through. The ledger's notes are for it alone.
 func NewWatcher(source Source, ledger *Ledger) *Watcher {
-	w := &Watcher{source: source, ledger: ledger, turn: make(chan struct{}, 1), idle: time.AfterFunc(Linger, func() { ledger.note(false) })}
+	w := &Watcher{source: source, ledger: ledger, sem: make(chan struct{}, 1), idle: time.AfterFunc(Linger, func() { ledger.setEnabled(false) })}
 	w.past.queues = map[string]*timeline{}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
@@ -77,12 +77,12 @@ func NewWatcher(source Source, ledger *Ledger) *Watcher {
 
 // Overview returns the last overview, or takes a new one when that is too old. It is the same for all who ask, who must not change it.
 func (w *Watcher) Overview(ctx context.Context) (*api.Overview, error) {
-	if err := w.enter(ctx); err != nil {
+	if err := w.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer w.leave()
-	if w.last == nil || time.Since(w.last.At) > max(Interval, time.Duration((1+costShare)*w.last.TookSeconds*float64(time.Second))) {
-		w.last = w.collector.take(w.ctx, w.source, w.ledger, true)
+	defer w.release()
+	if w.last == nil || time.Since(w.last.At) > max(Interval, time.Duration((1+idleFactor)*w.last.TookSeconds*float64(time.Second))) {
+		w.last = w.collector.collect(w.ctx, w.source, w.ledger, true)
 	}
 	return w.last, nil
 }
@@ -90,10 +90,10 @@ func (w *Watcher) Overview(ctx context.Context) (*api.Overview, error) {
 // Tenant returns a tenant's figures as of the last look, even if the overview has no row for it. It returns nil for a tenant that is
 // neither among the largest nor among the busiest of its queue.
 func (w *Watcher) Tenant(ctx context.Context, queue, key string) (*api.TenantOverview, error) {
-	if err := w.enter(ctx); err != nil {
+	if err := w.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer w.leave()
+	defer w.release()
 	if r := w.collector.queues[queue]; r != nil {
 		if row, known := r.trend.rows[key]; known {
 			return &row, nil
@@ -108,12 +108,12 @@ func (w *Watcher) Samples() []Sample {
 	done := make(chan struct{})
 	go func() { // ends with ctx
 		defer close(done)
-		if w.enter(w.ctx) != nil {
+		if w.acquire(w.ctx) != nil {
 			return
 		}
-		defer w.leave()
+		defer w.release()
 		if time.Since(w.collector.last) > Interval {
-			w.collector.take(w.ctx, w.source, w.ledger, false)
+			w.collector.collect(w.ctx, w.source, w.ledger, false)
 		}
 		var list []Sample
 		for _, r := range w.collector.queues { // each is shown by itself
@@ -125,7 +125,7 @@ func (w *Watcher) Samples() []Sample {
 	}()
 	select {
 	case <-done:
-	case <-time.After(scrapeLimit):
+	case <-time.After(scrapeTimeout):
 	}
 	if last := w.samples.Load(); last != nil {
 		return *last
@@ -133,30 +133,30 @@ func (w *Watcher) Samples() []Sample {
 	return nil
 }
 
-// enter waits for the turn, and sees to it that deliveries are counted.
-func (w *Watcher) enter(ctx context.Context) error {
+// acquire waits for the turn, and sees to it that deliveries are counted.
+func (w *Watcher) acquire(ctx context.Context) error {
 	select {
-	case w.turn <- struct{}{}:
+	case w.sem <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	if err := w.ctx.Err(); err != nil {
-		w.leave()
+		w.release()
 		return err
 	}
 	if w.idle.Reset(Linger); !w.ledger.on.Load() {
-		w.ledger.note(true)
-		w.collector, w.last = collector{queues: map[string]*observed{}}, nil
+		w.ledger.setEnabled(true)
+		w.collector, w.last = collector{queues: map[string]*queueState{}}, nil
 	}
 	return nil
 }
 
-func (w *Watcher) leave() { <-w.turn }
+func (w *Watcher) release() { <-w.sem }
 
 // Stop ends it and waits. It can be called twice.
 func (w *Watcher) Stop() {
 	w.cancel()
-	w.turn <- struct{}{}
+	w.sem <- struct{}{}
 	w.idle.Stop()
-	w.leave()
+	w.release()
 }

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// faded is what remains of one attempt after three minutes. Less than that is no longer recent.
-	faded = 1.0 / 64
+	// minRecentCount is what remains of one attempt after three minutes. Less than that is no longer recent.
+	minRecentCount = 1.0 / 64
 
 	// A tenant crowds another out if its jobs are hogFactor times as long, and it has hogFactor times the worker time per weight.
 	hogFactor = 4
@@ -22,30 +22,30 @@ const (
 	assumedSeconds = 1
 )
 
-// recent holds the leader's decaying counters for one tenant or several. They need no earlier reading, and are the same at every agent.
-type recent struct {
+// recentUsage holds the leader's decaying counters for one tenant or several. They need no earlier reading, and are the same at every agent.
+type recentUsage struct {
 	held, ran              float64 // seconds: of all slots, and of the attempts that ended
 	started, ended, failed float64 // without snoozes
 }
 
-func recentOf(u *api.Usage) recent {
+func recentOf(u *api.Usage) recentUsage {
 	if u == nil {
-		return recent{}
+		return recentUsage{}
 	}
-	return recent{u.RecentSeconds, u.RecentRunSeconds, max(u.RecentStarts-u.RecentSnoozed, 0), u.RecentEnded, u.RecentFailed}
+	return recentUsage{u.RecentSeconds, u.RecentRunSeconds, max(u.RecentStarts-u.RecentSnoozed, 0), u.RecentEnded, u.RecentFailed}
 }
 
-func (r recent) plus(o recent) recent {
-	return recent{r.held + o.held, r.ran + o.ran, r.started + o.started, r.ended + o.ended, r.failed + o.failed}
+func (r recentUsage) plus(o recentUsage) recentUsage {
+	return recentUsage{r.held + o.held, r.ran + o.ran, r.started + o.started, r.ended + o.ended, r.failed + o.failed}
 }
 
-func (r recent) minus(o recent) recent {
-	return recent{max(r.held-o.held, 0), max(r.ran-o.ran, 0), max(r.started-o.started, 0), max(r.ended-o.ended, 0), max(r.failed-o.failed, 0)}
+func (r recentUsage) minus(o recentUsage) recentUsage {
+	return recentUsage{max(r.held-o.held, 0), max(r.ran-o.ran, 0), max(r.started-o.started, 0), max(r.ended-o.ended, 0), max(r.failed-o.failed, 0)}
 }
 
 // jobSeconds is the worker time per start. Unlike the running time, it includes jobs that hang.
-func (r recent) jobSeconds() float64 {
-	if r.started < faded {
+func (r recentUsage) jobSeconds() float64 {
+	if r.started < minRecentCount {
 		return max(r.held, assumedSeconds)
 	}
 	return r.held / r.started
@@ -57,10 +57,10 @@ func (t tally) work(all tally, window float64) api.Work {
 		CostShare: ratio(float64(t.cost), float64(all.cost)), CostPerSecond: ratio(float64(t.cost), window),
 		DonePerSecond: ratio(float64(t.done), window), SnoozedPerSecond: ratio(float64(t.snoozed), window),
 	}
-	if all.recent.started >= faded || all.recent.held >= hogSeconds {
+	if all.recent.started >= minRecentCount || all.recent.held >= hogSeconds {
 		w.TimeShare = min(ratio(t.recent.held, all.recent.held), 1)
 	}
-	if t.recent.ended >= faded {
+	if t.recent.ended >= minRecentCount {
 		w.Measured = true
 		w.FailureRate = min(t.recent.failed/t.recent.ended, 1) // a timeout counts before its slot is free
 		w.RunSeconds = t.recent.ran / t.recent.ended
@@ -68,18 +68,18 @@ func (t tally) work(all tally, window float64) api.Work {
 	return w
 }
 
-// turns is how many deliveries were not snoozed.
-func (g got) turns() uint64 { return g.deliveries - min(g.snoozed, g.deliveries) }
+// unsnoozed is how many deliveries were not snoozed.
+func (g deliveryStats) unsnoozed() uint64 { return g.deliveries - min(g.snoozed, g.deliveries) }
 
-// snoozes reports whether a job of the tenant was snoozed lately.
-func (t tenant) snoozes() bool {
-	return t.snoozed > 0 || t.Usage != nil && t.Usage.RecentSnoozed >= faded
+// snoozedRecently reports whether a job of the tenant was snoozed lately.
+func (t tenant) snoozedRecently() bool {
+	return t.snoozed > 0 || t.Usage != nil && t.Usage.RecentSnoozed >= minRecentCount
 }
 
 // belowShare reports whether a tenant gets clearly less than its fair share of what the queue shares. While nobody is served, that is
 // unknown, unless the reason is that the jobs are snoozed.
 func (t tenant) belowShare(all tally, by string) bool {
-	has, total := float64(t.turns()), float64(all.turns())
+	has, total := float64(t.unsnoozed()), float64(all.unsnoozed())
 	switch by {
 	case config.ShareByTime:
 		has, total = t.recent.held, all.recent.held
@@ -87,7 +87,7 @@ func (t tenant) belowShare(all tally, by string) bool {
 		has, total = float64(t.cost), float64(all.cost)
 	}
 	if total == 0 {
-		return t.snoozes()
+		return t.snoozedRecently()
 	}
 	return has/total < shareSlack*t.weight/all.weight
 }

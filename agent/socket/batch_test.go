@@ -146,10 +146,10 @@ func TestBatchAnswersInOrder(t *testing.T) {
 			t.Fatalf("line %d: %s, want %s", i, line, want)
 		}
 	}
-	if m := most.Load(); m < together || m > batchLines {
-		t.Errorf("%d publishes were under way at a time, want %d to %d", m, together, batchLines)
+	if m := most.Load(); m < together || m > maxWindow {
+		t.Errorf("%d publishes were under way at a time, want %d to %d", m, together, maxWindow)
 	}
-	eventually(t, "the budget is whole again", func() bool { return r.free(standard.allBodyBytes) })
+	eventually(t, "the budget is whole again", func() bool { return r.hasBodyCapacity(defaultLimits.allBodyBytes) })
 }
 
 func TestEveryLineButTheLastAnnouncesTheNext(t *testing.T) {

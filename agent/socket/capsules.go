@@ -13,7 +13,7 @@ import (
 func (x *exchange) findCapsule() (*config.Capsule, error) {
 	name, all := x.names[0], x.Agent.Capsules()
 	if adhoc.Is(name) {
-		return x.capsuleOfQueues(name, all)
+		return x.findAdHocCapsule(name, all)
 	}
 	i := slices.IndexFunc(all, func(c config.Capsule) bool { return c.Name == name })
 	if i < 0 {
@@ -23,22 +23,22 @@ func (x *exchange) findCapsule() (*config.Capsule, error) {
 				hint = "the queue with this name is in capsule " + c.Name
 			}
 		}
-		return nil, refuse(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", name, hint)
+		return nil, newError(api.CodeUnknownCapsule, "there is no capsule %.64q: %s", name, hint)
 	}
-	return &all[i], x.mayPull(&all[i])
+	return &all[i], x.authorizePull(&all[i])
 }
 
-// capsuleOfQueues is findCapsule for a name that lists queues. The peer must be allowed to pull each of them from a capsule of the file.
-func (x *exchange) capsuleOfQueues(name string, written []config.Capsule) (*config.Capsule, error) {
+// findAdHocCapsule is findCapsule for a name that lists queues. The peer must be allowed to pull each of them from a capsule of the file.
+func (x *exchange) findAdHocCapsule(name string, configured []config.Capsule) (*config.Capsule, error) {
 	queues, err := adhoc.Queues(name)
 	if err != nil {
 		return nil, badRequest("%v", err)
 	}
 	var refusal error
-	for i := range written {
-		if adhoc.Replaces(&written[i], queues) {
-			if refusal = x.mayPull(&written[i]); refusal == nil {
-				return &written[i], nil
+	for i := range configured {
+		if adhoc.Replaces(&configured[i], queues) {
+			if refusal = x.authorizePull(&configured[i]); refusal == nil {
+				return &configured[i], nil
 			}
 		}
 	}
@@ -46,22 +46,22 @@ func (x *exchange) capsuleOfQueues(name string, written []config.Capsule) (*conf
 		return nil, refusal
 	}
 	for _, queue := range queues {
-		if !slices.ContainsFunc(written, func(c config.Capsule) bool { return slices.Contains(c.Queues, queue) }) { // each queue has a capsule
+		if !slices.ContainsFunc(configured, func(c config.Capsule) bool { return slices.Contains(c.Queues, queue) }) { // each queue has a capsule
 			return nil, unknownQueue(queue)
 		}
-		if err := x.mayRead(queue); err != nil {
+		if err := x.authorizeRead(queue); err != nil {
 			return nil, err
 		}
 	}
-	return new(adhoc.Capsule(written, queues)), nil
+	return new(adhoc.Capsule(configured, queues)), nil
 }
 
 func unknownQueue(name string) *api.Error {
-	return refuse(api.CodeUnknownQueue, "there is no queue %.64q: fairlead queues lists this agent's queues", name)
+	return newError(api.CodeUnknownQueue, "there is no queue %.64q: fairlead queues lists this agent's queues", name)
 }
 
-// createNamed creates the queues that a publish or a pull is the first to name.
-func (x *exchange) createNamed(isPull bool) error {
+// createQueuesInPath creates the queues that a publish or a pull is the first to name.
+func (x *exchange) createQueuesInPath(isPull bool) error {
 	names := x.names[:1]
 	if isPull && adhoc.Is(names[0]) {
 		var err error
@@ -78,7 +78,7 @@ func (x *exchange) createNamed(isPull bool) error {
 }
 
 // readSlots reads how many jobs the pull's session can run.
-func (x *exchange) readSlots(t *take) error {
+func (x *exchange) readSlots(t *pullParams) error {
 	values := x.r.Header[api.HeaderSlots]
 	if len(values) == 0 {
 		return nil

@@ -118,7 +118,7 @@ func TestControlsThatAreRefused(t *testing.T) {
 		{"PUT", weight, `{"weight":"3"}{}`, 400, api.CodeBadRequest},
 		{"PUT", weight, `{"weight":3,"until":1}`, 400, api.CodeBadRequest},
 		{"PUT", weight, `{"weight":3} x`, 400, api.CodeBadRequest},
-		{"PUT", weight, strings.Repeat(" ", maxCommand) + `{"weight":3}`, 400, api.CodeBadRequest},
+		{"PUT", weight, strings.Repeat(" ", maxCommandBytes) + `{"weight":3}`, 400, api.CodeBadRequest},
 		{"PUT", weight, `{"weight":0}`, 400, api.CodeInvalidWeight},
 		{"PUT", weight, `{"weight":-1}`, 400, api.CodeInvalidWeight},
 		{"PUT", weight, `{"weight":1000.001}`, 400, api.CodeInvalidWeight},

@@ -16,10 +16,10 @@ type DeadLetters interface {
 	PurgeDeadMatching(ctx context.Context, queue string, q api.DeadQuery) (*api.DeadPurged, error)
 }
 
-var errNoDeadLetters = refuse(api.CodeNotFound, "this agent cannot summarise dead letters or purge them by filter")
+var errNoDeadLetters = newError(api.CodeNotFound, "this agent cannot summarise dead letters or purge them by filter")
 
-// deadList answers with a queue's dead letters.
-func (x *exchange) deadList() (any, error) {
+// handleListDead answers with a queue's dead letters.
+func (x *exchange) handleListDead() (any, error) {
 	q, err := x.query.deadQuery(100)
 	if err != nil {
 		return nil, err
@@ -27,8 +27,8 @@ func (x *exchange) deadList() (any, error) {
 	return x.Agent.Dead(x.r.Context(), x.queue.Name, q)
 }
 
-// deadSummary answers with the groups of a queue's dead letters.
-func (x *exchange) deadSummary() (any, error) {
+// handleDeadSummary answers with the groups of a queue's dead letters.
+func (x *exchange) handleDeadSummary() (any, error) {
 	q, err := x.query.deadQuery(100)
 	if err != nil {
 		return nil, err
@@ -39,30 +39,30 @@ func (x *exchange) deadSummary() (any, error) {
 	return x.DeadLetters.DeadSummary(x.r.Context(), x.queue.Name, q)
 }
 
-// deadShow answers with one dead letter.
-func (x *exchange) deadShow() (any, error) {
-	seq, err := x.deadSeq()
+// handleGetDead answers with one dead letter.
+func (x *exchange) handleGetDead() (any, error) {
+	seq, err := x.parseDeadSeq()
 	if err != nil {
 		return nil, err
 	}
 	return x.Agent.DeadLetter(x.r.Context(), x.queue.Name, seq)
 }
 
-// deadDrop deletes one dead letter.
-func (x *exchange) deadDrop() (any, error) {
-	seq, err := x.deadSeq()
+// handleDropDead deletes one dead letter.
+func (x *exchange) handleDropDead() (any, error) {
+	seq, err := x.parseDeadSeq()
 	if err == nil {
 		err = x.Agent.DropDead(x.r.Context(), x.queue.Name, seq)
 	}
 	if err != nil {
 		return nil, err
 	}
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
-// deadSeq reads which dead letter the path names.
-func (x *exchange) deadSeq() (uint64, error) {
+// parseDeadSeq reads which dead letter the path names.
+func (x *exchange) parseDeadSeq() (uint64, error) {
 	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
 		return 0, badRequest("%.64q is not the sequence number of a dead letter: use a seq from the list of dead letters", x.names[1])
@@ -70,8 +70,8 @@ func (x *exchange) deadSeq() (uint64, error) {
 	return seq, nil
 }
 
-// deadPurge deletes the dead letters that the filters select. All of a queue's or a tenant's go in one step.
-func (x *exchange) deadPurge() (any, error) {
+// handlePurgeDead deletes the dead letters that the filters select. All of a queue's or a tenant's go in one step.
+func (x *exchange) handlePurgeDead() (any, error) {
 	switch q, err := x.query.deadQuery(0); {
 	case err != nil:
 		return nil, err
@@ -88,12 +88,12 @@ func (x *exchange) deadPurge() (any, error) {
 	}
 }
 
-// deadRetry puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
-func (x *exchange) deadRetry() (any, error) {
+// handleRetryDead puts dead letters back. When none could be, and all for the same reason, that is the answer's error.
+func (x *exchange) handleRetryDead() (any, error) {
 	const hint = `send {"seqs":[17,18]}, {"id":"order-17"} or {"all":true}. To change the priority of the retried jobs, add "priority". ` +
 		`With "id" or "all", you can also add these filters: "key", "reason", "kind", "since", "until", "error" and "group"`
 	var body deadRetryBody
-	if err := x.command(&body, hint); err != nil {
+	if err := x.readCommand(&body, hint); err != nil {
 		return nil, err
 	}
 	r, err := body.request()
@@ -109,7 +109,7 @@ func (x *exchange) deadRetry() (any, error) {
 	case r.Max < 0:
 		return nil, badRequest(`"max" cannot be negative: use 0 for no limit`)
 	}
-	text, err := scalar("priority", r.Priority)
+	text, err := scalarText("priority", r.Priority)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (x *exchange) deadRetry() (any, error) {
 		return nil, err
 	}
 	if e := commonError(v); e != nil && (e.Code != api.CodeReplaced || !r.All && v.Next == 0) { // replaced ones do not end a bulk retry
-		x.json(e.Code.HTTPStatus(), struct {
+		x.writeJSON(e.Code.HTTPStatus(), struct {
 			Error *api.Error `json:"error"`
 			*api.DeadRetried
 		}{e, v})

@@ -62,7 +62,7 @@ func TestBadDeadLetterCalls(t *testing.T) {
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"priority":"urgent"}`, 400, api.CodeBadRequest, "high"},
 		{"POST", "/v1/queues/orders/dead/retry", `{"all":true,"priority":[1]}`, 400, api.CodeBadRequest, "number or a string"},
 		{"POST", "/v1/queues/orders/dead/retry", `{"seqs":[` + strings.Repeat("1,", 1000) + `1]}`, 400, api.CodeBadRequest, "at most 1000"},
-		{"POST", "/v1/queues/orders/dead/retry", `{"seqs":[` + strings.Repeat(" ", maxCommand) + `1]}`, 400, api.CodeBadRequest, "is limited to"},
+		{"POST", "/v1/queues/orders/dead/retry", `{"seqs":[` + strings.Repeat(" ", maxCommandBytes) + `1]}`, 400, api.CodeBadRequest, "is limited to"},
 		{"POST", "/v1/queues/nope/dead/purge", "", 404, api.CodeUnknownQueue, ""},
 		{"POST", "/v1/queues/orders/dead/purge?x=1", "", 400, api.CodeBadRequest, ""},
 		{"DELETE", "/v1/queues/orders/dead/x", "", 400, api.CodeBadRequest, "from the list of dead letters"},

@@ -13,10 +13,10 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-var groupForm = regexp.MustCompile(`^[0-9a-f]{16}$`)
+var groupIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// deadFiltersAnd returns the names of the parameters that select dead letters, followed by others.
-func deadFiltersAnd(others ...string) []string {
+// withDeadFilters returns the names of the parameters that select dead letters, followed by others.
+func withDeadFilters(others ...string) []string {
 	return append([]string{"id", "key", "reason", "kind", "since", "until", "error", "group"}, others...)
 }
 
@@ -29,13 +29,13 @@ func (p *parameters) deadQuery(defaultMax int) (api.DeadQuery, error) {
 		Since: p.timeOrAgo("since", now), Until: p.timeOrAgo("until", now), Error: p.Get("error"), Group: p.Get("group"),
 	}
 	switch {
-	case p.wrong != nil:
-		return q, p.wrong
+	case p.err != nil:
+		return q, p.err
 	case q.Reason != "" && !slices.Contains(api.DeadReasons(), q.Reason):
 		return q, unknownReason(q.Reason)
 	case p.Has("error") && q.Error == "":
 		return q, badRequest(`the "error" filter is empty: give a part of the error's text, or leave the filter out`)
-	case p.Has("group") && !groupForm.MatchString(q.Group):
+	case p.Has("group") && !groupIDPattern.MatchString(q.Group):
 		return q, badRequest("group=%.64q is not the id of a group: use an id from the summary of dead letters", q.Group)
 	case !q.Until.IsZero() && q.Since.After(q.Until):
 		return q, badRequest("the \"since\" time (%s) is after the \"until\" time (%s), so nothing can match", q.Since.UTC().Format(time.RFC3339), q.Until.UTC().Format(time.RFC3339))
@@ -49,12 +49,12 @@ func unknownReason(reason string) error {
 
 // timeOrAgo returns a parameter that is a time, or a duration before now. It returns the zero time if the parameter is absent.
 func (p *parameters) timeOrAgo(name string, now time.Time) time.Time {
-	if p.wrong != nil || !p.Has(name) {
+	if p.err != nil || !p.Has(name) {
 		return time.Time{}
 	}
 	t, err := parse.TimeOrAgo(p.Get(name), now)
 	if err != nil {
-		p.wrong = badRequest("%s=%.64q: %v", name, p.Get(name), err)
+		p.err = badRequest("%s=%.64q: %v", name, p.Get(name), err)
 	}
 	return t
 }

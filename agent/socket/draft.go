@@ -37,7 +37,7 @@ type draft struct {
 	queue          *config.Queue
 	delay, at, ttl string
 	hasLockLimit   bool
-	bytes          int // of application headers
+	headerBytes    int // of application headers
 }
 
 func newDraft(q *config.Queue) *draft {
@@ -96,7 +96,7 @@ func (d *draft) set(name, value string) (err error) {
 	case "content-type":
 		d.ContentType, err = value, checkText(name, value, maxValue)
 	case "traceparent", "tracestate":
-		d.keep(name, value)
+		d.setHeader(name, value)
 		err = checkText(name, value, maxValue)
 	default:
 		err = invalidHeader("header %.64q is unknown: application headers begin with %s", name, api.HeaderPrefix)
@@ -104,28 +104,28 @@ func (d *draft) set(name, value string) (err error) {
 	return err
 }
 
-// reserved are names of headers that are set otherwise, or belong to the system; so do those that begin with nats- and fairlead-.
-var reserved = []string{"content-type", "content-encoding", "traceparent", "tracestate"}
+// reservedHeaders are names of headers that are set otherwise, or belong to the system; so do those that begin with nats- and fairlead-.
+var reservedHeaders = []string{"content-type", "content-encoding", "traceparent", "tracestate"}
 
-// header takes an application header; its name is in lower case.
-func (d *draft) header(name, value string) error {
-	d.bytes += len(name) + len(value)
+// addAppHeader takes an application header; its name is in lower case.
+func (d *draft) addAppHeader(name, value string) error {
+	d.headerBytes += len(name) + len(value)
 	_, twice := d.Headers[name]
 	switch {
 	case !httpguts.ValidHeaderFieldName(name):
 		return invalidHeader("header name %.64q is not valid: use only letters, digits and hyphens", name)
-	case slices.Contains(reserved, name), strings.HasPrefix(name, "nats-"), strings.HasPrefix(name, "fairlead-"):
+	case slices.Contains(reservedHeaders, name), strings.HasPrefix(name, "nats-"), strings.HasPrefix(name, "fairlead-"):
 		return invalidHeader("header name %.64q is reserved: use another name", name)
 	case twice:
 		return invalidHeader("header %.64q is given twice, with different capitalisation", name)
-	case d.bytes > maxHeaderBytes, len(d.Headers) >= maxHeaders:
+	case d.headerBytes > maxHeaderBytes, len(d.Headers) >= maxHeaders:
 		return invalidHeader("a job can have at most %d headers, with %d bytes in total: put the rest into the payload", maxHeaders, maxHeaderBytes)
 	}
-	d.keep(name, value)
+	d.setHeader(name, value)
 	return checkText("header "+name, value, maxHeaderBytes)
 }
 
-func (d *draft) keep(name, value string) {
+func (d *draft) setHeader(name, value string) {
 	if d.Headers == nil {
 		d.Headers = make(map[string]string)
 	}
@@ -140,7 +140,7 @@ func (d *draft) readHeaders(h http.Header) error {
 		var err error
 		switch value := values[0]; {
 		case isApp:
-			err = d.header(app, strings.Join(values, ", "))
+			err = d.addAppHeader(app, strings.Join(values, ", "))
 		case name == "tracestate": // the only other one that may be split (W3C Trace Context)
 			err = d.set(name, strings.Join(values, ","))
 		case name != "content-type" && name != "traceparent" && !strings.HasPrefix(name, "fairlead-"):
@@ -150,7 +150,7 @@ func (d *draft) readHeaders(h http.Header) error {
 			err = d.readLock(value)
 		case name == "fairlead-key":
 			if value, err = url.PathUnescape(value); err != nil {
-				return refuse(api.CodeInvalidKey, "the key has an invalid %% escape: write a literal %% sign as %%25")
+				return newError(api.CodeInvalidKey, "the key has an invalid %% escape: write a literal %% sign as %%25")
 			}
 			err = d.set(name, value)
 		default:
@@ -160,11 +160,11 @@ func (d *draft) readHeaders(h http.Header) error {
 			return err
 		}
 	}
-	return d.schedule(time.Now())
+	return d.finalize(time.Now())
 }
 
-// schedule sets when the message may be delivered, and until when, for a publish at this time. A time that has passed is now.
-func (d *draft) schedule(now time.Time) error {
+// finalize sets when the message may be delivered, and until when, for a publish at this time. A time that has passed is now.
+func (d *draft) finalize(now time.Time) error {
 	var wait time.Duration
 	var err error
 	switch {
@@ -199,11 +199,11 @@ func (d *draft) schedule(now time.Time) error {
 	return d.checkLock()
 }
 
-// findKey takes the key that the queue finds in the message, when its publisher gave none. A message without it is unkeyed. One
+// extractKey takes the key that the queue finds in the message, when its publisher gave none. A message without it is unkeyed. One
 // that cannot be used is told: it would share with messages that it has nothing to do with. A header is looked for among
 // the application headers, and then among those of the request, if there is one for the message alone: whoever publishes
 // without knowing of keys may not know of Fairlead's headers either.
-func (d *draft) findKey(request http.Header) (err error) {
+func (d *draft) extractKey(request http.Header) (err error) {
 	from := d.queue.FairShare.KeyFrom
 	if from == nil || d.Key != "" {
 		return nil
@@ -219,7 +219,7 @@ func (d *draft) findKey(request http.Header) (err error) {
 		_, err = names.EncodeKey(d.Key)
 	}
 	if err != nil { // its publisher may not know where the key came from
-		return refuse(api.CodeInvalidKey, "the queue reads the tenant from %s (fair_share.key_from), but that value is invalid: %s", where, err.Error())
+		return newError(api.CodeInvalidKey, "the queue reads the tenant from %s (fair_share.key_from), but that value is invalid: %s", where, err.Error())
 	}
 	return nil
 }
@@ -227,20 +227,20 @@ func (d *draft) findKey(request http.Header) (err error) {
 // checkKey returns an error if a key cannot be stored.
 func checkKey(key string) error {
 	if _, err := names.EncodeKey(key); err != nil {
-		return refuse(api.CodeInvalidKey, "%v", err)
+		return newError(api.CodeInvalidKey, "%v", err)
 	}
 	return nil
 }
 
 func invalidHeader(format string, args ...any) *api.Error {
-	return refuse(api.CodeInvalidHeader, format, args...)
+	return newError(api.CodeInvalidHeader, format, args...)
 }
 
 // checkText returns an error if a value cannot be a header of the stored message.
-func checkText(name, value string, most int) error {
+func checkText(name, value string, maxBytes int) error {
 	switch {
-	case len(value) > most:
-		return invalidHeader("%.64s has %d bytes, but the limit is %d", name, len(value), most)
+	case len(value) > maxBytes:
+		return invalidHeader("%.64s has %d bytes, but the limit is %d", name, len(value), maxBytes)
 	case !utf8.ValidString(value):
 		return invalidHeader("%.64s is not valid UTF-8", name)
 	case strings.ContainsFunc(value, unicode.IsControl):

@@ -18,69 +18,69 @@ type encoder struct {
 	frames bool
 }
 
-// failures writes the settlements that did not end well.
-func (e *encoder) failures(failed []api.SettleResult) {
+// writeFailures writes the settlements that did not end well.
+func (e *encoder) writeFailures(failed []api.SettleResult) {
 	start := e.begin()
-	e.value("", api.SettleFailed{SettleFailed: failed})
+	e.writeValue("", api.SettleFailed{SettleFailed: failed})
 	e.end(start, nil)
 }
 
-// delivery writes one delivery with its payload: the members of an [api.Delivery], one by one. As a whole, encoding/json would take several
+// writeDelivery writes one delivery with its payload: the members of an [api.Delivery], one by one. As a whole, encoding/json would take several
 // times as long for it.
-func (e *encoder) delivery(d *delivery.Delivery, data []byte) {
+func (e *encoder) writeDelivery(d *delivery.Delivery, data []byte) {
 	m, start := d.Message, e.begin()
-	e.text(`{"token":`, d.Token)
-	e.text(`,"queue":`, m.Queue)
-	e.number(`,"priority":`, uint64(m.Level))
-	e.text(`,"key":`, m.Key)
-	e.number(`,"seq":`, m.Seq)
-	e.number(`,"attempt":`, uint64(m.Attempt))
+	e.writeText(`{"token":`, d.Token)
+	e.writeText(`,"queue":`, m.Queue)
+	e.writeNumber(`,"priority":`, uint64(m.Level))
+	e.writeText(`,"key":`, m.Key)
+	e.writeNumber(`,"seq":`, m.Seq)
+	e.writeNumber(`,"attempt":`, uint64(m.Attempt))
 	if m.ID != "" {
-		e.text(`,"id":`, m.ID)
+		e.writeText(`,"id":`, m.ID)
 	}
 	if m.Kind != "" {
-		e.text(`,"kind":`, m.Kind)
+		e.writeText(`,"kind":`, m.Kind)
 	}
 	if m.Lock != "" {
-		e.text(`,"lock":`, m.Lock)
+		e.writeText(`,"lock":`, m.Lock)
 	}
 	if m.LockLimit > 0 {
-		e.number(`,"lock_limit":`, uint64(m.LockLimit))
+		e.writeNumber(`,"lock_limit":`, uint64(m.LockLimit))
 	}
-	e.time(`,"enqueued_at":`, m.EnqueuedAt)
-	e.time(`,"deadline":`, d.Deadline)
-	e.number(`,"fence":`, m.Fence())
-	e.number(`,"cost":`, uint64(m.DeclaredCost()))
-	e.number(`,"max_attempts":`, uint64(m.MaxAttempts))
-	e.number(`,"snoozes":`, uint64(m.Snoozes))
+	e.writeTime(`,"enqueued_at":`, m.EnqueuedAt)
+	e.writeTime(`,"deadline":`, d.Deadline)
+	e.writeNumber(`,"fence":`, m.Fence())
+	e.writeNumber(`,"cost":`, uint64(m.DeclaredCost()))
+	e.writeNumber(`,"max_attempts":`, uint64(m.MaxAttempts))
+	e.writeNumber(`,"snoozes":`, uint64(m.Snoozes))
 	if m.DeadRetry {
 		e.WriteString(`,"dead_retry":true`)
 	}
 	if !d.TimeoutAt.IsZero() {
-		e.time(`,"timeout_at":`, d.TimeoutAt)
+		e.writeTime(`,"timeout_at":`, d.TimeoutAt)
 	}
 	if m.ContentType != "" {
-		e.text(`,"content_type":`, m.ContentType)
+		e.writeText(`,"content_type":`, m.ContentType)
 	}
 	if len(m.Headers) > 0 {
-		e.value(`,"headers":`, m.Headers)
+		e.writeValue(`,"headers":`, m.Headers)
 	} else {
 		e.WriteString(`,"headers":{}`)
 	}
 	switch {
 	case e.frames:
 	case utf8.Valid(data):
-		e.text(`,"data":`, string(data))
+		e.writeText(`,"data":`, string(data))
 	default:
-		e.value(`,"data_base64":`, data)
+		e.writeValue(`,"data_base64":`, data)
 	}
 	e.WriteByte('}')
 	e.end(start, data)
 }
 
-func (e *encoder) text(name, s string) {
-	if !plain(s) {
-		e.value(name, s)
+func (e *encoder) writeText(name, s string) {
+	if !isPlainASCII(s) {
+		e.writeValue(name, s)
 		return
 	}
 	e.WriteString(name)
@@ -89,20 +89,20 @@ func (e *encoder) text(name, s string) {
 	e.WriteByte('"')
 }
 
-func (e *encoder) number(name string, n uint64) {
+func (e *encoder) writeNumber(name string, n uint64) {
 	e.WriteString(name)
 	e.Write(strconv.AppendUint(e.AvailableBuffer(), n, 10))
 }
 
-func (e *encoder) time(name string, t time.Time) {
+func (e *encoder) writeTime(name string, t time.Time) {
 	e.WriteString(name)
 	e.WriteByte('"')
 	e.Write(t.UTC().AppendFormat(e.AvailableBuffer(), time.RFC3339Nano))
 	e.WriteByte('"')
 }
 
-// value writes what encoding/json makes of v.
-func (e *encoder) value(name string, v any) {
+// writeValue writes what encoding/json makes of v.
+func (e *encoder) writeValue(name string, v any) {
 	e.WriteString(name)
 	j := json.NewEncoder(&e.Buffer)
 	j.SetEscapeHTML(false)

@@ -35,7 +35,7 @@ func checkEncoding(t testing.TB, frames bool, d *delivery.Delivery) {
 	}
 	e := encoder{frames: frames}
 	e.WriteString("before")
-	e.delivery(d, m.Data)
+	e.writeDelivery(d, m.Data)
 	got := e.Bytes()[len("before"):]
 	if frames {
 		meta, payload := openFrame(t, &got)
@@ -103,7 +103,7 @@ func FuzzAcks(f *testing.F) {
 			return
 		}
 		var slow []api.Settlement
-		if err := decode(text, &slow); err != nil || !slices.Equal(fast, slow) {
+		if err := decodeStrict(text, &slow); err != nil || !slices.Equal(fast, slow) {
 			t.Fatalf("%q: %v, want %v, %v", text, fast, slow, err)
 		}
 	})

@@ -14,12 +14,12 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// packingShare allows for data that compression makes larger: by an eighth at most.
-const packingShare = 8
+// compressionOverheadDivisor allows for data that compression makes larger: by an eighth at most.
+const compressionOverheadDivisor = 8
 
-// unpackBody makes a compressed body read as the original, so that all limits apply to what it expands to.
+// decompressBody makes a compressed body read as the original, so that all limits apply to what it expands to.
 // It returns whether it did, or else the name of an encoding that the agent cannot undo.
-func (x *exchange) unpackBody() (unpacked bool, foreign string) {
+func (x *exchange) decompressBody() (compressed bool, unsupported string) {
 	encoding := strings.ToLower(strings.Join(x.r.Header["Content-Encoding"], ", "))
 	if encoding == "" || encoding == "identity" || x.r.Body == http.NoBody {
 		return false, ""
@@ -28,31 +28,31 @@ func (x *exchange) unpackBody() (unpacked bool, foreign string) {
 		return false, encoding
 	}
 	request := *x.r // the HTTP server goes on using the original
-	request.Body = &packedBody{ReadCloser: x.r.Body, encoding: encoding}
+	request.Body = &compressedBody{ReadCloser: x.r.Body, encoding: encoding}
 	request.ContentLength = -1
 	x.r = &request
 	return true, ""
 }
 
-// packedBody expands a body while it is read.
-type packedBody struct {
+// compressedBody expands a body while it is read.
+type compressedBody struct {
 	io.ReadCloser
-	encoding string
-	plain    io.Reader // nil before the first Read, which has a deadline
-	err      error     // of opening it
+	encoding     string
+	decompressor io.Reader // nil before the first Read, which has a deadline
+	err          error     // of opening it
 }
 
 // Read implements io.Reader.
-func (p *packedBody) Read(b []byte) (n int, err error) {
+func (p *compressedBody) Read(b []byte) (n int, err error) {
 	switch {
-	case p.plain != nil || p.err != nil:
+	case p.decompressor != nil || p.err != nil:
 	case p.encoding == "deflate":
-		p.plain, p.err = zlib.NewReader(p.ReadCloser)
+		p.decompressor, p.err = zlib.NewReader(p.ReadCloser)
 	default:
-		p.plain, p.err = gzip.NewReader(p.ReadCloser)
+		p.decompressor, p.err = gzip.NewReader(p.ReadCloser)
 	}
 	if err = p.err; err == nil {
-		n, err = p.plain.Read(b)
+		n, err = p.decompressor.Read(b)
 	}
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, err
@@ -63,35 +63,35 @@ func (p *packedBody) Read(b []byte) (n int, err error) {
 // readEncoding deals with the Content-Encoding of a publish. A payload that arrives compressed is stored so.
 // An unknown encoding goes to the worker with its header, as it does from a NATS publisher.
 func (x *exchange) readEncoding(d *draft) error {
-	unpacked, foreign := x.unpackBody()
-	d.Compress = d.Compress || unpacked
-	if foreign == "" {
+	compressed, unsupported := x.decompressBody()
+	d.Compress = d.Compress || compressed
+	if unsupported == "" {
 		return nil
 	}
-	if err := checkText("content-encoding", foreign, maxValue); err != nil {
+	if err := checkText("content-encoding", unsupported, maxValue); err != nil {
 		return err
 	}
-	d.keep("content-encoding", foreign)
-	x.throttled.Warn("a job has a Content-Encoding other than gzip or deflate: its worker gets the encoded bytes and the header", "queue", x.queue.Name, "encoding", foreign)
+	d.setHeader("content-encoding", unsupported)
+	x.throttled.Warn("a job has a Content-Encoding other than gzip or deflate: its worker gets the encoded bytes and the header", "queue", x.queue.Name, "encoding", unsupported)
 	return nil
 }
 
-// publishedBody reads the body of a publish, as body does. It measures a compressed one before it takes memory for what that expands to.
-func (x *exchange) publishedBody(limit int64, tooLarge func() *api.Error) ([]byte, error) {
-	packed, ok := x.r.Body.(*packedBody)
+// readPayload reads the body of a publish, as body does. It measures a compressed one before it takes memory for what that expands to.
+func (x *exchange) readPayload(limit int64, tooLarge func() *api.Error) ([]byte, error) {
+	packed, ok := x.r.Body.(*compressedBody)
 	if !ok {
-		return x.body(limit, tooLarge)
+		return x.readBody(limit, tooLarge)
 	}
 	x.r.Body = packed.ReadCloser
-	raw, err := x.body(limit+limit/packingShare+bodyPiece, tooLarge)
+	raw, err := x.readBody(limit+limit/compressionOverheadDivisor+bodyChunk, tooLarge)
 	if err != nil {
 		return nil, err
 	}
 	open := func() io.Reader {
-		return io.LimitReader(&packedBody{ReadCloser: io.NopCloser(bytes.NewReader(raw)), encoding: packed.encoding}, limit+1)
+		return io.LimitReader(&compressedBody{ReadCloser: io.NopCloser(bytes.NewReader(raw)), encoding: packed.encoding}, limit+1)
 	}
 	plain := open()
-	start, err := io.ReadAll(io.LimitReader(plain, bodyPiece))
+	start, err := io.ReadAll(io.LimitReader(plain, bodyChunk))
 	rest := int64(0)
 	if err == nil {
 		rest, err = io.Copy(io.Discard, plain)
@@ -101,7 +101,7 @@ func (x *exchange) publishedBody(limit int64, tooLarge func() *api.Error) ([]byt
 	case size > limit:
 		return nil, tooLarge()
 	case err != nil:
-		return nil, x.broken(err)
+		return nil, x.bodyError(err)
 	case rest == 0:
 		return start, nil
 	}

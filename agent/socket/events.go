@@ -19,12 +19,12 @@ type Events interface {
 	Emit(ctx context.Context, p broker.Publication, subscribers []config.Queue) (broker.Receipt, error)
 }
 
-// forEvents are the Fairlead-* headers that an event may have, besides application headers. The others are decided by each queue.
-var forEvents = []string{api.HeaderKey, api.HeaderID, api.HeaderWeight, api.HeaderCost, api.HeaderLock, api.HeaderLockLimit}
+// eventHeaders are the Fairlead-* headers that an event may have, besides application headers. The others are decided by each queue.
+var eventHeaders = []string{api.HeaderKey, api.HeaderID, api.HeaderWeight, api.HeaderCost, api.HeaderLock, api.HeaderLockLimit}
 
-// emit stores one event.
-func (x *exchange) emit() (any, error) {
-	if err := x.mayPublish(); err != nil {
+// handleEmit stores one event.
+func (x *exchange) handleEmit() (any, error) {
+	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
 	topic := x.names[0]
@@ -32,7 +32,7 @@ func (x *exchange) emit() (any, error) {
 		return nil, badRequest("%v (got %.64q)", err, topic)
 	}
 	subscribers := x.Events.Subscribers(topic)
-	x.queue = strictest(subscribers)
+	x.queue = strictestPayloadLimit(subscribers)
 	d, err := readEvent(x.r.Header, subscribers)
 	if err != nil {
 		return nil, err
@@ -42,27 +42,27 @@ func (x *exchange) emit() (any, error) {
 	}
 	x.compress = d.Compress
 	limit := x.payloadLimit()
-	d.Data, err = x.publishedBody(limit, func() *api.Error {
+	d.Data, err = x.readPayload(limit, func() *api.Error {
 		if limit == x.queue.Limits.MaxPayload {
 			return payloadTooLarge(x.queue, limit)
 		}
-		return refuse(api.CodePayloadTooLarge, "an event is limited to %d bytes: store the data elsewhere and emit a reference to it, or raise max_payload of the NATS server", limit)
+		return newError(api.CodePayloadTooLarge, "an event is limited to %d bytes: store the data elsewhere and emit a reference to it, or raise max_payload of the NATS server", limit)
 	})
 	if err != nil {
 		return nil, err
 	}
-	x.noteLookalikes()
+	x.warnLookalikeHeaders()
 	d.Kind = topic
-	receipt, err := x.Events.Emit(x.base, d.Publication, subscribers) // it is here as a whole: a client that leaves now does not take it back
+	receipt, err := x.Events.Emit(x.workCtx, d.Publication, subscribers) // it is here as a whole: a client that leaves now does not take it back
 	if err != nil {
 		return nil, err
 	}
-	x.json(http.StatusCreated, api.Emitted{Seq: receipt.Seq, Duplicate: receipt.Duplicate})
+	x.writeJSON(http.StatusCreated, api.Emitted{Seq: receipt.Seq, Duplicate: receipt.Duplicate})
 	return nil, nil
 }
 
-// strictest returns a queue that has only the lowest max_payload among some queues, and the name of the one that sets it.
-func strictest(queues []config.Queue) *config.Queue {
+// strictestPayloadLimit returns a queue that has only the lowest max_payload among some queues, and the name of the one that sets it.
+func strictestPayloadLimit(queues []config.Queue) *config.Queue {
 	strictest := new(config.Queue)
 	for i := range queues {
 		if most := queues[i].Limits.MaxPayload; most > 0 && (strictest.Limits.MaxPayload == 0 || most < strictest.Limits.MaxPayload) {
@@ -76,9 +76,9 @@ func strictest(queues []config.Queue) *config.Queue {
 func readEvent(h http.Header, subscribers []config.Queue) (*draft, error) {
 	for name, values := range h { // in canonical form; which of several mistakes is reported does not matter
 		own := strings.HasPrefix(name, "Fairlead-") && !strings.HasPrefix(name, api.HeaderPrefix)
-		if own && !slices.Contains(forEvents, name) && strings.Join(values, "") != "" {
+		if own && !slices.Contains(eventHeaders, name) && strings.Join(values, "") != "" {
 			return nil, invalidHeader("an event cannot have the header %.64s: events accept only %s, and application headers that begin with %s",
-				name, strings.Join(forEvents, ", "), api.HeaderPrefix)
+				name, strings.Join(eventHeaders, ", "), api.HeaderPrefix)
 		}
 	}
 	d := newDraft(new(config.Queue))

@@ -15,53 +15,53 @@ import (
 // exchange is one request and its answer.
 type exchange struct {
 	*Server
-	w     http.ResponseWriter
-	r     *http.Request
-	rc    *http.ResponseController
-	names []string      // in the path, decoded
-	queue *config.Queue // the one in the path
-	key   *string       // the tenant key in the path; nil: the call has none
-	query parameters
-	held  int64 // bytes of the body that count as being in memory
-	begun bool  // the answer's head was written
-	heard bool  // no more of the body will come
+	w             http.ResponseWriter
+	r             *http.Request
+	rc            *http.ResponseController
+	names         []string      // in the path, decoded
+	queue         *config.Queue // the one in the path
+	key           *string       // the tenant key in the path; nil: the call has none
+	query         parameters
+	bodyBytes     int64 // bytes of the body that count as being in memory
+	headerWritten bool  // the answer's head was written
+	bodyFinished  bool  // no more of the body will come
 
-	guest     bool   // it counts among the guests
-	unreserve func() // returns its part of a budget; nil: it has none
+	overflow      bool   // it counts among the guests
+	releaseBudget func() // returns its part of a budget; nil: it has none
 
 	compress bool // the publisher asks for compression
 }
 
-// errPassedOn is what is known of the peer of a request that did not come over the socket.
-var errPassedOn = errors.New("the caller's user is unknown, because the request did not arrive on a socket")
+// errNoPeer is what is known of the peer of a request that did not come over the socket.
+var errNoPeer = errors.New("the caller's user is unknown, because the request did not arrive on a socket")
 
 // ServeHTTP answers one request. Those that do not come over the socket are answered too: who passes them on has looked at who asks.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{Server: s, w: w, r: r, rc: http.NewResponseController(w)}
-	defer x.finish()
+	defer x.releaseAll()
 	defer x.recoverPanic()
 	if c := x.conn(); c.refusal != nil {
 		w.Header()["Connection"] = []string{"close"}
-		x.fail(c.refusal)
+		x.writeError(c.refusal)
 		return
 	}
-	answer, err := x.call()
+	answer, err := x.dispatch()
 	switch {
 	case err != nil:
-		x.fail(err)
+		x.writeError(err)
 	case answer != nil:
-		x.json(http.StatusOK, answer)
+		x.writeJSON(http.StatusOK, answer)
 	}
 }
 
-// finish returns what the request has held.
-func (x *exchange) finish() {
-	x.release()
-	if x.guest {
-		x.guests.Release(1)
+// releaseAll returns what the request has held.
+func (x *exchange) releaseAll() {
+	x.releaseBody()
+	if x.overflow {
+		x.overflowSlots.Release(1)
 	}
-	if x.unreserve != nil {
-		x.unreserve()
+	if x.releaseBudget != nil {
+		x.releaseBudget()
 	}
 }
 
@@ -75,7 +75,7 @@ func (x *exchange) recoverPanic() {
 		panic(v)
 	}
 	x.Logger.Error("a request failed because of a bug", "method", x.r.Method, "path", x.r.URL.Path, "panic", v)
-	x.fail(&api.Error{Code: api.CodeInternal, Message: "the request failed because of a bug in the agent; see the agent's log for details"})
+	x.writeError(&api.Error{Code: api.CodeInternal, Message: "the request failed because of a bug in the agent; see the agent's log for details"})
 }
 
 // conn returns the request's connection.
@@ -83,11 +83,11 @@ func (x *exchange) conn() *conn {
 	if c, ok := x.r.Context().Value(connKey{}).(*conn); ok {
 		return c
 	}
-	return &conn{server: x.Server, peer: peer{err: errPassedOn}}
+	return &conn{server: x.Server, peer: peer{err: errNoPeer}}
 }
 
-// head writes status and headers. Without a length the answer is sent in pieces.
-func (x *exchange) head(status int, contentType string, length int) {
+// writeHeader writes status and headers. Without a length the answer is sent in pieces.
+func (x *exchange) writeHeader(status int, contentType string, length int) {
 	h := x.w.Header()
 	h[api.HeaderState] = []string{x.state()} // it may have changed while the request waited
 	if contentType != "" {
@@ -96,54 +96,54 @@ func (x *exchange) head(status int, contentType string, length int) {
 	if length >= 0 {
 		h["Content-Length"] = []string{strconv.Itoa(length)}
 	}
-	x.begun = true
+	x.headerWritten = true
 	x.w.WriteHeader(status)
 }
 
-// json answers with v.
-func (x *exchange) json(status int, v any) {
+// writeJSON answers with v.
+func (x *exchange) writeJSON(status int, v any) {
 	var body encoder
-	body.value("", v)
+	body.writeValue("", v)
 	body.WriteByte('\n')
-	x.head(status, api.TypeJSON, body.Len())
+	x.writeHeader(status, api.TypeJSON, body.Len())
 	_, _ = x.w.Write(body.Bytes()) // a client that is gone is nobody to tell
 }
 
-// noContent answers without a body.
-func (x *exchange) noContent() {
-	x.head(http.StatusNoContent, "", -1)
+// writeNoContent answers without a body.
+func (x *exchange) writeNoContent() {
+	x.writeHeader(http.StatusNoContent, "", -1)
 }
 
-// fail answers with an error.
-func (x *exchange) fail(err error) {
-	if x.begun {
+// writeError answers with an error.
+func (x *exchange) writeError(err error) {
+	if x.headerWritten {
 		panic(http.ErrAbortHandler) // the client must not take a torn answer for a whole one
 	}
-	x.release()
-	if !x.heard { // the HTTP server reads the rest of the body, to use the connection again
-		x.awaitBody()
+	x.releaseBody()
+	if !x.bodyFinished { // the HTTP server reads the rest of the body, to use the connection again
+		x.extendReadDeadline()
 	}
-	e := x.apiError(err)
+	e := x.toAPIError(err)
 	status := e.Code.HTTPStatus()
 	if status == http.StatusServiceUnavailable {
 		x.w.Header()["Retry-After"] = []string{"1"}
 	}
-	more := x.sendsMore(status)
-	x.json(status, api.ErrorBody{Error: e})
+	more := x.prepareDiscard(status)
+	x.writeJSON(status, api.ErrorBody{Error: e})
 	if more {
-		x.readRest()
+		x.discardBody()
 	}
 }
 
-// apiError returns the error that a client sees. It logs errors that are not the API's, and hides their text.
-func (x *exchange) apiError(err error) *api.Error {
+// toAPIError returns the error that a client sees. It logs errors that are not the API's, and hides their text.
+func (x *exchange) toAPIError(err error) *api.Error {
 	var e *api.Error
 	switch {
 	case errors.As(err, &e):
 		shown := *e // errors can be shared, and their messages repeat parts of the request
 		shown.Message = safetext.Escape(e.Message)
 		return &shown
-	case x.r.Context().Err() != nil && x.base.Err() == nil:
+	case x.r.Context().Err() != nil && x.workCtx.Err() == nil:
 		// The client is gone, or has closed its half of the connection, which looks the same: who still listens is told.
 		return badRequest("your client closed the connection during the call: keep the connection open until the response arrives")
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
@@ -153,14 +153,14 @@ func (x *exchange) apiError(err error) *api.Error {
 	return &api.Error{Code: api.CodeInternal, Message: "the agent failed to answer this request; see the agent's log for details"}
 }
 
-func refuse(code api.Code, format string, args ...any) *api.Error {
+func newError(code api.Code, format string, args ...any) *api.Error {
 	return &api.Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
 func badRequest(format string, args ...any) *api.Error {
-	return refuse(api.CodeBadRequest, format, args...)
+	return newError(api.CodeBadRequest, format, args...)
 }
 
 func overloaded(format string, args ...any) *api.Error {
-	return refuse(api.CodeOverloaded, format, args...)
+	return newError(api.CodeOverloaded, format, args...)
 }

@@ -184,7 +184,7 @@ func (f *fakeAgent) Return(m *broker.Message, how queue.Settlement, done func(ap
 
 func (f *fakeAgent) Adopt(_ *broker.Message, done func(api.Status)) { done(api.StatusUnknown) }
 
-func (f *fakeAgent) gaveBack() []fakeReturn {
+func (f *fakeAgent) returned() []fakeReturn {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]fakeReturn(nil), f.returns...)
@@ -309,7 +309,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	f := newFakeAgent()
 	r := &rig{fakeAgent: f, t: t, path: filepath.Join(dir, "run", "s"), draining: make(chan struct{})}
 	r.book = delivery.New(f)
-	bounds := standard
+	bounds := defaultLimits
 	o := Options{Face: App, Agent: f, Book: r.book, Draining: r.draining, Logger: hclog.NewNullLogger(), limits: &bounds}
 	for _, c := range change {
 		c(&o)

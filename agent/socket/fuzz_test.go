@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// acceptable fails when a publication that was accepted from a hostile publisher could do harm.
-func acceptable(t *testing.T, q *config.Queue, p broker.Publication) {
+// checkPublicationSafe fails when a publication that was accepted from a hostile publisher could do harm.
+func checkPublicationSafe(t *testing.T, q *config.Queue, p broker.Publication) {
 	t.Helper()
 	if _, err := names.EncodeKey(p.Key); err != nil {
 		t.Errorf("key %q was accepted: %v", p.Key, err)
@@ -50,7 +50,7 @@ func FuzzBatchLine(f *testing.F) {
 		if err != nil {
 			return
 		}
-		acceptable(t, q, p)
+		checkPublicationSafe(t, q, p)
 		if len(p.Data) > 1<<10 {
 			t.Errorf("%d bytes were accepted, of 1024", len(p.Data))
 		}
@@ -70,7 +70,7 @@ func FuzzPublishHeaders(f *testing.F) {
 		q := fuzzedQueue()
 		d := newDraft(q)
 		if err := d.readHeaders(http.Header{http.CanonicalHeaderKey(name): {value}}); err == nil {
-			acceptable(t, q, d.Publication)
+			checkPublicationSafe(t, q, d.Publication)
 		}
 	})
 }
@@ -82,11 +82,11 @@ func FuzzPullQuery(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, query string) {
 		var p parameters
-		if p.read(query, []string{"max", "wait"}) != nil {
+		if p.parse(query, []string{"max", "wait"}) != nil {
 			return
 		}
 		n, d := p.integer("max", 1, 1000, 1), p.duration("wait", 0, maxWait, 0)
-		if p.wrong == nil && (n < 1 || n > 1000 || d < 0 || d > maxWait) {
+		if p.err == nil && (n < 1 || n > 1000 || d < 0 || d > maxWait) {
 			t.Errorf("max=%d and wait=%v were accepted", n, d)
 		}
 	})

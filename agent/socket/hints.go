@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// wideHint recognises UTF-16 by the zero byte beside the line's first character.
-func wideHint(line []byte) string {
+// utf16Hint recognises UTF-16 by the zero byte beside the line's first character.
+func utf16Hint(line []byte) string {
 	const start = 4 // a byte order mark and one character
 	if bytes.IndexByte(line[:min(len(line), start)], 0) < 0 {
 		return ""
@@ -23,30 +23,30 @@ func wideHint(line []byte) string {
 
 // lineHint adds the usual cause to an error of the JSON decoder.
 func lineHint(line []byte, err error) string {
-	said := err.Error()
-	met := func(characters string) bool {
-		rest, ok := strings.CutPrefix(said, "invalid character '")
+	message := err.Error()
+	unexpected := func(characters string) bool {
+		rest, ok := strings.CutPrefix(message, "invalid character '")
 		return ok && strings.ContainsAny(rest[:1], characters) && strings.Contains(rest, "looking for beginning")
 	}
 	switch {
 	case bytes.HasPrefix(line, []byte("[")):
 		return parse.ErrArray.Error()
-	case strings.HasPrefix(said, "unknown field"):
-		return said + `: the payload goes into "data"`
-	case met(`\TFNI`):
-		return said + ": JSON needs double quotes and lower-case true, false and null, and does not allow NaN or Infinity"
-	case met("}]"):
-		return said + ": check for a missing value, or a comma before a closing bracket"
-	case met("#/"):
-		return said + ": JSON has no comments"
-	case !bytes.HasPrefix(line, []byte("{")), !bytes.HasSuffix(line, []byte("}")), strings.Contains(said, "follows the JSON value"):
-		return said + `: write one whole job on each line, such as {"data":"text"}, and end the line with a line feed, not a comma`
+	case strings.HasPrefix(message, "unknown field"):
+		return message + `: the payload goes into "data"`
+	case unexpected(`\TFNI`):
+		return message + ": JSON needs double quotes and lower-case true, false and null, and does not allow NaN or Infinity"
+	case unexpected("}]"):
+		return message + ": check for a missing value, or a comma before a closing bracket"
+	case unexpected("#/"):
+		return message + ": JSON has no comments"
+	case !bytes.HasPrefix(line, []byte("{")), !bytes.HasSuffix(line, []byte("}")), strings.Contains(message, "follows the JSON value"):
+		return message + `: write one whole job on each line, such as {"data":"text"}, and end the line with a line feed, not a comma`
 	}
-	return said
+	return message
 }
 
-// noteLookalikes warns of request headers that were probably meant for Fairlead, such as X-Fairlead-Key.
-func (x *exchange) noteLookalikes() {
+// warnLookalikeHeaders warns of request headers that were probably meant for Fairlead, such as X-Fairlead-Key.
+func (x *exchange) warnLookalikeHeaders() {
 	for name := range x.r.Header { // in canonical form
 		if strings.HasPrefix(name, "X-Fairlead-") || strings.HasPrefix(name, "Fairlead_") {
 			x.throttled.Warn("a header of a publish has no effect: Fairlead's headers begin with Fairlead-", "queue", x.queue.Name, "header", fmt.Sprintf("%.64s", name))
@@ -54,8 +54,8 @@ func (x *exchange) noteLookalikes() {
 	}
 }
 
-// noteSurprisingTimes logs the warnings that the same times would get in the configuration file.
-func (x *exchange) noteSurprisingTimes(s *recurring.Schedule) {
+// warnSurprisingTimes logs the warnings that the same times would get in the configuration file.
+func (x *exchange) warnSurprisingTimes(s *recurring.Schedule) {
 	ofCron, ofZone := config.Schedule{Cron: s.Times.Cron, Timezone: s.Times.Timezone}.Warnings()
 	warn := func(sentence, cause string) {
 		if cause != "" {
@@ -66,8 +66,8 @@ func (x *exchange) noteSurprisingTimes(s *recurring.Schedule) {
 	warn("the time zone of a schedule is probably not what was meant", ofZone)
 }
 
-// noteMissingKey warns of a message in which key_from found nothing: a wrong path would otherwise switch fair share off unnoticed.
-func (x *exchange) noteMissingKey(p *broker.Publication) {
+// warnMissingKey warns of a message in which key_from found nothing: a wrong path would otherwise switch fair share off unnoticed.
+func (x *exchange) warnMissingKey(p *broker.Publication) {
 	if from := x.queue.FairShare.KeyFrom; from != nil && p.Key == "" {
 		x.throttled.Warn("fair_share.key_from of queue "+x.queue.Name+" found no key in a message, so the job has no tenant",
 			"queue", x.queue.Name, "looked_for", cmp.Or(from.Header, from.JSON))

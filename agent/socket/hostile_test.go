@@ -32,8 +32,8 @@ func status(c net.Conn) int {
 	return res.StatusCode
 }
 
-// alive checks that the agent still works, and that nothing hangs on.
-func (r *rig) alive() {
+// checkAlive checks that the agent still works, and that nothing hangs on.
+func (r *rig) checkAlive() {
 	r.t.Helper()
 	if a := r.call("POST", ordersPath, "x"); a.StatusCode != 201 {
 		r.t.Errorf("afterwards: %d %s", a.StatusCode, a.body)
@@ -78,7 +78,7 @@ func TestMalformedHTTP(t *testing.T) {
 		if n := len(r.stored()); n != 0 {
 			t.Errorf("%d were stored", n)
 		}
-		r.alive()
+		r.checkAlive()
 	})
 }
 
@@ -115,7 +115,7 @@ func TestSlowClients(t *testing.T) {
 			})
 		}
 		all.Wait()
-		r.alive()
+		r.checkAlive()
 	})
 }
 
@@ -175,13 +175,13 @@ func TestClientsThatBreakOff(t *testing.T) {
 	if n := len(r.stored()); n != 0 {
 		t.Errorf("%d were stored", n)
 	}
-	r.alive()
+	r.checkAlive()
 	eventually(t, "no session is left", func() bool { return r.book.Stats().Sessions == 0 })
 }
 
 // A thousand clients at once are served; beyond the cap a new one is told so.
 func TestThousandConnections(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.limits.connections, o.limits.reclaim = 1000, time.Hour })
+	r := newRig(t, func(o *Options) { o.limits.connections, o.limits.reclaimAfter = 1000, time.Hour })
 	conns := make([]net.Conn, 1000)
 	for i := range conns {
 		conns[i] = r.dial()
@@ -217,7 +217,7 @@ func TestThousandConnections(t *testing.T) {
 // When there is no room, the connection that was idle for longest makes room, but none whose messages are worked on.
 func TestAnIdleConnectionMakesRoom(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRig(t, func(o *Options) { o.limits.connections, o.limits.reclaim = 3, 0 })
+		r := newRig(t, func(o *Options) { o.limits.connections, o.limits.reclaimAfter = 3, 0 })
 		r.add(message(1))
 		conns := make([]net.Conn, 3)
 		for i, call := range []string{"POST " + pullPath + "?session=connection", "GET /v1/status", "GET /v1/status"} {
@@ -248,8 +248,8 @@ func TestAnIdleConnectionMakesRoom(t *testing.T) {
 				t.Errorf("connection %d: status %d, want %d", i, s, want)
 			}
 		}
-		if len(r.gaveBack()) != 0 {
-			t.Errorf("given back: %v", r.gaveBack())
+		if len(r.returned()) != 0 {
+			t.Errorf("given back: %v", r.returned())
 		}
 	})
 }
@@ -287,7 +287,7 @@ func TestABugIsOneRequests(t *testing.T) {
 	r.store = func(broker.Publication) (broker.Receipt, error) { panic("a bug") }
 	wantError(t, r.call("POST", ordersPath, "x"), 500, api.CodeInternal)
 	r.store = nil
-	r.alive()
+	r.checkAlive()
 }
 
 func TestStop(t *testing.T) {
@@ -347,7 +347,7 @@ func TestStopLosesPatience(t *testing.T) {
 		begun := make(chan struct{})
 		r.take = func(ctx context.Context, _ string, _ capsule.Request) ([]*broker.Message, delivery.Owner, error) {
 			close(begun)
-			<-r.server.base.Done() // deaf to everything but the end
+			<-r.server.workCtx.Done() // deaf to everything but the end
 			return nil, nil, ctx.Err()
 		}
 		c := r.dial()

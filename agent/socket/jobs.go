@@ -29,16 +29,16 @@ type JobFinder interface {
 	Jobs(ctx context.Context, queue string, q api.JobQuery) (*api.JobList, error)
 }
 
-// job answers with one job.
-func (x *exchange) job() (any, error) {
+// handleGetJob answers with one job.
+func (x *exchange) handleGetJob() (any, error) {
 	seq, err := parse.Sequence(x.names[1])
 	if err != nil {
 		return nil, badRequest("%.64q is not a sequence number: use the seq from the publish response, or look the job up by id with /jobs?id=", x.names[1])
 	}
 	wait := x.query.duration("wait", 0, maxWait, 0)
 	payload := x.query.flag("payload")
-	return x.findJobs(payload, func(ctx context.Context, guest bool) (any, error) {
-		job, err := x.awaitJob(ctx, seq, wait, guest)
+	return x.runJobQuery(payload, func(ctx context.Context, overflow bool) (any, error) {
+		job, err := x.awaitJob(ctx, seq, wait, overflow)
 		if err != nil || !payload {
 			return job, err
 		}
@@ -47,19 +47,19 @@ func (x *exchange) job() (any, error) {
 }
 
 // awaitJob finds a job, and waits for its end. A guest does not wait.
-func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, guest bool) (*api.Job, error) {
-	if !guest || wait == 0 {
+func (x *exchange) awaitJob(ctx context.Context, seq uint64, wait time.Duration, overflow bool) (*api.Job, error) {
+	if !overflow || wait == 0 {
 		return x.Agent.Job(ctx, x.queue.Name, seq, wait)
 	}
 	job, err := x.Agent.Job(ctx, x.queue.Name, seq, 0)
-	if err == nil && isOpen(*job) {
+	if err == nil && isUnfinished(*job) {
 		return nil, errTooManyReaders
 	}
 	return job, err
 }
 
-// jobs answers with the jobs of an id, or with a page of a list.
-func (x *exchange) jobs() (any, error) {
+// handleListJobs answers with the jobs of an id, or with a page of a list.
+func (x *exchange) handleListJobs() (any, error) {
 	q := api.JobQuery{
 		ID: x.query.id(), Key: x.query.key(), Kind: x.query.kind(), After: x.query.Get("after"),
 		State:   api.JobState(strings.ToLower(x.query.Get("state"))),
@@ -77,17 +77,17 @@ func (x *exchange) jobs() (any, error) {
 	case q.Wait > 0 && (q.ID == "" || q.State != ""):
 		return nil, badRequest("the wait parameter needs an id, and cannot be combined with the state parameter. To wait for a job to end, give its id and leave out the state")
 	}
-	return x.findJobs(q.Payload, func(ctx context.Context, guest bool) (any, error) { return nil, x.list(ctx, q, guest) })
+	return x.runJobQuery(q.Payload, func(ctx context.Context, overflow bool) (any, error) { return nil, x.writeJobList(ctx, q, overflow) })
 }
 
-// list answers a query. A guest does not wait.
-func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
+// writeJobList answers a query. A guest does not wait.
+func (x *exchange) writeJobList(ctx context.Context, q api.JobQuery, overflow bool) error {
 	if q.Wait == 0 && (q.ID == "" || q.Max > 0) { // an id has few jobs as a rule, and its callers must not queue behind lists
 		if err := x.reservePage(cmp.Or(q.Max, defaultPage)); err != nil {
 			return err
 		}
 	}
-	cutShort := guest && q.Wait > 0
+	cutShort := overflow && q.Wait > 0
 	if cutShort {
 		q.Wait = 0
 	}
@@ -95,7 +95,7 @@ func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
 	if err != nil {
 		return err
 	}
-	if cutShort && slices.ContainsFunc(list.Jobs, isOpen) {
+	if cutShort && slices.ContainsFunc(list.Jobs, isUnfinished) {
 		return errTooManyReaders
 	}
 	if q.Payload {
@@ -107,71 +107,71 @@ func (x *exchange) list(ctx context.Context, q api.JobQuery, guest bool) error {
 	return nil
 }
 
-func isOpen(job api.Job) bool { return !job.State.Ended() }
+func isUnfinished(job api.Job) bool { return !job.State.Ended() }
 
-// mayFind refuses a peer that may neither publish nor pull.
-func (x *exchange) mayFind() error {
-	if refusal := x.mayPublish(); refusal != nil && x.mayPeek() != nil {
+// authorizeLookup refuses a peer that may neither publish nor pull.
+func (x *exchange) authorizeLookup() error {
+	if refusal := x.authorizePublish(); refusal != nil && x.authorizePeek() != nil {
 		return refusal
 	}
 	return nil
 }
 
-// findJobs runs a query for a peer that may publish or pull, and ends its wait when the server stops. Payloads are only for a peer
+// runJobQuery runs a query for a peer that may publish or pull, and ends its wait when the server stops. Payloads are only for a peer
 // that may pull.
-func (x *exchange) findJobs(payload bool, find func(ctx context.Context, guest bool) (any, error)) (any, error) {
-	if x.query.wrong != nil {
-		return nil, x.query.wrong
+func (x *exchange) runJobQuery(payload bool, find func(ctx context.Context, overflow bool) (any, error)) (any, error) {
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
-	if err := x.mayFind(); err != nil {
+	if err := x.authorizeLookup(); err != nil {
 		return nil, err
 	}
 	if payload {
-		if err := x.mayPeek(); err != nil {
+		if err := x.authorizePeek(); err != nil {
 			return nil, err
 		}
 	}
-	guest, err := x.seatReader()
+	overflow, err := x.admitReader()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	defer context.AfterFunc(x.stopping, cancel)()
-	return find(ctx, guest)
+	return find(ctx, overflow)
 }
 
-// mayCancel refuses an app unless the queue lets apps cancel, and this one may publish.
-func (x *exchange) mayCancel() error {
+// authorizeCancel refuses an app unless the queue lets apps cancel, and this one may publish.
+func (x *exchange) authorizeCancel() error {
 	if x.Face == App && !x.queue.AppCancel && !x.queue.AppCancelSingle {
-		return refuse(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue. To let apps purge the queue too, set app_cancel: true", x.queue.Name)
+		return newError(api.CodeForbidden, "apps may not cancel jobs of queue %s: use the admin socket, or set app_cancel: single on the queue. To let apps purge the queue too, set app_cancel: true", x.queue.Name)
 	}
-	return x.mayPublish()
+	return x.authorizePublish()
 }
 
-// purgeJobs is purge for an app that may publish, if the queue says app_cancel: true.
-func (x *exchange) purgeJobs() (any, error) {
+// handlePurgeJobs is purge for an app that may publish, if the queue says app_cancel: true.
+func (x *exchange) handlePurgeJobs() (any, error) {
 	if x.Face == App && !x.queue.AppCancel {
-		return nil, refuse(api.CodeForbidden, "apps may not purge queue %s: set app_cancel: true on the queue, or use the admin socket", x.queue.Name)
+		return nil, newError(api.CodeForbidden, "apps may not purge queue %s: set app_cancel: true on the queue, or use the admin socket", x.queue.Name)
 	}
-	if err := x.mayPublish(); err != nil {
+	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
-	return x.purge()
+	return x.handlePurge()
 }
 
-// cancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
-func (x *exchange) cancelJob() (any, error) {
+// handleCancelJob cancels one job. Without a key, an id names an unkeyed job: a forgotten key must not hit every tenant.
+func (x *exchange) handleCancelJob() (any, error) {
 	const hint = `send {"id":"order-17","key":"acme"} or {"seq":17}`
-	if err := x.mayCancel(); err != nil {
+	if err := x.authorizeCancel(); err != nil {
 		return nil, err
 	}
 	var body struct {
-		ID  name   `json:"id"`
-		Key name   `json:"key"`
-		Seq uint64 `json:"seq"`
+		ID  stringOrNumber `json:"id"`
+		Key stringOrNumber `json:"key"`
+		Seq uint64         `json:"seq"`
 	}
-	if err := x.command(&body, hint); err != nil {
+	if err := x.readCommand(&body, hint); err != nil {
 		return nil, err
 	}
 	if (body.ID == "") == (body.Seq == 0) || body.Seq > 0 && body.Key != "" {
@@ -187,13 +187,13 @@ func (x *exchange) cancelJob() (any, error) {
 	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
 }
 
-// name is an id or a key in JSON. As in a line of a batch, a number stands for its text.
-type name string
+// stringOrNumber is an id or a key in JSON. As in a line of a batch, a number stands for its text.
+type stringOrNumber string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (n *name) UnmarshalJSON(raw []byte) error {
-	text, err := scalar("an id or a key", raw)
-	*n = name(text)
+func (n *stringOrNumber) UnmarshalJSON(raw []byte) error {
+	text, err := scalarText("an id or a key", raw)
+	*n = stringOrNumber(text)
 	return err
 }
 
@@ -216,22 +216,22 @@ func checkFilter(id, key *string) error {
 // id returns the parameter id. An empty one is refused: it is likely an unset variable, and would select every job.
 func (p *parameters) id() string {
 	id := p.Get("id")
-	if p.wrong == nil && p.Has("id") && id == "" {
-		p.wrong = badRequest("the id parameter is empty: give the id that the job was published with, or leave the parameter out")
+	if p.err == nil && p.Has("id") && id == "" {
+		p.err = badRequest("the id parameter is empty: give the id that the job was published with, or leave the parameter out")
 	}
-	if p.wrong == nil {
-		p.wrong = checkFilter(&id, nil)
+	if p.err == nil {
+		p.err = checkFilter(&id, nil)
 	}
 	return id
 }
 
 // kind returns the parameter kind; "" if it is absent. An empty one is refused, as an empty id is.
 func (p *parameters) kind() string {
-	if p.wrong != nil || !p.Has("kind") {
+	if p.err != nil || !p.Has("kind") {
 		return ""
 	}
 	var kind string
-	kind, p.wrong = kindFilter(p.Get("kind"))
+	kind, p.err = kindFilter(p.Get("kind"))
 	return kind
 }
 
@@ -253,8 +253,8 @@ func (p *parameters) key() *string {
 		return nil
 	}
 	key := p.Get("key")
-	if p.wrong == nil {
-		p.wrong = checkKey(key)
+	if p.err == nil {
+		p.err = checkKey(key)
 	}
 	return &key
 }

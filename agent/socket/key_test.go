@@ -14,15 +14,15 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// from makes the queue take its keys from somewhere.
-func (r *rig) from(k *config.KeyFrom) {
+// setKeyFrom makes the queue take its keys from somewhere.
+func (r *rig) setKeyFrom(k *config.KeyFrom) {
 	q := r.queues["orders"]
 	q.FairShare.KeyFrom = k
 	r.queues["orders"] = q
 }
 
-// stored1 is the one publication that came since the last call.
-func (r *rig) stored1(seen *int) broker.Publication {
+// nextStored is the one publication that came since the last call.
+func (r *rig) nextStored(seen *int) broker.Publication {
 	r.t.Helper()
 	all := r.stored()
 	if len(all) != *seen+1 {
@@ -65,13 +65,13 @@ func TestKeyFromWhatIsPublished(t *testing.T) {
 		{"binary", field, "\x00\xff{", nil, ""},
 		{"a key that was given wins over a field", field, `{"tenant":{"id":"acme"}}`, []string{api.HeaderKey, "given"}, "given"},
 	} {
-		r.from(tt.from)
+		r.setKeyFrom(tt.from)
 		a := r.call("POST", ordersPath, tt.body, tt.headers...)
 		var published api.Published
 		if err := json.Unmarshal([]byte(a.body), &published); err != nil || a.StatusCode != 201 || published.Key != tt.want {
 			t.Errorf("%s: %d %s, want key %q", tt.name, a.StatusCode, a.body, tt.want)
 		}
-		if p := r.stored1(&seen); p.Key != tt.want || string(p.Data) != tt.body {
+		if p := r.nextStored(&seen); p.Key != tt.want || string(p.Data) != tt.body {
 			t.Errorf("%s: stored with key %q and %q", tt.name, p.Key, p.Data)
 		}
 	}
@@ -95,9 +95,9 @@ func TestKeysOfBatchLinesAreFoundToo(t *testing.T) {
 		{field, `{"data":{"tenant":{"id":"acme"}},"key":"given"}`, "given"},
 		{field, `{"data":["tenant"]}`, ""},
 	} {
-		r.from(tt.from)
+		r.setKeyFrom(tt.from)
 		a := r.call("POST", batchPath, tt.line)
-		if p := r.stored1(&seen); p.Key != tt.want {
+		if p := r.nextStored(&seen); p.Key != tt.want {
 			t.Errorf("%s: stored with key %q, want %q: %s", tt.line, p.Key, tt.want, a.body)
 		}
 	}
@@ -118,7 +118,7 @@ func TestUnusableKeysThatWereFoundAreTold(t *testing.T) {
 		{&config.KeyFrom{JSON: "a"}, `{"a":"` + strings.Repeat(".", 43) + `"}`, "", `{"data":{"a":"` + strings.Repeat(".", 43) + `"}}`, "field a"},
 		{&config.KeyFrom{JSON: "a"}, "{\"a\":\"\xff\"}", "", `{"data_base64":"eyJhIjoi/yJ9"}`, "field a"},
 	} {
-		r.from(tt.from)
+		r.setKeyFrom(tt.from)
 		a := r.call("POST", ordersPath, tt.body, "Fairlead-Header-X-Tenant", tt.header)
 		wantError(t, a, 400, api.CodeInvalidKey)
 		if !strings.Contains(a.body, tt.mention) {
@@ -133,20 +133,20 @@ func TestUnusableKeysThatWereFoundAreTold(t *testing.T) {
 	}
 }
 
-// switching is a publisher whose definition changes.
-type switching struct {
+// changingAgent is a publisher whose definition changes.
+type changingAgent struct {
 	*fakeAgent
 	definition func() config.Queue
 }
 
-func (s switching) Definition(string) (config.Queue, bool) { return s.definition(), true }
+func (s changingAgent) Definition(string) (config.Queue, bool) { return s.definition(), true }
 
 // A batch that goes on for long follows the definition in force.
 func TestALongBatchFollowsTheDefinition(t *testing.T) {
 	changed := make(chan struct{})
 	r := newRig(t, func(o *Options) {
 		f, _ := o.Agent.(*fakeAgent)
-		o.Agent = switching{f, func() config.Queue {
+		o.Agent = changingAgent{f, func() config.Queue {
 			q := f.queues["orders"]
 			select {
 			case <-changed:

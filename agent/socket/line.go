@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/internal/parse"
 )
 
-// lineMembers is an api.BatchMessage as programs write it: a member may be a number, or null for "not given".
-type lineMembers struct {
+// lineFields is an api.BatchMessage as programs write it: a member may be a number, or null for "not given".
+type lineFields struct {
 	Data        json.RawMessage `json:"data"`
 	Priority    json.RawMessage `json:"priority"`
 	Key         json.RawMessage `json:"key"`
@@ -44,8 +44,8 @@ type lineMembers struct {
 	Headers        map[string]json.RawMessage `json:"headers"`
 }
 
-// readMembers takes everything but the payload, by the rules of the header of the same name.
-func (d *draft) readMembers(m *lineMembers) error {
+// readFields takes everything but the payload, by the rules of the header of the same name.
+func (d *draft) readFields(m *lineFields) error {
 	for _, member := range []struct {
 		header string
 		value  json.RawMessage
@@ -58,7 +58,7 @@ func (d *draft) readMembers(m *lineMembers) error {
 		if len(member.value) == 0 {
 			continue
 		}
-		value, err := scalar(strings.ReplaceAll(strings.TrimPrefix(member.header, "fairlead-"), "-", "_"), member.value)
+		value, err := scalarText(strings.ReplaceAll(strings.TrimPrefix(member.header, "fairlead-"), "-", "_"), member.value)
 		if err == nil {
 			err = d.set(member.header, value)
 		}
@@ -67,13 +67,13 @@ func (d *draft) readMembers(m *lineMembers) error {
 		}
 	}
 	for name, raw := range m.Headers {
-		value, err := scalar("headers."+name, quoteBool(raw))
+		value, err := scalarText("headers."+name, quoteBool(raw))
 		switch name = strings.ToLower(name); {
 		case err != nil, string(raw) == "null":
 		case name == "traceparent", name == "tracestate", name == "content-type":
 			err = d.set(name, value)
 		default:
-			err = d.header(name, value)
+			err = d.addAppHeader(name, value)
 		}
 		if err != nil {
 			return err
@@ -94,14 +94,14 @@ func quoteBool(raw json.RawMessage) json.RawMessage {
 func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication, err error) {
 	text = bytes.TrimPrefix(text, []byte(parse.ByteOrderMark)) // in any line, since files get concatenated
 	if !utf8.Valid(text) {
-		return p, badRequest("the line is not valid UTF-8: %s", cmp.Or(wideHint(text), "save the file as UTF-8, and put binary data into data_base64"))
+		return p, badRequest("the line is not valid UTF-8: %s", cmp.Or(utf16Hint(text), "save the file as UTF-8, and put binary data into data_base64"))
 	}
 	m, err := decodeLine(text)
 	if err != nil {
-		return p, badRequest("the line is not a valid job: %s", cmp.Or(wideHint(text), lineHint(text, err)))
+		return p, badRequest("the line is not a valid job: %s", cmp.Or(utf16Hint(text), lineHint(text, err)))
 	}
 	d := newDraft(q)
-	if err := d.readMembers(&m); err != nil {
+	if err := d.readFields(&m); err != nil {
 		return p, err
 	}
 	if err := d.readData(&m); err != nil {
@@ -110,15 +110,15 @@ func parseLine(q *config.Queue, text []byte, limit int64) (p broker.Publication,
 	if int64(len(d.Data)) > limit {
 		return p, payloadTooLarge(q, limit)
 	}
-	if err := d.findKey(nil); err != nil {
+	if err := d.extractKey(nil); err != nil {
 		return p, err
 	}
-	return d.Publication, d.schedule(time.Now())
+	return d.Publication, d.finalize(time.Now())
 }
 
-// scalar reads a number or a string as text; absent, null and "" are "".
-func scalar(field string, raw json.RawMessage) (text string, err error) {
-	if plain, ok := unescaped(raw); ok {
+// scalarText reads a number or a string as text; absent, null and "" are "".
+func scalarText(field string, raw json.RawMessage) (text string, err error) {
+	if plain, ok := plainString(raw); ok {
 		return string(plain), nil
 	}
 	if text, err = parse.Key(raw); err != nil {
@@ -140,7 +140,7 @@ func decodeBase64(text string) ([]byte, error) {
 }
 
 // readData takes the payload: a string as its bytes, other JSON as its text.
-func (d *draft) readData(m *lineMembers) (err error) {
+func (d *draft) readData(m *lineFields) (err error) {
 	switch {
 	case len(m.Data) == 0 || string(m.Data) == "null":
 		if m.DataBase64 == nil {
@@ -152,7 +152,7 @@ func (d *draft) readData(m *lineMembers) (err error) {
 	case m.DataBase64 != nil:
 		return badRequest("the fields data and data_base64 are both given: use one of them")
 	case m.Data[0] == '"':
-		if plain, ok := unescaped(m.Data); ok {
+		if plain, ok := plainString(m.Data); ok {
 			d.Data = plain
 			return nil
 		}

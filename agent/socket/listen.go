@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	maxPath   = 107 // sun_path has 108 bytes, and one is the final NUL
-	dirMode   = 0o750
-	lockMode  = 0o600
-	probeTime = time.Second
+	maxPath      = 107 // sun_path has 108 bytes, and one is the final NUL
+	dirMode      = 0o750
+	lockMode     = 0o600
+	probeTimeout = time.Second
 )
 
 // Listener is a listening socket file of this process. It is safe for several goroutines.
 type Listener struct {
 	net.Listener
-	path  string
-	lock  *os.File
-	own   os.FileInfo // of the socket file, to know it again
-	close func() error
+	path       string
+	lock       *os.File
+	socketInfo os.FileInfo // of the socket file, to know it again
+	close      func() error
 }
 
 // Listen makes a socket file and listens on it. The folder is made with mode 0750 if it is missing. The file has its mode
@@ -75,7 +75,7 @@ func (l *Listener) listen(mode fs.FileMode) error {
 	}
 	l.Listener = inner
 	if err = os.Chmod(l.path, mode.Perm()); err == nil {
-		l.own, err = os.Lstat(l.path)
+		l.socketInfo, err = os.Lstat(l.path)
 	}
 	if err != nil {
 		_ = inner.Close() // which removes the file
@@ -97,7 +97,7 @@ func clearStale(path string) error {
 	if info.Mode().Type() != fs.ModeSocket {
 		return ErrNotASocket
 	}
-	c, err := net.DialTimeout("unix", path, probeTime)
+	c, err := net.DialTimeout("unix", path, probeTimeout)
 	if err == nil {
 		_ = c.Close()
 		return ErrAlreadyRunning
@@ -147,7 +147,7 @@ func (l *Listener) Close() error { return l.close() }
 
 func (l *Listener) remove() (err error) {
 	// First the file: a client that finds none knows that nobody is there, one that is refused may think of a crash.
-	if now, _ := os.Lstat(l.path); os.SameFile(l.own, now) {
+	if now, _ := os.Lstat(l.path); os.SameFile(l.socketInfo, now) {
 		err = os.Remove(l.path)
 	}
 	err = errors.Join(err, l.Listener.Close())

@@ -106,11 +106,11 @@ func TestALiveSocketIsRefused(t *testing.T) {
 	}
 	// Somebody who has no lock, but answers.
 	other := filepath.Join(filepath.Dir(path), "other")
-	foreign, err := net.Listen("unix", other)
+	unsupported, err := net.Listen("unix", other)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer foreign.Close()
+	defer unsupported.Close()
 	if _, err := Listen(other, 0o600); !errors.Is(err, ErrAlreadyRunning) {
 		t.Errorf("a foreign server: %v", err)
 	}
@@ -192,11 +192,11 @@ func TestCloseLeavesAnothersSocket(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	foreign, err := net.Listen("unix", path)
+	unsupported, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer foreign.Close()
+	defer unsupported.Close()
 	if err := l.Close(); err != nil {
 		t.Errorf("Close: %v", err)
 	}

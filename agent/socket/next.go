@@ -9,29 +9,29 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// next hands out one message: its payload is the answer's body.
-func (x *exchange) next() (any, error) {
-	t, err := x.readTake()
+// handleNext hands out one message: its payload is the answer's body.
+func (x *exchange) handleNext() (any, error) {
+	t, err := x.readPullParams()
 	if err != nil {
 		return nil, err
 	}
-	err = x.hand(t, func(ds []delivery.Delivery) bool {
-		data, ok := x.payload(&ds[0])
+	err = x.deliver(t, func(ds []delivery.Delivery) bool {
+		data, ok := x.preparePayload(&ds[0])
 		if ok {
-			x.messageHeaders(&ds[0])
-			a := handout{exchange: x, ds: ds, fenced: ds}
+			x.setDeliveryHeaders(&ds[0])
+			a := deliveryWriter{exchange: x, ds: ds, fenced: ds}
 			a.write(data, 1)
 		}
 		return ok
 	})
-	if err == nil && !x.begun {
-		x.noContent()
+	if err == nil && !x.headerWritten {
+		x.writeNoContent()
 	}
 	return nil, err
 }
 
-// messageHeaders writes a delivery's fields into the answer's headers.
-func (x *exchange) messageHeaders(d *delivery.Delivery) {
+// setDeliveryHeaders writes a delivery's fields into the answer's headers.
+func (x *exchange) setDeliveryHeaders(d *delivery.Delivery) {
 	m, h := d.Message, x.w.Header()
 	for name, value := range m.Headers {
 		switch name {

@@ -35,7 +35,7 @@ var pathName = regexp.MustCompile(`\{\w+\}`)
 // Every registered call is in the file, on its sockets, and the file has no other.
 func TestOpenAPIHasEveryRoute(t *testing.T) {
 	want := map[string]string{}
-	for _, r := range table {
+	for _, r := range routes {
 		var sockets []string
 		for _, f := range r.faces {
 			sockets = append(sockets, map[Face]string{App: "app", Admin: "admin"}[f])

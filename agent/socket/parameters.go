@@ -21,11 +21,11 @@ const (
 // parameters are those of a query. The first thing that is wrong with them stays in wrong.
 type parameters struct {
 	url.Values
-	wrong error
+	err error
 }
 
-// read reads a query: each parameter at most once, and only those with these names.
-func (p *parameters) read(query string, names []string) error {
+// parse reads a query: each parameter at most once, and only those with these names.
+func (p *parameters) parse(query string, allowed []string) error {
 	if query == "" {
 		return nil
 	}
@@ -35,10 +35,10 @@ func (p *parameters) read(query string, names []string) error {
 	}
 	for name, values := range p.Values { // which of several mistakes is named first does not matter
 		switch {
-		case len(names) == 0:
+		case len(allowed) == 0:
 			return badRequest("parameter %.64q: this call takes none; remove it", name)
-		case !slices.Contains(names, name):
-			return badRequest("parameter %.64q is unknown here; this call takes %s", name, strings.Join(names, ", "))
+		case !slices.Contains(allowed, name):
+			return badRequest("parameter %.64q is unknown here; this call takes %s", name, strings.Join(allowed, ", "))
 		case len(values) > 1:
 			return badRequest("parameter %s is given %d times: give it once", name, len(values))
 		}
@@ -48,12 +48,12 @@ func (p *parameters) read(query string, names []string) error {
 
 // integer returns a number from lowest to highest; absent or empty, it is fallback.
 func (p *parameters) integer(name string, lowest, highest, fallback int) int {
-	return int(bounded(p, name, parse.Int, "a number", int64(lowest), int64(highest), int64(fallback)))
+	return int(parseBounded(p, name, parse.Int, "a number", int64(lowest), int64(highest), int64(fallback)))
 }
 
 // duration returns a duration from lowest to highest; absent or empty, it is fallback.
 func (p *parameters) duration(name string, lowest, highest, fallback time.Duration) time.Duration {
-	return bounded(p, name, parse.Duration, "a duration with a unit, such as 30s; the value can range", lowest, highest, fallback)
+	return parseBounded(p, name, parse.Duration, "a duration with a unit, such as 30s; the value can range", lowest, highest, fallback)
 }
 
 // flag returns a parameter that is true or false; absent, it is false.
@@ -62,20 +62,20 @@ func (p *parameters) flag(name string) bool {
 		return false
 	}
 	on, err := parse.Switch(p.Get(name))
-	if p.wrong == nil && err != nil {
-		p.wrong = badRequest("the parameter %s=%.64q is not valid: use true or false", name, p.Get(name))
+	if p.err == nil && err != nil {
+		p.err = badRequest("the parameter %s=%.64q is not valid: use true or false", name, p.Get(name))
 	}
 	return on
 }
 
-func bounded[T int64 | time.Duration](p *parameters, name string, read func(string) (T, error), kind string, lowest, highest, fallback T) T {
+func parseBounded[T int64 | time.Duration](p *parameters, name string, read func(string) (T, error), kind string, lowest, highest, fallback T) T {
 	text := p.Get(name)
 	if text == "" {
 		return fallback
 	}
 	v, err := read(text)
-	if p.wrong == nil && (err != nil || v < lowest || v > highest) {
-		p.wrong = badRequest("the parameter %s=%.64q is not valid%s: use %s from %v to %v", name, text, parse.Detail(err), kind, lowest, highest)
+	if p.err == nil && (err != nil || v < lowest || v > highest) {
+		p.err = badRequest("the parameter %s=%.64q is not valid%s: use %s from %v to %v", name, text, parse.Detail(err), kind, lowest, highest)
 	}
 	return v
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// payloadTries bounds how often a lookup is made whose job has moved on before its payload was read.
-const payloadTries = 4
+// maxPayloadLookups bounds how often a lookup is made whose job has moved on before its payload was read.
+const maxPayloadLookups = 4
 
 // Payloads reads what jobs carry. It is safe for several goroutines. Errors that clients can act on are *api.Error.
 type Payloads interface {
@@ -21,7 +21,7 @@ func (x *exchange) jobWithPayload(job *api.Job) (*api.Job, error) {
 	for try := 1; ; try++ {
 		jobs := []api.Job{*job}
 		_, current, err := x.addPayloads(jobs)
-		if err != nil || current || try == payloadTries {
+		if err != nil || current || try == maxPayloadLookups {
 			return &jobs[0], err
 		}
 		if job, err = x.Agent.Job(ctx, x.queue.Name, job.Seq, 0); err != nil {
@@ -41,7 +41,7 @@ func (x *exchange) pageWithPayloads(q api.JobQuery, list *api.JobList) (*api.Job
 			return nil, err
 		case fit < len(list.Jobs):
 			q.Max = fit
-		case current || try >= payloadTries:
+		case current || try >= maxPayloadLookups:
 			return list, nil
 		}
 		if list, err = x.Agent.Jobs(x.r.Context(), x.queue.Name, q); err != nil {

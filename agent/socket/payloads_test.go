@@ -14,15 +14,15 @@ import (
 	"github.com/fairlead/fairlead/agent/api"
 )
 
-// storyteller answers lookups with five jobs, whose state moves on with each lookup, and has the payloads of one state.
-type storyteller struct {
+// fakeJobStore answers lookups with five jobs, whose state moves on with each lookup, and has the payloads of one state.
+type fakeJobStore struct {
 	*fakeAgent
 	states  []api.JobState
 	kept    api.JobState
 	payload string
 }
 
-func (s *storyteller) Jobs(_ context.Context, _ string, q api.JobQuery) (*api.JobList, error) {
+func (s *fakeJobStore) Jobs(_ context.Context, _ string, q api.JobQuery) (*api.JobList, error) {
 	list := new(api.JobList)
 	for seq := range uint64(5) {
 		if q.Max > 0 && len(list.Jobs) == q.Max {
@@ -37,19 +37,19 @@ func (s *storyteller) Jobs(_ context.Context, _ string, q api.JobQuery) (*api.Jo
 	return list, nil
 }
 
-func (s *storyteller) Job(ctx context.Context, queue string, _ uint64, _ time.Duration) (*api.Job, error) {
+func (s *fakeJobStore) Job(ctx context.Context, queue string, _ uint64, _ time.Duration) (*api.Job, error) {
 	list, err := s.Jobs(ctx, queue, api.JobQuery{})
 	return &list.Jobs[0], err
 }
 
-func (s *storyteller) Content(_ context.Context, job *api.Job) (*api.Content, error) {
+func (s *fakeJobStore) Content(_ context.Context, job *api.Job) (*api.Content, error) {
 	if job.State != s.kept {
 		return nil, nil
 	}
 	return &api.Content{Data: &s.payload}, nil
 }
 
-func (s *storyteller) rig(t *testing.T) *rig {
+func (s *fakeJobStore) rig(t *testing.T) *rig {
 	return newRig(t, func(o *Options) {
 		s.fakeAgent = o.Agent.(*fakeAgent)
 		o.Agent, o.Payloads = s, s
@@ -59,7 +59,7 @@ func (s *storyteller) rig(t *testing.T) *rig {
 func TestALookupFollowsAJobThatMovesOn(t *testing.T) {
 	for _, path := range []string{"/1?payload=true", "?id=a&payload=true"} {
 		for end, want := range map[api.JobState]bool{api.JobDead: true, api.JobDone: false} {
-			s := &storyteller{states: []api.JobState{api.JobRunning, end}, kept: api.JobDead, payload: "x"}
+			s := &fakeJobStore{states: []api.JobState{api.JobRunning, end}, kept: api.JobDead, payload: "x"}
 			a := s.rig(t).call("GET", "/v1/queues/orders/jobs"+path, "")
 			if !strings.Contains(a.body, fmt.Sprintf(`"state":%q`, end)) || strings.Contains(a.body, `"data":"x"`) != want {
 				t.Errorf("%s of a job that ends %s: %s", path, end, a.body)
@@ -69,7 +69,7 @@ func TestALookupFollowsAJobThatMovesOn(t *testing.T) {
 }
 
 func TestLargePayloadsShortenAPage(t *testing.T) {
-	s := &storyteller{states: []api.JobState{api.JobWaiting}, kept: api.JobWaiting, payload: strings.Repeat("x", pageCost/2)}
+	s := &fakeJobStore{states: []api.JobState{api.JobWaiting}, kept: api.JobWaiting, payload: strings.Repeat("x", pageCost/2)}
 	var list api.JobList
 	if err := json.Unmarshal([]byte(s.rig(t).call("GET", "/v1/queues/plain/jobs?id=a&payload=true", "").body), &list); err != nil {
 		t.Fatal(err)

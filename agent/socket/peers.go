@@ -20,11 +20,11 @@ type peer struct {
 
 // check returns why a peer may not connect, or nil. A peer whose credentials could not be read is on no list.
 func (l *AllowList) check(p peer) *api.Error {
-	return l.refusal(p, "listen.allow_uids or listen.allow_gids")
+	return l.checkSetting(p, "listen.allow_uids or listen.allow_gids")
 }
 
-// refusal returns why a peer is not allowed by the list of this setting, or nil.
-func (l *AllowList) refusal(p peer, setting string) *api.Error {
+// checkSetting returns why a peer is not allowed by the list of this setting, or nil.
+func (l *AllowList) checkSetting(p peer, setting string) *api.Error {
 	switch {
 	case len(l.UIDs) == 0 && len(l.GIDs) == 0:
 		return nil
@@ -36,32 +36,32 @@ func (l *AllowList) refusal(p peer, setting string) *api.Error {
 	return &api.Error{Code: api.CodeForbidden, Message: fmt.Sprintf("user %d with group %d is not allowed: add the user or the group to %s", p.uid, p.gid, setting)}
 }
 
-// may refuses a request whose peer is not on a list. Lists do not apply to operators.
-func (x *exchange) may(l AllowList, setting string) error {
-	if refusal := l.refusal(x.conn().peer, setting); refusal != nil && x.Face == App {
+// authorize refuses a request whose peer is not on a list. Lists do not apply to operators.
+func (x *exchange) authorize(l AllowList, setting string) error {
+	if refusal := l.checkSetting(x.conn().peer, setting); refusal != nil && x.Face == App {
 		return refusal
 	}
 	return nil
 }
 
-func (x *exchange) mayPublish() error {
-	return x.may(x.Publishers, "listen.publish_uids or listen.publish_gids")
+func (x *exchange) authorizePublish() error {
+	return x.authorize(x.Publishers, "listen.publish_uids or listen.publish_gids")
 }
 
-func (x *exchange) mayPull(c *config.Capsule) error {
-	return x.may(AllowList{c.AllowUIDs, c.AllowGIDs}, "allow_uids or allow_gids of capsule "+c.Name)
+func (x *exchange) authorizePull(c *config.Capsule) error {
+	return x.authorize(AllowList{c.AllowUIDs, c.AllowGIDs}, "allow_uids or allow_gids of capsule "+c.Name)
 }
 
-// mayPeek refuses to show the queue's payloads to a peer that could not pull them from any capsule.
-func (x *exchange) mayPeek() error { return x.mayRead(x.queue.Name) }
+// authorizePeek refuses to show the queue's payloads to a peer that could not pull them from any capsule.
+func (x *exchange) authorizePeek() error { return x.authorizeRead(x.queue.Name) }
 
-// mayRead refuses a peer that may pull from no capsule of the file that has a queue.
-func (x *exchange) mayRead(queue string) (refusal error) {
+// authorizeRead refuses a peer that may pull from no capsule of the file that has a queue.
+func (x *exchange) authorizeRead(queue string) (refusal error) {
 	for _, c := range x.Agent.Capsules() {
 		if !slices.Contains(c.Queues, queue) {
 			continue
 		}
-		if refusal = x.mayPull(&c); refusal == nil {
+		if refusal = x.authorizePull(&c); refusal == nil {
 			break
 		}
 	}

@@ -28,12 +28,12 @@ func payloadTooLarge(q *config.Queue, limit int64) *api.Error {
 	if limit != q.Limits.MaxPayload {
 		setting = "max_payload of the NATS server (if the server is embedded, raise the queue's limits.max_payload)"
 	}
-	return refuse(api.CodePayloadTooLarge, "a job of queue %s is limited to %d bytes: store the data elsewhere and publish a reference to it, or raise %s", q.Name, limit, setting)
+	return newError(api.CodePayloadTooLarge, "a job of queue %s is limited to %d bytes: store the data elsewhere and publish a reference to it, or raise %s", q.Name, limit, setting)
 }
 
-// publish stores one message.
-func (x *exchange) publish() (any, error) {
-	if err := x.mayPublish(); err != nil {
+// handlePublish stores one message.
+func (x *exchange) handlePublish() (any, error) {
+	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
 	d := newDraft(x.queue)
@@ -45,22 +45,22 @@ func (x *exchange) publish() (any, error) {
 	}
 	x.compress = d.Compress
 	limit := x.payloadLimit()
-	data, err := x.publishedBody(limit, func() *api.Error { return payloadTooLarge(x.queue, limit) })
+	data, err := x.readPayload(limit, func() *api.Error { return payloadTooLarge(x.queue, limit) })
 	if err != nil {
 		return nil, err
 	}
 	d.Data = data
-	if err := d.findKey(x.r.Header); err != nil {
+	if err := d.extractKey(x.r.Header); err != nil {
 		return nil, err
 	}
-	x.noteLookalikes()
-	x.noteMissingKey(&d.Publication)
+	x.warnLookalikeHeaders()
+	x.warnMissingKey(&d.Publication)
 	// The message is here as a whole: a client that leaves now does not take it back.
-	receipt, err := x.Agent.Publish(x.base, x.queue.Name, d.Publication)
+	receipt, err := x.Agent.Publish(x.workCtx, x.queue.Name, d.Publication)
 	if err != nil {
 		return nil, err
 	}
-	x.json(http.StatusCreated, api.Published{
+	x.writeJSON(http.StatusCreated, api.Published{
 		Queue: x.queue.Name, Priority: receipt.Level, Key: d.Key, Seq: receipt.Seq, Delayed: receipt.Delayed, Duplicate: receipt.Duplicate,
 	})
 	return nil, nil

@@ -285,11 +285,11 @@ func TestLargeBodies(t *testing.T) {
 			t.Errorf("%d bytes of %d arrived", len(p.Data), len(data))
 		}
 	}
-	eventually(t, "the budget of bodies is whole again", func() bool { return r.free(standard.allBodyBytes) })
+	eventually(t, "the budget of bodies is whole again", func() bool { return r.hasBodyCapacity(defaultLimits.allBodyBytes) })
 }
 
-// free reports whether there is room for so many bytes of bodies.
-func (r *rig) free(n int64) bool {
+// hasBodyCapacity reports whether there is room for so many bytes of bodies.
+func (r *rig) hasBodyCapacity(n int64) bool {
 	ok := r.server.bodies.TryAcquire(n)
 	if ok {
 		r.server.bodies.Release(n)
@@ -304,14 +304,14 @@ func TestBodiesTogetherAreBounded(t *testing.T) {
 	defer c.Close()
 	fmt.Fprintf(c, "POST /v1/queues/plain/messages HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n%s", strings.Repeat("x", 900_000))
 	// While a piece of it is still to be counted, the second body could take that room, and the first would be refused.
-	eventually(t, "every whole piece of the first body is held", func() bool { return !r.free(1<<20 - 900_000/bodyPiece*bodyPiece + 1) })
+	eventually(t, "every whole piece of the first body is held", func() bool { return !r.hasBodyCapacity(1<<20 - 900_000/bodyChunk*bodyChunk + 1) })
 	a := r.call("POST", "/v1/queues/plain/messages", strings.Repeat("x", 600_000))
 	wantError(t, a, 503, api.CodeOverloaded)
 	if a := r.call("POST", "/v1/queues/plain/messages", "small"); a.StatusCode != 201 {
 		t.Errorf("a small one beside it: %d %s", a.StatusCode, a.body)
 	}
 	_ = c.Close()
-	eventually(t, "the room is given back", func() bool { return r.free(1 << 20) })
+	eventually(t, "the room is given back", func() bool { return r.hasBodyCapacity(1 << 20) })
 }
 
 // A client that sent everything and half-closed, or left, has published all the same.

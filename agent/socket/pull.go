@@ -18,39 +18,39 @@ import (
 const (
 	// drainPause is the longest that a pull waits while the agent drains: long enough that clients do not spin.
 	drainPause = time.Second
-	// triesInVain is how often a pull whose time is over asks again because nothing that it got could be handed out.
-	triesInVain = 10
-	// wholeAnswer is up to where an answer is kept back, to know its length. Beyond it, it is sent in pieces of this size.
-	wholeAnswer = 1 << 20
+	// maxPullAttempts is how often a pull whose time is over asks again because nothing that it got could be handed out.
+	maxPullAttempts = 10
+	// responseChunk is up to where an answer is kept back, to know its length. Beyond it, it is sent in pieces of this size.
+	responseChunk = 1 << 20
 )
 
-// take holds the parameters of a pull.
-type take struct {
+// pullParams holds the parameters of a pull.
+type pullParams struct {
 	capsule string
 	request capsule.Request
 	lease   time.Duration
 	session *delivery.Session
-	// settled waits until the settlements that came with the pull are carried out, and returns what did not end well.
-	settled func() []api.SettleResult
+	// awaitSettlements waits until the settlements that came with the pull are carried out, and returns what did not end well.
+	awaitSettlements func() []api.SettleResult
 }
 
-// readTake reads the parameters of a pull.
-func (x *exchange) readTake() (*take, error) {
+// readPullParams reads the parameters of a pull.
+func (x *exchange) readPullParams() (*pullParams, error) {
 	settings, err := x.findCapsule()
 	if err != nil {
 		return nil, err
 	}
-	t := &take{capsule: settings.Name, settled: func() []api.SettleResult { return nil }}
+	t := &pullParams{capsule: settings.Name, awaitSettlements: func() []api.SettleResult { return nil }}
 	t.request.Max = x.query.integer("max", 1, maxPull, 1)
 	t.request.Wait = x.query.duration("wait", 0, maxWait, 0)
 	t.lease = x.query.duration("lease", delivery.MinLease, delivery.MaxLease, settings.Lease)
-	if x.query.wrong != nil {
-		return nil, x.query.wrong
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
 	switch id := x.query.Get("session"); id {
 	case "":
 	case "connection":
-		t.session = x.conn().ownSession()
+		t.session = x.conn().ensureSession()
 	default:
 		var ok bool
 		if t.session, ok = x.Book.Session(id); !ok {
@@ -68,52 +68,52 @@ func (x *exchange) readTake() (*take, error) {
 }
 
 func unknownSession() *api.Error {
-	return refuse(api.CodeUnknownSession, "there is no such session. Either its connection has closed, or the session belongs to another agent. Open a new session with GET /v1/session")
+	return newError(api.CodeUnknownSession, "there is no such session. Either its connection has closed, or the session belongs to another agent. Open a new session with GET /v1/session")
 }
 
-// pull hands out messages, and settles earlier ones beside that.
-func (x *exchange) pull() (any, error) {
-	t, err := x.readTake()
+// handlePull hands out messages, and settles earlier ones beside that.
+func (x *exchange) handlePull() (any, error) {
+	t, err := x.readPullParams()
 	if err != nil {
 		return nil, err
 	}
-	list, err := x.settlements()
+	list, err := x.readSettlements()
 	if err != nil {
 		return nil, err
 	}
 	if len(list) > 0 {
-		x.settleBeside(t, list)
+		x.startSettlements(t, list)
 	}
-	err = x.hand(t, func(ds []delivery.Delivery) bool { return x.answerPull(ds, t.settled()) })
-	if err != nil || x.begun {
+	err = x.deliver(t, func(ds []delivery.Delivery) bool { return x.writePullResponse(ds, t.awaitSettlements()) })
+	if err != nil || x.headerWritten {
 		return nil, err
 	}
-	if failed := t.settled(); len(failed) > 0 {
-		x.answerPull(nil, failed)
+	if failed := t.awaitSettlements(); len(failed) > 0 {
+		x.writePullResponse(nil, failed)
 	} else {
-		x.noContent()
+		x.writeNoContent()
 	}
 	return nil, nil
 }
 
-// settleBeside begins to settle. When the messages are there, or none came, the end is waited for, for the time that settlements have at
+// startSettlements begins to settle. When the messages are there, or none came, the end is waited for, for the time that settlements have at
 // most. The leader hears of the settlements before it is asked for more: one record of the journal then has both.
-func (x *exchange) settleBeside(t *take, list []delivery.Settlement) {
+func (x *exchange) startSettlements(t *pullParams, list []delivery.Settlement) {
 	done, results := x.Book.Begin(list)
 	t.request.After = done
-	t.settled = sync.OnceValue(func() []api.SettleResult {
+	t.awaitSettlements = sync.OnceValue(func() []api.SettleResult {
 		ok := func(r api.SettleResult) bool { return r.Status == api.StatusOK }
-		return slices.DeleteFunc(results(x.base, x.limits.settleTimeout), ok)
+		return slices.DeleteFunc(results(x.workCtx, x.limits.settleTimeout), ok)
 	})
 }
 
-// hand asks the capsule for messages, enters them into the book and has them written. The lease begins when the answer can be
+// deliver asks the capsule for messages, enters them into the book and has them written. The lease begins when the answer can be
 // written, so not before the settlements are done. When none of the messages can be handed out, it asks again.
-func (x *exchange) hand(t *take, write func([]delivery.Delivery) bool) error {
+func (x *exchange) deliver(t *pullParams, write func([]delivery.Delivery) bool) error {
 	end := time.Now().Add(t.request.Wait)
-	for try := 0; try < triesInVain || t.request.Wait > 0; try++ {
-		msgs, owner, err := x.ask(t)
-		t.settled()
+	for try := 0; try < maxPullAttempts || t.request.Wait > 0; try++ {
+		msgs, owner, err := x.fetch(t)
+		t.awaitSettlements()
 		if err != nil || len(msgs) == 0 {
 			return err
 		}
@@ -132,8 +132,8 @@ func (x *exchange) hand(t *take, write func([]delivery.Delivery) bool) error {
 	return nil
 }
 
-// ask waits for messages. It ends early with the client, its session, and the server.
-func (x *exchange) ask(t *take) ([]*broker.Message, delivery.Owner, error) {
+// fetch waits for messages. It ends early with the client, its session, and the server.
+func (x *exchange) fetch(t *pullParams) ([]*broker.Message, delivery.Owner, error) {
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	defer context.AfterFunc(x.stopping, cancel)()
@@ -164,42 +164,42 @@ func (x *exchange) ask(t *take) ([]*broker.Message, delivery.Owner, error) {
 	return nil, nil, err
 }
 
-// buffers keeps the memory of answers.
-var buffers = sync.Pool{New: func() any { return new(encoder) }}
+// encoderPool keeps the memory of answers.
+var encoderPool = sync.Pool{New: func() any { return new(encoder) }}
 
-// answerPull writes the answer of a pull. It is false when none of the deliveries can be handed out; then nothing was written.
-func (x *exchange) answerPull(ds []delivery.Delivery, failed []api.SettleResult) bool {
-	e, _ := buffers.Get().(*encoder)
+// writePullResponse writes the answer of a pull. It is false when none of the deliveries can be handed out; then nothing was written.
+func (x *exchange) writePullResponse(ds []delivery.Delivery, failed []api.SettleResult) bool {
+	e, _ := encoderPool.Get().(*encoder)
 	e.Reset()
 	defer func() {
-		if e.Cap() <= 2*wholeAnswer {
-			buffers.Put(e)
+		if e.Cap() <= 2*responseChunk {
+			encoderPool.Put(e)
 		}
 	}()
-	a := handout{exchange: x, contentType: api.TypeNDJSON, ds: ds}
+	a := deliveryWriter{exchange: x, contentType: api.TypeNDJSON, ds: ds}
 	if e.frames = strings.Contains(x.r.Header.Get("Accept"), api.TypeFrames); e.frames {
 		a.contentType = api.TypeFrames
 	}
 	if len(failed) > 0 {
-		e.failures(failed)
+		e.writeFailures(failed)
 	}
-	some := len(ds) == 0
+	deliverable := len(ds) == 0
 	for i := range ds {
-		data, ok := x.payload(&ds[i])
+		data, ok := x.preparePayload(&ds[i])
 		if !ok {
 			continue
 		}
-		some = true
+		deliverable = true
 		if ds[i].Message.Tenure != nil {
 			a.fenced = append(a.fenced, ds[i])
 		}
-		if e.delivery(&ds[i], data); e.Len() >= wholeAnswer && i < len(ds)-1 {
+		if e.writeDelivery(&ds[i], data); e.Len() >= responseChunk && i < len(ds)-1 {
 			a.write(e.Bytes(), i+1)
 			e.Reset()
 		}
 	}
-	if some {
+	if deliverable {
 		a.write(e.Bytes(), len(ds))
 	}
-	return some
+	return deliverable
 }

@@ -26,7 +26,7 @@ import (
 
 const pullPath = "/v1/capsules/work/pull"
 
-func full() *broker.Message {
+func fullMessage() *broker.Message {
 	return &broker.Message{
 		Queue: "orders", Level: 1, Key: "acme", Seq: 17, Attempt: 2,
 		Fields: headers.Fields{ID: "order-17", ContentType: "application/json", Headers: map[string]string{"traceparent": "00-1", "x-tenant": "Ä"}}, Data: []byte(`{"order":17}`),
@@ -38,7 +38,7 @@ func TestPullHandsOutEveryField(t *testing.T) {
 	r := newRig(t)
 	binary := message(18)
 	binary.Data = []byte{0xff, 0}
-	r.add(full(), binary, message(19))
+	r.add(fullMessage(), binary, message(19))
 	before := time.Now()
 	a := r.call("POST", pullPath+"?max=2&wait=5s&lease=90s", "")
 	if a.StatusCode != 200 || a.Header.Get("Content-Type") != api.TypeNDJSON || a.ContentLength != int64(len(a.body)) || a.Header.Get(api.HeaderState) != "active" {
@@ -77,7 +77,7 @@ func TestPullHandsOutEveryField(t *testing.T) {
 
 func TestPullInFrames(t *testing.T) {
 	r := newRig(t)
-	r.add(full(), message(18))
+	r.add(fullMessage(), message(18))
 	failed := `[{"token":"stranger","result":"ack"}]`
 	a := r.call("POST", pullPath+"?max=5", failed, "Accept", "text/html, "+api.TypeFrames)
 	if a.Header.Get("Content-Type") != api.TypeFrames || a.ContentLength != int64(len(a.body)) {
@@ -201,7 +201,7 @@ func TestPullSettlesBeside(t *testing.T) {
 	if first != `{"settle_failed":[{"token":"x","status":"unknown"}]}` || !strings.Contains(second, `"seq":3,`) {
 		t.Errorf("answer %s", a.body)
 	}
-	if s := r.book.Stats(); s.Acked != 1 || len(r.gaveBack()) != 1 || s.Live != 1 {
+	if s := r.book.Stats(); s.Acked != 1 || len(r.returned()) != 1 || s.Live != 1 {
 		t.Errorf("%+v", s)
 	}
 	// Without settlements nothing is to be waited for.
@@ -322,9 +322,9 @@ func testClientLeaves(t *testing.T, leave func(net.Conn) error) {
 	}
 	<-ended
 	released := func() int { r.mu.Lock(); defer r.mu.Unlock(); return r.released }
-	eventually(t, "both are given back", func() bool { return len(r.gaveBack()) == 2 && r.book.InFlight() == 0 && released() >= 2 })
+	eventually(t, "both are given back", func() bool { return len(r.returned()) == 2 && r.book.InFlight() == 0 && released() >= 2 })
 	for i, seq := range []uint64{5, 7} {
-		if got := r.gaveBack()[i]; got.seq != seq || got.how != queue.Unused {
+		if got := r.returned()[i]; got.seq != seq || got.how != queue.Unused {
 			t.Errorf("given back: %+v, want %d, not an attempt", got, seq)
 		}
 	}
@@ -346,8 +346,8 @@ func TestClientStopsReading(t *testing.T) {
 	c := r.dial()
 	defer c.Close()
 	fmt.Fprintf(c, "POST %s?max=100 HTTP/1.1\r\nHost: x\r\n\r\n", pullPath)
-	eventually(t, "all are given back", func() bool { return len(r.gaveBack()) == 40 })
-	for i, got := range r.gaveBack() {
+	eventually(t, "all are given back", func() bool { return len(r.returned()) == 40 })
+	for i, got := range r.returned() {
 		if got.seq != uint64(i+1) || got.how != queue.Unused {
 			t.Fatalf("return %d: %+v", i, got)
 		}
@@ -362,8 +362,8 @@ func TestLossAfterTheAnswerCounts(t *testing.T) {
 		if ds := lines(t, r.call("POST", pullPath+"?lease=1s", "")); len(ds) != 1 { // long enough for the answer to be written
 			t.Fatal("nothing came")
 		}
-		eventually(t, "the lease is over", func() bool { return len(r.gaveBack()) == 1 })
-		if got := r.gaveBack()[0]; got.how != queue.Lost {
+		eventually(t, "the lease is over", func() bool { return len(r.returned()) == 1 })
+		if got := r.returned()[0]; got.how != queue.Lost {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -401,7 +401,7 @@ func TestLargeAnswers(t *testing.T) {
 				t.Fatalf("payload %d is another", i)
 			}
 		}
-		eventually(t, "all count as written", func() bool { return r.book.Stats().Live == 30 && len(r.gaveBack()) == 0 })
+		eventually(t, "all count as written", func() bool { return r.book.Stats().Live == 30 && len(r.returned()) == 0 })
 	}
 }
 

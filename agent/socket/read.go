@@ -1,31 +1,31 @@
 package socket
 
-// status answers with the agent's own state.
-func (x *exchange) status() (any, error) { return x.Agent.Status(), nil }
+// handleStatus answers with the agent's own state.
+func (x *exchange) handleStatus() (any, error) { return x.Agent.Status(), nil }
 
-// overview answers with the latest overview.
-func (x *exchange) overview() (any, error) { return x.Agent.Overview(x.r.Context()) }
+// handleOverview answers with the latest overview.
+func (x *exchange) handleOverview() (any, error) { return x.Agent.Overview(x.r.Context()) }
 
-// queues answers with all queues.
-func (x *exchange) queues() (any, error) { return x.Agent.Queues(x.r.Context()) }
+// handleListQueues answers with all queues.
+func (x *exchange) handleListQueues() (any, error) { return x.Agent.Queues(x.r.Context()) }
 
-// show answers with one queue.
-func (x *exchange) show() (any, error) {
+// handleGetQueue answers with one queue.
+func (x *exchange) handleGetQueue() (any, error) {
 	keys := x.query.integer("keys", 0, maxKeys, 100)
-	if x.query.wrong != nil {
-		return nil, x.query.wrong
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
 	return x.Agent.Queue(x.r.Context(), x.queue.Name, keys)
 }
 
-// peek answers with waiting messages.
-func (x *exchange) peek() (any, error) {
-	if err := x.mayPeek(); err != nil {
+// handlePeek answers with waiting messages.
+func (x *exchange) handlePeek() (any, error) {
+	if err := x.authorizePeek(); err != nil {
 		return nil, err
 	}
 	most := x.query.integer("max", 1, maxPeek, 10)
-	if x.query.wrong != nil {
-		return nil, x.query.wrong
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
 	level, err := parseLevel(x.queue, x.query.Get("priority"))
 	if err != nil {

@@ -14,17 +14,17 @@ const (
 	defaultPage = 100
 )
 
-// seatReader counts the request's connection among the readers, until it makes another kind of call. They have an allowance of their own,
+// admitReader counts the request's connection among the readers, until it makes another kind of call. They have an allowance of their own,
 // so that no crowd of them keeps workers and publishers out.
 //
 // When that is used up, the request is a guest among the other connections: its connection closes after the answer.
-func (x *exchange) seatReader() (guest bool, err error) {
+func (x *exchange) admitReader() (overflow bool, err error) {
 	c := x.conn()
-	if c.Conn == nil || c.reads || x.moveToReaders(c) || x.closeIdle(x.readers, x.limits.reclaim) && x.moveToReaders(c) {
+	if c.Conn == nil || c.isReader || x.moveToReaders(c) || x.closeIdle(x.readers, x.limits.reclaimAfter) && x.moveToReaders(c) {
 		return false, nil
 	}
 	x.w.Header()["Connection"] = []string{"close"}
-	if x.guest = x.guests.TryAcquire(1); !x.guest {
+	if x.overflow = x.overflowSlots.TryAcquire(1); !x.overflow {
 		return false, errTooManyReaders
 	}
 	return true, nil
@@ -35,22 +35,22 @@ var errTooManyReaders = overloaded("too many connections are waiting for jobs: t
 func (s *Server) moveToReaders(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.reads = len(s.readers) < s.limits.readers; c.reads {
+	if c.isReader = len(s.readers) < s.limits.readers; c.isReader {
 		delete(s.conns, c)
 		s.readers[c] = struct{}{}
 	}
-	return c.reads
+	return c.isReader
 }
 
-// unseatReader counts the request's connection among the others again.
-func (x *exchange) unseatReader() {
+// leaveReaders counts the request's connection among the others again.
+func (x *exchange) leaveReaders() {
 	c := x.conn()
-	if !c.reads {
+	if !c.isReader {
 		return
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	c.reads = false
+	c.isReader = false
 	delete(x.readers, c)
 	x.conns[c] = struct{}{}
 }
@@ -76,16 +76,16 @@ func (x *exchange) writePage(list *api.JobList) {
 	add([]byte(opening))
 	for i, separator := 0, ""; i < len(list.Jobs); i, separator = i+1, "," {
 		scratch.Reset()
-		scratch.value(separator, &list.Jobs[i])
+		scratch.writeValue(separator, &list.Jobs[i])
 		add(scratch.Bytes())
 		list.Jobs[i] = api.Job{}
 	}
 	scratch.Reset()
-	scratch.value("", api.JobList{Jobs: []api.Job{}, Next: list.Next, Note: list.Note})
+	scratch.writeValue("", api.JobList{Jobs: []api.Job{}, Next: list.Next, Note: list.Note})
 	scratch.WriteByte('\n')
 	add(scratch.Bytes()[len(opening):])
 
-	x.head(http.StatusOK, api.TypeJSON, size)
+	x.writeHeader(http.StatusOK, api.TypeJSON, size)
 	for _, piece := range pieces {
 		_, _ = x.w.Write(piece) // a client that is gone is nobody to tell
 	}

@@ -31,12 +31,12 @@ type Schedules interface {
 }
 
 const (
-	leastEvery = time.Second
-	maxCron    = 256 // bytes
+	minInterval = time.Second
+	maxCron     = 256 // bytes
 )
 
-// notForSchedules are the headers of a publish that make no sense for a repeated one.
-var notForSchedules = []string{api.HeaderID, api.HeaderDelay, api.HeaderAt, api.HeaderReplace}
+// forbiddenScheduleHeaders are the headers of a publish that make no sense for a repeated one.
+var forbiddenScheduleHeaders = []string{api.HeaderID, api.HeaderDelay, api.HeaderAt, api.HeaderReplace}
 
 // ParseStored parses the publish that a schedule has stored, as a publish through the socket would be parsed now. The result has no key.
 func ParseStored(q *config.Queue, h http.Header, data []byte) (broker.Publication, error) {
@@ -48,27 +48,27 @@ func ParseStored(q *config.Queue, h http.Header, data []byte) (broker.Publicatio
 		return broker.Publication{}, payloadTooLarge(q, most)
 	}
 	if encoding := h.Get("Content-Encoding"); encoding != "" {
-		d.keep("content-encoding", encoding)
+		d.setHeader("content-encoding", encoding)
 	}
 	d.Data = data
 	return d.Publication, nil
 }
 
-// maySchedule refuses an app unless the queue lets apps manage schedules, and this one may publish.
-func (x *exchange) maySchedule() error {
+// authorizeSchedules refuses an app unless the queue lets apps manage schedules, and this one may publish.
+func (x *exchange) authorizeSchedules() error {
 	if x.Face == Admin {
 		return nil
 	}
 	if x.queue.Limits.MaxSchedulesPerKey == 0 {
-		return refuse(api.CodeForbidden, "apps may not manage schedules of queue %s: to allow it, set limits.max_schedules_per_key on the queue. Operators can use the admin socket", x.queue.Name)
+		return newError(api.CodeForbidden, "apps may not manage schedules of queue %s: to allow it, set limits.max_schedules_per_key on the queue. Operators can use the admin socket", x.queue.Name)
 	}
-	return x.mayPublish()
+	return x.authorizePublish()
 }
 
 // scheduleRef checks that the caller may manage schedules, and returns the one that the path and the parameter key name.
 func (x *exchange) scheduleRef() (timetable.Ref, error) {
 	ref := timetable.Ref{Key: x.query.Get("key"), Name: x.names[1]}
-	if err := x.maySchedule(); err != nil {
+	if err := x.authorizeSchedules(); err != nil {
 		return ref, err
 	}
 	if _, err := names.EncodeKey(ref.Name); err != nil || checkText("name", ref.Name, names.MaxEncodedKey) != nil || strings.TrimSpace(ref.Name) != ref.Name {
@@ -78,13 +78,13 @@ func (x *exchange) scheduleRef() (timetable.Ref, error) {
 	return ref, checkKey(ref.Key)
 }
 
-func (x *exchange) setSchedule() (any, error) {
+func (x *exchange) handleSetSchedule() (any, error) {
 	ref, err := x.scheduleRef()
 	if err != nil {
 		return nil, err
 	}
 	s := recurring.Schedule{Ref: ref, Header: x.r.Header.Clone()}
-	timing, err := takeTiming(s.Header)
+	timing, err := extractTiming(s.Header)
 	if err != nil {
 		return nil, err
 	}
@@ -94,9 +94,9 @@ func (x *exchange) setSchedule() (any, error) {
 	if s.Times, err = timing.times(s.Ref); err != nil {
 		return nil, err
 	}
-	x.noteSurprisingTimes(&s)
+	x.warnSurprisingTimes(&s)
 	s.SkipWhileUnfinished = timing.dedup == api.DedupUnfinished
-	return x.Schedules.SetSchedule(x.base, x.queue, s) // it is here as a whole: a client that leaves now does not take it back
+	return x.Schedules.SetSchedule(x.workCtx, x.queue, s) // it is here as a whole: a client that leaves now does not take it back
 }
 
 // readStoredPublish checks the request as a publish, and gives s its key, its payload and the headers that a publish reads.
@@ -110,20 +110,20 @@ func (x *exchange) readStoredPublish(s *recurring.Schedule) error {
 	}
 	limit := min(x.payloadLimit(), api.MaxSchedulePayload)
 	var err error
-	d.Data, err = x.publishedBody(limit, func() *api.Error {
+	d.Data, err = x.readPayload(limit, func() *api.Error {
 		if limit < api.MaxSchedulePayload {
 			return payloadTooLarge(x.queue, limit)
 		}
-		return refuse(api.CodePayloadTooLarge, "the payload of a schedule is limited to %d bytes: store the data elsewhere, and schedule a reference to it", limit)
+		return newError(api.CodePayloadTooLarge, "the payload of a schedule is limited to %d bytes: store the data elsewhere, and schedule a reference to it", limit)
 	})
 	if err != nil {
 		return err
 	}
-	if err := d.findKey(x.r.Header); err != nil {
+	if err := d.extractKey(x.r.Header); err != nil {
 		return err
 	}
-	x.noteLookalikes()
-	x.noteMissingKey(&d.Publication)
+	x.warnLookalikeHeaders()
+	x.warnMissingKey(&d.Publication)
 	s.Key, s.Data = d.Key, d.Data
 	for name := range s.Header { // in canonical form
 		if name == api.HeaderKey || !strings.HasPrefix(name, "Fairlead-") && name != "Content-Type" && name != "Traceparent" && name != "Tracestate" {
@@ -148,9 +148,9 @@ type timing struct {
 	dedup                 api.Dedup
 }
 
-// takeTiming removes those headers from h, and returns them.
-func takeTiming(h http.Header) (t timing, err error) {
-	for _, name := range notForSchedules {
+// extractTiming removes those headers from h, and returns them.
+func extractTiming(h http.Header) (t timing, err error) {
+	for _, name := range forbiddenScheduleHeaders {
 		if strings.Join(h.Values(name), "") != "" {
 			return t, badRequest("a schedule cannot have the header %s: remove the header. A schedule publishes each job without a delay, and generates the job's id", name)
 		}
@@ -184,7 +184,7 @@ func (t timing) times(ref timetable.Ref) (none timetable.Times, err error) {
 		return none, badRequest("%s applies only to %s, not to an interval: remove the time zone", api.HeaderTimezone, api.HeaderCron)
 	}
 	every, err := parse.Duration(t.every)
-	if err != nil || every < leastEvery || every > maxDelay {
+	if err != nil || every < minInterval || every > maxDelay {
 		return none, badRequest("the interval %.32q is not valid%s: use a duration with a unit, such as 10m. The interval must be between 1s and 8760h (a year)", t.every, parse.Detail(err))
 	}
 	return timetable.Spread(every, ref), nil
@@ -210,7 +210,7 @@ func (t timing) cronTimes() (none timetable.Times, err error) {
 	return times, nil
 }
 
-func (x *exchange) showSchedule() (any, error) {
+func (x *exchange) handleGetSchedule() (any, error) {
 	ref, err := x.scheduleRef()
 	if err != nil {
 		return nil, err
@@ -219,7 +219,7 @@ func (x *exchange) showSchedule() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.mayPeek() != nil {
+	if x.authorizePeek() != nil {
 		hideContent(s)
 	}
 	return s, nil
@@ -233,25 +233,25 @@ func hideContent(s *api.Schedule) {
 	})
 }
 
-func (x *exchange) deleteSchedule() (any, error) {
+func (x *exchange) handleDeleteSchedule() (any, error) {
 	ref, err := x.scheduleRef()
 	if err == nil {
-		err = x.Schedules.DeleteSchedule(x.base, x.queue, ref)
+		err = x.Schedules.DeleteSchedule(x.workCtx, x.queue, ref)
 	}
 	if err != nil {
 		return nil, err
 	}
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
-func (x *exchange) listSchedules() (any, error) {
-	if err := x.maySchedule(); err != nil {
+func (x *exchange) handleListSchedules() (any, error) {
+	if err := x.authorizeSchedules(); err != nil {
 		return nil, err
 	}
 	q := api.ScheduleQuery{Max: x.query.integer("max", 1, api.MaxSchedulesPage, 0), After: x.query.Get("after")}
-	if x.query.wrong != nil {
-		return nil, x.query.wrong
+	if x.query.err != nil {
+		return nil, x.query.err
 	}
 	if x.query.Has("key") {
 		q.Key = new(x.query.Get("key"))
@@ -263,7 +263,7 @@ func (x *exchange) listSchedules() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.mayPeek() != nil {
+	if x.authorizePeek() != nil {
 		for i := range list.Schedules {
 			hideContent(&list.Schedules[i])
 		}

@@ -23,19 +23,19 @@ type Server struct {
 	bodies   *semaphore.Weighted // bytes of bodies in memory
 	work     sync.WaitGroup      // connections, and whatever else was started
 
-	expanded              *budget             // bytes that compressed payloads have expanded to
-	pages                 *budget             // bytes of lists of jobs
-	guests, waits, unread *semaphore.Weighted // see limits
-	subscribers           *semaphore.Weighted // likewise
+	expanded                     *budget             // bytes that compressed payloads have expanded to
+	pages                        *budget             // bytes of lists of jobs
+	overflowSlots, waits, unread *semaphore.Weighted // see limits
+	subscribers                  *semaphore.Weighted // likewise
 
 	throttled *logthrottle.Log // for what can happen with every message
 
-	stopping  context.Context // ends when Stop begins: for those who wait
-	beginStop context.CancelFunc
-	base      context.Context // ends when Stop loses patience: for those who work
-	abandon   context.CancelFunc
-	stop      sync.Once
-	stopErr   error
+	stopping   context.Context // ends when Stop begins: for those who wait
+	beginStop  context.CancelFunc
+	workCtx    context.Context // ends when Stop loses patience: for those who work
+	cancelWork context.CancelFunc
+	stop       sync.Once
+	stopErr    error
 
 	mu      sync.Mutex
 	conns   map[*conn]struct{} // that are served, but for the readers
@@ -46,23 +46,23 @@ type Server struct {
 // New returns a server on l, which it closes in Stop.
 func New(l *Listener, o Options) *Server {
 	if o.limits == nil {
-		o.limits = &standard
+		o.limits = &defaultLimits
 	}
 	s := &Server{Options: o, listener: l, bodies: semaphore.NewWeighted(o.limits.allBodyBytes), conns: make(map[*conn]struct{})}
 	s.readers = make(map[*conn]struct{})
 	s.expanded, s.pages = newBudget(o.limits.bodyBytes), newBudget(o.limits.pageBytes)
-	s.guests, s.waits = semaphore.NewWeighted(int64(o.limits.guests)), semaphore.NewWeighted(int64(o.limits.waits))
+	s.overflowSlots, s.waits = semaphore.NewWeighted(int64(o.limits.overflowRequests)), semaphore.NewWeighted(int64(o.limits.waits))
 	s.unread = semaphore.NewWeighted(o.limits.unreadBytes)
 	s.subscribers = semaphore.NewWeighted(int64(o.limits.subscribers))
 	s.throttled = logthrottle.New(o.Logger)
 	s.stopping, s.beginStop = context.WithCancel(context.Background())
-	s.base, s.abandon = context.WithCancel(context.Background())
+	s.workCtx, s.cancelWork = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: o.limits.headerTimeout,
 		MaxHeaderBytes:    o.limits.headerBytes,
 		ErrorLog:          log.New(o.Logger.StandardWriter(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}), "", 0),
-		BaseContext:       func(net.Listener) context.Context { return s.base },
+		BaseContext:       func(net.Listener) context.Context { return s.workCtx },
 		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ConnState:         s.setState,
 	}
@@ -89,11 +89,11 @@ func (s *Server) Stop(ctx context.Context) error {
 		for s.closeIdle(s.conns, 0) || s.closeIdle(s.readers, 0) { // net/http waits for seconds for those who have not said a word yet
 		}
 		if err := s.http.Shutdown(ctx); err != nil {
-			s.abandon()
+			s.cancelWork()
 			_ = s.http.Close()
 			s.stopErr = err
 		}
-		s.abandon()
+		s.cancelWork()
 		s.work.Wait()
 	})
 	return s.stopErr

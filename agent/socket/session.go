@@ -12,48 +12,48 @@ import (
 // maxProcess bounds the name of a process, in bytes.
 const maxProcess = 128
 
-// reporting returns the session about which its worker says something.
-func (x *exchange) reporting() (*delivery.Session, error) {
+// sessionInPath returns the session about which its worker says something.
+func (x *exchange) sessionInPath() (*delivery.Session, error) {
 	if s, ok := x.Book.Session(x.names[0]); ok {
 		return s, nil
 	}
 	return nil, unknownSession()
 }
 
-func (x *exchange) stopSession() (any, error) {
-	s, err := x.reporting()
+func (x *exchange) handleSessionStop() (any, error) {
+	s, err := x.sessionInPath()
 	if err != nil {
 		return nil, err
 	}
 	if x.Book.Stopping(s); x.Book.Busy(s) {
 		x.Logger.Info("a worker is stopping, and finishes its jobs first")
 	}
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
-func (x *exchange) blockSession() (any, error) {
-	s, err := x.reporting()
+func (x *exchange) handleSessionBlocked() (any, error) {
+	s, err := x.sessionInPath()
 	if err != nil {
 		return nil, err
 	}
 	x.Book.Blocked(s)
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
-// session keeps a response open. Its end, whatever ends it, is the end of the session.
-func (x *exchange) session() (any, error) {
+// handleSession keeps a response open. Its end, whatever ends it, is the end of the session.
+func (x *exchange) handleSession() (any, error) {
 	process := x.r.Header.Get(api.HeaderProcess)
 	if len(process) > maxProcess {
-		return nil, refuse(api.CodeInvalidHeader, "%s has %d bytes, but the limit is %d", api.HeaderProcess, len(process), maxProcess)
+		return nil, newError(api.CodeInvalidHeader, "%s has %d bytes, but the limit is %d", api.HeaderProcess, len(process), maxProcess)
 	}
 	s := x.Book.OpenSessionOf(process)
 	defer x.Book.End(s)
 	if process != "" {
 		x.w.Header().Set(api.HeaderProcess, process)
 	}
-	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	ping := time.NewTicker(x.limits.pingInterval)
 	defer ping.Stop()
 	draining := x.Draining

@@ -64,11 +64,11 @@ func TestTheEndOfASessionReturnsWhatItHolds(t *testing.T) {
 	}
 	begin := time.Now()
 	end()
-	eventually(t, "all are given back", func() bool { return len(r.gaveBack()) == 1000 })
+	eventually(t, "all are given back", func() bool { return len(r.returned()) == 1000 })
 	if took := time.Since(begin); took > 3*time.Second { // and not when their leases end
 		t.Errorf("it took %v", took)
 	}
-	for i, got := range r.gaveBack() {
+	for i, got := range r.returned() {
 		if got.seq != uint64(i+1) || got.how != queue.Lost {
 			t.Fatalf("return %d: %+v", i, got)
 		}
@@ -99,8 +99,8 @@ func TestAPullEndsWithItsSession(t *testing.T) {
 	}
 	r.mu.Unlock()
 	wantError(t, r.call("POST", pullPath+"?wait=60s&session="+id, ""), 409, api.CodeUnknownSession)
-	eventually(t, "it is given back", func() bool { return len(r.gaveBack()) == 1 })
-	if got := r.gaveBack()[0]; got.how != queue.Unused {
+	eventually(t, "it is given back", func() bool { return len(r.returned()) == 1 })
+	if got := r.returned()[0]; got.how != queue.Unused {
 		t.Errorf("%+v", got)
 	}
 }
@@ -168,12 +168,12 @@ func TestTheConnectionAsSession(t *testing.T) {
 		}
 		r.call("POST", pullPath+"?session=connection", "") // on another connection
 		time.Sleep(1200 * time.Millisecond)                // three times longer than any timeout: an idle client is not slow
-		if n := len(r.gaveBack()); n != 0 {
+		if n := len(r.returned()); n != 0 {
 			t.Fatalf("%d were given back while the connection was idle", n)
 		}
 		_ = c.Close()
-		eventually(t, "both are given back", func() bool { return len(r.gaveBack()) == 2 })
-		if got := r.gaveBack(); got[0] != (fakeReturn{1, queue.Lost}) || got[1] != (fakeReturn{2, queue.Lost}) {
+		eventually(t, "both are given back", func() bool { return len(r.returned()) == 2 })
+		if got := r.returned(); got[0] != (fakeReturn{1, queue.Lost}) || got[1] != (fakeReturn{2, queue.Lost}) {
 			t.Errorf("given back %+v", got)
 		}
 		eventually(t, "only the other connection's is in flight", func() bool { return r.book.InFlight() == 1 })

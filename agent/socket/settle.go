@@ -17,12 +17,12 @@ import (
 // maxSettlements bounds the entries of one list.
 const maxSettlements = 100_000
 
-// settlements reads the list in the body, and checks it. An empty body is an empty list.
-func (x *exchange) settlements() ([]delivery.Settlement, error) {
-	text, err := x.body(x.limits.settleBytes, func() *api.Error {
-		return refuse(api.CodePayloadTooLarge, "the list of settlements is too long: split it into several requests")
+// readSettlements reads the list in the body, and checks it. An empty body is an empty list.
+func (x *exchange) readSettlements() ([]delivery.Settlement, error) {
+	text, err := x.readBody(x.limits.settleBytes, func() *api.Error {
+		return newError(api.CodePayloadTooLarge, "the list of settlements is too long: split it into several requests")
 	})
-	defer x.release()
+	defer x.releaseBody()
 	if err != nil || len(text) == 0 {
 		return nil, err
 	}
@@ -38,20 +38,20 @@ func (x *exchange) settlements() ([]delivery.Settlement, error) {
 // decodeSettlements reads any list of settlements.
 func decodeSettlements(text []byte) ([]api.Settlement, error) {
 	if gjson.GetBytes(text, "#").Int() > maxSettlements { // decoded, {} takes fifty times its size
-		return nil, refuse(api.CodePayloadTooLarge, "a list is limited to %d settlements: split it into several requests", maxSettlements)
+		return nil, newError(api.CodePayloadTooLarge, "a list is limited to %d settlements: split it into several requests", maxSettlements)
 	}
 	var written []struct {
 		api.Settlement
 		Cost json.RawMessage `json:"cost"` // spelled as in a publish: 4100.0 and "4100" are costs too
 	}
-	if err := decode(text, &written); err != nil {
+	if err := decodeStrict(text, &written); err != nil {
 		cause := strings.TrimPrefix(err.Error(), "Settlement.") // the decoder names the embedded type
-		return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s%s`, cause, brokenMember(text))
+		return nil, badRequest(`the body is not a list of settlements, such as [{"token":"…","result":"ack"}]: %s%s`, cause, syntaxErrorHint(text))
 	}
 	list := make([]api.Settlement, len(written))
 	for i := range written {
 		list[i] = written[i].Settlement
-		cost, err := scalar("cost", written[i].Cost)
+		cost, err := scalarText("cost", written[i].Cost)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +73,7 @@ func readAcks(text string) ([]api.Settlement, bool) {
 	for more {
 		begun, isToken := strings.CutPrefix(rest, `{"token":"`)
 		token, after, isAck := strings.Cut(begun, `","result":"ack"}`)
-		if !isToken || !isAck || !plain(token) {
+		if !isToken || !isAck || !isPlainASCII(token) {
 			return nil, false
 		}
 		list = append(list, api.Settlement{Token: token, Result: api.Ack})
@@ -85,8 +85,8 @@ func readAcks(text string) ([]api.Settlement, bool) {
 	return nil, false
 }
 
-// plain reports whether a JSON string has no escapes.
-func plain(text string) bool {
+// isPlainASCII reports whether a JSON string has no escapes.
+func isPlainASCII(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
 			return false
@@ -95,23 +95,23 @@ func plain(text string) bool {
 	return true
 }
 
-// settle carries out a list of settlements.
-func (x *exchange) settle() (any, error) {
-	list, err := x.settlements()
+// handleSettle carries out a list of settlements.
+func (x *exchange) handleSettle() (any, error) {
+	list, err := x.readSettlements()
 	if err != nil {
 		return nil, err
 	}
-	return api.SettleResponse{Results: x.carryOut(list)}, nil
+	return api.SettleResponse{Results: x.applySettlements(list)}, nil
 }
 
-// carryOut settles, also for a client that leaves. While a queue has no leader, a client is told before it gives up by itself.
-func (x *exchange) carryOut(list []delivery.Settlement) []api.SettleResult {
+// applySettlements settles, also for a client that leaves. While a queue has no leader, a client is told before it gives up by itself.
+func (x *exchange) applySettlements(list []delivery.Settlement) []api.SettleResult {
 	_, results := x.Book.Begin(list)
-	return results(x.base, x.limits.settleTimeout)
+	return results(x.workCtx, x.limits.settleTimeout)
 }
 
-// whyNot has the messages for settlements that were not carried out.
-var whyNot = map[api.Status]string{
+// settleErrorMessages has the messages for settlements that were not carried out.
+var settleErrorMessages = map[api.Status]string{
 	api.StatusUnknown:        "the token is invalid, or its queue is not configured at this agent: use an agent that has the queue",
 	api.StatusAlreadySettled: "a result was already reported for this delivery",
 	api.StatusCancelled:      "the job was cancelled: stop working on it",
@@ -120,23 +120,23 @@ var whyNot = map[api.Status]string{
 	api.StatusUnavailable:    "the queue's leader has not confirmed the settlement yet: send the settlement again",
 }
 
-// verb returns the handler of one settlement in the path, for shells.
-func verb(result api.Result) func(*exchange) (any, error) {
+// settleHandler returns the handler of one settlement in the path, for shells.
+func settleHandler(result api.Result) func(*exchange) (any, error) {
 	return func(x *exchange) (any, error) {
 		list, err := x.settlementInQuery(result)
 		if err != nil {
 			return nil, err
 		}
-		status := x.carryOut(list)[0].Status
+		status := x.applySettlements(list)[0].Status
 		if status == api.StatusOK {
-			x.noContent()
+			x.writeNoContent()
 			return nil, nil
 		}
 		code := http.StatusConflict
 		if status == api.StatusUnknown {
 			code = http.StatusNotFound
 		}
-		x.json(code, api.ErrorBody{Error: refuse(api.Code(status), "%s", whyNot[status])})
+		x.writeJSON(code, api.ErrorBody{Error: newError(api.Code(status), "%s", settleErrorMessages[status])})
 		return nil, nil
 	}
 }
@@ -157,8 +157,8 @@ func (x *exchange) settlementInQuery(result api.Result) ([]delivery.Settlement, 
 	return delivery.Read([]api.Settlement{s})
 }
 
-// brokenMember names the output or progress that precedes a syntax error in the same settlement. Apps often assemble these two by hand.
-func brokenMember(text []byte) string {
+// syntaxErrorHint names the output or progress that precedes a syntax error in the same settlement. Apps often assemble these two by hand.
+func syntaxErrorHint(text []byte) string {
 	var syntax *json.SyntaxError
 	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {
 		return ""

@@ -35,8 +35,8 @@ func TestWholeNumbersOfAPublishTakeEverySpelling(t *testing.T) {
 func TestBooleanParametersTakeEverySpelling(t *testing.T) {
 	for text, want := range map[string]bool{"true": true, "Yes": true, "ON": true, "1": true, "t": true, "no": false, "off": false, "F": false} {
 		p := parameters{Values: url.Values{"payload": {text}}}
-		if got := p.flag("payload"); got != want || p.wrong != nil {
-			t.Errorf("%s: %v, %v", text, got, p.wrong)
+		if got := p.flag("payload"); got != want || p.err != nil {
+			t.Errorf("%s: %v, %v", text, got, p.err)
 		}
 	}
 }

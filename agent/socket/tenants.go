@@ -21,18 +21,20 @@ type Tenants interface {
 	Erase(ctx context.Context, queue, key string) (*api.Erased, error)
 }
 
-func (x *exchange) tenant() (any, error) {
+func (x *exchange) handleGetTenant() (any, error) {
 	return x.Tenants.Tenant(x.r.Context(), x.queue.Name, *x.key)
 }
 
-func (x *exchange) plan() (any, error) { return x.Tenants.Plan(x.r.Context(), x.queue.Name, *x.key) }
+func (x *exchange) handleGetPlan() (any, error) {
+	return x.Tenants.Plan(x.r.Context(), x.queue.Name, *x.key)
+}
 
-func (x *exchange) setPlan() (any, error) {
+func (x *exchange) handleSetPlan() (any, error) {
 	const hint = `send {"plan":"premium"}`
 	var body struct {
 		Plan string `json:"plan"`
 	}
-	if err := x.command(&body, hint); err != nil {
+	if err := x.readCommand(&body, hint); err != nil {
 		return nil, err
 	}
 	_, known := x.queue.Plans[body.Plan]
@@ -47,9 +49,11 @@ func (x *exchange) setPlan() (any, error) {
 	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, body.Plan)
 }
 
-func (x *exchange) unsetPlan() (any, error) {
+func (x *exchange) handleUnsetPlan() (any, error) {
 	return x.Tenants.SetPlan(x.r.Context(), x.queue.Name, *x.key, "")
 }
 
-// erase goes on without its client: half an erasure helps nobody.
-func (x *exchange) erase() (any, error) { return x.Tenants.Erase(x.base, x.queue.Name, *x.key) }
+// handleErase goes on without its client: half an erasure helps nobody.
+func (x *exchange) handleErase() (any, error) {
+	return x.Tenants.Erase(x.workCtx, x.queue.Name, *x.key)
+}

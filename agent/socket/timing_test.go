@@ -45,7 +45,7 @@ func TestTiming(t *testing.T) {
 	} {
 		d := c.draft
 		d.queue = &config.Queue{Name: "q", TTL: c.queueTTL}
-		err := d.schedule(now)
+		err := d.finalize(now)
 		if c.bad != "" {
 			if err == nil || !strings.Contains(err.Error(), c.bad) || !strings.Contains(err.Error(), string(api.CodeBadRequest)) {
 				t.Errorf("%+v: %v does not say %q", c, err, c.bad)

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/topics"
 )
 
-// broadcastPiece is how many bytes of a payload are encoded at a time. It is a multiple of three, so that base64 pads only the last piece.
-const broadcastPiece = 6 << 10
+// broadcastChunk is how many bytes of a payload are encoded at a time. It is a multiple of three, so that base64 pads only the last piece.
+const broadcastChunk = 6 << 10
 
 // writeBroadcast writes a broadcast as the JSON of an api.TopicLine. It encodes the payload piece by piece: subscribers share the
 // payload, and one that reads slowly must not hold an encoded copy of its own.
@@ -26,8 +26,8 @@ func writeBroadcast(w io.Writer, b *topics.Broadcast) error {
 	}
 	line = append(line, field...)
 	rest := b.Data
-	for len(rest) > broadcastPiece {
-		n := broadcastPiece
+	for len(rest) > broadcastChunk {
+		n := broadcastChunk
 		for isText && !utf8.RuneStart(rest[n]) {
 			n--
 		}

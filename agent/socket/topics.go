@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/config"
 )
 
-// farewell is how long a subscriber has, once the server stops, to read what is being written to it.
-const farewell = 200 * time.Millisecond
+// subscriberStopGrace is how long a subscriber has, once the server stops, to read what is being written to it.
+const subscriberStopGrace = 200 * time.Millisecond
 
 // Topics passes broadcasts on. It is safe for several goroutines. Errors that clients can act on are *api.Error.
 type Topics interface {
@@ -37,9 +37,9 @@ func (x *exchange) topic() (string, error) {
 	}
 }
 
-// broadcast sends the body to whoever subscribes to a topic at this moment.
-func (x *exchange) broadcast() (any, error) {
-	if err := x.mayPublish(); err != nil {
+// handleBroadcast sends the body to whoever subscribes to a topic at this moment.
+func (x *exchange) handleBroadcast() (any, error) {
+	if err := x.authorizePublish(); err != nil {
 		return nil, err
 	}
 	topic, err := x.topic()
@@ -50,10 +50,10 @@ func (x *exchange) broadcast() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := x.Topics.Broadcast(x.base, topic, b); err != nil {
+	if err := x.Topics.Broadcast(x.workCtx, topic, b); err != nil {
 		return nil, err
 	}
-	x.noContent()
+	x.writeNoContent()
 	return nil, nil
 }
 
@@ -67,25 +67,25 @@ func (x *exchange) readBroadcast() (b topics.Broadcast, err error) {
 	if err := checkText("content-type", b.ContentType, maxValue); err != nil {
 		return b, err
 	}
-	if _, foreign := x.unpackBody(); foreign != "" {
-		return b, invalidHeader("Content-Encoding %.32q cannot be passed on to subscribers: use gzip, deflate or none", foreign)
+	if _, unsupported := x.decompressBody(); unsupported != "" {
+		return b, invalidHeader("Content-Encoding %.32q cannot be passed on to subscribers: use gzip, deflate or none", unsupported)
 	}
-	b.Data, err = x.publishedBody(api.MaxBroadcast, func() *api.Error {
-		return refuse(api.CodePayloadTooLarge, "a broadcast is limited to %d bytes: store the data elsewhere, and broadcast a reference to it", api.MaxBroadcast)
+	b.Data, err = x.readPayload(api.MaxBroadcast, func() *api.Error {
+		return newError(api.CodePayloadTooLarge, "a broadcast is limited to %d bytes: store the data elsewhere, and broadcast a reference to it", api.MaxBroadcast)
 	})
 	return b, err
 }
 
-// subscribe keeps a response open, and writes a topic's broadcasts into it.
-func (x *exchange) subscribe() (any, error) {
-	if err := x.maySubscribe(); err != nil {
+// handleSubscribe keeps a response open, and writes a topic's broadcasts into it.
+func (x *exchange) handleSubscribe() (any, error) {
+	if err := x.authorizeSubscribe(); err != nil {
 		return nil, err
 	}
 	topic, err := x.topic()
 	if err != nil {
 		return nil, err
 	}
-	if err := x.seatSubscriber(); err != nil {
+	if err := x.admitSubscriber(); err != nil {
 		return nil, err
 	}
 	defer x.subscribers.Release(1)
@@ -96,8 +96,8 @@ func (x *exchange) subscribe() (any, error) {
 	defer s.Close()
 	// A subscriber that has stopped reading must not hold up the agent's stop.
 	c := x.conn()
-	defer context.AfterFunc(x.stopping, func() { time.AfterFunc(farewell, func() { _ = c.Close() }) })()
-	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	defer context.AfterFunc(x.stopping, func() { time.AfterFunc(subscriberStopGrace, func() { _ = c.Close() }) })()
+	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	ping := time.NewTicker(x.limits.pingInterval)
 	defer ping.Stop()
 	for open := x.writeLine(api.TopicLine{Subscribed: topic}); open && x.rc.Flush() == nil; {
@@ -115,18 +115,18 @@ func (x *exchange) subscribe() (any, error) {
 	return nil, nil
 }
 
-// maySubscribe refuses a peer that may neither publish nor pull.
-func (x *exchange) maySubscribe() error {
-	refusal := x.mayPublish()
-	if refusal != nil && slices.ContainsFunc(x.Agent.Capsules(), func(c config.Capsule) bool { return x.mayPull(&c) == nil }) {
+// authorizeSubscribe refuses a peer that may neither publish nor pull.
+func (x *exchange) authorizeSubscribe() error {
+	refusal := x.authorizePublish()
+	if refusal != nil && slices.ContainsFunc(x.Agent.Capsules(), func(c config.Capsule) bool { return x.authorizePull(&c) == nil }) {
 		return nil
 	}
 	return refusal
 }
 
-// seatSubscriber counts the request's connection among the subscribers. They have an allowance of their own, so that no crowd of them
+// admitSubscriber counts the request's connection among the subscribers. They have an allowance of their own, so that no crowd of them
 // keeps workers and publishers out. The connection closes after the answer, whatever that is.
-func (x *exchange) seatSubscriber() error {
+func (x *exchange) admitSubscriber() error {
 	x.w.Header()["Connection"] = []string{"close"}
 	if !x.subscribers.TryAcquire(1) {
 		return overloaded("this agent already has the maximum of %d topic subscribers: close some subscriptions, or share one subscription within each process", x.limits.subscribers)

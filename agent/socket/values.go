@@ -33,7 +33,7 @@ func parsePlan(q *config.Queue, name string) (string, error) {
 func parseWeight(text string) (fairshare.Weight, error) {
 	w, err := parse.Weight(text)
 	if err != nil {
-		return 0, refuse(api.CodeInvalidWeight, "the weight %.32q is not valid%s: use a number above 0 and at most 1000, with at most three decimals, such as 2.5", text, parse.Detail(err))
+		return 0, newError(api.CodeInvalidWeight, "the weight %.32q is not valid%s: use a number above 0 and at most 1000, with at most three decimals, such as 2.5", text, parse.Detail(err))
 	}
 	return w, nil
 }
@@ -46,7 +46,7 @@ func parseLevel(q *config.Queue, text string) (*int, error) {
 	n, err := parse.Level(text, q.Levels, q.LevelNames)
 	switch {
 	case errors.Is(err, parse.ErrRange):
-		return nil, refuse(api.CodePriority, "priority %.32q: queue %s has the levels 0 (the highest) to %d", text, q.Name, q.Levels-1)
+		return nil, newError(api.CodePriority, "priority %.32q: queue %s has the levels 0 (the highest) to %d", text, q.Name, q.Levels-1)
 	case err != nil && len(q.LevelNames) == 0:
 		return nil, badRequest("the priority %.32q is not valid%s: queue %s has no named levels, so use a number from 0 (the highest) to %d", text, parse.Detail(err), q.Name, q.Levels-1)
 	case err != nil:

@@ -16,7 +16,7 @@ import (
 
 func TestNext(t *testing.T) {
 	r := newRig(t)
-	m := full()
+	m := fullMessage()
 	m.Key, m.Data = "a/b é", []byte{0xff, 0, 1}
 	r.add(m)
 	a := r.call("POST", "/v1/capsules/work/next?wait=1s&lease=5s", "")

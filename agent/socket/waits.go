@@ -22,21 +22,21 @@ const maxWaitLine = 32 << 10
 // with each answer.
 type waitStream struct {
 	*exchange
-	ctx   context.Context // ends when the client is gone or the server stops
-	end   context.CancelFunc
-	open  sync.WaitGroup
-	turn  sync.Mutex // to write; held across I/O, which the connection's write timeout bounds
-	guard sync.Mutex // of cancels
+	ctx       context.Context // ends when the client is gone or the server stops
+	cancel    context.CancelFunc
+	pending   sync.WaitGroup
+	writeMu   sync.Mutex // to write; held across I/O, which the connection's write timeout bounds
+	cancelsMu sync.Mutex // of cancels
 	// cancels has the waits under way, by their refs.
 	cancels map[uint64]context.CancelFunc
 }
 
-// waitForJobs answers each line of the body when its job has ended, in any order, while it reads on.
-func (x *exchange) waitForJobs() (any, error) {
-	if err := x.mayFind(); err != nil {
+// handleWaitForJobs answers each line of the body when its job has ended, in any order, while it reads on.
+func (x *exchange) handleWaitForJobs() (any, error) {
+	if err := x.authorizeLookup(); err != nil {
 		return nil, err
 	}
-	if _, err := x.seatReader(); err != nil {
+	if _, err := x.admitReader(); err != nil {
 		return nil, err
 	}
 	if err := x.rc.EnableFullDuplex(); err != nil {
@@ -44,31 +44,31 @@ func (x *exchange) waitForJobs() (any, error) {
 	}
 	// The first byte before the head, as in a batch.
 	in := bufio.NewReader(x.r.Body)
-	x.awaitBody()
+	x.extendReadDeadline()
 	if _, err := in.Peek(1); err != nil && !errors.Is(err, io.EOF) {
-		return nil, x.broken(err)
+		return nil, x.bodyError(err)
 	}
-	x.bodyDone() // silence is no fault from here on
+	x.finishBody() // silence is no fault from here on
 	x.w.Header()["Connection"] = []string{"close"}
-	x.head(http.StatusOK, api.TypeNDJSON, -1)
+	x.writeHeader(http.StatusOK, api.TypeNDJSON, -1)
 	_ = x.rc.Flush()
 
 	s := &waitStream{exchange: x, cancels: map[uint64]context.CancelFunc{}}
-	s.ctx, s.end = context.WithCancel(x.r.Context())
-	defer s.end()
-	defer context.AfterFunc(x.stopping, s.end)()
+	s.ctx, s.cancel = context.WithCancel(x.r.Context())
+	defer s.cancel()
+	defer context.AfterFunc(x.stopping, s.cancel)()
 	c := x.conn()
 	defer context.AfterFunc(s.ctx, func() {
 		if c.Conn != nil {
 			_ = c.SetReadDeadline(time.Now())
 		}
 	})()
-	s.read(in)
-	s.open.Wait()
+	s.readLines(in)
+	s.pending.Wait()
 	return nil, nil
 }
 
-func (s *waitStream) read(in io.Reader) {
+func (s *waitStream) readLines(in io.Reader) {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxWaitLine)
 	for lines.Scan() && s.ctx.Err() == nil {
@@ -76,23 +76,23 @@ func (s *waitStream) read(in io.Reader) {
 			continue
 		}
 		var w api.JobWait
-		if err := decode(lines.Bytes(), &w); err != nil {
-			s.answer(&w, nil, badRequest(`the line cannot be read (%s): send {"ref":1,"seq":17,"wait":"30s"}`, err.Error()))
-		} else if err := s.begin(&w); err != nil {
-			s.answer(&w, nil, err)
+		if err := decodeStrict(lines.Bytes(), &w); err != nil {
+			s.writeResult(&w, nil, badRequest(`the line cannot be read (%s): send {"ref":1,"seq":17,"wait":"30s"}`, err.Error()))
+		} else if err := s.handleLine(&w); err != nil {
+			s.writeResult(&w, nil, err)
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		s.answer(&api.JobWait{}, nil, badRequest("a line has more than %d bytes, so the agent does not read the rest of the request", maxWaitLine))
+		s.writeResult(&api.JobWait{}, nil, badRequest("a line has more than %d bytes, so the agent does not read the rest of the request", maxWaitLine))
 	} else if lines.Err() != nil {
-		s.end()
+		s.cancel()
 	}
 }
 
-// begin starts or cancels a wait.
-func (s *waitStream) begin(w *api.JobWait) error {
-	s.guard.Lock()
-	defer s.guard.Unlock()
+// handleLine starts or cancels a wait.
+func (s *waitStream) handleLine(w *api.JobWait) error {
+	s.cancelsMu.Lock()
+	defer s.cancelsMu.Unlock()
 	cancel := s.cancels[w.Ref]
 	if w.Cancel {
 		if cancel != nil {
@@ -117,16 +117,16 @@ func (s *waitStream) begin(w *api.JobWait) error {
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.cancels[w.Ref] = cancel
-	s.open.Add(1)
+	s.pending.Add(1)
 	s.Agent.FollowJob(ctx, s.queue, w, wait, func(job *api.Job, err error) {
-		defer s.open.Done()
+		defer s.pending.Done()
 		defer s.waits.Release(1)
 		defer cancel()
-		s.guard.Lock()
+		s.cancelsMu.Lock()
 		delete(s.cancels, w.Ref)
-		s.guard.Unlock()
+		s.cancelsMu.Unlock()
 		if ctx.Err() == nil || s.ctx.Err() != nil { // a cancelled wait gets no answer
-			s.answer(w, job, err)
+			s.writeResult(w, job, err)
 		}
 	})
 	return nil
@@ -143,34 +143,34 @@ func (s *waitStream) findAgain(w *api.JobWait) (job *api.Job, err error) {
 	return job, err
 }
 
-// answer writes one line. While too many large jobs wait for clients to read, it lets go of its own, and finds it again in its turn.
-func (s *waitStream) answer(w *api.JobWait, job *api.Job, err error) {
+// writeResult writes one line. While too many large jobs wait for clients to read, it lets go of its own, and finds it again in its turn.
+func (s *waitStream) writeResult(w *api.JobWait, job *api.Job, err error) {
 	again := false
-	if size := bulk(job); s.unread.TryAcquire(size) {
+	if size := variableSize(job); s.unread.TryAcquire(size) {
 		defer s.unread.Release(size)
 	} else if again = s.queue.History != nil || !job.State.Ended(); again { // otherwise it is gone, and has no output
 		job = nil
 	}
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if again {
 		job, err = s.findAgain(w)
 	}
 	waited := api.JobWaited{Ref: w.Ref, Job: job}
 	if err != nil {
-		waited.Error = s.apiError(err)
+		waited.Error = s.toAPIError(err)
 		waited.Status = waited.Error.Code.HTTPStatus()
 	}
 	var line encoder
-	line.value("", &waited)
+	line.writeValue("", &waited)
 	line.WriteByte('\n')
 	if _, err := s.w.Write(line.Bytes()); err != nil || s.rc.Flush() != nil {
-		s.end()
+		s.cancel()
 	}
 }
 
-// bulk returns the bytes of a job's parts that can be large.
-func bulk(job *api.Job) (size int64) {
+// variableSize returns the bytes of a job's parts that can be large.
+func variableSize(job *api.Job) (size int64) {
 	if job == nil {
 		return 0
 	}

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// leastWindow, firstWindow and batchLines are how many lines of a batch may be under way: at least, at first and at most.
-	leastWindow = 8
-	firstWindow = 64
-	batchLines  = 1024
-	// groupedLines is how many lines that share syncs may be under way: one full group is stored while the next one is read.
-	groupedLines = 2 * batchLines
-	// slowLine is how long a line may take before the window counts as too wide. The window at most doubles in a round trip, so the
+	// minWindow, initialWindow and maxWindow are how many lines of a batch may be under way: at least, at first and at most.
+	minWindow     = 8
+	initialWindow = 64
+	maxWindow     = 1024
+	// maxGroupedLines is how many lines that share syncs may be under way: one full group is stored while the next one is read.
+	maxGroupedLines = 2 * maxWindow
+	// slowLineThreshold is how long a line may take before the window counts as too wide. The window at most doubles in a round trip, so the
 	// slowest line takes about twice as long: half of the time that a publish waits for its answer.
-	slowLine = wire.AnswerWait / 4
+	slowLineThreshold = wire.AnswerWait / 4
 )
 
 // window bounds the lines of one batch that are under way, and fits that bound to the server. A server that syncs each write answers
@@ -37,8 +37,8 @@ type window struct {
 
 	mu       sync.Mutex
 	size     int
-	underWay int // lines within size
-	grouped  int // lines within groupedLines
+	inFlight int // lines within size
+	grouped  int // lines within maxGroupedLines
 }
 
 // ticket is a line's place in the window.
@@ -48,7 +48,7 @@ type ticket struct {
 	grouped bool // it was expected to join a group
 }
 
-func newWindow() *window { return &window{freed: make(chan struct{}, 1), size: firstWindow} }
+func newWindow() *window { return &window{freed: make(chan struct{}, 1), size: initialWindow} }
 
 // enter waits until another line may start, or ctx ends. grouped says that the line is expected to share its sync with others.
 func (w *window) enter(ctx context.Context, grouped bool) (ticket, error) {
@@ -67,9 +67,9 @@ func (w *window) enter(ctx context.Context, grouped bool) (ticket, error) {
 func (w *window) tryEnter(grouped bool) (load int, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	count, limit := &w.underWay, w.size
+	count, limit := &w.inFlight, w.size
 	if grouped {
-		count, limit = &w.grouped, groupedLines
+		count, limit = &w.grouped, maxGroupedLines
 	}
 	if *count >= limit {
 		return 0, false
@@ -80,19 +80,19 @@ func (w *window) tryEnter(grouped bool) (load int, ok bool) {
 
 // leave ends a line with its outcome. It does not block.
 func (w *window) leave(t ticket, receipt broker.Receipt, err error) {
-	slow := time.Since(t.since) > slowLine && !receipt.Grouped
+	slow := time.Since(t.since) > slowLineThreshold && !receipt.Grouped
 	w.mu.Lock()
 	if t.grouped {
 		w.grouped--
 	} else {
-		w.underWay--
+		w.inFlight--
 	}
 	switch {
 	case t.grouped, err != nil, receipt.Duplicate:
 	case slow:
-		w.size = max(w.size-1, leastWindow)
+		w.size = max(w.size-1, minWindow)
 	case w.size < 2*t.load: // a trickle does not show that the server can take a burst
-		w.size = min(w.size+1, batchLines)
+		w.size = min(w.size+1, maxWindow)
 	}
 	w.mu.Unlock()
 	select {

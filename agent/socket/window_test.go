@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/broker/wire"
 )
 
-// burst fills a window with up to most lines, and answers them together after a time for each. It returns how many there were.
-func burst(t *testing.T, w *window, most int, each time.Duration, stored bool) int {
+// runBurst fills a window with up to most lines, and answers them together after a time for each. It returns how many there were.
+func runBurst(t *testing.T, w *window, most int, each time.Duration, stored bool) int {
 	t.Helper()
 	var tickets []ticket
 	for len(tickets) < min(most, w.size) {
@@ -33,16 +33,16 @@ func TestWindowFitsASlowServer(t *testing.T) {
 	for _, each := range []time.Duration{time.Millisecond, 7 * time.Millisecond, 30 * time.Millisecond} {
 		for name, before := range map[string]func(*testing.T, *window){
 			"nothing":    func(*testing.T, *window) {},
-			"a trickle":  func(t *testing.T, w *window) { burst(t, w, 1, each, true) },
-			"duplicates": func(t *testing.T, w *window) { burst(t, w, batchLines, 0, false) },
+			"a trickle":  func(t *testing.T, w *window) { runBurst(t, w, 1, each, true) },
+			"duplicates": func(t *testing.T, w *window) { runBurst(t, w, maxWindow, 0, false) },
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWindow()
-				for range batchLines {
+				for range maxWindow {
 					before(t, w)
 				}
 				for range 100 {
-					if n := burst(t, w, batchLines, each, true); time.Duration(n)*each >= wire.AnswerWait || n < leastWindow {
+					if n := runBurst(t, w, maxWindow, each, true); time.Duration(n)*each >= wire.AnswerWait || n < minWindow {
 						t.Fatalf("after %s, %d lines of %v each were under way", name, n, each)
 					}
 				}
@@ -55,8 +55,8 @@ func TestWindowOpensForAFastServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
 		for round := range 20 {
-			if n := burst(t, w, 2*batchLines, 10*time.Microsecond, true); round >= 7 && n != batchLines {
-				t.Fatalf("%d lines were under way in round %d, want %d", n, round, batchLines)
+			if n := runBurst(t, w, 2*maxWindow, 10*time.Microsecond, true); round >= 7 && n != maxWindow {
+				t.Fatalf("%d lines were under way in round %d, want %d", n, round, maxWindow)
 			}
 		}
 	})
@@ -66,7 +66,7 @@ func TestAFullWindowWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
 		var last ticket
-		for range firstWindow {
+		for range initialWindow {
 			last, _ = w.enter(t.Context(), false)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -84,19 +84,19 @@ func TestAFullWindowWaits(t *testing.T) {
 func TestSlowGroupsOpenTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
-		w.size = leastWindow
+		w.size = minWindow
 		for range 20 {
 			tickets := make([]ticket, w.size)
 			for i := range tickets {
 				tickets[i], _ = w.enter(t.Context(), false)
 			}
-			time.Sleep(2 * slowLine) // the groups of other agents come first
+			time.Sleep(2 * slowLineThreshold) // the groups of other agents come first
 			for i, one := range tickets {
 				w.leave(one, broker.Receipt{Grouped: i >= 4}, nil) // the first lines of a burst go alone
 			}
 		}
-		if w.size != batchLines {
-			t.Errorf("%d lines may be under way, want %d", w.size, batchLines)
+		if w.size != maxWindow {
+			t.Errorf("%d lines may be under way, want %d", w.size, maxWindow)
 		}
 	})
 }
@@ -111,13 +111,13 @@ func TestGroupedLinesHaveABoundOfTheirOwn(t *testing.T) {
 			n++
 		}
 	}
-	if n := admitted(true); n != groupedLines {
-		t.Errorf("%d grouped lines entered, want %d", n, groupedLines)
+	if n := admitted(true); n != maxGroupedLines {
+		t.Errorf("%d grouped lines entered, want %d", n, maxGroupedLines)
 	}
-	for range groupedLines {
-		w.leave(ticket{since: time.Now(), load: groupedLines, grouped: true}, broker.Receipt{Grouped: true}, nil)
+	for range maxGroupedLines {
+		w.leave(ticket{since: time.Now(), load: maxGroupedLines, grouped: true}, broker.Receipt{Grouped: true}, nil)
 	}
-	if n := admitted(false); n != firstWindow { // each of these takes a sync, so a wide window would flood the server
-		t.Errorf("%d other lines entered afterwards, want %d", n, firstWindow)
+	if n := admitted(false); n != initialWindow { // each of these takes a sync, so a wide window would flood the server
+		t.Errorf("%d other lines entered afterwards, want %d", n, initialWindow)
 	}
 }

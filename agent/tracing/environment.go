@@ -39,13 +39,13 @@ type Process struct {
 // of the last call.
 func FromEnvironment(ctx context.Context, p Process) (*Tracer, error) {
 	e := environment(p.Lookup)
-	if !e.wanted() {
+	if !e.tracingEnabled() {
 		return nil, e.check(settings[:1])
 	}
 	if err := e.check(settings); err != nil {
 		return nil, err
 	}
-	who, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(),
+	res, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(),
 		resource.WithAttributes(semconv.ServiceName("fairlead"), semconv.ServiceVersion(p.Version), semconv.ServiceInstanceID(p.Agent)),
 		resource.WithFromEnv()) // the last one wins
 	if err != nil {
@@ -61,38 +61,38 @@ func FromEnvironment(ctx context.Context, p Process) (*Tracer, error) {
 	}
 	log := logthrottle.New(p.Logger)
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("spans cannot be sent, and are dropped", "error", err) }))
-	return New(sdk.NewBatchSpanProcessor(exporter), who), nil
+	return New(sdk.NewBatchSpanProcessor(exporter), res), nil
 }
 
 // setting is an environment variable, and its valid values.
 type setting struct {
-	name  string // OTEL_…; else that of an exporter, which can be set for traces alone
-	valid string // a regular expression for the whole value; "" is a file that can be read
-	give  string // what would be right
+	name    string // OTEL_…; else that of an exporter, which can be set for traces alone
+	pattern string // a regular expression for the whole value; "" is a file that can be read
+	hint    string // what would be right
 	// secret is of values that can have a password in them, and are never repeated.
 	secret bool
 }
 
-const number = "[1-9][0-9]{0,5}"
+const numberPattern = "[1-9][0-9]{0,5}"
 
 // settings are all that are checked, and the first one also when nobody asks for traces.
 var settings = []setting{
-	{name: "OTEL_SDK_DISABLED", valid: "(?i)true|false", give: "true or false"},
-	{name: "OTEL_TRACES_EXPORTER", valid: "(?i)otlp|none", give: "otlp or none"},
-	{name: "PROTOCOL", valid: "http/protobuf|grpc", give: "http/protobuf or grpc"},
-	{name: "ENDPOINT", valid: `https?://[^/%\s]+(/\S*)?`, give: "an address such as http://collector:4318", secret: true},
-	{name: "COMPRESSION", valid: "gzip|none", give: "gzip or none"},
-	{name: "TIMEOUT", valid: number, give: "a whole number of milliseconds, without a unit"},
-	{name: "HEADERS", valid: `(\s*[^=,\s]+\s*=([^%,]|%[0-9a-fA-F]{2})*(,|$))+`, give: "a list such as name=value,other=value, with values percent-encoded", secret: true},
+	{name: "OTEL_SDK_DISABLED", pattern: "(?i)true|false", hint: "true or false"},
+	{name: "OTEL_TRACES_EXPORTER", pattern: "(?i)otlp|none", hint: "otlp or none"},
+	{name: "PROTOCOL", pattern: "http/protobuf|grpc", hint: "http/protobuf or grpc"},
+	{name: "ENDPOINT", pattern: `https?://[^/%\s]+(/\S*)?`, hint: "an address such as http://collector:4318", secret: true},
+	{name: "COMPRESSION", pattern: "gzip|none", hint: "gzip or none"},
+	{name: "TIMEOUT", pattern: numberPattern, hint: "a whole number of milliseconds, without a unit"},
+	{name: "HEADERS", pattern: `(\s*[^=,\s]+\s*=([^%,]|%[0-9a-fA-F]{2})*(,|$))+`, hint: "a list such as name=value,other=value, with values percent-encoded", secret: true},
 	{name: "CERTIFICATE"}, {name: "CLIENT_CERTIFICATE"}, {name: "CLIENT_KEY"},
-	{name: "OTEL_TRACES_SAMPLER", valid: "(?i)(parentbased_)?(always_on|always_off|traceidratio)", give: "always_on, always_off or traceidratio, optionally with the prefix parentbased_"},
-	{name: "OTEL_TRACES_SAMPLER_ARG", valid: `0|1|[01]?\.[0-9]+|[0-9.]+e-[0-9]+`, give: "a number from 0 to 1"},
+	{name: "OTEL_TRACES_SAMPLER", pattern: "(?i)(parentbased_)?(always_on|always_off|traceidratio)", hint: "always_on, always_off or traceidratio, optionally with the prefix parentbased_"},
+	{name: "OTEL_TRACES_SAMPLER_ARG", pattern: `0|1|[01]?\.[0-9]+|[0-9.]+e-[0-9]+`, hint: "a number from 0 to 1"},
 	// A message carries the headers of W3C Trace Context, and nothing else of this kind.
-	{name: "OTEL_PROPAGATORS", valid: `\s*(tracecontext|baggage)\s*(,\s*(tracecontext|baggage)\s*)*`, give: "tracecontext, because jobs carry no other format"},
-	{name: "OTEL_BSP_SCHEDULE_DELAY", valid: number, give: "a whole number of milliseconds, without a unit"},
-	{name: "OTEL_BSP_EXPORT_TIMEOUT", valid: number, give: "a whole number of milliseconds, without a unit"},
-	{name: "OTEL_BSP_MAX_QUEUE_SIZE", valid: number, give: "a whole number"},
-	{name: "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", valid: number, give: "a whole number"},
+	{name: "OTEL_PROPAGATORS", pattern: `\s*(tracecontext|baggage)\s*(,\s*(tracecontext|baggage)\s*)*`, hint: "tracecontext, because jobs carry no other format"},
+	{name: "OTEL_BSP_SCHEDULE_DELAY", pattern: numberPattern, hint: "a whole number of milliseconds, without a unit"},
+	{name: "OTEL_BSP_EXPORT_TIMEOUT", pattern: numberPattern, hint: "a whole number of milliseconds, without a unit"},
+	{name: "OTEL_BSP_MAX_QUEUE_SIZE", pattern: numberPattern, hint: "a whole number"},
+	{name: "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", pattern: numberPattern, hint: "a whole number"},
 }
 
 // environment looks variables up.
@@ -119,8 +119,8 @@ func (e environment) get(name string) string {
 	return value
 }
 
-// wanted reports whether anybody asks for traces.
-func (e environment) wanted() bool {
+// tracingEnabled reports whether anybody asks for traces.
+func (e environment) tracingEnabled() bool {
 	exporter := e.get("OTEL_TRACES_EXPORTER")
 	return !strings.EqualFold(e.get("OTEL_SDK_DISABLED"), "true") && exporter != "none" && (exporter != "" || e.get("ENDPOINT") != "")
 }
@@ -133,19 +133,19 @@ func (e environment) check(list []setting) error {
 		if value == "" {
 			continue
 		}
-		if s.valid == "" {
+		if s.pattern == "" {
 			if _, err := os.ReadFile(value); err != nil {
 				if named, ok := errors.AsType[*fs.PathError](err); ok {
 					err = named.Err // without the path, which may be the key itself
 				}
 				problems = append(problems, fmt.Sprintf("%s names a file that cannot be read: %v", variable, err))
 			}
-		} else if !regexp.MustCompile(`^(` + s.valid + `)$`).MatchString(value) {
+		} else if !regexp.MustCompile(`^(` + s.pattern + `)$`).MatchString(value) {
 			is := fmt.Sprintf("is %q", value)
 			if s.secret {
 				is = "cannot be used"
 			}
-			problems = append(problems, fmt.Sprintf("%s %s: give %s", variable, is, s.give))
+			problems = append(problems, fmt.Sprintf("%s %s: give %s", variable, is, s.hint))
 		}
 	}
 	if problems == nil {

@@ -27,8 +27,8 @@ const (
 	attributeResult   = attribute.Key("fairlead.result")
 )
 
-// carried reads and writes the context that a message carries: the headers of W3C Trace Context.
-var carried = propagation.TraceContext{}
+// propagator reads and writes the context that a message carries: the headers of W3C Trace Context.
+var propagator = propagation.TraceContext{}
 
 // Tracer makes spans. Its methods are safe for several goroutines, and do not block.
 type Tracer struct {
@@ -37,9 +37,9 @@ type Tracer struct {
 }
 
 // New returns a Tracer whose spans go to a processor.
-func New(spans sdk.SpanProcessor, who *resource.Resource) *Tracer {
+func New(spans sdk.SpanProcessor, res *resource.Resource) *Tracer {
 	// The sampler is what OTEL_TRACES_SAMPLER says, and else that of the parent, and always without one.
-	provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans), sdk.WithResource(who))
+	provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans), sdk.WithResource(res))
 	return &Tracer{provider: provider, tracer: provider.Tracer("github.com/fairlead/fairlead")}
 }
 
@@ -54,7 +54,7 @@ func (t *Tracer) Stop(ctx context.Context) error {
 
 // Publish begins the span of a publish, and gives p its context. The caller ends the span with the result, once.
 func (t *Tracer) Publish(queue string, p *broker.Publication) (end func(broker.Receipt, error)) {
-	ctx := carried.Extract(context.Background(), propagation.MapCarrier(p.Headers))
+	ctx := propagator.Extract(context.Background(), propagation.MapCarrier(p.Headers))
 	ctx, span := t.tracer.Start(ctx, "publish "+queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
 		semconv.MessagingSystemKey.String("nats"), semconv.MessagingDestinationName(queue),
 		semconv.MessagingOperationName("publish"), semconv.MessagingOperationTypeSend,
@@ -64,7 +64,7 @@ func (t *Tracer) Publish(queue string, p *broker.Publication) (end func(broker.R
 	if headers == nil {
 		headers = map[string]string{}
 	}
-	carried.Inject(ctx, propagation.MapCarrier(headers))
+	propagator.Inject(ctx, propagation.MapCarrier(headers))
 	p.Headers = headers
 	return func(r broker.Receipt, err error) {
 		if err != nil {
@@ -94,12 +94,12 @@ func (t *Tracer) Handed(ds []delivery.Delivery) {
 	now := time.Now()
 	for i := range ds {
 		m := ds[i].Message
-		ctx := of(m)
+		ctx := messageContext(m)
 		if m.Attempt > 1 || !trace.SpanContextFromContext(ctx).IsValid() {
 			continue // it has waited for its backoff, too; or belongs to no trace yet
 		}
 		began := now.Add(min(m.EnqueuedAt.Sub(now), 0)) // clocks of two hosts can disagree about a wait
-		_, span := t.tracer.Start(ctx, "wait "+m.Queue, trace.WithTimestamp(began), about(m, "wait"))
+		_, span := t.tracer.Start(ctx, "wait "+m.Queue, trace.WithTimestamp(began), messageAttributes(m, "wait"))
 		span.End(trace.WithTimestamp(now))
 	}
 }
@@ -108,11 +108,11 @@ func (t *Tracer) Handed(ds []delivery.Delivery) {
 func (t *Tracer) Ended(m *broker.Message, how delivery.Result, took delivery.Took) {
 	now := time.Now()
 	result := trace.WithAttributes(attributeAttempt.Int(m.Attempt), attributeResult.String(how.String()))
-	ctx, span := t.tracer.Start(of(m), "deliver "+m.Queue, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(now.Add(-took.Held)),
-		about(m, "deliver"), result, trace.WithAttributes(semconv.MessagingOperationTypeReceive))
+	ctx, span := t.tracer.Start(messageContext(m), "deliver "+m.Queue, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(now.Add(-took.Held)),
+		messageAttributes(m, "deliver"), result, trace.WithAttributes(semconv.MessagingOperationTypeReceive))
 	if took.Settling > 0 {
 		_, settle := t.tracer.Start(ctx, "settle "+m.Queue, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(now.Add(-took.Settling)),
-			about(m, how.String()), result, trace.WithAttributes(semconv.MessagingOperationTypeSettle))
+			messageAttributes(m, how.String()), result, trace.WithAttributes(semconv.MessagingOperationTypeSettle))
 		settle.End(trace.WithTimestamp(now))
 	}
 	if how != delivery.Acked && how != delivery.AlreadyFinished && how != delivery.Drained && how != delivery.Snoozed {
@@ -122,13 +122,13 @@ func (t *Tracer) Ended(m *broker.Message, how delivery.Result, took delivery.Too
 	span.End(trace.WithTimestamp(now))
 }
 
-// of returns the trace that a message belongs to.
-func of(m *broker.Message) context.Context {
-	return carried.Extract(context.Background(), propagation.MapCarrier(m.Headers))
+// messageContext returns the trace that a message belongs to.
+func messageContext(m *broker.Message) context.Context {
+	return propagator.Extract(context.Background(), propagation.MapCarrier(m.Headers))
 }
 
-// about describes a message, and what is done with it.
-func about(m *broker.Message, operation string) trace.SpanStartEventOption {
+// messageAttributes describes a message, and what is done with it.
+func messageAttributes(m *broker.Message, operation string) trace.SpanStartEventOption {
 	return trace.WithAttributes(
 		semconv.MessagingSystemKey.String("nats"), semconv.MessagingDestinationName(m.Queue), semconv.MessagingOperationName(operation),
 		attributePriority.Int(m.Level), attributeSeq.Int64(int64(m.Seq)),

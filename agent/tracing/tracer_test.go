@@ -30,7 +30,7 @@ const (
 	not      = "00-" + traceID + "-" + parentID + "-00"
 )
 
-func recording(t testing.TB) (*Tracer, *tracetest.SpanRecorder) {
+func newRecordingTracer(t testing.TB) (*Tracer, *tracetest.SpanRecorder) {
 	t.Helper()
 	r := tracetest.NewSpanRecorder()
 	tracer := New(r, resource.Empty())
@@ -38,8 +38,8 @@ func recording(t testing.TB) (*Tracer, *tracetest.SpanRecorder) {
 	return tracer, r
 }
 
-// named returns the one span of a name.
-func named(t *testing.T, r *tracetest.SpanRecorder, name string) sdk.ReadOnlySpan {
+// spanNamed returns the one span of a name.
+func spanNamed(t *testing.T, r *tracetest.SpanRecorder, name string) sdk.ReadOnlySpan {
 	t.Helper()
 	var found []sdk.ReadOnlySpan
 	for _, s := range r.Ended() {
@@ -63,7 +63,7 @@ func attributes(s sdk.ReadOnlySpan) map[string]string {
 
 // The whole life of a message is one trace, in the right order, and each span has the time of what it is about.
 func TestALifeIsOneTrace(t *testing.T) {
-	tracer, r := recording(t)
+	tracer, r := newRecordingTracer(t)
 	began := time.Now()
 	mine := map[string]string{"traceparent": sampled, "tracestate": "vendor=1", "x-secret": "s3cret"}
 	p := broker.Publication{Level: 1, Key: "tenant-s3cret", ID: "id-s3cret", Headers: mine, Data: []byte("payload s3cret")}
@@ -82,7 +82,7 @@ func TestALifeIsOneTrace(t *testing.T) {
 
 	elapsed := time.Since(began)
 
-	publish, wait, deliver, settle := named(t, r, "publish orders"), named(t, r, "wait orders"), named(t, r, "deliver orders"), named(t, r, "settle orders")
+	publish, wait, deliver, settle := spanNamed(t, r, "publish orders"), spanNamed(t, r, "wait orders"), spanNamed(t, r, "deliver orders"), spanNamed(t, r, "settle orders")
 	for _, c := range []struct {
 		span   sdk.ReadOnlySpan
 		parent string
@@ -120,7 +120,7 @@ func TestALifeIsOneTrace(t *testing.T) {
 
 // A trace that nobody records is not recorded here, and is continued all the same.
 func TestAnUnsampledTraceStaysSo(t *testing.T) {
-	tracer, r := recording(t)
+	tracer, r := newRecordingTracer(t)
 	p := broker.Publication{Headers: map[string]string{"traceparent": not}}
 	tracer.Publish("orders", &p)(broker.Receipt{}, nil)
 	m := &broker.Message{Queue: "orders", Attempt: 1, Fields: headers.Fields{Headers: p.Headers}, EnqueuedAt: time.Now()}
@@ -137,16 +137,16 @@ func TestAnUnsampledTraceStaysSo(t *testing.T) {
 // Without a context, or with one that is none, a publish begins a trace, and a delivery of what no agent published too.
 func TestWhoBeginsATrace(t *testing.T) {
 	for name, own := range map[string]map[string]string{"none": nil, "damaged": {"traceparent": "00-xyz"}, "zero": {"traceparent": "00-" + strings.Repeat("0", 32) + "-" + parentID + "-01"}} {
-		tracer, r := recording(t)
+		tracer, r := newRecordingTracer(t)
 		p := broker.Publication{Headers: own}
 		tracer.Publish("orders", &p)(broker.Receipt{}, nil)
-		if s := named(t, r, "publish orders"); s.Parent().IsValid() || !strings.Contains(p.Headers["traceparent"], s.SpanContext().TraceID().String()) {
+		if s := spanNamed(t, r, "publish orders"); s.Parent().IsValid() || !strings.Contains(p.Headers["traceparent"], s.SpanContext().TraceID().String()) {
 			t.Errorf("%s: parent %v, the message carries %s", name, s.Parent(), p.Headers["traceparent"])
 		}
 		raw := &broker.Message{Queue: "raw", Attempt: 1, Fields: headers.Fields{Headers: own}, EnqueuedAt: time.Now()}
 		tracer.Handed([]delivery.Delivery{{Message: raw}})
 		tracer.Ended(raw, delivery.Expired, delivery.Took{Held: time.Second})
-		if s := named(t, r, "deliver raw"); s.Parent().IsValid() {
+		if s := spanNamed(t, r, "deliver raw"); s.Parent().IsValid() {
 			t.Errorf("%s: the delivery of a message without a trace has the parent %v", name, s.Parent())
 		}
 		if n := len(r.Ended()); n != 2 {
@@ -157,19 +157,19 @@ func TestWhoBeginsATrace(t *testing.T) {
 
 // Failures show as such, by their code.
 func TestFailures(t *testing.T) {
-	tracer, r := recording(t)
+	tracer, r := newRecordingTracer(t)
 	p := broker.Publication{}
 	tracer.Publish("orders", &p)(broker.Receipt{}, &api.Error{Code: api.CodeQueueFull, Message: "s3cret"})
-	if s := named(t, r, "publish orders"); s.Status().Code != codes.Error || s.Status().Description != "queue_full" || attributes(s)["error.type"] != "queue_full" {
+	if s := spanNamed(t, r, "publish orders"); s.Status().Code != codes.Error || s.Status().Description != "queue_full" || attributes(s)["error.type"] != "queue_full" {
 		t.Errorf("a refused publish: %v %v", s.Status(), attributes(s))
 	}
 	for how, failed := range map[delivery.Result]bool{
 		delivery.Acked: false, delivery.AlreadyFinished: false, delivery.Drained: false, delivery.Nacked: true, delivery.Rejected: true, delivery.Expired: true,
 		delivery.SessionLost: true, delivery.Unwritten: true, delivery.Revoked: true,
 	} {
-		tracer, r := recording(t)
+		tracer, r := newRecordingTracer(t)
 		tracer.Ended(&broker.Message{Queue: "orders", Attempt: 2}, how, delivery.Took{Held: time.Second})
-		s := named(t, r, "deliver orders")
+		s := spanNamed(t, r, "deliver orders")
 		if got := s.Status().Code == codes.Error; got != failed || attributes(s)["fairlead.result"] != how.String() || attributes(s)["fairlead.attempt"] != "2" {
 			t.Errorf("%v: %v %v", how, s.Status(), attributes(s))
 		}
@@ -182,15 +182,18 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// stuck is an exporter whose collector never answers.
-type stuck struct{ released chan struct{} }
+// stuckExporter is an exporter whose collector never answers.
+type stuckExporter struct{ released chan struct{} }
 
-func (s stuck) ExportSpans(context.Context, []sdk.ReadOnlySpan) error { <-s.released; return nil }
-func (s stuck) Shutdown(context.Context) error                        { return nil }
+func (s stuckExporter) ExportSpans(context.Context, []sdk.ReadOnlySpan) error {
+	<-s.released
+	return nil
+}
+func (s stuckExporter) Shutdown(context.Context) error { return nil }
 
 // A collector that never answers holds up nobody, and its spans do not pile up.
 func TestADeadCollectorHoldsUpNobody(t *testing.T) {
-	s := stuck{make(chan struct{})}
+	s := stuckExporter{make(chan struct{})}
 	defer close(s.released)
 	tracer := New(sdk.NewBatchSpanProcessor(s, sdk.WithMaxQueueSize(100), sdk.WithBatchTimeout(time.Millisecond)), resource.Empty())
 	done := make(chan struct{})

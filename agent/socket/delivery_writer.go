@@ -7,17 +7,17 @@ import (
 	"github.com/fairlead/fairlead/agent/delivery"
 )
 
-// handout is an answer with deliveries.
-type handout struct {
+// deliveryWriter is an answer with deliveries.
+type deliveryWriter struct {
 	*exchange
 	contentType string
 	ds          []delivery.Delivery
 	fenced      []delivery.Delivery // those in the next piece that have a tenure
 }
 
-// payload returns a delivery's payload as it was published. It is false when there is nothing to write: the tenure is over, and
+// preparePayload returns a delivery's payload as it was published. It is false when there is nothing to write: the tenure is over, and
 // the message goes back; or nobody can read the payload, and the message is rejected in its app's place.
-func (x *exchange) payload(d *delivery.Delivery) ([]byte, bool) {
+func (x *exchange) preparePayload(d *delivery.Delivery) ([]byte, bool) {
 	m := d.Message
 	if m.Tenure != nil && !m.Tenure.Trusted(time.Now()) {
 		x.Book.Unwritten([]delivery.Delivery{*d})
@@ -33,23 +33,23 @@ func (x *exchange) payload(d *delivery.Delivery) ([]byte, bool) {
 	}
 	x.Logger.Warn("a job is not delivered: its payload cannot be expanded", "queue", m.Queue, "seq", m.Seq, "key", m.Key, "error", err)
 	damaged := *d
-	x.work.Go(func() { x.Book.RejectDamaged(x.base, &damaged, err.Error()) })
+	x.work.Go(func() { x.Book.RejectDamaged(x.workCtx, &damaged, err.Error()) })
 	return nil, false
 }
 
 // write writes the next piece of the answer: the deliveries before this one. When it cannot be written, all of them go back.
-func (a *handout) write(piece []byte, before int) {
-	last := before == len(a.ds)
-	if length := len(piece); !a.begun {
+func (a *deliveryWriter) write(chunk []byte, end int) {
+	last := end == len(a.ds)
+	if length := len(chunk); !a.headerWritten {
 		if !last {
 			length = -1
 		}
-		a.head(http.StatusOK, a.contentType, length)
+		a.writeHeader(http.StatusOK, a.contentType, length)
 	}
-	written := a.cutWhenTrustEnds(a.fenced)
+	written := a.closeOnLeaseExpiry(a.fenced)
 	err := a.r.Context().Err()
 	if err == nil {
-		_, err = a.w.Write(piece)
+		_, err = a.w.Write(chunk)
 	}
 	if err == nil && last {
 		err = a.rc.Flush()
@@ -65,9 +65,9 @@ func (a *handout) write(piece []byte, before int) {
 	}
 }
 
-// cutWhenTrustEnds closes the connection when the trust ends under which ds were taken, until what it returns is called: an app that
+// closeOnLeaseExpiry closes the connection when the trust ends under which ds were taken, until what it returns is called: an app that
 // reads slowly can take long.
-func (x *exchange) cutWhenTrustEnds(ds []delivery.Delivery) (written func()) {
+func (x *exchange) closeOnLeaseExpiry(ds []delivery.Delivery) (written func()) {
 	ends := delivery.TrustEnds(ds)
 	if ends == nil {
 		return func() {}

@@ -13,7 +13,7 @@ import (
 func TestMemoryOfTenMinutesAtFullRate(t *testing.T) {
 	longtest.Only(t)
 	const rate, span = 30_000, Remember
-	m := newMemory()
+	m := newOutcomeTable()
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -25,10 +25,10 @@ func TestMemoryOfTenMinutesAtFullRate(t *testing.T) {
 			if issued == 0 {
 				first = last
 			}
-			m.over(last, fateSettled, now)
+			m.record(last, outcomeSettled, now)
 			issued++
 		}
-		if now%sweepEvery == 0 {
+		if now%sweepInterval == 0 {
 			m.sweep(now)
 		}
 	}
@@ -39,7 +39,7 @@ func TestMemoryOfTenMinutesAtFullRate(t *testing.T) {
 	if issued != 18_000_000 || used > 10<<20 {
 		t.Errorf("%d tokens take %d bytes, want at most 10 MiB", issued, used)
 	}
-	if m.fate(first, span-1) != fateSettled || m.fate(last, span-1) != fateSettled {
+	if m.lookup(first, span-1) != outcomeSettled || m.lookup(last, span-1) != outcomeSettled {
 		t.Error("a token of the last ten minutes is forgotten")
 	}
 	m.sweep(2 * span)
@@ -50,11 +50,11 @@ func TestMemoryOfTenMinutesAtFullRate(t *testing.T) {
 
 func TestMemoryAgainstAMap(t *testing.T) {
 	type known struct {
-		f  fate
+		f  outcome
 		at instant
 	}
 	r := rand.New(rand.NewPCG(7, 11))
-	m := newMemory()
+	m := newOutcomeTable()
 	var open []uint64
 	over := map[uint64]known{}
 	seen := map[uint64]bool{}
@@ -80,26 +80,26 @@ func TestMemoryAgainstAMap(t *testing.T) {
 				continue
 			}
 			i := r.IntN(len(open))
-			f := fate(1 + r.IntN(3))
-			m.over(open[i], f, now)
+			f := outcome(1 + r.IntN(3))
+			m.record(open[i], f, now)
 			over[open[i]] = known{f, now}
 			open[i] = open[len(open)-1]
 			open = open[:len(open)-1]
 		}
 		if r.IntN(100) == 0 {
 			for _, id := range open[:min(len(open), 3)] {
-				if f := m.fate(id, now); f != fateUnknown {
+				if f := m.lookup(id, now); f != outcomeUnknown {
 					t.Fatalf("an open delivery has fate %d", f)
 				}
 			}
 		}
 	}
 	for id, k := range over {
-		got := m.fate(id, now)
+		got := m.lookup(id, now)
 		if now-k.at < Remember && got != k.f {
 			t.Fatalf("token %d: fate %d after %v, want %d", id, got, now-k.at, k.f)
 		}
-		if got != k.f && got != fateUnknown {
+		if got != k.f && got != outcomeUnknown {
 			t.Fatalf("token %d: fate %d, want %d or nothing", id, got, k.f)
 		}
 	}
@@ -107,16 +107,16 @@ func TestMemoryAgainstAMap(t *testing.T) {
 
 // A quiet agent forgets in time as well: one delivery a minute does not keep the tokens of an hour.
 func TestMemoryFadesAtALowRate(t *testing.T) {
-	m := newMemory()
+	m := newOutcomeTable()
 	var first uint64
 	for now := instant(0); now < time.Hour; now += time.Minute {
 		id := m.issue(now)
 		if now == 0 {
 			first = id
 		}
-		m.over(id, fateSettled, now)
+		m.record(id, outcomeSettled, now)
 		m.sweep(now)
-		if now > Remember+chunkSpan && m.fate(first, now) != fateUnknown {
+		if now > Remember+chunkSpan && m.lookup(first, now) != outcomeUnknown {
 			t.Fatalf("still known after %v", now)
 		}
 	}

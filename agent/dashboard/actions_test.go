@@ -16,21 +16,21 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// acting is a dashboard with an admin handler that notes what it is asked, and browsers.
-type acting struct {
+// actionRig is a dashboard with an admin handler that notes what it is asked, and browsers.
+type actionRig struct {
 	*Server
 	t     *testing.T
 	asked []string
 	log   bytes.Buffer
 }
 
-func startActing(t *testing.T) *acting {
+func newActionRig(t *testing.T) *actionRig {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &acting{t: t}
+	a := &actionRig{t: t}
 	a.Server = Start(l, Options{
 		Address: "127.0.0.1:9465", Overviews: fakeOverviews{}, Jobs: fakeJobs{},
 		Logger: hclog.New(&hclog.LoggerOptions{Output: &a.log}),
@@ -51,7 +51,7 @@ func startActing(t *testing.T) *acting {
 }
 
 // browser returns a client that keeps cookies, and has none yet.
-func (a *acting) browser() *http.Client {
+func (a *actionRig) browser() *http.Client {
 	jar, _ := cookiejar.New(nil)
 	transport := &http.Transport{}
 	a.t.Cleanup(transport.CloseIdleConnections)
@@ -59,7 +59,7 @@ func (a *acting) browser() *http.Client {
 }
 
 // call sends a request and returns its status. headers are name, value, name, value.
-func (a *acting) call(browser *http.Client, method, address, body string, headers ...string) int {
+func (a *actionRig) call(browser *http.Client, method, address, body string, headers ...string) int {
 	a.t.Helper()
 	r, err := http.NewRequest(method, address, strings.NewReader(body))
 	if err != nil {
@@ -77,7 +77,7 @@ func (a *acting) call(browser *http.Client, method, address, body string, header
 }
 
 func TestWhoOpenedALinkMayAct(t *testing.T) {
-	a := startActing(t)
+	a := newActionRig(t)
 	browser, origin := a.browser(), strings.TrimSuffix(a.URL(), "/")
 	if status := a.call(browser, "GET", a.Link(), ""); status != 200 {
 		t.Fatalf("a new link: %d", status)
@@ -119,7 +119,7 @@ func TestWhoOpenedALinkMayAct(t *testing.T) {
 }
 
 func TestNobodyElseMayAct(t *testing.T) {
-	a := startActing(t)
+	a := newActionRig(t)
 	origin := strings.TrimSuffix(a.URL(), "/")
 	used, old := a.Link(), a.Link()
 	operator := a.browser()
@@ -129,7 +129,7 @@ func TestNobodyElseMayAct(t *testing.T) {
 	if status := a.call(operator, "GET", used, ""); status != 200 {
 		t.Fatalf("a link after a HEAD: %d", status)
 	}
-	a.handler.links.until[old[strings.LastIndex(old, "/")+1:]] = time.Now().Add(-time.Second)
+	a.handler.links.expiry[old[strings.LastIndex(old, "/")+1:]] = time.Now().Add(-time.Second)
 	stranger := a.browser()
 	for name, link := range map[string]string{"a used link": used, "an old link": old, "a guess": origin + "/enter/x", "no secret": origin + "/enter/"} {
 		if status := a.call(stranger, "GET", link, ""); status != http.StatusForbidden {
@@ -140,7 +140,7 @@ func TestNobodyElseMayAct(t *testing.T) {
 	a.call(expired, "GET", a.Link(), "")
 	address, _ := url.Parse(a.URL())
 	for _, c := range expired.Jar.Cookies(address) {
-		a.handler.sessions.until[c.Value] = time.Now().Add(-time.Second)
+		a.handler.sessions.expiry[c.Value] = time.Now().Add(-time.Second)
 	}
 	for _, c := range []struct {
 		name    string
@@ -170,7 +170,7 @@ func TestNobodyElseMayAct(t *testing.T) {
 
 // The cookie is one that no script reads and no other site sends.
 func TestTheCookie(t *testing.T) {
-	a := startActing(t)
+	a := newActionRig(t)
 	browser := a.browser()
 	browser.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	answer, err := browser.Get(a.Link())

@@ -15,11 +15,11 @@ func FuzzPlainLine(f *testing.F) {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
-		var fast, slow lineMembers
-		if !utf8.Valid(line) || !fast.readPlain(line) {
+		var fast, slow lineFields
+		if !utf8.Valid(line) || !fast.readSimple(line) {
 			return
 		}
-		if err := decode(line, &slow); err != nil || !reflect.DeepEqual(fast, slow) {
+		if err := decodeStrict(line, &slow); err != nil || !reflect.DeepEqual(fast, slow) {
 			t.Errorf("%+v, and by encoding/json %+v, %v", fast, slow, err)
 		}
 	})

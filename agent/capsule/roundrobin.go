@@ -15,15 +15,15 @@ type rotation struct {
 }
 
 // SetTurns sets whether the queues are served in turns, instead of in strict order.
-func (c *Capsule) SetTurns(on bool) { c.with(func(time.Time) { c.rotation.on = on }) }
+func (c *Capsule) SetTurns(on bool) { c.update(func(time.Time) { c.rotation.on = on }) }
 
-func (c *Capsule) takesTurns() bool { return c.rotation.on && len(c.sources) > 1 }
+func (c *Capsule) isRoundRobin() bool { return c.rotation.on && len(c.sources) > 1 }
 
-// askInTurn asks the next queue that may have a job for an open pull, and has quota left.
-func (c *Capsule) askInTurn(now time.Time) {
+// takeRoundRobin asks the next queue that may have a job for an open pull, and has quota left.
+func (c *Capsule) takeRoundRobin(now time.Time) {
 	c.chooseEmptying(now)
-	offer := c.offer(c.emptying, now) // no queue goes before a job that must run alone
-	credit := offer.credit - c.promised
+	offer := c.currentOffer(c.emptying, now) // no queue goes before a job that must run alone
+	credit := offer.credit - c.pendingCredit
 	if credit <= 0 {
 		return
 	}
@@ -32,9 +32,9 @@ func (c *Capsule) askInTurn(now time.Time) {
 	for i := range c.sources {
 		s := c.sources[(c.rotation.next+i)%len(c.sources)]
 		if s.advice != queue.NoAdvice && offer.accepts < s.accepted {
-			s.dry = time.Time{} // it was dry only for busier workers
+			s.skipUntil = time.Time{} // it was dry only for busier workers
 		}
-		if !c.worthAsking(s, now) {
+		if !c.shouldPoll(s, now) {
 			continue
 		}
 		if ready++; first == nil {
@@ -54,12 +54,12 @@ func (c *Capsule) askInTurn(now time.Time) {
 		due = first
 	}
 	if !c.awaitsSettlements(due) {
-		c.ask(due, offer, now)
+		c.sendTake(due, offer, now)
 	}
 }
 
-// useTurn returns how much of a credit a queue is asked for, and passes the turn on.
-func (c *Capsule) useTurn(s *source, credit int) int {
+// useQuota returns how much of a credit a queue is asked for, and passes the turn on.
+func (c *Capsule) useQuota(s *source, credit int) int {
 	credit = min(credit, s.quota)
 	s.quota -= credit
 	c.rotation.next = slices.Index(c.sources, s) + 1

@@ -48,29 +48,29 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 	b.outstanding.Add(int64(len(msgs)))
 	now := wall.Sub(b.start)
 	ended := s != nil && s.ended
-	var backs []giveBack
+	var returns []pendingReturn
 	for i, m := range msgs {
-		if why := b.withholdLocked(m, s, wall); why != "" {
-			backs = append(backs, giveBack{m: m, entry: &entry{owner: owner}, how: queue.Settlement{Result: queue.Unused, Reason: why}})
+		if why := b.withholdReasonLocked(m, s, wall); why != "" {
+			returns = append(returns, pendingReturn{m: m, entry: &entry{owner: owner}, settlement: queue.Settlement{Result: queue.Unused, Reason: why}})
 			continue
 		}
-		if e := b.byMessage[address{m.Queue, m.Seq}]; e != nil && e.state == live {
-			backs = append(backs, b.goneLocked(e))
+		if e := b.byMessage[jobKey{m.Queue, m.Seq}]; e != nil && e.state == live {
+			returns = append(returns, b.markReassignedLocked(e))
 		}
 		e := &entries[i]
-		*e = entry{id: b.memory.issue(now), owner: owner, since: now, heard: now, m: m, session: s, writing: true, lease: lease, deadline: now + lease}
-		e.token = string(m.AppendReference(b.mint.append(make([]byte, 0, 64), e.id)))
+		*e = entry{id: b.outcomes.issue(now), owner: owner, deliveredAt: now, renewedAt: now, m: m, session: s, writing: true, lease: lease, deadline: now + lease}
+		e.token = string(m.AppendReference(b.tokens.append(make([]byte, 0, 64), e.id)))
 		b.linkLocked(e)
 		d := Delivery{Token: e.token, Message: m, Deadline: deadline, entry: e}
 		if m.TimeLimit > 0 {
-			e.limit, d.TimeoutAt = now+m.TimeLimit, wall.Add(m.TimeLimit).Round(0)
-			b.armLocked(e.limit)
+			e.timeoutAt, d.TimeoutAt = now+m.TimeLimit, wall.Add(m.TimeLimit).Round(0)
+			b.scheduleExpiryLocked(e.timeoutAt)
 		}
 		ds = append(ds, d)
 	}
 	b.counts.Handed += uint64(len(ds))
-	b.giveBackLocked(backs)
-	b.armLocked(now + lease)
+	b.returnJobsLocked(returns)
+	b.scheduleExpiryLocked(now + lease)
 	b.mu.Unlock()
 	if ended {
 		return nil, ErrSessionEnded
@@ -81,8 +81,8 @@ func (b *Book) Hand(owner Owner, msgs []*broker.Message, lease time.Duration, s 
 	return ds, nil
 }
 
-// withholdLocked returns why a message must not be handed out after all, or "".
-func (b *Book) withholdLocked(m *broker.Message, s *Session, now time.Time) string {
+// withholdReasonLocked returns why a message must not be handed out after all, or "".
+func (b *Book) withholdReasonLocked(m *broker.Message, s *Session, now time.Time) string {
 	switch {
 	case s != nil && s.ended:
 		return "session ended before delivery"
@@ -105,16 +105,16 @@ func (b *Book) withholdLocked(m *broker.Message, s *Session, now time.Time) stri
 func (b *Book) Written(ds []Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var backs []giveBack
+	var returns []pendingReturn
 	for i := range ds {
 		e := ds[i].entry
 		e.writing, e.written = false, !b.leaving
 		ds[i].Message.Data = nil // its app has it, perhaps for hours
 		if e.state == live && e.orphaned() {
-			backs = append(backs, b.loseLocked(e, fateExpired, SessionLost, sessionEnded))
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, SessionLost, sessionEnded))
 		}
 	}
-	b.giveBackLocked(backs)
+	b.returnJobsLocked(returns)
 }
 
 // Unwritten notes that the answer could not be written. Its live deliveries go back at once, in ascending order; it
@@ -122,14 +122,14 @@ func (b *Book) Written(ds []Delivery) {
 func (b *Book) Unwritten(ds []Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var backs []giveBack
+	var returns []pendingReturn
 	for i := range ds {
 		// An app that knows a token from a torn answer may have settled it: then that is the outcome.
 		e := ds[i].entry
 		e.writing = false
 		if e.state == live {
-			backs = append(backs, b.loseLocked(e, fateExpired, Unwritten, "the answer could not be written"))
+			returns = append(returns, b.markLostLocked(e, outcomeExpired, Unwritten, "the answer could not be written"))
 		}
 	}
-	b.giveBackLocked(backs)
+	b.returnJobsLocked(returns)
 }

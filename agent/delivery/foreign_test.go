@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/agent/queue"
 )
 
-// joined returns the book of one run of an agent, and messages that it has taken.
-func joined(boot string) (*Book, *fakeBroker, []*broker.Message) {
+// newJoinedBook returns the book of one run of an agent, and messages that it has taken.
+func newJoinedBook(boot string) (*Book, *fakeBroker, []*broker.Message) {
 	f := &fakeBroker{}
 	b := New(f)
 	b.Join(boot)
@@ -25,11 +25,11 @@ func joined(boot string) (*Book, *fakeBroker, []*broker.Message) {
 
 // A token is good at every agent: what it says is passed on with the delivery that it names.
 func TestATokenIsGoodAtEveryAgent(t *testing.T) {
-	a, _, msgs := joined("aa")
-	b, f, _ := joined("bb")
+	a, _, msgs := newJoinedBook("aa")
+	b, f, _ := newJoinedBook("bb")
 	defer a.Close()
 	defer b.Close()
-	ds := hand(t, a, &fakeOwner{}, msgs, time.Minute, nil)
+	ds := deliver(t, a, &fakeOwner{}, msgs, time.Minute, nil)
 	list := []api.Settlement{
 		{Token: ds[0].Token, Result: api.Ack}, {Token: ds[1].Token, Result: api.Nack, Reason: "busy"}, {Token: ds[2].Token, Result: api.Nack, Delay: "5s"},
 	}
@@ -47,9 +47,9 @@ func TestATokenIsGoodAtEveryAgent(t *testing.T) {
 // Only what never was a token is unknown, and nobody is asked about it. What this book made and has forgotten the leader knows.
 func TestOnlyWhatNeverWasATokenIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, f, msgs := joined("bb")
+		b, f, msgs := newJoinedBook("bb")
 		defer b.Close()
-		ds := hand(t, b, &fakeOwner{}, msgs, time.Minute, nil)
+		ds := deliver(t, b, &fakeOwner{}, msgs, time.Minute, nil)
 		good := ds[0].Token
 		for _, bad := range []string{
 			"x", "-", "bb-", "bb-1", "aa-1.7.15", "aa-1.7.15.", "aa-1..15.q", "aa-.7.15.q", "-1.7.15.q", "aa-1.7.-1.q", "aa-1.07.15.q", "aa-1.7.1G.q", "aa.7.15.q",
@@ -61,7 +61,7 @@ func TestOnlyWhatNeverWasATokenIsUnknown(t *testing.T) {
 		}
 		wantStatus(t, "its own", settle(b, good, "ack"), api.StatusOK)
 		wantStatus(t, "again", settle(b, good, "ack"), api.StatusAlreadySettled)
-		time.Sleep(Remember + 2*sweepEvery)
+		time.Sleep(Remember + 2*sweepInterval)
 		wantStatus(t, "forgotten", settle(b, good, "ack"), api.StatusOK)
 		if got := f.asked(); len(got) != 4 || got[0] != got[3] { // between them, the leases of the others were over
 			t.Errorf("asked about %q, want the first time and the forgotten one", got)
@@ -75,11 +75,11 @@ func TestADeliveryIsLeftToOthers(t *testing.T) {
 	for name, lease := range map[string]time.Duration{"told in time": time.Hour, "its lease had ended": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, f, msgs := joined("aa")
+				b, f, msgs := newJoinedBook("aa")
 				defer b.Close()
 				f.fail = func(*broker.Message) api.Status { return api.StatusExpired }
 				s, owner := b.OpenSession(), &fakeOwner{}
-				ds := hand(t, b, owner, msgs[:1], lease, s)
+				ds := deliver(t, b, owner, msgs[:1], lease, s)
 				time.Sleep(2 * time.Second)
 				b.Lose("orders.eu", []queue.Holding{{Seq: ds[0].Message.Seq, Elsewhere: true}})
 				synctest.Wait()
@@ -99,10 +99,10 @@ func TestADeliveryIsLeftToOthers(t *testing.T) {
 
 // A cancelled message stays its app's until that stops, because it takes the slot so long. The app is told once.
 func TestACancelledMessageIsItsAppsUntilThatStops(t *testing.T) {
-	b, _, msgs := joined("aa")
+	b, _, msgs := newJoinedBook("aa")
 	defer b.Close()
 	s, owner := b.OpenSession(), &fakeOwner{}
-	d := hand(t, b, owner, msgs[:1], time.Hour, s)[0]
+	d := deliver(t, b, owner, msgs[:1], time.Hour, s)[0]
 	for range 2 {
 		b.Lose("orders.eu", []queue.Holding{{Seq: d.Message.Seq, Cancelled: true}})
 	}
@@ -121,12 +121,12 @@ func TestACancelledMessageIsItsAppsUntilThatStops(t *testing.T) {
 func TestWhatTheLeaderKnowsOfAnEndedDelivery(t *testing.T) {
 	for _, st := range []api.Status{api.StatusCancelled, api.StatusAlreadySettled} {
 		synctest.Test(t, func(t *testing.T) {
-			b, f, msgs := joined("aa")
+			b, f, msgs := newJoinedBook("aa")
 			defer b.Close()
 			f.fail = func(*broker.Message) api.Status { return st }
 			f.outcome = f.fail
 			s := b.OpenSession()
-			ds := append(hand(t, b, &fakeOwner{}, msgs[:1], time.Hour, s), hand(t, b, &fakeOwner{}, msgs[1:2], time.Second, nil)...)
+			ds := append(deliver(t, b, &fakeOwner{}, msgs[:1], time.Hour, s), deliver(t, b, &fakeOwner{}, msgs[1:2], time.Second, nil)...)
 			if st == api.StatusCancelled {
 				b.Lose("orders.eu", []queue.Holding{{Seq: ds[0].Message.Seq, Cancelled: true}, {Seq: ds[1].Message.Seq, Cancelled: true}})
 			}
@@ -141,12 +141,12 @@ func TestWhatTheLeaderKnowsOfAnEndedDelivery(t *testing.T) {
 
 // An app that came back after its agent's crash extends all that it has, and is done with some of it in the same moment.
 func TestWhatIsSettledWhileItIsAdoptedIsNobodys(t *testing.T) {
-	a, _, msgs := joined("aa")
-	b, f, _ := joined("bb")
+	a, _, msgs := newJoinedBook("aa")
+	b, f, _ := newJoinedBook("bb")
 	defer a.Close()
 	defer b.Close()
 	f.manual = true
-	token := hand(t, a, &fakeOwner{}, msgs[:1], time.Minute, nil)[0].Token
+	token := deliver(t, a, &fakeOwner{}, msgs[:1], time.Minute, nil)[0].Token
 	list, _ := Read([]api.Settlement{{Token: token, Result: api.Ack}})
 	_, results := b.Begin(list)
 	wantStatus(t, "extend", settle(b, token, "extend"), api.StatusOK)
@@ -180,25 +180,25 @@ func TestAnExtendAdopts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a, _, msgs := joined("aa")
-				b, f, _ := joined("bb")
+				a, _, msgs := newJoinedBook("aa")
+				b, f, _ := newJoinedBook("bb")
 				defer a.Close()
 				defer b.Close()
-				token := hand(t, a, &fakeOwner{}, msgs, time.Minute, nil)[0].Token
+				token := deliver(t, a, &fakeOwner{}, msgs, time.Minute, nil)[0].Token
 				wantStatus(t, "extend", settle(b, token, "extend", "20s"), api.StatusOK)
 				if got, asked := b.Stats(), f.asked(); !slices.Equal(asked, []string{"aa.7.15.orders.eu adopt"}) || got.Live != 1 || got.InFlight != 1 {
 					t.Fatalf("asked %q; %+v", asked, got)
 				}
 				returned, finished := end(t, b, token)
-				back := f.gaveBack()
-				if len(back) != returned || len(f.finishing) != finished || len(f.asked()) != 1 {
-					t.Errorf("%d given back, %d finished", len(back), len(f.finishing))
+				ret := f.gaveBack()
+				if len(ret) != returned || len(f.finishing) != finished || len(f.asked()) != 1 {
+					t.Errorf("%d given back, %d finished", len(ret), len(f.finishing))
 				}
-				if name == "the lease ends" && (!back[0].how.Crashed || back[0].how.Witness != 0) {
-					t.Errorf("a worker without a session may have died of any job, but it is given back as %+v", back[0].how)
+				if name == "the lease ends" && (!ret[0].how.Crashed || ret[0].how.Witness != 0) {
+					t.Errorf("a worker without a session may have died of any job, but it is given back as %+v", ret[0].how)
 				}
 				for _, m := range append(f.finishing, func() (list []*broker.Message) {
-					for _, r := range back {
+					for _, r := range ret {
 						list = append(list, r.m)
 					}
 					return list
@@ -217,7 +217,7 @@ func TestAnExtendAdopts(t *testing.T) {
 
 // What went to somebody else meanwhile cannot be adopted.
 func TestAnExtendThatComesTooLate(t *testing.T) {
-	b, f, _ := joined("bb")
+	b, f, _ := newJoinedBook("bb")
 	f.adoption = api.StatusExpired
 	defer b.Close()
 	wantStatus(t, "extend", settle(b, "aa-1.7.15.orders.eu", "extend"), api.StatusExpired)
@@ -228,11 +228,11 @@ func TestAnExtendThatComesTooLate(t *testing.T) {
 
 // A rejected message that cannot be moved to the dead letters yet is not its app's any more. Whoever asks again is answered by the leader.
 func TestARejectThatHasToWait(t *testing.T) {
-	b, f, msgs := joined("bb")
+	b, f, msgs := newJoinedBook("bb")
 	defer b.Close()
 	f.fail = func(*broker.Message) api.Status { return api.StatusUnavailable }
 	o := &fakeOwner{}
-	d := hand(t, b, o, msgs[:1], time.Minute, nil)
+	d := deliver(t, b, o, msgs[:1], time.Minute, nil)
 	wantStatus(t, "reject", settle(b, d[0].Token, "reject"), api.StatusUnavailable)
 	if got := b.Stats(); o.slots() != 1 || got.InFlight != 0 || got.Unavailable != 1 {
 		t.Errorf("%d slots, %+v", o.slots(), got)
@@ -250,10 +250,10 @@ func TestARejectThatHasToWait(t *testing.T) {
 func TestASettlementWaitsUntilTheLeaderConfirmsAnExpiry(t *testing.T) {
 	for leaderSays, want := range map[api.Status]api.Status{api.StatusExpired: api.StatusOK, api.StatusOK: api.StatusExpired} {
 		synctest.Test(t, func(t *testing.T) {
-			b, f, msgs := joined("aa")
+			b, f, msgs := newJoinedBook("aa")
 			defer b.Close()
 			f.manual = true
-			token := hand(t, b, &fakeOwner{}, msgs[:1], time.Second, nil)[0].Token
+			token := deliver(t, b, &fakeOwner{}, msgs[:1], time.Second, nil)[0].Token
 			time.Sleep(time.Second)
 			synctest.Wait()
 			list, _ := Read([]api.Settlement{{Token: token, Result: api.Ack}})

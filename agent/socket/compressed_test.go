@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/agent/payload"
 )
 
-// packed is a message whose payload is stored compressed.
-func packed(t testing.TB, seq uint64, data []byte) *broker.Message {
+// compressedMessage is a message whose payload is stored compressed.
+func compressedMessage(t testing.TB, seq uint64, data []byte) *broker.Message {
 	t.Helper()
 	m := message(seq)
 	var ok bool
@@ -31,12 +31,12 @@ func TestCompressedPayloadsAreHandedOutAsPublished(t *testing.T) {
 	r := newRig(t)
 	text := strings.Repeat(`{"order":17}`, 50)
 	binary := strings.Repeat("\xff\x00", 300)
-	large := strings.Repeat("0123456789abcdef", 3*wholeAnswer/16)
+	large := strings.Repeat("0123456789abcdef", 3*responseChunk/16)
 	load := func() []string {
-		r.add(packed(t, 1, []byte(text)), message(2), packed(t, 3, []byte(binary)))
+		r.add(compressedMessage(t, 1, []byte(text)), message(2), compressedMessage(t, 3, []byte(binary)))
 		want := []string{text, "x", binary}
 		for seq := range uint64(3) { // each is a piece of the answer
-			m := packed(t, 10+seq, []byte(large))
+			m := compressedMessage(t, 10+seq, []byte(large))
 			m.Queue = "plain" // without a max_payload
 			r.add(m)
 			want = append(want, large)
@@ -80,7 +80,7 @@ func beUint32(s string) int { return int(s[0])<<24 | int(s[1])<<16 | int(s[2])<<
 // What cannot be expanded is not delivered, it is rejected; what came with it is, and so is what comes behind it.
 func TestDamagedPayloadsAreRejectedAndNotDelivered(t *testing.T) {
 	r := newRig(t)
-	broken, bomb := packed(t, 2, bytes.Repeat([]byte("a"), 500)), packed(t, 4, make([]byte, 1001)) // orders takes 1000
+	broken, bomb := compressedMessage(t, 2, bytes.Repeat([]byte("a"), 500)), compressedMessage(t, 4, make([]byte, 1001)) // orders takes 1000
 	broken.Data = broken.Data[:20]
 	r.add(message(1), broken, message(3), bomb, message(5))
 	var seqs []uint64
@@ -97,13 +97,13 @@ func TestDamagedPayloadsAreRejectedAndNotDelivered(t *testing.T) {
 
 	// A pull that got nothing else asks on, and so does next.
 	for i, path := range []string{pullPath + "?wait=10s", "/v1/capsules/work/next?wait=10s", pullPath, "/v1/capsules/work/next"} {
-		r.add(packed(t, 10, make([]byte, 1001)), packed(t, 11, make([]byte, 1001)), message(uint64(20+i)))
+		r.add(compressedMessage(t, 10, make([]byte, 1001)), compressedMessage(t, 11, make([]byte, 1001)), message(uint64(20+i)))
 		if a := r.call("POST", path, ""); a.StatusCode != 200 || !strings.Contains(a.body, "x") {
 			t.Errorf("%s behind two damaged messages: %d %s", path, a.StatusCode, a.body)
 		}
 	}
 	// With nothing behind them its time is over as ever.
-	r.add(packed(t, 12, make([]byte, 1001)))
+	r.add(compressedMessage(t, 12, make([]byte, 1001)))
 	begin := time.Now()
 	if a := r.call("POST", pullPath+"?wait=100ms", ""); a.StatusCode != 204 || time.Since(begin) < 100*time.Millisecond {
 		t.Errorf("%d %s after %v, want 204 after 100 ms", a.StatusCode, a.body, time.Since(begin))
@@ -113,7 +113,7 @@ func TestDamagedPayloadsAreRejectedAndNotDelivered(t *testing.T) {
 // A pull full of bombs costs about as much memory as one of them is allowed.
 func TestAPullOfBombsHasBoundedMemory(t *testing.T) {
 	r := newRig(t)
-	bomb := packed(t, 0, make([]byte, payload.Most+1))
+	bomb := compressedMessage(t, 0, make([]byte, payload.Most+1))
 	const n = 10 // kept, they would take far more than what is allowed below; more take the race detector too long
 	for seq := range uint64(n) {
 		m := message(seq + 1)

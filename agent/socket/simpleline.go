@@ -7,19 +7,19 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// plainLineBytes bounds the lines that readPlain takes. gjson validates by recursion, and a line this short cannot nest deeper than
+// maxSimpleLineBytes bounds the lines that readSimple takes. gjson validates by recursion, and a line this short cannot nest deeper than
 // encoding/json allows.
-const plainLineBytes = 16 << 10
+const maxSimpleLineBytes = 16 << 10
 
-// readPlain reads the usual line at a fraction of encoding/json's cost; the members then share the line's memory. It returns false for
+// readSimple reads the usual line at a fraction of encoding/json's cost; the members then share the line's memory. It returns false for
 // all other lines, so that encoding/json alone decides what is an error.
-func (m *lineMembers) readPlain(text []byte) bool {
-	if len(text) == 0 || len(text) > plainLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
+func (m *lineFields) readSimple(text []byte) bool {
+	if len(text) == 0 || len(text) > maxSimpleLineBytes || text[0] != '{' || !gjson.ValidBytes(text) {
 		return false
 	}
 	plain := true
 	gjson.ParseBytes(text).ForEach(func(name, value gjson.Result) bool {
-		member := m.plainMember(name.Str)
+		member := m.simpleField(name.Str)
 		if plain = member != nil; plain {
 			*member = text[value.Index : value.Index+len(value.Raw)]
 		}
@@ -28,7 +28,7 @@ func (m *lineMembers) readPlain(text []byte) bool {
 	return plain
 }
 
-func (m *lineMembers) plainMember(name string) *json.RawMessage {
+func (m *lineFields) simpleField(name string) *json.RawMessage {
 	switch name {
 	case "data":
 		return &m.Data
@@ -61,18 +61,18 @@ func (m *lineMembers) plainMember(name string) *json.RawMessage {
 }
 
 // decodeLine reads the members of a line that is valid UTF-8.
-func decodeLine(text []byte) (lineMembers, error) {
-	var plain lineMembers
-	if plain.readPlain(text) {
+func decodeLine(text []byte) (lineFields, error) {
+	var plain lineFields
+	if plain.readSimple(text) {
 		return plain, nil
 	}
-	var m lineMembers
-	err := decode(text, &m)
+	var m lineFields
+	err := decodeStrict(text, &m)
 	return m, err
 }
 
-// unescaped returns the content of a valid JSON value, if that is a string without escapes.
-func unescaped(raw json.RawMessage) ([]byte, bool) {
+// plainString returns the content of a valid JSON value, if that is a string without escapes.
+func plainString(raw json.RawMessage) ([]byte, bool) {
 	if len(raw) == 0 || raw[0] != '"' || bytes.IndexByte(raw, '\\') >= 0 {
 		return nil, false
 	}

@@ -18,7 +18,7 @@ func (r *rig) flood(name string, n int) {
 }
 
 func TestTurnsAlternate(t *testing.T) {
-	play(t, 100, []string{"a", "b", "c"}, func(r *rig) {
+	runWithRig(t, 100, []string{"a", "b", "c"}, func(r *rig) {
 		r.SetTurns(true)
 		r.flood("a", 9)
 		r.flood("c", 2)
@@ -45,7 +45,7 @@ func TestTurnsAreFairForAnyCredits(t *testing.T) {
 		"large and small": func(i int) int { return 1 + i%2*(most-1) },
 		"random":          func(int) int { return 1 + random.IntN(most) },
 	} {
-		play(t, 10_000, []string{"a", "idle", "b"}, func(r *rig) {
+		runWithRig(t, 10_000, []string{"a", "idle", "b"}, func(r *rig) {
 			r.SetTurns(true)
 			r.flood("a", 1000)
 			r.flood("b", 1000)
@@ -65,7 +65,7 @@ func TestTurnsAreFairForAnyCredits(t *testing.T) {
 }
 
 func TestTurnsGiveAllCreditToTheOnlyBacklog(t *testing.T) {
-	play(t, 100, []string{"a", "b"}, func(r *rig) {
+	runWithRig(t, 100, []string{"a", "b"}, func(r *rig) {
 		r.SetTurns(true)
 		r.flood("b", 100)
 		r.pull(20, time.Minute)
@@ -78,9 +78,9 @@ func TestTurnsGiveAllCreditToTheOnlyBacklog(t *testing.T) {
 // Busy workers send settlements with every pull, and a queue with limits cannot be asked until those are done.
 func TestAQueueThatAwaitsSettlementsKeepsItsPlace(t *testing.T) {
 	for turns, want := range map[bool]string{false: "a2 a3 a4 a5 ", true: "a2 b2 a3 b3 "} {
-		play(t, 100, []string{"a", "b"}, func(r *rig) {
+		runWithRig(t, 100, []string{"a", "b"}, func(r *rig) {
 			r.SetTurns(turns)
-			r.set("a", func(s *seat) { s.tight = true })
+			r.set("a", func(s *fakeSeat) { s.tight = true })
 			r.publish("a", 1)
 			r.publish("b", 1)
 			r.want("both have answered", r.pull(2, time.Minute), "a1 b1 ")
@@ -101,7 +101,7 @@ func TestAQueueThatAwaitsSettlementsKeepsItsPlace(t *testing.T) {
 }
 
 func TestTurnsKeepWantingALease(t *testing.T) {
-	play(t, 100, []string{"a", "single1"}, func(r *rig) {
+	runWithRig(t, 100, []string{"a", "single1"}, func(r *rig) {
 		r.SetTurns(true)
 		r.flood("a", 9)
 		r.flood("single1", 2)
@@ -121,7 +121,7 @@ func TestTurnsKeepWantingALease(t *testing.T) {
 }
 
 func TestConcurrencyFollowsTheSlotsOfLiveSessions(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
 		r.SetCapacity(10, true)
 		r.flood("a", 100)
 		var process inflight.Worker // both sessions are of one process
@@ -149,7 +149,7 @@ func TestConcurrencyFollowsTheSlotsOfLiveSessions(t *testing.T) {
 }
 
 func TestOnlyAnUnusedCapsuleIsStopped(t *testing.T) {
-	play(t, 10, []string{"a"}, func(r *rig) {
+	runWithRig(t, 10, []string{"a"}, func(r *rig) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)

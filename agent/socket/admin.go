@@ -1,0 +1,154 @@
+package socket
+
+import (
+	"encoding/json"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/fairlead/fairlead/agent/api"
+	"github.com/fairlead/fairlead/internal/parse"
+)
+
+// handleDrain starts draining. It answers when the agent has drained, or after wait that it goes on.
+func (x *exchange) handleDrain() (any, error) {
+	timeout := x.query.duration("wait", 0, 24*time.Hour, math.MaxInt64)
+	if x.query.err != nil {
+		return nil, x.query.err
+	}
+	type state struct {
+		State string `json:"state"` // draining | drained
+	}
+	// It goes on without the client, but not without the server, which ends with the agent.
+	done := make(chan error, 1)
+	x.work.Go(func() { done <- x.Agent.Drain(x.stopping) })
+	select {
+	case err := <-done:
+		if err == nil {
+			return state{"drained"}, nil
+		}
+		if x.stopping.Err() == nil {
+			return nil, err
+		}
+	case <-time.After(timeout):
+	case <-x.stopping.Done():
+	case <-x.r.Context().Done():
+	}
+	x.writeJSON(http.StatusAccepted, state{"draining"})
+	return nil, nil
+}
+
+// handleDashboardLink answers with a link to the dashboard.
+func (x *exchange) handleDashboardLink() (any, error) { return x.Agent.DashboardLink() }
+
+// requireFairShare refuses calls for a single key if the queue has no fair share, or does not tell its keys apart.
+func (x *exchange) requireFairShare(supported bool, consequence string) error {
+	if x.key == nil || supported {
+		return nil
+	}
+	return newError(api.CodeNeedsFairShare,
+		"queue %s does not have fair_share, so %s: set fair_share: true on the queue, or apply the call to the whole queue", x.queue.Name, consequence)
+}
+
+// handlePause stops that anything is taken from a queue, or of a key.
+func (x *exchange) handlePause() (any, error) {
+	if err := x.requireFairShare(x.queue.KeysApart(), "a single tenant cannot be paused"); err != nil {
+		return nil, err
+	}
+	return x.Agent.Pause(x.r.Context(), x.queue.Name, x.key)
+}
+
+// handleResume takes a pause back. It works without fair share too: the pause may be from before it was switched off.
+func (x *exchange) handleResume() (any, error) {
+	return x.Agent.Resume(x.r.Context(), x.queue.Name, x.key)
+}
+
+// handleGetWeight answers with the weight of a key.
+func (x *exchange) handleGetWeight() (any, error) {
+	return x.Agent.Weight(x.r.Context(), x.queue.Name, *x.key)
+}
+
+// handleSetWeight overrides the weight of a key.
+func (x *exchange) handleSetWeight() (any, error) {
+	const hint = `send {"weight":3}`
+	var body struct {
+		Weight json.Number `json:"weight"`
+	}
+	if err := x.readCommand(&body, hint); err != nil {
+		return nil, err
+	}
+	if body.Weight == "" {
+		return nil, badRequest("the body has no weight field: %s", hint)
+	}
+	w, err := parseWeight(body.Weight.String())
+	if err != nil {
+		return nil, err
+	}
+	if err := x.requireFairShare(x.queue.FairShare.Enabled, "tenants have no weights"); err != nil {
+		return nil, err
+	}
+	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, w)
+}
+
+// handleUnsetWeight takes an override back.
+func (x *exchange) handleUnsetWeight() (any, error) {
+	return x.Agent.SetWeight(x.r.Context(), x.queue.Name, *x.key, 0)
+}
+
+// handlePurge removes waiting messages.
+func (x *exchange) handlePurge() (any, error) {
+	most := x.query.integer("max", 1, math.MaxInt32, 0)
+	if x.query.err != nil {
+		return nil, x.query.err
+	}
+	until, err := uint64(0), error(nil)
+	if text := x.query.Get("until"); text != "" {
+		if until, err = parse.Sequence(text); err != nil || until == 0 {
+			return nil, badRequest("until=%.64q is not valid: use the value of \"until\" from the previous response", text)
+		}
+	}
+	if err := x.requireFairShare(x.queue.KeysApart(), "a single tenant cannot be purged"); err != nil {
+		return nil, err
+	}
+	return x.Agent.Purge(x.r.Context(), x.queue.Name, x.key, most, until)
+}
+
+// handleCancel removes messages, also those that apps work on.
+func (x *exchange) handleCancel() (any, error) {
+	const hint = `send {"id":"order-17","key":"acme"}, {"seq":17} or {"key":"acme"}`
+	var r api.CancelRequest
+	if err := x.readCommand(&r, hint); err != nil {
+		return nil, err
+	}
+	switch {
+	case r.ID == "" && r.Seq == 0 && r.Key == nil, r.Seq > 0 && (r.ID != "" || r.Key != nil):
+		return nil, badRequest("the request must say which jobs to cancel, in one of three forms: %s", hint)
+	case r.Max < 0:
+		return nil, badRequest(`"max" must be 1 or more`)
+	case (r.Max > 0 || r.Until > 0) && (r.ID != "" || r.Seq > 0):
+		return nil, badRequest(`"max" and "until" cannot be combined with "id" or "seq"`)
+	}
+	if err := checkFilter(&r.ID, r.Key); err != nil {
+		return nil, err
+	}
+	return x.Agent.Cancel(x.r.Context(), x.queue.Name, r)
+}
+
+// handleListDelayed answers with the delayed messages of a queue.
+func (x *exchange) handleListDelayed() (any, error) {
+	most := x.query.integer("max", 1, maxPeek, 100)
+	if x.query.err != nil {
+		return nil, x.query.err
+	}
+	return x.Agent.Delayed(x.r.Context(), x.queue.Name, most)
+}
+
+// handleCancelDelayed removes a delayed message.
+func (x *exchange) handleCancelDelayed() (any, error) {
+	// It is done whatever becomes of the client: half a cancel helps nobody.
+	if err := x.Agent.CancelDelayed(x.workCtx, x.queue.Name, x.names[1]); err != nil {
+		return nil, err
+	}
+	x.writeNoContent()
+	return nil, nil
+}
